@@ -399,7 +399,7 @@ const tally: Tally = {
   differences: [],
 }
 const oracle = await KafkaOracle.start()
-const parent = process.env['FOLDER'] ?? tmpdir()
+const parent = process.env['DIR'] ?? tmpdir()
 const began = Date.now()
 const numbers = ONLY === undefined ? Array.from({ length: FOLDERS }, (_, i) => i) : [ONLY]
 let done = 0

@@ -29,7 +29,7 @@ export function int64NumberAt(bytes: Buffer, at: number): number {
 /** Writes an int64, big-endian, in less than half the time of `writeBigInt64BE`. Throws a RangeError for a value that does not fit, as that does. */
 export function putInt64(bytes: Buffer, at: number, value: bigint): void {
   bits[0] = value
-  if (bits[0] !== value) throw new RangeError(`${value} is no int64`)
+  if (bits[0] !== value) throw new RangeError(`${value} is not an int64`)
   bytes.writeInt32BE(halves[HIGH] ?? 0, at)
   bytes.writeInt32BE(halves[LOW] ?? 0, at + 4)
 }

@@ -15,13 +15,13 @@ export function addressHint(
   const { file: address = '' } = error
   if (!isHostPort(address) || existsSync(address)) return undefined
   if ('bootstrap-controller' in flags) {
-    return '"--bootstrap-controller HOST:PORT" asks the controllers of a running cluster, and --bootstrap-server its brokers'
+    return 'to ask a running cluster, give --bootstrap-controller HOST:PORT or --bootstrap-server HOST:PORT'
   }
   if ('bootstrap-server' in flags) {
     const { dependsOn } = flags['bootstrap-server'] as { readonly dependsOn?: readonly string[] }
     return dependsOn?.includes('topic') === true
-      ? `"--bootstrap-server ${address} --topic NAME" names a topic of a running cluster`
-      : `"--bootstrap-server ${address}" asks a running cluster`
+      ? `to read a topic of a running cluster, give "--bootstrap-server ${address} --topic NAME"`
+      : `to ask a running cluster, give "--bootstrap-server ${address}"`
   }
-  return `this command reads the directory of a broker, which may be running; "kafkats mirror DIR --bootstrap-server ${shellQuoted(address)} --once" copies a cluster into a directory`
+  return `this command reads a broker's log directory, even while the broker runs; to copy a cluster into a directory, run "kafkats mirror DIR --bootstrap-server ${shellQuoted(address)} --once"`
 }

@@ -56,7 +56,7 @@ export function exitStatusFor(error: unknown): ExitStatus {
 /** Adds to the hint of damage that a command can pass. */
 export function withSkipHint<E>(error: E): E {
   if (!(error instanceof KafkatsError) || !isDamage(error)) return error
-  const hint = '--skip-damaged continues after it'
+  const hint = 'give --skip-damaged to continue after the damage'
   return Object.assign(error, { hint: error.hint === undefined ? hint : `${error.hint}; ${hint}` })
 }
 

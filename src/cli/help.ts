@@ -24,7 +24,7 @@ export class KafkatsHelp extends Help {
       `${this.render(String(this.config.pjson['description']))}.`,
       this.section('USAGE', `$ ${bin} COMMAND [FLAGS]`),
       ...sections,
-      `"${bin} COMMAND --help" describes a command and its flags.\nIn its examples "data" is a log directory.\nPages such as docs/verify.md are in the package:\n"${bin} --version --verbose" names their directory.`,
+      `"${bin} COMMAND --help" describes a command and its flags.\nIn its examples, "data" is a log directory.\nPages such as docs/verify.md come with the package, and\n"${bin} --version --verbose" prints where they are.`,
     ]
     this.log(`${paragraphs.join('\n\n')}\n`)
     return Promise.resolve()
@@ -33,7 +33,7 @@ export class KafkatsHelp extends Help {
 
 /** What every flag with a time accepts; see `parseTime`. */
 const TIME_HELP =
-  'TIME is ISO 8601, in UTC unless it has a zone; or milliseconds since 1970; or before now, such as -1h or "2d ago".'
+  'TIME is an ISO 8601 time (UTC unless it names a zone), milliseconds since 1970, or a time before now such as -1h or "2d ago".'
 
 function isTime(helpValue: string | readonly string[] | undefined): boolean {
   return [helpValue ?? []].flat().some((value) => value.split('|').includes('TIME'))

@@ -24,7 +24,7 @@ export function startError(error: unknown, address: HostPort, flag = '--listen')
       file: error.file,
       hint: mayBeDead
         ? 'stop that broker; if it has crashed, remove the file'
-        : 'stop the other one first, or serve the directory beside it with --read-only on another port',
+        : 'stop the other broker first, or serve the directory with --read-only on another port',
       cause: error,
     })
   }

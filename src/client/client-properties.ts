@@ -53,7 +53,7 @@ async function interpret(
     const value = values.get(name)?.trim()
     if (values.has('config.providers') && /\$\{[^}]+:[^}]*\}/.test(value ?? '')) {
       throw new InvalidConfigError(
-        `${name} refers to config.providers, which kafkats does not have`,
+        `${name} refers to config.providers, which kafkats does not support`,
         {
           hint: 'write the value itself into the file',
         },
@@ -92,10 +92,10 @@ async function loginOf(
   if (mechanism === undefined && name !== 'OAUTHBEARER') {
     const problem =
       name === undefined
-        ? 'sasl.mechanism is missing, and kafkats does not have its default, GSSAPI (Kerberos)'
-        : `sasl.mechanism: kafkats does not have ${/^[\w-]+$/.test(name) ? name : 'this one'}`
+        ? 'sasl.mechanism is missing, and kafkats does not support its default, GSSAPI (Kerberos)'
+        : `sasl.mechanism: kafkats does not support ${/^[\w-]+$/.test(name) ? name : 'this one'}`
     throw new InvalidConfigError(problem, {
-      hint: `it has ${PASSWORD_MECHANISMS.join(', ')} and OAUTHBEARER`,
+      hint: `it supports ${PASSWORD_MECHANISMS.join(', ')} and OAUTHBEARER`,
     })
   }
   const jaas = get(JAAS)

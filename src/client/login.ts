@@ -86,7 +86,7 @@ async function withScram(step: Step, login: PasswordLogin, channel: LoginChannel
   const first = `n=${name},r=${ownNonce}${login.isDelegationToken === true ? ',tokenauth=true' : ''}`
   const challenge = await step(`n,,${first}`)
   const [, nonce = '', salt = '', count] = /^r=([^,]*),s=([^,]*),i=(\d+)/.exec(challenge) ?? []
-  if (!nonce.startsWith(ownNonce)) throw new Error('its challenge of SCRAM is not valid')
+  if (!nonce.startsWith(ownNonce)) throw new Error('its SCRAM challenge is not valid')
   const iterations = Number(count)
   if (iterations < MIN_ITERATIONS || iterations > MAX_ITERATIONS) {
     throw new Error(`it asks for ${iterations} iterations of SCRAM`)

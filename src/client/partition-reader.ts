@@ -141,7 +141,7 @@ async function rangeOf(from: TopicPartition, selection: SourceSelection): Promis
     if (startAt < logStartOffset || startAt > highWatermark) {
       throw new OffsetOutOfRangeError(
         `offset ${startAt} is outside ${from.name}, which begins at ${logStartOffset} and ends at ${highWatermark}`,
-        { offset: startAt, hint: '--offset earliest and --offset latest are always inside' },
+        { offset: startAt, hint: '--offset earliest and --offset latest are always valid' },
       )
     }
     startOffset = startAt

@@ -15,7 +15,7 @@ export function unreachable(
   credentials: ClientCredentials,
 ): KafkatsError {
   if (error instanceof MalformedMessageError) {
-    const message = `${address} gives an answer that cannot be read: ${error.message}`
+    const message = `${address} sent a response that cannot be read: ${error.message}`
     return new BrokerUnreachableError(message, { cause: error })
   }
   if (error instanceof KafkatsError) return error

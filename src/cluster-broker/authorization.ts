@@ -43,7 +43,7 @@ async function haveAuthorizer(channel: ControllerChannel): Promise<boolean> {
 /** @throws InvalidArgumentError if ACLs have appeared in a cluster that had none when the broker started */
 export function refuseNewAcls({ accessControl }: ClusterImage): void {
   if (accessControl.size === 0) return
-  throw new InvalidArgumentError('the cluster has got access control lists', {
-    hint: 'start the broker again: then it respects them',
+  throw new InvalidArgumentError('the cluster now has ACLs', {
+    hint: 'restart the broker so that it enforces them',
   })
 }

@@ -243,7 +243,7 @@ export class BrokerLifecycleManager {
 }
 
 const HINTS: Readonly<Partial<Record<ErrorName, string>>> = {
-  DUPLICATE_BROKER_REGISTRATION: 'another broker has this node id; --node-id chooses one',
+  DUPLICATE_BROKER_REGISTRATION: 'another broker has this node id; choose another with --node-id',
   INCONSISTENT_CLUSTER_ID: 'the directory belongs to another cluster',
   UNSUPPORTED_VERSION: 'the cluster uses a feature of a newer Kafka',
 }

@@ -76,7 +76,7 @@ export function forwardingHandlers(
       if (requestBytes > MAX_FORWARDED_BYTES) {
         throw new KafkatsError(
           'KAFKATS_INVALID_REQUEST',
-          `${api.name} has ${requestBytes} bytes; at most ${MAX_FORWARDED_BYTES} are passed on to the controllers`,
+          `${api.name} has ${requestBytes} bytes, but at most ${MAX_FORWARDED_BYTES} are forwarded to the controllers`,
           { hint: 'send several smaller requests' },
         )
       }

@@ -32,7 +32,7 @@ export function protectionOf(
     if (listener.sasl === undefined) {
       return { protocol: securityProtocolOf(listener), sasl: undefined }
     }
-    throw new InvalidArgumentError('this broker has to log in to the others, too', {
+    throw new InvalidArgumentError('this broker must also authenticate to the other brokers', {
       hint: 'give --sasl-user and --sasl-password-file',
     })
   }

@@ -22,28 +22,29 @@ interface PrintedAdoption extends Omit<Adoption, 'partitions'> {
 export default class Adopt extends BaseCommand<PrintedAdoption> {
   static override enableJsonFlag = true
   static override strict = false
-  static override summary = 'Copy partitions of another cluster into a log directory.'
-  static override description = `Copies partition directories into ROOT, which is created if it is missing, and makes topics of \
-them, so that "kafkats serve" and a single-node Kafka take them for their own: each topic has an id, each \
-partition a leader epoch and checkpoints. PATH is a partition directory or a log directory; it is only read. A root of \
-a Kafka with ZooKeeper, or of one node of a larger cluster, becomes a root of its own like this, with \
-its consumer groups. Directories that end in -stray or -delete are adopted if they are named; that brings back a topic that was \
-deleted by mistake. Of a topic with tiered storage only the local segments are copied.
+  static override summary = 'Copy partitions from another cluster into a log directory.'
+  static override description = `Copies partitions into the log directory ROOT and registers them as topics, so that \
+"kafkats serve" and a single-node Kafka accept them. PATH is a partition directory or a log directory, and is only \
+read. ROOT is created if it is missing, and no broker may be running on it. Use this to convert the log directory \
+of a Kafka with ZooKeeper, or of one node of a cluster; its consumer groups are kept.
 
-Settings of topics are taken from the metadata log of PATH. If there is none, as with ZooKeeper, or it is damaged, only \
-compaction is recognized; give the others with --config, or set them later. Retention is off for all \
-adopted topics, because old records would be deleted at once.
+Directories that end in -stray or -delete are adopted if you name them, which brings back a topic that was deleted \
+by mistake. For a topic with tiered storage, only the local segments are copied.
 
-A partition that was not closed is recovered in the copy. If valid records would go because they follow damage, \
-nothing is adopted without --accept-loss. One that a broker could not load is left out, and the exit status is 3. \
-ROOT must not be in use.`
+Topic configs are taken from the metadata log of PATH. If that is missing or damaged, only compaction is \
+recognized; give the other configs with --config, or set them later. Retention is turned off for all adopted \
+topics, because it would delete old records at once.
+
+A partition that was not shut down cleanly is recovered in the copy. If that would remove valid records, nothing is \
+adopted unless you give --accept-loss. A partition that a broker could not load is left out, and the exit status is \
+3.`
   static override examples = [
     {
-      description: 'A log directory of Kafka 1.1 with ZooKeeper, for Kafka 4.4.',
+      description: 'Convert a log directory of Kafka 1.1 with ZooKeeper for Kafka 4.4.',
       command: '<%= config.bin %> adopt old --into new',
     },
     {
-      description: 'One partition of a backup.',
+      description: 'Adopt one partition from a backup.',
       command:
         '<%= config.bin %> adopt data/payments-0 --into new --config max.message.bytes=2000000',
     },
@@ -57,18 +58,18 @@ ROOT must not be in use.`
   }
   static override flags = {
     into: Flags.string({
-      summary: 'Log directory that gets the partitions.',
+      summary: 'Copy the partitions into this log directory.',
       helpValue: 'ROOT',
       required: true,
     }),
-    config: configFlag({ summary: 'Setting of the adopted topics, repeatable.' }),
+    config: configFlag({ summary: 'Set a config of the adopted topics; can be repeated.' }),
     link: Flags.boolean({ summary: 'Hard-link closed segments instead of copying them.' }),
     'release-version': Flags.string({
-      summary: 'Create a new root for this release of Kafka [default: 4.4].',
+      summary: 'Format a new log directory for this release of Kafka [default: 4.4].',
       helpValue: 'RELEASE',
     }),
     'accept-loss': Flags.boolean({
-      summary: 'Adopt partitions without the valid records that follow damage.',
+      summary: 'Adopt damaged partitions even if valid records after the damage are lost.',
       helpGroup: 'SAFETY',
     }),
   }
@@ -107,7 +108,7 @@ ROOT must not be in use.`
 }
 
 const ASIDE = [
-  [STRAY_FOLDER_SUFFIX, 'has set aside'],
+  [STRAY_FOLDER_SUFFIX, 'has renamed as stray'],
   [DELETE_FOLDER_SUFFIX, 'is about to delete'],
 ] as const
 

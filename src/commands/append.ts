@@ -25,24 +25,21 @@ import { Input } from '../operations/input/input.ts'
 export default class Append extends AppendCommand {
   static override enableJsonFlag = true
   static override summary = 'Append records to a partition.'
-  static override description = `Appends the records of FILE or stdin as the leader of the partition does: checked, in batches, with \
-offsets and indexes. DIR must be named topic-partition; it is created, with parents, if missing.
+  static override description = `Appends the records of FILE or stdin to a partition, with the same checks as a \
+leader. DIR must be named topic-partition, and is created if it is missing.
 
-Each line is a value, or a key and a value with -K. Lines are bytes; --input text reads them as a text \
-file, without byte order mark and carriage returns and converted to UTF-8. --input ndjson accepts the output of "read \
---format ndjson" and uses timestamp, key, value and headers. --input batches accepts batches as \
-a .log file holds them, each as one append.
+Each line is a value, or with -K a key and a value. Lines are taken as bytes. --input text instead converts them to \
+UTF-8 and removes a byte order mark and carriage returns. --input ndjson accepts the output of "read --format \
+ndjson". --input batches accepts encoded batches, as in a .log file.
 
-If an append is refused, nothing of its batch reaches the log. What was accepted before stays and \
-is reported, and the exit status is 1. The command never writes to the log directory of a running \
-broker. While it works, .kafka_cleanshutdown is removed from the root, so that a broker recovers \
-the log if the command does not finish; in a root it always flushes at the end. A transaction \
-marker counts as a record.
+If a batch is rejected, none of it reaches the log. Earlier batches are kept and reported, and the exit status is \
+1. A transaction marker counts as a record. The command never writes to the log directory of a running broker. It \
+removes .kafka_cleanshutdown while it works, so that a broker recovers the log if the command is interrupted, and \
+in a log directory it always flushes at the end.
 
-With --topic DIR is a log directory, and the records go to the partitions of the topic: by key as Kafka's \
-own producer chooses, without a key to one partition until its batch is full, then to another. \
-With --bootstrap-server and --topic they go to a running cluster and are acknowledged by all in-sync \
-replicas; FILE is then the only argument.`
+With --topic, DIR is a log directory, and the records are spread over the topic's partitions as by Kafka's \
+producer. With --bootstrap-server and --topic, they are sent to a running cluster with acks=all, and FILE is the \
+only argument.`
   static override examples = [
     {
       description: 'Append three records.',

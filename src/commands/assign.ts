@@ -23,20 +23,20 @@ interface StepResult {
 
 export default class Assign extends BaseCommand<readonly StepResult[]> {
   static override summary = 'Show which member of a consumer group gets which partitions.'
-  static override description = `Runs Kafka's assignors over a group whose members subscribe to all topics, and shows what \
-moves when members come and go. No broker and no data are needed.
+  static override description = `Runs Kafka's assignors for a group whose members subscribe to all topics, and shows \
+which partitions move when members join and leave. It needs no broker and no data.
 
-With the classic protocol one of the clients assigns: range, roundrobin, sticky or cooperative-sticky. All \
-but the last stop all members for each rebalance. With the consumer protocol (KIP-848) the broker assigns: \
-uniform or range. A round is a rebalance, or one heartbeat of each member.`
+With the classic protocol, a client assigns the partitions with range, roundrobin, sticky or cooperative-sticky. \
+All but cooperative-sticky pause every member during a rebalance. With the consumer protocol (KIP-848), the broker \
+assigns them with uniform or range. A round is one rebalance, or one heartbeat of each member.`
   static override examples = [
     {
-      description: 'Three members, and then the first one leaves.',
+      description: 'Start with three members, and let the first one leave.',
       command:
         '<%= config.bin %> assign --members c1,c2,c3 --topic orders:12 --assignor cooperative-sticky --then=-c1',
     },
     {
-      description: 'The broker assigns; a member joins, then the topic gets more partitions.',
+      description: 'Let the broker assign, add a member, and then add partitions.',
       command:
         '<%= config.bin %> assign --protocol consumer --members c1,c2 --topic orders:6 --then +c3 --then orders:8',
     },
@@ -44,7 +44,7 @@ uniform or range. A round is a rebalance, or one heartbeat of each member.`
   static override enableJsonFlag = true
   static override flags = {
     members: Flags.string({
-      summary: 'Ids of the first members, separated by commas.',
+      summary: 'Start with these member ids, separated by commas.',
       required: true,
       helpValue: 'ID,ID',
     }),
@@ -56,16 +56,17 @@ uniform or range. A round is a rebalance, or one heartbeat of each member.`
       helpValue: 'NAME:COUNT',
     }),
     protocol: Flags.string({
-      summary: 'Protocol of the group.',
+      summary: 'Use this group protocol.',
       options: ['classic', 'consumer'],
       default: 'classic',
     }),
     assignor: Flags.string({
-      summary: 'Assignor; default: range, or uniform with the consumer protocol.',
+      summary: 'Use this assignor [default: range, or uniform with the consumer protocol].',
       helpValue: 'NAME',
     }),
     then: Flags.string({
-      summary: 'Then +ID joins, -ID leaves, or NAME:COUNT changes a topic; can be repeated.',
+      summary:
+        'Apply a change: +ID joins, -ID leaves, and NAME:COUNT resizes a topic; can be repeated.',
       multiple: true,
       multipleNonGreedy: true,
       helpValue: 'CHANGE',
@@ -110,7 +111,7 @@ function topicOf(text: string): [name: string, count: number] {
   const count = Number(digits)
   if (name !== undefined && count <= MAX_PARTITIONS) return [name, count]
   throw new InvalidArgumentError(`${JSON.stringify(text)} is not a topic with its partitions`, {
-    hint: `write orders:12; at most ${MAX_PARTITIONS} partitions`,
+    hint: `give a topic as NAME:PARTITIONS, such as orders:12, with at most ${MAX_PARTITIONS} partitions`,
   })
 }
 

@@ -10,27 +10,25 @@ import { compactionText } from '../render/repair/compaction.ts'
 
 export default class Compact extends PartitionRepairCommand<CompactionPass> {
   static override summary = 'Run the log cleaner once, keeping the latest record of each key.'
-  static override description = `Cleans the closed segments from the end of the last pass (cleaner-offset-checkpoint in \
-a log directory, else the log start) to the last stable offset, the active segment, or the first segment \
-younger than min.compaction.lag.ms, whichever comes first. It removes records whose key has a later \
-record, records without a key, and aborted transactions; tombstones and markers go once \
-delete.retention.ms has passed since the pass that first saw them. Offsets never change.
+  static override description = `Compacts the log from where the last pass ended. The pass stops at the last stable \
+offset, the active segment, or the first segment younger than min.compaction.lag.ms, whichever comes first. It \
+removes records whose key has a later record, records without a key, and aborted transactions. Tombstones and \
+transaction markers are removed once delete.retention.ms has passed since a pass first saw them. Offsets never \
+change.
 
-The topic must have cleanup.policy=compact, from the metadata log of the log directory or --config: compacting \
-another topic would destroy it. The command cleans whenever there is \
-something to clean and reports how much of the log is dirty; a broker waits for \
-min.cleanable.dirty.ratio.
+The topic must have cleanup.policy=compact in the metadata log or in --config, because compacting another topic \
+would destroy its data. Unlike a broker, the command does not wait for min.cleanable.dirty.ratio. In a log \
+directory it updates cleaner-offset-checkpoint.
 
-What is replaced is kept in a directory kafkats-cut-TIME inside the partition directory, so no disk space is \
-freed until that directory is deleted; with --no-backup it is freed at once. In a log directory \
-cleaner-offset-checkpoint is written.`
+The replaced segments are backed up in kafkats-cut-TIME inside the partition directory. No disk space is freed \
+until you delete that backup, unless you give --no-backup.`
   static override examples = [
     {
-      description: 'How many records would be removed.',
+      description: 'Count the records that would be removed.',
       command: '<%= config.bin %> compact data/orders-0 --config cleanup.policy=compact --dry-run',
     },
     {
-      description: 'A pass with small segments.',
+      description: 'Compact into small segments.',
       command:
         '<%= config.bin %> compact data/orders-0 --config cleanup.policy=compact --config segment.bytes=16384',
     },

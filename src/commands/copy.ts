@@ -20,16 +20,15 @@ import { copyText } from '../render/copy-text.ts'
 export default class Copy extends AppendCommand<AppendResult | readonly CopiedPartition[]> {
   static override baseFlags = ReadingCommand.baseFlags
   static override enableJsonFlag = true
-  static override summary = 'Copy partitions, with other compression, segments or partitions.'
-  static override description = `Copies partitions to a new directory. Offsets, leader epochs, timestamps, producers and transaction \
-markers stay; --compression changes the codec, and --config segment.bytes=SIZE the segments. \
-SOURCE is a partition directory, a .log file or a log directory; DESTINATION is named like a partition, or a \
-directory for all of them.
+  static override summary = 'Copy partitions, optionally recompressed or repartitioned.'
+  static override description = `Copies partitions to a new directory. Offsets, leader epochs, timestamps, producers \
+and transaction markers are kept. --compression changes the codec, and --config segment.bytes=SIZE changes the size \
+of the segments. SOURCE is a partition directory, a .log file or a log directory. DESTINATION is a partition \
+directory, or a directory that receives all the partitions.
 
-With --topic the committed records go to the partitions of that topic instead, in the log directory \
-DESTINATION or, with --bootstrap-server, in a cluster: by key as Kafka's producer does, and with new \
-offsets. This gives a topic another number of partitions. Of several topics, such as those of a data \
-root, the one of that name is copied.`
+With --topic, the committed records are instead produced to that topic, in the log directory DESTINATION or in the \
+cluster of --bootstrap-server. They are partitioned by key, as by Kafka's producer, and get new offsets. Use this \
+to change a topic's number of partitions. If SOURCE holds several topics, only the one with that name is copied.`
   static override examples = [
     {
       description: 'Compress a partition.',
@@ -54,7 +53,7 @@ root, the one of that name is copied.`
   }
   static override flags = {
     compression: Flags.option({
-      summary: 'Compress batches with this codec [default: as they are; none with --topic].',
+      summary: 'Compress batches with this codec [default: unchanged, or none with --topic].',
       helpGroup: 'BATCHES',
       options: COMPRESSION_TYPES,
     })(),

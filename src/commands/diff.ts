@@ -26,28 +26,27 @@ type DiffResult = ReplicaDiff | readonly (PartitionDiff | PartitionError)[]
 
 export default class Diff extends ReadingCommand<DiffResult> {
   static override summary = 'Compare two replicas of a partition, or two log directories.'
-  static override description = `Compares the batches of two partition directories in offset order, byte by byte, leader \
-epochs included. Segment boundaries make no difference. In a log directory, offsets below the log start \
-are ignored.
+  static override description = `Compares the batches of two partition directories byte for byte, including their \
+leader epochs. Segment boundaries do not matter, and offsets below the log start offset are ignored.
 
-The last common offset is the last one at which both agree, counted from the start of the one that \
-begins later. Damage is passed and listed; what the other replica holds there is listed as its own. \
-The exit status is 4 if they differ, and 3 if one of them is damaged.
+The last common offset is the last one up to which both replicas agree. Damage is listed and skipped, and what the \
+other replica holds at those offsets counts as its own. The exit status is 4 if the replicas differ, and 3 if one \
+of them is damaged.
 
-Of two log directories the partitions of the same name are compared. The text has a line for each that differs. With --json \
-each item of the list has "partition", and "onlyIn" instead of a result if one root lacks it. The command \
-is read-only.`
+Given two log directories, the command compares the partitions that have the same name and prints a line for each \
+that differs. With --json each item has "partition", and has "onlyIn" instead of a result if one directory lacks \
+the partition. The command is read-only.`
   static override examples = [
     {
-      description: 'A partition and its backup, or another replica.',
+      description: 'Compare a partition with its backup.',
       command: '<%= config.bin %> diff data/orders-0 backup/orders-0',
     },
     {
-      description: 'All partitions of a broker and of its backup.',
+      description: 'Compare all partitions of a broker with their backups.',
       command: '<%= config.bin %> diff data backup',
     },
     {
-      description: 'The same as JSON.',
+      description: 'Print the same as JSON.',
       command: '<%= config.bin %> diff data/orders-0 backup/orders-0 --json',
     },
   ]

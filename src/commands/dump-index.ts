@@ -16,30 +16,30 @@ type Format = 'text' | 'kafka' | 'ndjson'
 
 export default class DumpIndex extends ReadingCommand {
   static override summary = 'Print the indexes of a segment side by side.'
-  static override description = `Shows what the sparse indexes of a segment contain and where they point into the log: a \
-picture with a cell for each part of it, and the entries by offset. The command is read-only.
+  static override description = `Shows the entries of a segment's indexes, and draws where in the log they point. \
+The command is read-only.
 
---check compares each entry with the log: a batch begins at its position and ends with its offset, its \
-timestamp is the largest so far, an abort marker is where an aborted transaction ends, and entries \
-rise. If one does not agree, the exit status is 3. The text for several segments ends with a total. Slots that a running or killed broker had \
-preallocated are not entries.`
+--check compares each entry with the log. An offset entry must point to a batch that ends with its offset, a time \
+entry must hold the largest timestamp so far, and a transaction entry must point to an abort marker. If an entry is \
+wrong, the exit status is 3. The output for several segments ends with a total. Slots that a broker preallocated \
+are ignored.`
   static override examples = [
     {
-      description: 'All segments of a partition.',
+      description: 'Show the indexes of all segments of a partition.',
       command: '<%= config.bin %> dump-index data/orders-0',
     },
     {
-      description: 'One segment by its base offset, each entry checked against the log.',
+      description: 'Check the indexes of the segment with this base offset.',
       command: '<%= config.bin %> dump-index data/payments-0/20 --check',
     },
     {
-      description: 'The time index alone, as JSON.',
+      description: 'Print only the time index, as JSON.',
       command: '<%= config.bin %> dump-index data/orders-0 --type time --format ndjson',
     },
   ]
   static override args = {
     path: Args.string({
-      description: 'A directory, a file of a segment, or FOLDER/BASE-OFFSET; more may follow.',
+      description: 'One or more directories or segment files, or DIR/BASE-OFFSET.',
       required: true,
       ignoreStdin: true,
     }),
@@ -49,7 +49,7 @@ preallocated are not entries.`
     type: Flags.option({ summary: 'Print only this index.', options: INDEX_TYPES })(),
     check: Flags.boolean({ summary: 'Check each entry against the log.' }),
     format: Flags.option({
-      summary: 'Format of the output.',
+      summary: 'Print in this format.',
       options: ['text', 'kafka', 'ndjson'] as const,
       default: 'text' as const,
     })(),

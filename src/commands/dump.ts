@@ -18,47 +18,45 @@ const FORMATS = { text: textFormat, kafka: kafkaFormat, ndjson: ndjsonFormat } a
 
 export default class Dump extends ReadingCommand {
   static override summary = 'Print the content of a log, index, snapshot or checkpoint.'
-  static override description = `Prints every batch of a log with its header, every entry of an index, every producer of a \
-snapshot. The name of a file determines its kind; what compaction or deletion left (.deleted, \
-.cleaned, .swap) is read like other files. A directory stands for all such files in it. The command is \
-read-only.
+  static override description = `Prints every batch of a log, every entry of an index, and every producer of a \
+snapshot. The name of a file determines its kind, and files that end in .deleted, .cleaned or .swap are read too. \
+For a directory, all such files in it are printed. The command is read-only.
 
-If a log is damaged, everything before the damage is printed, then the error, and the exit status is \
-3; --skip-damaged continues after it. With --print-data-log it also prints the records of a damaged batch that \
-can still be read, as UNPROVEN, if the batch is not compressed, and marks those whose offsets cannot be right. --format kafka prints what kafka-dump-log.sh prints, which shows \
-a batch with a wrong checksum (isvalid: false) and continues, and compares an index with its log.
+If a log is damaged, the command prints everything before the damage, reports the error and exits with 3. \
+--skip-damaged continues after the damage. Together with --print-data-log it also prints the readable records of a \
+damaged, uncompressed batch, marked as UNPROVEN. --format kafka prints what kafka-dump-log.sh prints, which \
+continues after a wrong checksum (isvalid: false).
 
-Records of Kafka's internal topics are decoded: committed offsets, groups, transactions, metadata, share \
-groups and remote segments. The name of the directory decides, or --decoder for a file elsewhere. A record of \
-a type that a newer Kafka writes is printed as bytes.`
+Records of Kafka's internal topics are decoded according to the name of their directory; for a file elsewhere, give \
+--decoder. A record of an unknown type is printed as bytes.`
   static override examples = [
     {
-      description: 'The batches of a segment.',
+      description: 'Print the batches of a segment.',
       command: '<%= config.bin %> dump data/orders-0/00000000000000000000.log',
     },
     {
-      description: "As Kafka's own tool prints it, records included.",
+      description: 'Print batches and records as kafka-dump-log.sh does.',
       command:
         '<%= config.bin %> dump data/payments-0/00000000000000000000.log --format kafka --print-data-log',
     },
     {
-      description: 'What groups committed, and their members.',
+      description: 'Print the committed offsets and members of groups.',
       command:
         '<%= config.bin %> dump data/__consumer_offsets-0/00000000000000000000.log --print-data-log',
     },
     {
-      description: 'Records as JSON, a batch a line.',
+      description: 'Print each batch with its records as a line of JSON.',
       command:
         '<%= config.bin %> dump data/orders-0/00000000000000000000.log --format ndjson --deep-iteration',
     },
     {
-      description: 'What is left of a damaged partition.',
+      description: 'Print what is left of a damaged partition.',
       command: '<%= config.bin %> dump data/orders-0 --skip-damaged',
     },
   ]
   static override args = {
     file: Args.string({
-      description: 'A file of a partition directory, or a directory; more may follow.',
+      description: 'One or more files of a partition, or directories.',
       required: true,
       ignoreStdin: true,
     }),
@@ -66,7 +64,7 @@ a type that a newer Kafka writes is printed as bytes.`
   static override strict = false
   static override flags = {
     format: Flags.option({
-      summary: 'Format of the output.',
+      summary: 'Print in this format.',
       options: ['text', 'kafka', 'ndjson'] as const,
       default: 'text' as const,
     })(),

@@ -13,19 +13,19 @@ interface NamedEpochs {
 
 export default class Epochs extends PartitionsCommand<Result, NamedEpochs> {
   static override summary = 'List leader epochs and the offsets that each of them wrote.'
-  static override description = `Reads leader-epoch-checkpoint. The end of an epoch is the first offset that a later \
-epoch wrote, as a leader answers OffsetsForLeaderEpoch; the latest epoch ends with the log. \
-Entries for offsets outside the log are left out, as in a broker. The command is read-only.
+  static override description = `Lists the entries of leader-epoch-checkpoint. An epoch ends at the first offset of \
+the next one, as in a response to OffsetsForLeaderEpoch, and the latest epoch ends with the log. Like a broker, the \
+command ignores entries for offsets outside the log. It is read-only.
 
-With --json a partition directory prints [{epoch, startOffset, endOffset}]; a log directory or several \
-paths print [{partition, epochs}].`
+With --json, a partition directory prints [{epoch, startOffset, endOffset}]. A log directory or several paths print \
+[{partition, epochs}].`
   static override examples = [
     {
-      description: 'The epochs of a partition.',
+      description: 'List the epochs of a partition.',
       command: '<%= config.bin %> epochs data/payments-0',
     },
     {
-      description: 'The epochs of a whole log directory as JSON.',
+      description: 'List the epochs of a whole log directory as JSON.',
       command: '<%= config.bin %> epochs data --json',
     },
   ]

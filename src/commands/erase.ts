@@ -15,20 +15,20 @@ import { erasureText } from '../render/repair/erasure.ts'
 
 export default class Erase extends PartitionRepairCommand<EraseResult> {
   static override summary = 'Remove particular records, and keep all other offsets.'
-  static override description = `Removes the records that --offset and the filters select, such as a message that crashes its \
-consumers, or the data of one person. A record must meet all that is given; "kafkats read" with the same filters shows \
-the records first. Aborted records and those below the log start are erased too, and transaction markers never are.
+  static override description = `Removes the records that match --offset and all filters, such as a message that \
+crashes its consumers, or the data of one person. Run "kafkats read" with the same filters to see the records \
+first. Aborted records and those below the log start offset are erased too, but transaction markers never are.
 
-The segments that hold such records are rewritten as compaction does it, the active one too. All other records keep their \
-offsets, and the log end, producers, transactions and leader epochs stay. If no record matches, nothing is changed and the \
-exit status is 0.
+The affected segments are rewritten as in compaction, including the active one. All other records keep their \
+offsets, and the log end, producers, transactions and leader epochs are unchanged. If no record matches, nothing is \
+changed and the exit status is 0.
 
-The old segments are kept in a directory kafkats-cut-TIME inside the partition directory, from which "kafkats restore" \
-puts them back. That backup still holds the records; --no-backup keeps none. Brokers do not pass an erasure on, so each \
-replica needs the same command. A topic with tiered storage is refused.`
+The old segments are backed up in kafkats-cut-TIME inside the partition directory, and "kafkats restore" puts them \
+back. That backup still holds the records, unless you give --no-backup. Brokers do not replicate an erasure, so \
+each replica needs the same command. A topic with tiered storage is refused.`
   static override examples = [
     {
-      description: 'What would go with one offset and a range.',
+      description: 'Show what one offset and a range would remove.',
       command: '<%= config.bin %> erase data/orders-0 --offset 17 --offset 40-45 --dry-run',
     },
     {
@@ -38,7 +38,7 @@ replica needs the same command. A topic with tiered storage is refused.`
   ]
   static override flags = {
     offset: Flags.string({
-      summary: 'Only records at these offsets; a range includes both ends. Repeatable.',
+      summary: 'Select only records at these offsets; a range includes both ends. Repeatable.',
       helpValue: 'N[-M][,…]',
       helpGroup: 'FILTER',
       multiple: true,

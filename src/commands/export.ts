@@ -38,21 +38,19 @@ function withOutputHint(error: Error): Error {
 export default class Export extends ReadingCommand<ExportResult | undefined> {
   static override enableJsonFlag = true
   static override summary = 'Write records to a Parquet, CSV, TSV or JSON file.'
-  static override description = `Writes the records of a partition, of all partitions of a log directory in turn, or of a topic of a \
-running cluster. "kafkats import" appends them again with the same keys, values, headers and timestamps.
+  static override description = `Writes the records of a partition, a log directory, or a topic of a running \
+cluster. "kafkats import" appends them again with the same keys, values, headers and timestamps. Without --output \
+the records go to stdout, which does not work for Parquet.
 
-The command writes FILE.partial, and renames it to FILE when it is complete. --resume continues an \
-interrupted export after its last whole record (not Parquet and json), and adds what was appended since to a \
-complete one. Otherwise an existing file is refused, unless --force is given.
+The command writes FILE.partial, and renames it to FILE when it is complete. It refuses an existing file unless you \
+give --force. --resume continues an interrupted CSV, TSV or NDJSON export, or adds new records to a complete one.
 
 CSV and TSV are exact, so a spreadsheet takes a cell such as =1+1 for a formula. The command counts such cells in a \
-note; --escape-formulas makes a file that is safe to open there.
+note, and --escape-formulas makes them safe.
 
-Records of aborted and open transactions are written too, as "kafkats read" prints them, and counted at the \
-end; --isolation read_committed leaves them out.
-
-Without --output the records go to stdout (not Parquet). At a damaged batch the command writes what comes \
-before it, leaves FILE.partial, and exits with status 3; --skip-damaged continues after it.`
+Records of aborted and open transactions are exported too, and counted at the end; --isolation read_committed \
+leaves them out. At a damaged batch the command stops, leaves FILE.partial, and exits with 3. --skip-damaged \
+continues after the damage.`
   static override examples = [
     {
       description: 'Write a table of all records.',

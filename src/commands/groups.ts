@@ -12,31 +12,31 @@ import { type OffsetReset, resetOffsets } from '../operations/groups/reset-offse
 
 export default class Groups extends RootCommand<readonly GroupSummary[] | OffsetReset> {
   static override summary = 'List consumer groups with their lag, or reset their offsets.'
-  static override description = `Reads the groups of a log directory from __consumer_offsets and __share_group_state, as a coordinator does \
-when it starts: classic, consumer, share and streams groups, with members and committed offsets. The lag is the number \
-of offsets between a committed offset and the high watermark of the log beside it, as Kafka's tool counts it; records that a share group \
-has done do not count. Transaction markers and aborted records have offsets too: a lag that holds nothing else is named.
+  static override description = `Lists the classic, consumer, share and streams groups of a log directory, with \
+their members and committed offsets. It reads __consumer_offsets and __share_group_state as a coordinator does at \
+startup. If the node has several log directories, name them all. --group shows one group in detail.
 
-Offsets of deleted topics, offsets that a broker is about to remove for their age, and offsets whose \
-records are gone are named. --group shows one group with its members and partitions. Name all log directories of a node that has several.
+The lag is the high watermark minus the committed offset, as in Kafka's tool; for a share group, completed records \
+do not count. The command points out a lag that consists only of transaction markers or aborted records. It also \
+points out offsets of deleted topics, offsets that are about to expire, and offsets whose records were deleted.
 
---bootstrap-server asks the coordinators of a running cluster instead. They do not tell when an offset was committed.
+--bootstrap-server asks a running cluster instead, which does not report when an offset was committed.
 
---reset-offsets moves the offsets of a group while the broker is stopped, with the options of kafka-consumer-groups.sh. \
-It prints the plan, and writes only with --execute; without that the command is read-only. An offset outside of a log becomes its \
-start or its end. A group whose partition of __consumer_offsets has other replicas is refused, because offsets that are written \
-to one replica are lost when another one leads.`
+--reset-offsets moves a group's offsets while the broker is stopped, with the options of kafka-consumer-groups.sh. \
+It prints the plan, and writes only with --execute; otherwise the command is read-only. An offset outside a log is \
+replaced by the log's start or end. The reset is refused if the group's partition of __consumer_offsets has other \
+replicas, because the new offsets would be lost when another replica leads.`
   static override examples = [
     {
-      description: 'Who reads from this broker, and how far behind.',
+      description: 'List the groups and their lag.',
       command: '<%= config.bin %> groups data',
     },
     {
-      description: 'One group, partition by partition.',
+      description: "Show one group's lag in each partition.",
       command: '<%= config.bin %> groups data --group billing',
     },
     {
-      description: 'What reading a topic again would change; --execute does it.',
+      description: 'Plan to read a topic again; add --execute to do it.',
       command:
         '<%= config.bin %> groups data --group billing --reset-offsets --topic payments --to-earliest',
     },
@@ -99,6 +99,9 @@ function groupNamed(all: readonly GroupSummary[], id: string): GroupSummary {
   if (found !== undefined) return found
   const names = all.slice(0, 10).map(({ groupId }) => shellQuoted(groupId))
   throw new InvalidArgumentError(`there is no group ${id}`, {
-    hint: names.length === 0 ? 'no group ever committed here' : `there are ${names.join(', ')}`,
+    hint:
+      names.length === 0
+        ? 'no group has committed an offset here'
+        : `there are ${names.join(', ')}`,
   })
 }

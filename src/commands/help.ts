@@ -5,14 +5,14 @@ import { KafkatsHelp } from '../cli/help.ts'
 export default class Help extends BaseCommand {
   static override summary = 'Describe a command and its flags.'
   static override description =
-    'The same page as with "<%= config.bin %> COMMAND --help". Without a command it lists all.'
+    'Prints the same page as "<%= config.bin %> COMMAND --help". Without a command, it lists all commands.'
   static override strict = false
   static override examples = [
-    { description: 'All commands, by purpose.', command: '<%= config.bin %> help' },
+    { description: 'List all commands by purpose.', command: '<%= config.bin %> help' },
     { description: 'One command.', command: '<%= config.bin %> help bench write' },
   ]
   static override args = {
-    command: Args.string({ description: 'The words that name it.' }),
+    command: Args.string({ description: 'The name of the command.' }),
   }
 
   override async run(): Promise<void> {

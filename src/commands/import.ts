@@ -24,20 +24,20 @@ export type ImportResult =
 export default class Import extends AppendCommand<ImportResult> {
   static override enableJsonFlag = true
   static override summary = 'Append the records of a Parquet, CSV, TSV or JSON file.'
-  static override description = `Appends what "kafkats export" wrote, with the same timestamps, keys, values and headers; offsets \
-and producers are those of the log that is written. DIR must be named topic-partition; it is \
-created, with parents, if missing. In other tables --key-column and --value-column name \
-the keys and values; without a column of values each row becomes a JSON value. It also reads what \
-"kcat -J", "rpk topic consume" and kafka-console-consumer print. Charset, delimiter, title rows and \
-gzip are recognised, and a note names every guess and every column that is left out.
+  static override description = `Appends the records of a file to a partition. DIR must be named topic-partition, \
+and is created if it is missing. A file from "kafkats export" keeps its timestamps, keys, values and headers, but \
+gets new offsets. The output of "kcat -J", "rpk topic consume" and kafka-console-consumer is read too.
 
-If DIR is a log directory, each record goes back to the partition that it was exported from; with --topic \
-to the partitions of that topic, by key. For one partition choose the records of an export of several \
-with --from-partition, or take all with --merge.
+For other tables, --key-column and --value-column name the keys and values. Without a column of values, each row \
+becomes a JSON value. The charset, delimiter, title rows and gzip are detected, and a note reports every guess and \
+every column that is left out.
 
-With --bootstrap-server and --topic the records go to a running cluster, each to the partition of \
-its key; FILE is then the only argument. If an append is refused, what was accepted before stays \
-and is reported, and the exit status is 1.`
+If DIR is a log directory, each record returns to the partition that it was exported from, or with --topic goes to \
+that topic by its key. To import an export of several partitions into one, choose one with --from-partition or take \
+all with --merge.
+
+With --bootstrap-server and --topic, the records are sent to a running cluster, and FILE is the only argument. If a \
+batch is rejected, earlier batches are kept and reported, and the exit status is 1.`
   static override examples = [
     {
       description: 'Count the records that would be appended.',

@@ -6,13 +6,13 @@ import type { CheckedInfo } from '../operations/summary/info.ts'
 import { infoText } from '../render/summary/info.ts'
 
 export default class Info extends ReadingCommand<CheckedInfo> {
-  static override summary = 'Say what a path is, what is wrong with it, and what to ask next.'
-  static override description = `One screen for any path: a log directory, a partition directory, or one of their files. It says which \
-cluster and which metadata.version the directory belongs to, whether it was closed cleanly, what is in it, and which \
-commands say more.
+  static override summary = 'Summarize a path, and suggest what to run next.'
+  static override description = `Describes a log directory, a partition directory or one of their files on one \
+screen. It shows the cluster and metadata.version, whether the broker was shut down cleanly, what the path holds, \
+and which commands show more.
 
-Up to 64 MiB of logs, in at most 500 partitions, are verified, and the exit status is 3 if they are damaged; of larger ones only what shows at a \
-glance is checked, and "kafkats verify" checks everything. The command is read-only.`
+Up to 64 MiB of logs in at most 500 partitions are verified, and the exit status is 3 if they are damaged. Larger \
+directories get only quick checks; "kafkats verify" checks everything. The command is read-only.`
   static override examples = [
     { description: 'A log directory.', command: '<%= config.bin %> info data' },
     {

@@ -14,20 +14,19 @@ export default class Metadata extends RootCommand<MetadataSummary> {
   static override enableJsonFlag = true
   static override summary =
     'Show the nodes and partitions of a cluster, as its controllers know them.'
-  static override description = `Lists controllers, brokers, and each partition with its leader, leader epoch, replicas and the \
-replicas in sync, from the metadata log of a log directory. The root of any Kafka broker or controller has \
-one: it shows the whole cluster as that node last knew it, also if no node runs any more.
+  static override description = `Lists the controllers, the brokers, and each partition's leader, leader epoch, \
+replicas and in-sync replicas. It reads the metadata log, which the log directory of every broker and controller \
+has. It therefore shows the whole cluster as that node last knew it, even if nothing is running.
 
---bootstrap-controller reads the metadata log of a running cluster from its controllers instead, up to the last \
-record that is committed. --bootstrap-server asks its brokers, which do not tell the names of listeners and the \
-epochs of brokers. The command is read-only.`
+--bootstrap-controller reads the committed metadata log from the controllers of a running cluster instead. \
+--bootstrap-server asks its brokers, which do not report listener names or broker epochs. The command is read-only.`
   static override examples = [
     {
-      description: 'What a stopped broker knew.',
+      description: 'Show what a stopped broker knew.',
       command: '<%= config.bin %> metadata data',
     },
     {
-      description: 'What the controllers of a running cluster know.',
+      description: 'Ask the controllers of a running cluster.',
       command: '<%= config.bin %> metadata --bootstrap-controller kafka.example:9093',
     },
   ]
@@ -35,7 +34,7 @@ epochs of brokers. The command is read-only.`
     root: Args.string({ description: 'A log directory.', ignoreStdin: true }),
   }
   static override flags = {
-    internal: Flags.boolean({ summary: "List Kafka's own topics too." }),
+    internal: Flags.boolean({ summary: "List Kafka's internal topics too." }),
     ...controllerFlags,
   }
 

@@ -10,30 +10,28 @@ import { mirrorText } from '../render/mirror-text.ts'
 export default class Mirror extends BaseCommand<MirrorResult> {
   static override enableJsonFlag = true
   static override summary = 'Copy partitions of a running cluster byte for byte.'
-  static override description = `Copies topics of a cluster into the log directory DIR, which is created if it is missing, and then \
-what is appended, until SIGINT or SIGTERM ends it. It needs the rights of a consumer only. The logs \
-are those of the partitions' leaders: offsets, leader epochs, compression, transactions. Topic ids, \
-settings, and the committed offsets of consumer groups come with them, so "kafkats serve DIR --read-only" \
-serves what the cluster had.
+  static override description = `Copies the topics of a cluster into the log directory DIR, and keeps copying new \
+records until SIGINT or SIGTERM. It needs only the permissions of a consumer. The copies have the offsets, leader \
+epochs, compression and transactions of the leaders' logs. Topic ids, configs and the committed offsets of groups \
+are copied too, so "kafkats serve DIR --read-only" serves what the cluster had.
 
-The same command continues where DIR ends, also after a crash. Like a replica, the copy follows the \
-cluster: records that are deleted there are deleted here. Records that the cluster has lost, as after \
-an unclean leader election, are kept in a directory beside the partition, and so is the copy of a topic that was \
-deleted and created again.`
+Run the same command again to continue, even after a crash. Like a replica, the mirror deletes records that the \
+cluster deletes. If the cluster loses records, as in an unclean leader election, or a topic is deleted and created \
+again, the old copy is kept in a directory beside the partition.`
   static override examples = [
     {
-      description: 'A backup of all topics as they are now.',
+      description: 'Back up all topics as they are now.',
       command: '<%= config.bin %> mirror backup --bootstrap-server kafka.example:9092 --once',
     },
     {
-      description: 'Some topics, at most 20 MiB a second, until interrupted.',
+      description: 'Follow some topics at up to 20 MiB a second, until interrupted.',
       command:
         "<%= config.bin %> mirror copy --bootstrap-server kafka.example:9092 --topic orders --topic 'payments-.*' --rate 20MiB",
     },
   ]
   static override args = {
     dir: Args.string({
-      description: 'The mirror: a new directory, or one of an earlier run.',
+      description: 'A new directory, or the directory of an earlier run.',
       required: true,
       ignoreStdin: true,
     }),
@@ -54,11 +52,11 @@ deleted and created again.`
       multipleNonGreedy: true,
     }),
     internal: Flags.boolean({
-      summary: "Copy Kafka's own topics, too: groups and transactions.",
+      summary: 'Copy the internal topics of groups and transactions too.',
       helpGroup: 'TOPIC',
     }),
     once: Flags.boolean({
-      summary: 'End with the records that are there at the start.',
+      summary: 'Stop after the records that existed when the command started.',
     }),
     rate: sizeFlag({ summary: 'Copy at most SIZE a second.' }),
   }

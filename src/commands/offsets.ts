@@ -23,42 +23,41 @@ interface NamedOffsets extends PartitionOffsets {
 
 export default class Offsets extends PartitionsCommand<PartitionOffsets, NamedOffsets> {
   static override summary = 'Show the log start, the high watermark and the log end.'
-  static override description = `The log start and the high watermark come from the checkpoints of the log directory. A \
-directory outside of a log directory has none: its log starts with its first segment, and its log end is its \
-high watermark. A consumer with read_committed stops at the last stable offset, the first offset \
-of the oldest undecided transaction. With tiered storage the local log start is shown too, and a time is not looked up, \
-because the record may be in remote storage; the exit status is then 1.
+  static override description = `Shows the offsets of each partition, and leaves partitions that were never written \
+to out of the text. The log start offset and the high watermark come from the log directory's checkpoints. A \
+partition outside a log directory has none, so its log starts with its first segment and its high watermark is its \
+log end. A read_committed consumer stops at the last stable offset, which is the first offset of the oldest open \
+transaction. The command is read-only.
 
---timestamp finds the first record at or after a time, as Kafka's ListOffsets does: in the first \
-segment that reaches that time, and in no other. The command is read-only.
+--timestamp finds the first record at or after a time, as Kafka's ListOffsets does. For a topic with tiered \
+storage, the local log start offset is shown too, and a lookup by time exits with 1 because the record may be \
+remote.
 
-Partitions of a log directory that nothing was ever written to are left out of the text.
+--bootstrap-server asks the leaders of a running cluster instead.
 
-With --json a partition directory prints one result; a log directory or several paths print a list of \
-results, each with "partition".
-
---bootstrap-server asks the leaders of a running cluster. With --partition, --json prints one result.`
+With --json, a partition directory or --partition prints one result. A log directory or several paths print a list \
+of results, each with "partition".`
   static override examples = [
     {
-      description: 'The offsets of all partitions of a log directory.',
+      description: 'Show the offsets of all partitions of a log directory.',
       command: '<%= config.bin %> offsets data',
     },
     {
-      description: 'The first record of this year or later.',
+      description: 'Find the first record of this year or later.',
       command: '<%= config.bin %> offsets data/orders-0 --timestamp 2026-01-01 --json',
     },
     {
-      description: 'The newest record, wherever it is.',
+      description: 'Find the record with the largest timestamp.',
       command: '<%= config.bin %> offsets data/orders-0 --timestamp max',
     },
     {
-      description: 'The offsets of a topic of a running cluster.',
+      description: 'Show the offsets of a topic in a running cluster.',
       command: '<%= config.bin %> offsets --bootstrap-server kafka.example:9092 --topic orders',
     },
   ]
   static override args = {
     dir: Args.string({
-      description: 'A partition directory or a log directory; more may follow.',
+      description: 'One or more partition directories or log directories.',
       ignoreStdin: true,
     }),
   }
@@ -103,7 +102,7 @@ results, each with "partition".
         : await this.#ofCluster(connection, flags, flags.timestamp)
     for (const name of unread) {
       this.note(
-        `the last segment of ${name} begins with damage, and its records are not counted; "kafkats verify" tells what is there`,
+        `the last segment of ${name} begins with damage, so its records are not counted; run "kafkats verify" for details`,
       )
     }
     const all = outcomes.filter((outcome) => 'result' in outcome)

@@ -14,15 +14,15 @@ export interface PartitionOfKey {
 export default class PartitionOf extends BaseCommand<PartitionOfKey> {
   static override enableJsonFlag = true
   static override summary = 'Print the partition that producers choose for a key.'
-  static override description = `Kafka's Java producer and most others hash keys with murmur2. librdkafka, and the clients that are \
-built on it, use crc32 by default. The number of partitions matters: if a topic gets more, keys move.`
+  static override description =
+    "Kafka's Java producer and most others hash keys with murmur2. librdkafka, and the clients that are built on it, use crc32 by default. If a topic gets more partitions, keys move to other partitions."
   static override examples = [
     {
-      description: 'Where a key is in a topic with twelve partitions.',
+      description: 'Find the partition of a key in a topic with twelve partitions.',
       command: '<%= config.bin %> partition-of order-1001 --partitions 12',
     },
     {
-      description: 'The same for a client that is built on librdkafka, and a key of four bytes.',
+      description: 'Do the same for a four-byte key and a client that is built on librdkafka.',
       command:
         '<%= config.bin %> partition-of 000003e9 --encoding hex --partitions 12 --partitioner crc32',
     },
@@ -32,18 +32,18 @@ built on it, use crc32 by default. The number of partitions matters: if a topic 
   }
   static override flags = {
     partitions: Flags.integer({
-      summary: 'How many partitions the topic has.',
+      summary: 'The number of partitions that the topic has.',
       helpValue: 'N',
       required: true,
       min: 1,
     }),
     partitioner: Flags.option({
-      summary: 'How the producer chooses.',
+      summary: 'Hash the key with this partitioner.',
       options: ['murmur2', 'crc32'] as const,
       default: 'murmur2' as const,
     })(),
     encoding: Flags.option({
-      summary: 'Encoding of the key.',
+      summary: 'Read the key in this encoding.',
       options: ENCODINGS,
       default: 'utf8' as const,
     })(),

@@ -15,22 +15,21 @@ interface NamedProducers {
 
 export default class Producers extends PartitionsCommand<Result, NamedProducers> {
   static override summary = 'List idempotent and transactional producers.'
-  static override description = `Loads the newest readable producer snapshot and replays the log after it, as a broker \
-does when it starts; without a snapshot the whole log is read. A broker forgets a producer that \
-has written nothing for a day (producer.id.expiration.ms); here all of them are listed. The \
-command is read-only.
+  static override description = `Loads the newest readable producer snapshot and replays the log after it, as a \
+broker does at startup. Without a snapshot it reads the whole log. A broker forgets a producer after \
+producer.id.expiration.ms, but this command lists all of them. It is read-only.
 
-A log directory, or several paths, have a line for each partition with producers.
+For a log directory or several paths, it prints a line for each partition that has producers.
 
-In JSON, -1 means absent: no sequence, no open transaction. A partition directory prints a list of \
-producers; a log directory or several paths print [{partition, producers}].`
+With --json, a partition directory prints a list of producers, and a log directory or several paths print \
+[{partition, producers}]. The value -1 means that there is no sequence or no open transaction.`
   static override examples = [
     {
-      description: 'The producers of a partition.',
+      description: 'List the producers of a partition.',
       command: '<%= config.bin %> producers data/payments-0',
     },
     {
-      description: 'The same as JSON.',
+      description: 'Print the same as JSON.',
       command: '<%= config.bin %> producers data/payments-0 --json',
     },
   ]

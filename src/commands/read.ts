@@ -22,27 +22,24 @@ import { RECORD_FORMATS, recordFormat, type RecordFormat } from '../render/recor
 
 export default class Read extends ReadingCommand {
   static override summary = 'Print the records of a partition.'
-  static override description = `Prints records in offset order from the log start to the log end; in a log directory the log start is \
-that of its checkpoint. PATH may also be a segment (.log), or a log directory for all its partitions. \
-The command only reads, and a broker may be running.
+  static override description = `Prints records in offset order, from the log start offset to the log end. PATH is a \
+partition directory, a .log file, or a log directory. The command is read-only, and a broker may be running. With \
+--bootstrap-server and --topic, it reads from a running cluster.
 
-Text has a line for each record: offset, time, key, value and [header=value], separated by two \
-blanks. A null is ∅, and control characters are escaped. Records of Kafka's internal topics are \
-decoded, in text and ndjson; --decoder none prints their bytes.
+The text output has one line per record, with its offset, time, key, value and [header=value]. A null is shown as \
+∅, and control characters are escaped. Records of Kafka's internal topics are decoded, unless you give --decoder \
+none.
 
-Checksums are checked before records are printed. At a damaged batch the command prints everything \
-before it, then the error, and exits with status 3; --skip-damaged continues after it and reports \
-what was left out. A log that ends inside a batch is damaged too, unless it is being written right \
-now.
+Checksums are checked before records are printed. At a damaged batch the command reports the error and exits with \
+3; --skip-damaged continues and reports what it left out. An incomplete last batch counts as damage unless it is \
+being written.
 
---timestamp and --until-timestamp select records by their time, wherever they are: reading goes on to \
-the log end, or to --until-offset.
+--timestamp and --until-timestamp select records by time, even if timestamps are out of order. Several partitions \
+are printed one after the other, with internal topics last. --merge puts their records in one order, and --follow \
+merges them by time.
 
-Several partitions come one after the other, those of Kafka's own topics last; --merge puts their records in one order, and --follow \
-does so by time. With --bootstrap-server and --topic the records come from a running cluster, and \
-print as those of its directory do.
-
-The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEMPLATE, --json, --from-beginning, --files.`
+The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEMPLATE, --json, --from-beginning, \
+--files.`
   static override examples = [
     {
       description: 'Print all records of a partition.',

@@ -23,27 +23,26 @@ type Result = RepairResult | SalvageResult
 
 export default class Recover extends PartitionsRepairCommand<Result> {
   static override summary = 'Repair a partition as a broker does after a crash.'
-  static override description = `Checks every batch from the recovery point on, cuts the log at the first invalid one, \
-removes what follows, finishes or undoes an interrupted compaction, and rebuilds indexes, leader \
-epochs and producer snapshots. The outcome is, byte for byte, what Kafka 4.1 makes of the directory.
+  static override description = `Checks every batch from the recovery point on, truncates the log at the first \
+invalid one, and removes everything after it. It also finishes or undoes an interrupted compaction, and rebuilds \
+indexes, leader epochs and producer snapshots. The result is byte for byte what Kafka 4.1 would produce.
 
-A broker cuts at the first damaged batch and drops everything after it, valid or not; --dry-run \
-shows what that would be, and in a terminal the command asks before valid records go. What is removed \
-is kept in a directory kafkats-cut-TIME inside the partition directory, with a manifest.json that records the \
-origin of each byte.
+Valid records after the damage are removed too. --dry-run shows which, and in a terminal the command asks first. \
+Everything that is removed is backed up in kafkats-cut-TIME inside the partition directory, and "kafkats restore" \
+puts it back.
 
-If a broker could not load the directory, nothing is changed and the exit status is 3. --salvage FOLDER \
-copies every valid batch, before and after the damage, to a new partition in FOLDER, and reports what \
-is missing; of a log directory it copies the partitions in which verify finds errors or warnings. It only reads the source.
+If a broker could not load the partition, nothing is changed and the exit status is 3. For a log directory, the \
+command also reports anything else that would keep a broker from starting.
 
-Of a log directory it also says what else keeps a broker from starting.
+--salvage DIR leaves the source unchanged. It copies every valid batch, before and after the damage, to a new \
+partition in DIR and reports what is missing. For a log directory, it copies the partitions in which verify finds \
+errors or warnings.
 
-With --json a partition directory prints one result; a log directory or several paths print a list of \
-results. The exit status of a dry run is 3 if something would be cut, \
-removed or rebuilt; what a broker does at every start does not count.`
+With --json, a partition directory prints one result, and a log directory or several paths print a list. A dry run \
+exits with 3 if it finds damage; routine cleanup that a broker does at every startup does not count.`
   static override examples = [
     {
-      description: 'What recovery would cut, and why.',
+      description: 'Show what recovery would truncate, and why.',
       command: '<%= config.bin %> recover data/orders-0 --dry-run',
     },
     {
@@ -60,10 +59,10 @@ removed or rebuilt; what a broker does at every start does not count.`
       summary: "Check from this offset on [default: the log directory's checkpoint, else 0].",
     }),
     salvage: Flags.string({
-      summary: 'Copy the valid batches to new partitions in FOLDER instead.',
+      summary: 'Copy the valid batches to new partitions in DIR instead.',
       description:
-        'FOLDER must be absent or empty; a FOLDER named topic-partition becomes the partition.',
-      helpValue: 'FOLDER',
+        'DIR must be absent or empty; a DIR named topic-partition becomes the partition.',
+      helpValue: 'DIR',
       exclusive: ['backup-dir', 'no-backup', 'accept-loss', 'recovery-point'],
     }),
     ...cutFlags,
@@ -100,7 +99,7 @@ removed or rebuilt; what a broker does at every start does not count.`
     const intact = all.length - targets.length
     if (targets.length === 0) {
       this.note(
-        `nothing was copied, because each partition of ${paths.join(', ')} is intact by itself; what verify reports there is about the log directory. A partition directory that is named is copied in any case`,
+        `nothing was copied, because every partition of ${paths.join(', ')} is intact; the findings of verify concern the log directory itself. To copy an intact partition, name its directory`,
       )
       this.setExitStatus(EXIT.failed)
     } else if (intact > 0) this.note(`intact partitions, not copied: ${intact}`)

@@ -10,12 +10,12 @@ import { redactText } from '../render/copy-text.ts'
 export default class Redact extends BaseCommand<readonly RedactedPartition[]> {
   static override enableJsonFlag = true
   static override summary = 'Copy partitions without their contents, to send them to somebody.'
-  static override description = `Replaces the bytes of keys, values and headers by letters of the same length. Checksums are right, and \
-everything else stays: offsets, times, producers, transactions, file sizes of uncompressed logs, and all \
-damage, so that "verify" finds the same in the copy. Names of topics stay too.
+  static override description = `Replaces the bytes of keys, values and headers with as many letters, and corrects \
+the checksums. Everything else is kept: topic names, offsets, timestamps, producers, transactions, the sizes of \
+uncompressed logs, and all damage. "kafkats verify" therefore finds the same problems in the copy.
 
-The same bytes become the same letters, so that keys can be compared. The letters depend on a secret, \
-which is a new one each time; with the same --secret replicas stay comparable.`
+Equal bytes become equal letters, so keys can still be compared. The letters depend on a secret, which is new for \
+each run. Give the same --secret to keep the copies of two replicas comparable.`
   static override examples = [
     {
       description: 'Copy a damaged partition without its contents.',
@@ -42,7 +42,7 @@ which is a new one each time; with the same --secret replicas stay comparable.`
       helpValue: 'DIR',
       required: true,
     }),
-    secret: Flags.string({ summary: 'Choose letters by this secret.', helpValue: 'TEXT' }),
+    secret: Flags.string({ summary: 'Derive the letters from this secret.', helpValue: 'TEXT' }),
   }
 
   override async run(): Promise<readonly RedactedPartition[]> {

@@ -21,26 +21,24 @@ import type { PartitionError } from '../operations/error-json.ts'
 import { repairEach } from '../operations/repair/each.ts'
 
 export default class Reindex extends PartitionsRepairCommand<RepairResult> {
-  static override summary = 'Rebuild indexes, snapshots and damaged side files.'
-  static override description = `Rebuilds the .index, .timeindex, .txnindex and .snapshot files from the logs and \
-replaces those that differ or are missing. Logs are only read. If a log is damaged, it and its indexes stay as \
-they are, and the command names the one that repairs the log; if nothing else was to be rebuilt, the exit status is 3.
+  static override summary = 'Rebuild indexes, snapshots and damaged checkpoint files.'
+  static override description = `Rebuilds the .index, .timeindex, .txnindex and .snapshot files from the logs, and \
+replaces those that differ or are missing. Logs are only read. If a log is damaged, its indexes are left unchanged \
+and the command tells you how to repair it; the exit status is then 3 unless other files were rebuilt.
 
-Files beside the logs that cannot be read are rebuilt too: leader-epoch-checkpoint from the batches, \
-partition.metadata with the topic id of the metadata log or of another partition of the topic, and the \
-checkpoints of the log directory from its directories and from the lines that are intact, and meta.properties \
-from other log directories of the node that are named, from the metadata log of a single node, or with --node-id \
-and --cluster-id. Ids that contradict what is known are refused. docs/repair.md describes what each of them loses.
+Unreadable checkpoint and metadata files are rebuilt too: leader-epoch-checkpoint, partition.metadata, \
+meta.properties and the log directory's checkpoints. Ids are taken from the metadata log, from other partitions and \
+log directories, or from --topic-id, --node-id and --cluster-id. An id that contradicts the files is refused. \
+docs/repair.md describes what can be lost.
 
-The offset index has an entry about every index.interval.bytes. A broker that was stopped and \
-started in between, or compacted the log, left larger gaps, so its index may be replaced by a \
-denser one although nothing is wrong with it. Pass the topic's settings with --config.
+The offset index gets an entry about every index.interval.bytes. A broker leaves larger gaps after a restart or \
+compaction, so a healthy index may be replaced by a denser one.
 
-With --json a partition directory prints one result; a log directory or several paths print a list of \
-results. The exit status of a dry run is 3 if something would change.`
+With --json, a partition directory prints one result, and a log directory or several paths print a list. A dry run \
+exits with 3 if something would change.`
   static override examples = [
     {
-      description: 'Whether anything is missing or wrong.',
+      description: 'Check whether anything is missing or wrong.',
       command:
         '<%= config.bin %> reindex data/orders-0 --config index.interval.bytes=1024 --dry-run',
     },

@@ -24,19 +24,19 @@ export interface ReportResult {
 
 export default class Report extends BaseCommand<ReportResult> {
   static override summary = 'Draw a partition or a log directory as an HTML page.'
-  static override description = `Writes one page that needs no other file and no network: what verify finds, segments as wide as \
-they are large, how dense their indexes are, leader epochs and transactions on the axis of offsets, records over time; of a \
-log directory also its topics and groups, and how far behind they are.
+  static override description = `Writes one self-contained page. It shows what verify finds, the sizes of segments \
+and the density of their indexes, leader epochs, transactions, and records over time. For a log directory it also \
+shows the topics, and the groups with their lag.
 
-The page names topics, groups, clients and settings. It has no keys and values unless --samples is given. The directory is only \
-read. The exit status is 3 if something is damaged; the page is written all the same.`
+The page reveals the names of topics, groups and clients, and the configs. It has no keys or values unless you give \
+--samples. The directory is only read. If something is damaged, the page is still written and the exit status is 3.`
   static override examples = [
     {
       description: 'One partition.',
       command: '<%= config.bin %> report data/payments-0 --html payments.html',
     },
     {
-      description: 'A whole log directory, with the last three records of each partition.',
+      description: 'Draw a whole log directory, with the last three records of each partition.',
       command: '<%= config.bin %> report data --html root.html --samples 3',
     },
   ]
@@ -52,7 +52,7 @@ read. The exit status is 3 if something is damaged; the page is written all the 
     html: Flags.string({ summary: 'Write the page to FILE.', helpValue: 'FILE', required: true }),
     force: Flags.boolean({ summary: 'Overwrite FILE if it exists.' }),
     samples: Flags.integer({
-      summary: 'Show the last N records of each partition, cut after 200 characters.',
+      summary: 'Show the last N records of each partition, shortened to 200 characters.',
       helpValue: 'N',
       default: 0,
       min: 0,

@@ -7,16 +7,16 @@ import type { RepairResult } from '../operations/repair/result.ts'
 import { repairText } from '../render/repair/result.ts'
 
 export default class Restore extends RepairCommand<RepairResult> {
-  static override summary = 'Undo a repair: put back what a command took away.'
-  static override description = `Commands that cut or remove keep what they take away in a directory kafkats-cut-TIME in the \
-partition directory, or below --backup-dir. This command puts every byte back, so that the partition \
-is as it was before, damage included, and removes the backup.
+  static override summary = 'Undo a repair from its backup.'
+  static override description = `Commands that remove data back it up in a directory named kafkats-cut-TIME, inside \
+the partition directory or below --backup-dir. This command puts every byte back, including any damage, and then \
+removes the backup.
 
-Nothing is changed if the backup is not complete, or if something was written to the partition \
-since: its newest state stays. To undo several commands, begin with the last one.`
+It changes nothing if the backup is incomplete, or if the partition was written to after the repair. To undo \
+several repairs, restore the newest backup first.`
   static override examples = [
     {
-      description: 'Cut a partition, and undo it.',
+      description: 'Truncate a partition, and undo that.',
       command:
         '<%= config.bin %> truncate data/payments-0 --to-offset 300 && <%= config.bin %> restore data/payments-0/kafkats-cut-*',
     },

@@ -9,25 +9,25 @@ import {
 
 export default class Retain extends PartitionRepairCommand<RetentionPass> {
   static override summary = 'Remove the segments that exceed the retention limits.'
-  static override description = `Runs retention once, as a broker does. It removes whole segments from the start of the \
-log: those below the log start, those without which the log still has retention.bytes, and those whose \
-newest record is older than retention.ms. Nothing at or above the high watermark is removed. With \
-cleanup.policy=compact only segments below the log start are removed.
+  static override description = `Runs retention once, as a broker does. It removes whole segments from the start of \
+the log if they lie below the log start offset, exceed retention.bytes, or have no record newer than retention.ms. \
+Nothing at or above the high watermark is removed. With cleanup.policy=compact, only segments below the log start \
+offset are removed.
 
-The limits are those that the metadata log of the log directory has for the topic; --config goes before them. \
-At least one of cleanup.policy, retention.ms and retention.bytes must be known. A limit that is not known does \
-not apply: Kafka's default of seven days would delete data that nobody meant to delete.
+The limits come from the topic's configs in the metadata log, and --config overrides them. At least one of \
+cleanup.policy, retention.ms and retention.bytes must be known. Kafka's default of seven days is not assumed, \
+because it could delete data that you meant to keep.
 
-What is removed is kept in a directory kafkats-cut-TIME inside the partition directory, so no disk space is \
-freed until that directory is deleted; with --no-backup it is freed at once. In a log directory the new log \
-start is written to log-start-offset-checkpoint.`
+The removed segments are backed up in kafkats-cut-TIME inside the partition directory. No disk space is freed until \
+you delete that backup, unless you give --no-backup. In a log directory, the command updates \
+log-start-offset-checkpoint.`
   static override examples = [
     {
-      description: 'What would be removed to keep 100 KB of log.',
+      description: 'Show what would be removed to keep 100 KB of the log.',
       command: '<%= config.bin %> retain data/orders-0 --config retention.bytes=100000 --dry-run',
     },
     {
-      description: 'Remove what is older than a day, by a given clock.',
+      description: 'Remove what is more than a day older than the given time.',
       command:
         '<%= config.bin %> retain data/orders-0 --config retention.ms=86400000 --now 2026-01-02T00:04:00Z',
     },

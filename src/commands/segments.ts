@@ -15,22 +15,22 @@ export interface PartitionSegments {
 
 export default class Segments extends SegmentsCommand<readonly SegmentStats[], PartitionSegments> {
   static override summary = 'List segments with offsets, sizes, times and codecs.'
-  static override description = `Reads the headers of all batches and counts the entries of the offset, time and \
-transaction index, without the slots that a running broker has preallocated. The ratio of a codec \
-is uncompressed by compressed size, of the first 32 MiB that a segment holds of it. The command is \
-read-only. A damaged log is read up to the damage, with exit status 3.
+  static override description = `Reads the headers of all batches, and counts the entries of the offset, time and \
+transaction indexes. The ratio after a codec is the uncompressed size divided by the compressed size, measured on \
+the segment's first 32 MiB. A damaged log is read up to the damage, and the exit status is 3. The command is \
+read-only.
 
-A log directory, or several paths, have a line for each partition that holds anything.
+For a log directory or several paths, it prints a line for each partition that is not empty.
 
-With --json a partition directory or a file prints a list of segments; a log directory or several paths \
-print [{partition, segments}].`
+With --json, a partition directory or a file prints a list of segments, and a log directory or several paths print \
+[{partition, segments}].`
   static override examples = [
     {
-      description: 'The segments of a partition.',
+      description: 'List the segments of a partition.',
       command: '<%= config.bin %> segments data/orders-0',
     },
     {
-      description: 'All partitions of a log directory, as JSON.',
+      description: 'Show all partitions of a log directory as JSON.',
       command: '<%= config.bin %> segments data --json',
     },
   ]

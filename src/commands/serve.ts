@@ -26,58 +26,54 @@ const READABLE_BY_OTHERS = 0o077
 export default class Serve extends BaseCommand {
   static override baseFlags = ReadingCommand.baseFlags
   static override summary = 'Serve a log directory to Kafka clients.'
-  static override description = `Answers Kafka's protocol over the partitions of a directory, which is created if it is \
-missing: produce and fetch, topics, consumer groups, idempotent and transactional producers. Topics, \
-settings and committed offsets are kept in Kafka's own files, so a single-node Kafka can be started on \
-the directory afterwards. docs/serve.md explains its use, and docs/differences.md lists how it differs from Kafka.
+  static override description = `Runs a Kafka broker on a log directory, with topics, consumer groups, and \
+idempotent and transactional producers. Everything is kept in Kafka's own files, so a single-node Kafka can start \
+on the directory afterwards. docs/serve.md explains its use, and docs/differences.md lists how it differs from \
+Kafka.
 
-When it accepts connections, it prints "listening on HOST:PORT" on stdout. SIGTERM, SIGINT and SIGHUP stop it \
-cleanly; a second signal ends it at once. Over a directory that was not closed, a start recovers as a \
-broker does: it cuts each log at the first damage and removes what follows. stderr says what was \
-lost, and a copy of it is kept in the directory of the partition. A start that would lose more than it \
-keeps is refused without --accept-loss, and a directory that is refused keeps every byte. A broker of a \
-cluster is not refused for that, because it fetches the records from the leader again.
+When it is ready, the broker prints "listening on HOST:PORT" on stdout. SIGTERM, SIGINT and SIGHUP shut it down \
+cleanly, and a second signal ends it at once. After a crash it recovers as Kafka does, by truncating each log at \
+the first damage. It reports what was lost and keeps a backup in the partition directory. If more would be lost \
+than kept, a single node changes nothing and exits, unless you give --accept-loss. A broker in a cluster fetches \
+the lost records from the leader.
 
-With --read-only nothing is written and no lock is taken: DIR may be a backup, a copy, a read-only \
-mount, or a directory with some partitions in it. Records up to the high watermark of its checkpoint are \
-served; partitions without one are served to their end, and with --to-end all are.
+With --read-only, nothing is written or locked, so DIR may be a backup or a read-only mount. Records are served up \
+to the checkpointed high watermark, or with --to-end up to the log end.
 
-After "--" comes a command: it runs with the broker's address in KAFKA_BOOTSTRAP_SERVERS and \
-KAFKA_BROKERS, by default on a free port. When it ends, the broker stops, and the exit status is that \
-of the command.
+A command after "--" runs with the broker's address in KAFKA_BOOTSTRAP_SERVERS and KAFKA_BROKERS, by default on a \
+free port. When the command ends, the broker stops and exits with the command's status.
 
-With --brokers it runs a cluster for tests: that many brokers with real replication, and a controller. \
-stderr shows its elections and changes of the ISR, and --control lets a test make brokers fail.
+--brokers runs a cluster for tests, with real replication and a controller. It logs elections and ISR changes, and \
+--control lets a test make brokers fail.
 
-With --config-file the settings come from a server.properties as Kafka reads it: process.roles=broker \
-joins a cluster, process.roles=broker,controller is a node of its own. stderr names what has no effect here.
+--config-file reads a Kafka server.properties. With process.roles=broker the node joins a cluster, and with \
+broker,controller it runs alone. Configs that have no effect are named on stderr.
 
-Only programs on this machine can connect unless --listen names another address. For others, pass \
---sasl-users or --allow-anonymous. The users file has a line name:password for each user, or a SCRAM \
-verifier instead of the password.`
+Only this machine can connect unless --listen names another address, which needs --sasl-users or --allow-anonymous. \
+The users file has one name:password or name:verifier on each line.`
   static override examples = [
     {
-      description: 'A broker for tests, on a free port.',
+      description: 'Start a broker for tests on a free port.',
       command: '<%= config.bin %> serve new --listen 127.0.0.1:0',
     },
     {
-      description: 'A broker with a topic for as long as a command runs.',
+      description: 'Run a broker with one topic for as long as a command runs.',
       command: '<%= config.bin %> serve new --topic orders:3 -- npm test',
     },
     {
-      description: 'Three brokers, which the tests can kill over HTTP.',
+      description: 'Start three brokers, which the tests can kill over HTTP.',
       command: '<%= config.bin %> serve new --brokers 3 --control 127.0.0.1:0 -- pytest',
     },
     {
-      description: 'A backup, for any consumer.',
+      description: 'Serve a backup to consumers.',
       command: '<%= config.bin %> serve data --read-only --listen 127.0.0.1:19092',
     },
     {
-      description: 'With the settings of a Kafka broker.',
+      description: 'Use the config file of a Kafka broker.',
       command: '<%= config.bin %> serve --config-file server.properties',
     },
     {
-      description: 'For other machines, with TLS and users.',
+      description: 'Serve other machines, with TLS and users.',
       command:
         '<%= config.bin %> serve /srv/kafka --listen 0.0.0.0:9093 --advertise kafka.example:9093 --tls-cert cert.pem --tls-key key.pem --sasl-users users',
     },
@@ -85,7 +81,7 @@ verifier instead of the password.`
   static override args = {
     dir: Args.string({
       description:
-        'A log directory: a directory of partition directories, which is created if it is missing. A --config-file can name it.',
+        'The log directory, which is created if it is missing. A --config-file can name it instead.',
       ignoreStdin: true,
     }),
   }

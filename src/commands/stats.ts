@@ -21,26 +21,25 @@ interface Log {
 
 export default class Stats extends SegmentsCommand<PartitionStats, PartitionStats> {
   static override summary = 'Summarize sizes, codecs, keys, producers and times.'
-  static override description = `Decodes every record and sums up: sizes of batches, records, keys and values with bars, \
-what each codec saves, the most frequent keys, the number of different keys and producers, and the time span. More than \
-50,000 different keys are counted by HyperLogLog, with an error of about 1 %, and marked as \
-approximate. The command is read-only. A damaged log is summed up to the damage, with exit status 3.
+  static override description = `Decodes every record and summarizes the sizes of batches, records, keys and values. \
+It also shows what each codec saves, the most frequent keys, the numbers of distinct keys and producers, and the \
+time span. Above 50,000 distinct keys, their number is an estimate with an error of about 1%. A damaged log is \
+summarized up to the damage, and the exit status is 3. The command is read-only.
 
-With --json a partition directory or a file prints one result; a log directory or several paths print a \
-list of results.`
+With --json, a partition directory or a file prints one result, and a log directory or several paths print a list.`
   static override examples = [
     {
       description: 'One partition.',
       command: '<%= config.bin %> stats data/orders-0',
     },
     {
-      description: 'All partitions of a log directory, as JSON.',
+      description: 'Show all partitions of a log directory as JSON.',
       command: '<%= config.bin %> stats data --json',
     },
   ]
   static override flags = {
     threads: Flags.integer({
-      summary: 'Use N threads, a segment each [default: one for each core from 64 MiB, else 1].',
+      summary: 'Use N threads [default: one per core for 64 MiB or more, otherwise 1].',
       helpValue: 'N',
       min: 1,
       max: 256,

@@ -13,18 +13,16 @@ import { TRANSFER_METHODS } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
 
 export default class Stream extends BaseCommand<StreamResult | undefined> {
-  static override summary = "Send a partition's batches as they are."
-  static override description = `Sends the raw bytes of a partition's segments in order, from the batch that holds the offset to \
-the log end, and closes the connection. The command does not check the bytes: their reader checks \
-the checksums. It only reads, and a broker may be running.
+  static override summary = "Send a partition's raw batches to a socket or stdout."
+  static override description = `Sends the raw bytes of a partition's segments, from the batch that holds the offset \
+to the log end, and then closes the connection. Checksums are left for the receiver to check. The command is \
+read-only, and a broker may be running.
 
-On Linux a socket gets the bytes by sendfile, from a thread of its own and without a copy through \
-this process. Elsewhere, to stdout, and below 256 KiB, where that is faster, they are copied. A line \
-on stderr names the method.
+On Linux, 256 KiB or more go to a socket by sendfile. Otherwise the bytes are copied. A line on stderr names the \
+method.
 
-The exit status is 1 if nobody listens or the reader closes the connection too early, and 3 if the \
-log is damaged after what was sent. A log that ends inside a batch is damaged too, unless it is \
-being written right now.`
+The exit status is 1 if nothing listens or the receiver closes the connection early, and 3 if the log is damaged. \
+An incomplete last batch counts as damage unless it is being written.`
   static override examples = [
     {
       description: 'Send a partition to a port.',
@@ -58,7 +56,8 @@ being written right now.`
       parse: (text) => Promise.resolve(parseStartOffset(text)),
     })(),
     'max-bytes': sizeFlag({
-      summary: 'Stop after SIZE, as a fetch does: it may cut the last batch, but not the first.',
+      summary:
+        'Stop after SIZE bytes. As in a fetch, the last batch may be incomplete, but never the first.',
       helpGroup: 'RANGE',
     }),
     method: Flags.option({
@@ -75,7 +74,7 @@ being written right now.`
       throw new InvalidArgumentError('--json and --to - cannot share stdout')
     }
     if (to.kind === 'stdout' && method === 'sendfile') {
-      throw new InvalidArgumentError('--method sendfile needs a socket; stdout gets a copy')
+      throw new InvalidArgumentError('--method sendfile needs a socket, and cannot write to stdout')
     }
     const { partition, segment } = streamTargetOf(args.path)
     this.noteDamage([args.path])

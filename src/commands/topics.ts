@@ -7,31 +7,30 @@ import { topicsText } from '../render/summary/topics.ts'
 
 export default class Topics extends RootCommand<readonly ListedTopic[]> {
   static override summary =
-    'List the topics of a log directory or a cluster, with sizes and settings.'
-  static override description = `A row for each topic: partitions, records, bytes, segments, the latest leader epoch, and the \
-times of its first and last batch. Settings are those that were set and differ from Kafka's \
-defaults; they and the number of partitions in the cluster come from the metadata log of the root, if it has one.
+    'List the topics of a log directory or a cluster, with sizes and configs.'
+  static override description = `Shows each topic's partitions, records, bytes, segments, latest leader epoch, and \
+the times of its first and last batch. It also shows the configs that differ from Kafka's defaults, which come from \
+the metadata log. The command is read-only.
 
-Records are counted by the headers of all batches, from the log start on and without control records. --fast reads no logs and leaves them out. The \
-command is read-only.
+Records are counted from the batch headers, without control records and those below the log start offset. --fast \
+skips that count.
 
-Name all log directories of a node that has several. Partitions that the metadata log has and these directories lack \
-are named on stderr, and so are stray ones. Of a topic with tiered storage, records and bytes are the local ones, and the offsets \
-that are only in remote storage are counted apart.
+If the node has several log directories, name them all. Absent and stray partitions are named on stderr. For a \
+topic with tiered storage, the records and bytes are the local ones, and the remote offsets are counted separately.
 
---bootstrap-server asks a running cluster, for the figures of the partitions' leaders. Brokers do not tell segments. The smallest \
-topics, up to 64 MiB together, are fetched and counted; of the others the offsets are counted, and marked with ~.`
+--bootstrap-server asks the leaders of a running cluster, which do not report segments. The smallest topics, up to \
+64 MiB together, are fetched and counted. For the others, the number of offsets is shown with a ~.`
   static override examples = [
     {
-      description: 'The topics of a broker.',
+      description: 'List the topics of a broker.',
       command: '<%= config.bin %> topics data',
     },
     {
-      description: 'With those that Kafka keeps for itself, as JSON.',
+      description: "Include Kafka's internal topics, and print JSON.",
       command: '<%= config.bin %> topics data --internal --json',
     },
     {
-      description: 'The topics of a running cluster.',
+      description: 'List the topics of a running cluster.',
       command: '<%= config.bin %> topics --bootstrap-server kafka.example:9092',
     },
   ]
@@ -44,7 +43,7 @@ topics, up to 64 MiB together, are fetched and counted; of the others the offset
     }),
   }
   static override flags = {
-    internal: Flags.boolean({ summary: "List Kafka's own topics too." }),
+    internal: Flags.boolean({ summary: "List Kafka's internal topics too." }),
     fast: Flags.boolean({ summary: 'Do not count records.' }),
     ...summaryFlags,
   }

@@ -40,30 +40,29 @@ interface NamedResult extends Result {
 }
 
 export default class Transactions extends PartitionsCommand<Result, NamedResult> {
-  static override summary = 'List transactions, and what holds the last stable offset.'
-  static override description = `A consumer with read_committed stops at the last stable offset: the first offset of \
-the oldest undecided transaction. The first line names that transaction and how long it has been \
-open.
+  static override summary = 'List transactions, and show which one blocks consumers.'
+  static override description = `A read_committed consumer stops at the last stable offset, which is the first \
+offset of the oldest open transaction. The first line names that transaction and when it began.
 
-A log directory has a line for each partition that is held back, and the transactional ids that its \
-__transaction_state knows; --all lists the transactions of every partition that has any.
+For a log directory, the command prints a line for each blocked partition, and the transactional ids in \
+__transaction_state. --all lists the transactions of every partition.
 
-Open transactions come from the producer state, completed ones from a walk over the whole log. \
-Markers that end no transaction are left out. The command is read-only.
+Open transactions come from the producer state, and completed ones from a scan of the whole log. Markers that end \
+no transaction are ignored. The command is read-only.
 
-With --json a partition directory prints one result with all completed transactions; a log directory or \
-several paths print a list of results, each with "partition".`
+With --json, a partition directory prints one result with all completed transactions. A log directory or several \
+paths print a list of results, each with "partition".`
   static override examples = [
     {
-      description: 'What is open, and what holds readers up.',
+      description: 'Show the open transactions, and which one blocks consumers.',
       command: '<%= config.bin %> transactions data/payments-0',
     },
     {
-      description: 'All transactions that were ever completed.',
+      description: 'List all completed transactions.',
       command: '<%= config.bin %> transactions data/payments-0 --all',
     },
     {
-      description: 'The same as JSON.',
+      description: 'Print the same as JSON.',
       command: '<%= config.bin %> transactions data/payments-0 --json',
     },
   ]

@@ -7,27 +7,24 @@ import type { RepairResult } from '../operations/repair/result.ts'
 import { truncatePartition, type TruncateGoal } from '../operations/repair/truncate.ts'
 
 export default class Truncate extends PartitionRepairCommand<RepairResult> {
-  static override summary = 'Cut the end of a partition, or move its start.'
-  static override description = `--to-offset N removes everything from offset N on, as Kafka's truncateTo does: a batch \
-that contains N is removed as a whole. --to-epoch E keeps everything up to the end of leader epoch E, \
-as a follower does with the answer of its leader, and removes later records. --before-offset N makes \
-the log start at N, as kafka-delete-records does.
+  static override summary = 'Remove the end of a partition, or raise its start offset.'
+  static override description = `--to-offset N removes everything from offset N on, including the whole batch that \
+contains N. --to-epoch E keeps everything up to the end of leader epoch E, as a follower does when it reconciles \
+with its leader. --before-offset N raises the log start offset to N, as kafka-delete-records.sh does.
 
-In the log directory of a broker, --before-offset only writes the new start to \
-log-start-offset-checkpoint; retention removes the segments below it later. A directory outside of a log directory \
-has no such checkpoint: whole segments below N are removed, and the log starts with the segment that \
-contains N.
+In a log directory, --before-offset only updates log-start-offset-checkpoint, and retention removes the segments \
+later. A partition outside a log directory has no such checkpoint, so whole segments below N are removed, and the \
+log starts with the segment that contains N.
 
-What is removed is kept in a directory kafkats-cut-TIME inside the partition directory, with a \
-manifest.json that records the origin of each byte. A directory that was not closed is recovered first, \
-as a broker would do.`
+Everything that is removed is backed up in kafkats-cut-TIME inside the partition directory, and "kafkats restore" \
+puts it back. A partition that was not shut down cleanly is recovered first.`
   static override examples = [
     {
-      description: 'What would be removed from offset 300 on.',
+      description: 'Show what would be removed from offset 300 on.',
       command: '<%= config.bin %> truncate data/payments-0 --to-offset 300 --dry-run',
     },
     {
-      description: 'Cut back to the end of leader epoch 2.',
+      description: 'Truncate to the end of leader epoch 2.',
       command: '<%= config.bin %> truncate data/payments-0 --to-epoch 2',
     },
     {

@@ -15,26 +15,25 @@ import { verify, type VerifyResult } from '../operations/library/verify.ts'
 import { diskFileSystem, isDataRoot } from '../storage/index.ts'
 
 export default class Verify extends ReadingCommand<VerifyResult> {
-  static override summary = 'Check bytes, checksums and all relations between files.'
-  static override description = `Reads each log once and checks its indexes, snapshots, transaction indexes, leader \
-epochs and the checkpoints of the log directory against it. It continues after damage to report what is \
-lost. The command is read-only.
+  static override summary = 'Check logs, indexes and checkpoints for damage.'
+  static override description = `Reads each log once, and checks its indexes, snapshots, leader epochs and the log \
+directory's checkpoints against it. It continues after damage, so that it can report what is lost. The command is \
+read-only.
 
-PATH is a partition directory, a file in one, or a log directory; several may be given. Findings are errors \
-(bytes or records are lost or contradict each other), warnings (what recovery would rebuild or cut) \
-and infos (legal leftovers; several of a kind are one line). The exit status is 3 if a finding is at least as severe as --fail-on. \
-docs/verify.md lists all findings.`
+A fatal finding keeps a broker from starting. An error means that records are lost or contradict each other. A \
+warning is something that recovery would rebuild or truncate, and an info is harmless. The exit status is 3 if a \
+finding is at least as severe as --fail-on. docs/verify.md lists all findings.`
   static override examples = [
     {
       description: 'One partition.',
       command: '<%= config.bin %> verify data/payments-0',
     },
     {
-      description: 'A whole log directory, every record decoded, as JSON.',
+      description: 'Check a whole log directory, decode every record, and print JSON.',
       command: '<%= config.bin %> verify data --deep --json',
     },
     {
-      description: 'A finding on each line; status 3 for warnings too.',
+      description: 'Print one finding per line, and exit with 3 for warnings too.',
       command: '<%= config.bin %> verify data/payments-0 --format ndjson --fail-on warning',
     },
   ]
@@ -42,7 +41,7 @@ docs/verify.md lists all findings.`
   static override strict = false
   static override args = {
     path: Args.string({
-      description: 'A partition directory, a file in one, or a log directory; more may follow.',
+      description: 'One or more partition directories, files in them, or log directories.',
       required: true,
       ignoreStdin: true,
     }),
@@ -50,24 +49,24 @@ docs/verify.md lists all findings.`
   static override flags = {
     deep: Flags.boolean({ summary: 'Decompress and decode every record too.' }),
     'fail-on': Flags.option({
-      summary: 'Lowest severity that ends with exit status 3.',
+      summary: 'Exit with status 3 for findings of this severity or worse.',
       options: ['error', 'warning'] as const,
       default: 'error' as const,
     })(),
     'min-severity': Flags.option({
-      summary: 'Lowest severity that is printed; the exit status does not depend on it.',
+      summary: 'Print only findings of this severity or worse; the exit status is not affected.',
       options: ['fatal', 'error', 'warning', 'info'] as const,
       default: 'info' as const,
     })(),
     format: Flags.option({
-      summary: 'Print text, or a finding on each line.',
+      summary: 'Print text, or one JSON finding per line.',
       options: ['text', 'ndjson'] as const,
       default: 'text' as const,
       exclusive: ['json'],
     })(),
     threads: Flags.integer({
       summary:
-        'Use N threads [default: one for each core from 2 GiB, or 64 MiB with --deep, else 1].',
+        'Use N threads [default: one per core for 2 GiB or more, or 64 MiB with --deep; otherwise 1].',
       helpValue: 'N',
       min: 1,
       max: 256,

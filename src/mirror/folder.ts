@@ -231,7 +231,7 @@ function ensureMirrorOf(root: string, clusterId: string): void {
   if (found?.clusterId === clusterId) return
   if (found !== undefined) {
     throw new InvalidArgumentError(
-      `${root} mirrors the cluster ${found.clusterId}, and this one is ${clusterId}`,
+      `${root} is a mirror of the cluster ${found.clusterId}, but the brokers belong to the cluster ${clusterId}`,
       { file: root, hint: 'name another directory for this cluster' },
     )
   }

@@ -123,7 +123,9 @@ class Selection {
         throw new InvalidArgumentError(`"${wanted}" is not a regular expression: ${fault}`)
       }
       if (catalog.topics.get(wanted)?.isInternal === true && !this.internal) {
-        throw new InvalidArgumentError(`${wanted} is copied with --internal only`)
+        throw new InvalidArgumentError(
+          `${wanted} is an internal topic, which is copied only with --internal`,
+        )
       }
       const found = await this.#namesOf(wanted, catalog)
       if (found.length > 0 || wanted === '.*') continue
@@ -297,7 +299,7 @@ class Mirroring {
     )
     const topics = selected.map((topic) => ({ ...topic, settings: settings.get(topic.name) }))
     for (const { name, aside, why } of this.#folder.update(topics)) {
-      this.#note(`${name} was set aside as ${aside}: ${why}`)
+      this.#note(`${name} was renamed to ${aside}: ${why}`)
     }
     this.#place(selected)
     // Before the records: what a group has committed must not lie after the end of the copy.

@@ -58,18 +58,18 @@ export const REINDEX: Cure = {
   by: 'reindex',
 }
 const CUT: Cure = {
-  hint: '"kafkats recover" cuts it, as a broker does after a crash',
+  hint: '"kafkats recover" truncates the log there, as a broker does after a crash',
   by: 'recover',
 }
 const NEXT_START: Cure = {
-  hint: 'the next start of the broker, or "kafkats recover", removes it',
+  hint: 'the broker removes it at its next startup, and so does "kafkats recover"',
   by: 'recover',
 }
 /** What to do about a log start beyond the log end. */
-export const WITHOUT_LOG_START = `remove the line of the partition from ${LOG_START_OFFSET_CHECKPOINT_NAME}, and lower the count in its second line`
+export const WITHOUT_LOG_START = `remove the partition's line from ${LOG_START_OFFSET_CHECKPOINT_NAME}, and lower the count in the file's second line`
 const FROM_REPLICA: Cure = { hint: FROM_REPLICA_HINT, by: 'replica' }
 const PERMISSION_HINT =
-  'give it the owner and the permissions that its neighbours have, or run this as a user who may read it'
+  'give it the same owner and permissions as the files beside it, or run this command as a user who may read it'
 /** What to do about a damaged snapshot of the metadata. */
 export const FROM_CONTROLLER_HINT =
   'copy the newest .checkpoint file from another controller; without one, "kafkats adopt" makes a new log directory of the partitions'
@@ -96,14 +96,14 @@ export const FINDING_KINDS = {
   'L13-attributes': warning(),
   'L13-unknown-codec': error(FROM_REPLICA),
   'L14-epoch-decreased': warning(
-    '"kafkats recover --salvage FOLDER" writes a copy with the right epoch',
+    '"kafkats recover --salvage DIR" writes a copy with the right epoch',
   ),
   'L14-no-epoch': info(),
   'L15-producer-fields': error(),
   'L16-sequence-gap': warning(),
   'L16-producer-epoch': error(),
   'L17-not-transactional': error(
-    'a broker cannot load this log; "kafkats recover --salvage FOLDER" keeps what can be read',
+    'a broker cannot load this log; "kafkats recover --salvage DIR" keeps what can be read',
   ),
   'L18-control-batch': error(FROM_REPLICA),
   'L19-coordinator-epoch': info(),
@@ -113,7 +113,7 @@ export const FINDING_KINDS = {
   'L23-far-timestamp': info(),
   'I1-index-missing': warning(REINDEX),
   'I1-orphan-index': warning(NEXT_START),
-  'I1-log-missing': error('bring back the .log from a replica or a backup'),
+  'I1-log-missing': error('restore the .log file from a replica or a backup'),
   'I2-partial-entry': warning(REINDEX),
   'I3-zero-tail': warning(REINDEX),
   'I3-preallocated': info(),
@@ -161,7 +161,7 @@ export const FINDING_KINDS = {
   'N4-unfinished-swap': warning(RECOVER),
   'N5-file-name': warning(),
   'N5-unknown-file': info(),
-  'N5-not-followed': warning('verify what it leads to by its own path'),
+  'N5-not-followed': warning('run verify on the target of the link'),
   'N5-unreadable': error(),
   'N6-foreign-name': fatal('move it out of the directory'),
   'N7-segment-name': error(),
@@ -171,7 +171,7 @@ export const FINDING_KINDS = {
   'P1-not-loaded': fatal(),
   'P2-recovery-removes': error(FROM_REPLICA),
   'P3-hidden-records': error({
-    hint: '"kafkats recover" brings them back, if no broker has written since',
+    hint: '"kafkats recover" makes the records visible again, unless a broker has written to the log since',
     by: 'recover',
   }),
   'P4-lost-end': error(FROM_REPLICA),
@@ -179,17 +179,17 @@ export const FINDING_KINDS = {
     hint: '"kafkats reindex" rebuilds the index; do it before a broker starts',
     by: 'reindex',
   }),
-  'P6-cut-in-batch': warning('if no other replica has them, they are lost'),
+  'P6-cut-in-batch': warning('the records are lost unless another replica has them'),
   'K1-recovery-point': warning('a broker lowers it to the log end'),
   'K2-log-start': error(
     `a broker would delete the whole log: before it starts, ${WITHOUT_LOG_START}`,
   ),
   'K3-log-start': info(),
-  'K4-high-watermark': info('a broker clamps it'),
-  'K5-cleaner-offset': info('a broker starts at the log start instead'),
+  'K4-high-watermark': info('a broker moves it back into the log'),
+  'K5-cleaner-offset': info('the log cleaner begins at the log start offset instead'),
   'K6-format': fatal('"kafkats reindex" rebuilds it'),
   'K6-not-read': warning('"kafkats reindex" rebuilds it'),
-  'K6-number': warning('a broker ignores the whole file, and reads all logs again'),
+  'K6-number': warning('a broker ignores the whole file, and so reads all logs again'),
   'K6-unknown-partition': info(),
   'K8-metadata-missing': warning(),
   'K8-metadata-format': warning(),
@@ -198,7 +198,7 @@ export const FINDING_KINDS = {
   'K9-not-clean': warning(),
   'K10-meta-properties': fatal(),
   'K11-stray-folder': fatal(
-    'move it out of the log directory, or name a directory in it in log.dirs',
+    'move it out of the log directory, or point log.dirs at a subdirectory',
   ),
   'K12-modified-in-future': info(),
   'K13-set-aside': info(),
@@ -207,7 +207,7 @@ export const FINDING_KINDS = {
     'compare the two with "kafkats diff", and move the one that is behind out of the log directory',
   ),
   'K16-quorum-state': fatal(
-    'restore it from a backup; of a cluster with a single node it can be removed',
+    'restore the file from a backup; if the cluster has a single node, you can remove it',
   ),
   'K17-bootstrap': fatal('remove the file: only the first start of a new cluster needs it'),
   'K18-metadata-start': fatal(FROM_CONTROLLER_HINT),
@@ -218,7 +218,7 @@ export const FINDING_KINDS = {
   'K23-metadata-gap': error(),
   'K24-not-in-metadata': error(),
   'K25-partition-not-there': info(),
-  'K26-partition-lost': error('bring the directory back from a backup before a broker starts'),
+  'K26-partition-lost': error('restore the directory from a backup before a broker starts'),
   'K27-foreign-metadata': error(),
   'K28-expired': info(EXPIRY_HINT),
   'K29-remote-not-checked': info(REMOTE_HINT),
@@ -226,7 +226,7 @@ export const FINDING_KINDS = {
   'R1-remote-gap': error(),
   'R2-damaged-object': error(),
   'R3-unused-objects': info(
-    'they cost money and are not read; delete them only after a check against a current log directory',
+    'they take up storage but are never read; delete them only after checking against a current log directory',
   ),
 } as const satisfies Readonly<Record<string, Kind>>
 
@@ -390,7 +390,7 @@ export function reportMacOsFiles(reporter: FindingReporter, dir: string, count: 
   reporter.report(
     'N10-macos-files',
     { file: dir },
-    `a broker does not start with ${count === 1 ? 'a file' : `${count} files`} of macOS, named like those of a log after "._"`,
+    `a broker does not start with ${count === 1 ? 'a file' : `${count} files`} that macOS added, with names that begin with "._"`,
     removeMacOsFilesHint(dir),
   )
 }

@@ -63,7 +63,7 @@ export function readRequestStart(
   }
   const api = apiByKey(frame.readInt16BE(0))
   if (api === undefined) {
-    throw new MalformedMessageError(`there is no api with key ${frame.readInt16BE(0)}`)
+    throw new MalformedMessageError(`there is no API with key ${frame.readInt16BE(0)}`)
   }
   const header = readHeader(reader, requestHeaderVersion(api, frame.readInt16BE(2)))
   return { api, header, reader }

@@ -60,7 +60,7 @@ export abstract class BatchView {
     const { sizeInBytes } = this
     if (this.buffer.length < sizeInBytes) {
       throw new InvalidRecordError(
-        `only ${this.buffer.length} of the batch's ${sizeInBytes} bytes are at hand`,
+        `only ${this.buffer.length} of the batch's ${sizeInBytes} bytes are available`,
         this.place,
       )
     }

@@ -48,7 +48,7 @@ function checkedSize(buffer: Buffer, at: number, file: string | undefined): numb
   const place = { file, position: at, offset: buffer.readBigInt64BE(at + OFFSET_POSITION) }
   if (size < MIN_SIZE_FIELD) {
     throw new CorruptBatchError(
-      `a batch has size field ${size}, at least ${MIN_SIZE_FIELD} is needed`,
+      `a batch has size field ${size}, but the minimum is ${MIN_SIZE_FIELD}`,
       place,
     )
   }

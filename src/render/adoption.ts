@@ -39,7 +39,7 @@ export function adoptionText({ topics, partitions }: ShownAdoption, width: numbe
   const kept = topics.filter(({ config, existed }) => !existed && config['retention.ms'] === '-1')
   const notes = [
     ...partitions.flatMap(({ partition, lost, recordsRemoved }) => [
-      ...lost.map((what) => `Recovery cut the copy of ${partition}: ${what}`),
+      ...lost.map((what) => `Recovery truncated the copy of ${partition}: ${what}`),
       ...(recordsRemoved === 0
         ? []
         : [`The copy of ${partition} lacks ${plural(recordsRemoved, 'valid record')} after that.`]),
@@ -47,12 +47,12 @@ export function adoptionText({ topics, partitions }: ShownAdoption, width: numbe
     ...(unknown === 0
       ? []
       : [
-          `The settings of ${plural(unknown, 'topic')} are unknown; only compaction was recognized. Set the others before producers and consumers need them. Users, quotas and access control lists did not come along either.`,
+          `The configs of ${plural(unknown, 'topic')} are unknown, and only compaction was recognized. Set the other configs before clients depend on them. Users, quotas and ACLs were not copied either.`,
         ]),
     ...(kept.length === 0
       ? []
       : [
-          `Retention is off for ${plural(kept.length, 'topic')}: set retention.ms when old records may go.`,
+          `Retention is off for ${plural(kept.length, 'topic')}. Set retention.ms when old records may be deleted.`,
         ]),
   ]
   return [table, '', ...notes.map((note) => wrap(note, width))].join('\n')

@@ -203,10 +203,10 @@ function startVerdict(
     return ''
   }
   const isLossy = findings.some(({ severity }) => severity === 'error')
-  if (isLossy) return 'A broker starts on this, but may lose records.'
+  if (isLossy) return 'A broker can start on this log directory, but it may lose records.'
   return hasMetadata
-    ? 'A broker starts on this.'
-    : 'A broker starts on this, if its metadata log is elsewhere.'
+    ? 'A broker can start on this log directory.'
+    : 'A broker can start on this log directory if its metadata log is in another one.'
 }
 
 /** What the verdict does not cover, and what a broker does that is no matter of damage, one sentence each. */
@@ -250,7 +250,8 @@ export function verdictOf(counts: Readonly<Record<PrintedFinding['severity'], nu
   ]
     .filter((part) => part !== undefined)
     .join(', ')
-  if (fatal > 0) return { words: 'A broker does not start on this', severity: 'fatal', counted }
+  if (fatal > 0)
+    return { words: 'A broker cannot start on this log directory', severity: 'fatal', counted }
   if (error > 0) return { words: 'Damaged', severity: 'error', counted }
   if (warning > 0) return { words: 'Needs recovery', severity: 'warning', counted }
   return { words: 'Intact', severity: 'info', counted }

@@ -30,7 +30,7 @@ export function openedLines(
   const opened = readOnly
     ? 'read-only, opened'
     : recovered
-      ? 'no clean stop before, recovered'
+      ? 'not shut down cleanly, recovered'
       : 'opened'
   const lines: OpenedLine[] = []
   const add = (level: OpenedLine['level'], texts: readonly string[]): void => {

@@ -76,7 +76,7 @@ export function* tarEntries(read: ReadTar, name: string): Generator<TarEntry, vo
 
 export function cutOffError(name: string, entry?: string): CorruptObjectError {
   return new CorruptObjectError(
-    `${name} is cut off${entry === undefined ? '' : ` inside ${entry}`}`,
+    `${name} is truncated${entry === undefined ? '' : ` inside ${entry}`}`,
     {
       file: name,
       hint: 'copy the archive again',

@@ -136,7 +136,7 @@ export class Utf8Converter {
   *#checked(bytes: Buffer): Generator<Buffer, void, void> {
     const end = isUtf8(bytes) ? undefined : findLine(bytes, (line) => !isUtf8(line))
     yield bytes.subarray(0, end)
-    if (end !== undefined) throw new CharsetError('it is not UTF-8, which the text as a whole is')
+    if (end !== undefined) throw new CharsetError('it is not UTF-8, although the earlier lines are')
   }
 
   *#decoded(bytes: Buffer, isLast: boolean): Generator<Buffer, void, void> {
@@ -152,7 +152,7 @@ export class Utf8Converter {
       throw new CharsetError(`from here on there are bytes that are not ${name}`, { cause })
     }
     yield Buffer.from(text)
-    if (end !== undefined) throw new CharsetError('it is UTF-8, but a line before it is not')
+    if (end !== undefined) throw new CharsetError('it is UTF-8, but an earlier line is not')
   }
 }
 

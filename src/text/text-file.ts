@@ -70,7 +70,7 @@ function unzipped(bytes: Buffer, path: string): Buffer {
   try {
     return gunzipSync(bytes, { maxOutputLength: MAX_SMALL_FILE_BYTES })
   } catch (cause) {
-    const message = `${path} is compressed with gzip and cannot be unpacked: ${messageOf(cause)}`
+    const message = `${path} is compressed with gzip and cannot be decompressed: ${messageOf(cause)}`
     throw new InvalidArgumentError(message, { file: path, cause })
   }
 }

@@ -40,7 +40,7 @@ export class RemoteKeys {
     const given = this.#keys.get(keyId)
     if (given === undefined) {
       const others =
-        this.#keys.size === 0 ? '' : `; given is only ${[...this.#keys.keys()].join(', ')}`
+        this.#keys.size === 0 ? '' : `; the given keys are ${[...this.#keys.keys()].join(', ')}`
       throw new StoreError(
         `${object} is encrypted with the key ${keyId}, which is missing${others}`,
         {

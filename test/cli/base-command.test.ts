@@ -170,7 +170,7 @@ describe('BaseCommand', () => {
     [['--kind', 'c'], 'Error: Expected --kind=c to be one of: a, b\n'],
     [
       ['--size', '5XB'],
-      'Error: --size: "5XB" is not a size: give bytes, or such as 64KiB or 1GiB\n',
+      'Error: --size: "5XB" is not a size: give a number of bytes, or a size such as 64KiB or 1GiB\n',
     ],
   ])('wrong usage %j is status 2', async (argv, message) => {
     const { stdout, stderr, exitStatus } = await run(argv)
@@ -184,7 +184,8 @@ describe('BaseCommand', () => {
     expect(JSON.parse(stdout)).toEqual({
       error: {
         code: 'KAFKATS_INVALID_ARGUMENT',
-        message: '--size: "x" is not a size: give bytes, or such as 64KiB or 1GiB',
+        message:
+          '--size: "x" is not a size: give a number of bytes, or a size such as 64KiB or 1GiB',
         hint: 'see "kafkats probe --help"',
       },
     })

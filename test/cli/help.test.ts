@@ -152,6 +152,6 @@ describe('the page of every command', () => {
     expect(append).toBeDefined()
     if (append === undefined) return
     const page = (await pageOf(append)).replace(/\n +/g, ' ')
-    expect(page).toContain('Encoding of keys and values as text [default: utf8].')
+    expect(page).toContain('Represent keys and values in this text encoding [default: utf8].')
   })
 })

@@ -21,7 +21,7 @@ const DAMAGED = join(FIXTURES, 'damaged/flip-mid-segment/before/ledger-0')
 it('damage that ends read or export names the flag that continues after it', async () => {
   for (const command of [Read, Export]) {
     const { stderr, exitStatus } = await runCommand(command, [DAMAGED])
-    expect(stderr).toContain('--skip-damaged continues after it')
+    expect(stderr).toContain('give --skip-damaged to continue after the damage')
     expect(exitStatus).toBe(3)
   }
 })
@@ -37,7 +37,7 @@ it.each([
 })
 
 it.each([
-  [Read, 'orders-none', 'it is a topic: name the directories of its partitions, '],
+  [Read, 'orders-none', 'that is a topic: name its partition directories, as in '],
   [Read, 'nothing', 'name a partition directory, '],
   [Export, 'orders.parquet', '--output '],
 ])(
@@ -51,14 +51,14 @@ it.each([
 )
 
 it.each([
-  [Groups, '"--bootstrap-server localhost:9092" asks a running cluster'],
+  [Groups, 'to ask a running cluster, give "--bootstrap-server localhost:9092"'],
   [
     Verify,
-    'this command reads the directory of a broker, which may be running; "kafkats mirror DIR --bootstrap-server localhost:9092 --once" ',
+    'this command reads a broker\'s log directory, even while the broker runs; to copy a cluster into a directory, run "kafkats mirror DIR --bootstrap-server localhost:9092 --once"',
   ],
-  [Info, 'this command reads the directory of a broker, '],
-  [Read, '"--bootstrap-server localhost:9092 --topic NAME" '],
-  [Metadata, '"--bootstrap-controller HOST:PORT" asks the controllers '],
+  [Info, "this command reads a broker's log directory, "],
+  [Read, 'to read a topic of a running cluster, give "--bootstrap-server localhost:9092 --topic NAME"'],
+  [Metadata, 'to ask a running cluster, give --bootstrap-controller HOST:PORT'],
 ])('the error for the address of a broker says what takes it: %o', async (command, hint) => {
   const { stderr, exitStatus } = await runCommand(command, ['localhost:9092'])
   expect(stderr).toContain(`localhost:9092: no such file or directory\nHint: ${hint}`)
@@ -74,7 +74,7 @@ it.each([
   const path = join(FIXTURES, 'broker-4.1.0/keyed-0')
   for (const command of [Read, Export]) {
     const { stdout, stderr, exitStatus } = await runCommand(command, [path, ...flags])
-    expect(stderr).toContain(name === undefined ? '' : `Note: nothing is selected: ${name} is not`)
+    expect(stderr).toContain(name === undefined ? '' : `Note: the range is empty: ${name} is exclusive`)
     if (name === undefined) expect(stderr).toBe('')
     else expect(stdout).toBe('')
     expect(exitStatus).toBe(0)
@@ -112,5 +112,5 @@ it('a second broker on a directory is led to --read-only', async () => {
   cpSync(join(FIXTURES, 'cases/zeroed-first-segment'), dir, { recursive: true })
   await using broker = await startBroker({ dir, acceptLoss: true })
   const { stderr } = await runCommand(Serve, [broker.logs.root, '--listen', '127.0.0.1:0'])
-  expect(stderr).toContain('serve the directory beside it with --read-only')
+  expect(stderr).toContain('serve the directory with --read-only')
 })

@@ -34,7 +34,7 @@ test.each([
   ['assign orders', 'Unexpected argument: orders\nHint: see "kafkats assign --help"'],
   ['bench write orders', 'Unexpected argument: orders\nHint: see "kafkats bench write --help"'],
   ['completion bash now', 'Unexpected argument: now\nHint: see "kafkats completion bash --help"'],
-  ['serve', 'there is no directory to serve\nHint: name one'],
+  ['serve', 'there is no directory to serve\nHint: name a directory'],
   ['diff', 'A is missing (A partition directory, or a log directory); B is missing ('],
   ['assign', '--members is missing; --topic is missing\n'],
   ['bench orders', 'bench orders is not a kafkats command'],

@@ -141,5 +141,5 @@ test.each([true, false])('what recovery truncates is reported; it is kept: %s', 
     .filter((entry) => entry.isFile() && entry.parentPath.includes('kafkats-cut-'))
     .map((entry) => readFileSync(join(entry.parentPath, entry.name)))
   expect(copies.some((bytes) => bytes.includes(before.subarray(before.length / 3)))).toBe(backup)
-  expect(losses.join().includes('a copy is in')).toBe(backup)
+  expect(losses.join().includes('a backup is in')).toBe(backup)
 })

@@ -140,7 +140,7 @@ test('a further listener can be open to everybody, if that is intended', async (
   const controller = await MiniController.start()
   const open = { name: 'OPEN', host: '0.0.0.0', port: 0, advertised: { host: 'a', port: 1 } }
   const refused = started(controller, 2, { clientListeners: [open] })
-  await expect(refused).rejects.toThrow('others can reach 0.0.0.0 without authentication')
+  await expect(refused).rejects.toThrow('other machines could reach 0.0.0.0 without authentication')
   await started(controller, 2, { clientListeners: [{ ...open, allowAnonymous: true }] })
   expect(controller.registrations).toMatchObject([{ listeners: [{}, { name: 'OPEN' }] }])
 })
@@ -151,7 +151,7 @@ test('refuses to start with half of what a protocol needs', async () => {
   const refusals: [Partial<ClusterBrokerOptions>, string][] = [
     [{ tls: certificate }, 'the connections to the other brokers need TLS, too'],
     [{ credentials: { tlsCa } }, 'this one has no certificate'],
-    [{ sasl: { users: [] } }, 'this broker has to log in to the others, too'],
+    [{ sasl: { users: [] } }, 'this broker must also authenticate to the other brokers'],
   ]
   for (const [options, message] of refusals) {
     await expect(started(controller, 2, options)).rejects.toThrow(message)

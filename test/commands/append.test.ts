@@ -517,7 +517,9 @@ describe('a failure before anything is accepted', () => {
     const dir = newDir()
     const run = await append(dir, ['--input', 'ndjson'], '{"value":"a"}\n{"vlaue":"b"}\n')
     expect(run.exitStatus).toBe(1)
-    expect(run.stderr).toContain('line 2: "vlaue" is not a field of a record; is "value" meant?')
+    expect(run.stderr).toContain(
+      'line 2: "vlaue" is not a field of a record; did you mean "value"?',
+    )
     expect(await values(dir)).toEqual(['a'])
   })
 })
@@ -667,7 +669,7 @@ describe('in a log directory', () => {
     writeFileSync(log, bytes)
     rmSync(join(dir, SEGMENT.replace('.log', '.index')))
     const run = await append(dir, [], 'd\n')
-    expect(run.stderr).toContain('Note: what was cut is kept in ')
+    expect(run.stderr).toContain('Note: a backup of what was truncated is in ')
     expect(readdirSync(dir).some((name) => name.startsWith('kafkats-cut-'))).toBe(true)
     expect(existsSync(join(path, '.kafka_cleanshutdown'))).toBe(true)
   })
@@ -712,7 +714,7 @@ describe('a symbolic link', () => {
     appendFileSync(join(target, SEGMENT), 'torn')
     const cut = await append(link, ['--follow-links'], 'b\n')
     expect(cut).toMatchObject({ exitStatus: 0 })
-    expect(cut.stderr).toContain('what was cut is kept in')
+    expect(cut.stderr).toContain('a backup of what was truncated is in')
     expect(await values(link)).toEqual(['a', 'b'])
     const into = await runCommand(Import, [link, '--format', 'csv'], { stdin: 'value\nc\n' })
     expect(into.exitStatus).toBe(2)
@@ -733,7 +735,7 @@ test('damage that opening must cut is kept, and a file that is not a log is refu
   expect(run.exitStatus).toBe(0)
   expect(await values(dir)).toEqual(['a', 'd'])
   const backup = readdirSync(dir).find((name) => name.startsWith('kafkats-cut-')) ?? ''
-  expect(run.stderr).toContain(`Note: what was cut is kept in ${join(dir, backup)}`)
+  expect(run.stderr).toContain(`Note: a backup of what was truncated is in ${join(dir, backup)}`)
   expect(readFileSync(join(dir, backup, `${SEGMENT}.from-${from}`))).toEqual(bytes.subarray(from))
 
   const other = newDir()

@@ -359,8 +359,8 @@ describe('bench --compare', () => {
       ['unclean', 1.5],
     ])
     const talk = [
-      'write batches, none, fsync never is in A alone',
-      'open none, no-indexes is in B alone',
+      'write batches, none, fsync never is only in A',
+      'open none, no-indexes is only in B',
     ]
     expect(json.stderr.trimEnd().split('\n')).toEqual(talk)
     const text = await runCommand(Bench, ['--compare', a, b])

@@ -43,9 +43,9 @@ describe('zeros, or a torn end, in a segment that is not the last', () => {
     expect(run.exitStatus).toBe(3)
     expect(run.stdout).toContain(lost)
     expect(run.stdout).toContain(removed)
-    expect(run.stdout).toContain(`"kafkats recover ${shellQuoted(dir)} --salvage FOLDER"`)
+    expect(run.stdout).toContain(`"kafkats recover ${shellQuoted(dir)} --salvage DIR"`)
     const plan = await runCommand(Recover, [dir, '--dry-run'])
-    expect(plan.stdout).toMatch(/\d+ valid records would go/)
+    expect(plan.stdout).toMatch(/\d+ valid records would be lost/)
   })
 
   it.each(['first-zero', 'mid-zero', 'mid-tail', 'mid-torn'])(
@@ -54,7 +54,7 @@ describe('zeros, or a torn end, in a segment that is not the last', () => {
       const dir = join(cases, '01-zero-middle-segment', name, 'orders-0')
       const log = join(dir, `${name === 'first-zero' ? 0 : 50}`.padStart(20, '0') + '.log')
       for (const run of [await runCommand(Read, [dir]), await runCommand(Dump, [log])]) {
-        expect(run.stderr).toContain(`"kafkats recover ${shellQuoted(dir)} --salvage FOLDER"`)
+        expect(run.stderr).toContain(`"kafkats recover ${shellQuoted(dir)} --salvage DIR"`)
         expect(run.exitStatus).toBe(3)
       }
     },
@@ -85,7 +85,7 @@ describe('a log directory on which a broker does not start', () => {
     const run = await runCommand(Verify, [join(cases, '02-broker-does-not-start', name)])
     expect(run.exitStatus).toBe(3)
     expect(run.stdout).toContain(`fatal ${code}`)
-    expect(run.stdout).toContain('A broker does not start on this')
+    expect(run.stdout).toContain('A broker cannot start on this log directory')
   })
 
   it('is named by recover, which repairs only the partitions', async () => {
@@ -152,7 +152,7 @@ describe('a log directory on which a broker does not start', () => {
     expect(run.stdout).toContain('error K19-shared-topic-id')
     const salvage = ['--salvage', join(temporaryFolder(), 'saved')]
     const { stderr } = await runCommand(Recover, [root, ...salvage])
-    expect(stderr).toContain('what verify reports there is about the log directory')
+    expect(stderr).toContain('the findings of verify concern the log directory')
   })
 })
 
@@ -226,7 +226,7 @@ it('a time index with unused entries makes a segment old, and that is said', asy
   const dir = join(root, 'orders-0')
   const run = await runCommand(Retain, [dir, ...limits, ...now, '--dry-run'])
   expect(run.stdout).toContain(
-    'its time index ends with 1970-01-01T00:00:00.000Z, which a broker goes by, though its newest record, at offset 199, is of 2026-01-01',
+    'a broker uses the last time in its time index, 1970-01-01T00:00:00.000Z, although its newest record, at offset 199, has timestamp 2026-01-01',
   )
   expect((await runCommand(Verify, [root])).stdout).toContain(
     'retention takes the newest record for one of 1970, and deletes the segment',

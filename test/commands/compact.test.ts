@@ -119,8 +119,8 @@ describe('a pass', () => {
     const run = await runCommand(Compact, [dir, ...POLICY])
     expect(run.exitStatus).toBe(0)
     expect(run.stdout).toContain('Nothing to clean: the log is clean up to offset 0')
-    expect(run.stdout).toContain('in the active segment, which is never cleaned')
-    expect(run.stdout.split('\n')[0]).toContain('Settings: cleanup.policy=compact')
+    expect(run.stdout).toContain('in the active segment, which is never compacted')
+    expect(run.stdout.split('\n')[0]).toContain('Configs: cleanup.policy=compact')
   })
 })
 

@@ -76,7 +76,7 @@ it('a marker of a clean stop stays if a broker could not recover the log without
   const { stdout } = await runCommand(Verify, [root])
   const [, hint] = /K9-not-clean.*\n.*\n +Hint: (.*)/.exec(stdout) ?? []
   expect(hint).toBe(
-    `"kafkats recover ${shellQuoted(join(root, 't-0'))} --salvage FOLDER" copies the valid batches to a new directory`,
+    `"kafkats recover ${shellQuoted(join(root, 't-0'))} --salvage DIR" copies the valid batches to a new directory`,
   )
 })
 
@@ -98,8 +98,8 @@ it('what a start would lose reaches clients in the way that its refusal names', 
     () => undefined,
     (error: unknown) => error as KafkatsError,
   )
-  expect(refusal?.hint).toContain(`"kafkats recover ${shellQuoted(root)} --salvage FOLDER"`)
-  expect(refusal?.hint).toContain('"kafkats serve FOLDER --read-only"')
+  expect(refusal?.hint).toContain(`"kafkats recover ${shellQuoted(root)} --salvage DIR"`)
+  expect(refusal?.hint).toContain('"kafkats serve DIR --read-only"')
   const folder = join(temporaryFolder(), 'saved')
   expect((await runCommand(Recover, [root, '--salvage', folder])).exitStatus).toBe(0)
   const broker = await startBroker({ dir: folder, readOnly: true, port: 0 })

@@ -150,7 +150,7 @@ describe('what other tools print', () => {
 
 test.each([
   ['PK\x03\x04', 'a ZIP archive or a workbook'],
-  [gzipSync('key,value\n').subarray(0, 15), 'gzip and cannot be unpacked'],
+  [gzipSync('key,value\n').subarray(0, 15), 'gzip and cannot be decompressed'],
   [`{"a":${'['.repeat(MAX_JSON_DEPTH)}`, 'line 1: its JSON is nested more than 1000 levels'],
 ])('import names why it does not read %j', async (stdin, cause) => {
   expect(await written(Import, [], stdin)).toEqual({

@@ -73,6 +73,6 @@ it('fits 80 columns', async () => {
 
 it('transactional ids are those of the coordinator', async () => {
   const run = await runCommand(Transactions, [ROOT])
-  expect(run.stdout).toContain('No transaction holds back a reader')
+  expect(run.stdout).toContain('No transaction blocks read_committed consumers')
   expect(run.stdout).toMatch(/pay-1 +9 +123 +CompleteCommit/)
 })

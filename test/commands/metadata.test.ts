@@ -88,7 +88,7 @@ it('notes what a newer Kafka wrote', async () => {
 it.each([
   [
     'version=1\ncluster.id=abc\nnode.id=4\n',
-    ': it belongs to broker 4 of a cluster, which leaves it to the controllers',
+    ': it belongs to broker 4 of a cluster whose controllers keep that log',
     '"kafkats metadata --bootstrap-controller HOST:PORT" asks ',
   ],
   [

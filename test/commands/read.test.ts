@@ -514,8 +514,8 @@ describe('-f', () => {
     })
     expect(found).toEqual([0n, 1n, 2n, 0n, 1n])
     expect(run.stderr).toBe(
-      `Note: ${dir} is gone; waiting until it is there again\n` +
-        `Note: ${dir} is there again; reading continues at offset 0\n`,
+      `Note: ${dir} is gone; waiting until it exists again\n` +
+        `Note: ${dir} exists again; reading continues at offset 0\n`,
     )
   })
 

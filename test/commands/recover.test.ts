@@ -58,12 +58,12 @@ describe('recover', () => {
     expect(run.stdout.replaceAll(dir, 'ledger-0')).toMatchInlineSnapshot(`
       "ledger-0: offsets 0 to 317, 3 segments
 
-        00000000000000000318.log: cut at byte 0: the last batch is not complete (454 bytes)
+        00000000000000000318.log: truncated at byte 0: the last batch is not complete (454 bytes)
 
       Files that would change:
-        00000000000000000318.index      cut        1024 -> 0 bytes
-        00000000000000000318.log        cut        454 -> 0 bytes
-        00000000000000000318.timeindex  cut        1020 -> 0 bytes
+        00000000000000000318.index      truncated  1024 -> 0 bytes
+        00000000000000000318.log        truncated  454 -> 0 bytes
+        00000000000000000318.timeindex  truncated  1020 -> 0 bytes
 
       Nothing was touched. 454 bytes of the log would be removed.
       "
@@ -151,13 +151,13 @@ describe('recover', () => {
     const flags = ['--dry-run', '--config', 'index.interval.bytes=1024', ...NOW]
     const kept = await runCommand(Recover, [root, ...flags])
     expect(kept.stdout).toContain('leader-epoch-checkpoint  rewritten  15 -> 8 bytes')
-    expect(kept.stdout).toContain('This is no damage: a broker does it at every start.')
-    expect(kept.stdout).toMatch(/\n2 partitions: 2 without files to cut or rebuild\n$/)
+    expect(kept.stdout).toContain('This is not damage. A broker does the same at every startup.')
+    expect(kept.stdout).toMatch(/\n2 partitions: 2 without files to truncate or rebuild\n$/)
     expect(kept.exitStatus).toBe(0)
     cpSync(damaged('flip-mid-segment'), join(root, 'ledger-0'), { recursive: true })
     const cut = await runCommand(Recover, [root, ...flags])
     expect(cut.stdout).toMatch(
-      /\n3 partitions: 1 with files to cut or rebuild, 2 without\. 135 valid records would go\n$/,
+      /\n3 partitions: 1 with files to truncate or rebuild, 2 without\. 135 valid records would be lost\n$/,
     )
     expect(cut.exitStatus).toBe(3)
   })
@@ -362,7 +362,7 @@ describe('recover --salvage', () => {
     const source = damaged('missing-middle-log')
     const folder = join(temporaryFolder(), 'salvaged')
     const run = await runCommand(Recover, [source, '--salvage', folder, '--dry-run'])
-    expect(run.stdout).toContain('the file is missing, there is only its index')
+    expect(run.stdout).toContain('the file is missing, and only its index is left')
     expect(run.stdout).toContain('160 to 317')
     expect(readdirSync(join(folder, '..'))).toEqual([])
   })

@@ -112,7 +112,7 @@ describe('nothing is changed', () => {
     const before = folderBytes(dir)
     const run = await runCommand(Restore, [backupIn(dir)])
     expect(run).toMatchObject({ stdout: '', exitStatus: 1 })
-    expect(run.stderr).toContain('was written to since')
+    expect(run.stderr).toContain('was written to after')
     expect(folderBytes(dir)).toEqual(before)
   })
 

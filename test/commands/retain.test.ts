@@ -45,7 +45,9 @@ describe('retention', () => {
     const result = await retain([dir, ...config({ 'retention.bytes': limit }), ...NOW])
     expect(result).toMatchObject({ segmentsRemoved: 1, bytesRemoved: first, logEndOffset: 2000 })
     expect(logsIn(dir)).toEqual([...sizes.keys()].slice(1))
-    expect(result.findings[0]?.message).toBe(`the log has retention.bytes=${limit} without it`)
+    expect(result.findings[0]?.message).toBe(
+      `deleted by size: the remaining segments hold at least retention.bytes=${limit}`,
+    )
   })
 
   it('by age removes the segments whose newest record is older', async () => {
@@ -172,7 +174,7 @@ it('prints the settings first', async () => {
   const dir = copyFixture(ORDERS)
   const run = await runCommand(Retain, [dir, ...config({ 'retention.bytes': 1e9 }), '--no-backup'])
   expect(run.stdout.split('\n')[0]).toBe(
-    'Settings: cleanup.policy=delete (not given), retention.ms=-1 (not given), retention.bytes=1000000000',
+    'Configs: cleanup.policy=delete (not given), retention.ms=-1 (not given), retention.bytes=1000000000',
   )
 })
 
@@ -182,7 +184,7 @@ describe('a dry run by age', () => {
     [1767225600000n, 'older than retention.ms', 1],
     [1767225600000000n, 'it looks like microseconds, not milliseconds), in the future', 0],
     [1767225600000000000n, 'it looks like nanoseconds, not milliseconds), in the future', 0],
-    [1796000000000n, 'is of 2026-11-30T00:53:20.000Z', 0],
+    [1796000000000n, 'has timestamp 2026-11-30T00:53:20.000Z', 0],
   ])('names the record that decides: %s', async (timestamp, reason, removed) => {
     const dir = join(temporaryFolder(), 'orders-0')
     // Brokers up to 3.5 took any timestamp.

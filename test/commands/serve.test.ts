@@ -100,7 +100,7 @@ describe('kafkats serve', () => {
       client.socket.write(Buffer.from('0000000a03e70000000000010000', 'hex'))
       expect(await client.receive()).toBeUndefined()
     })
-    expect(run.stderr).toMatch(/^127\.0\.0\.1:\d+: there is no api with key 999$/m)
+    expect(run.stderr).toMatch(/^127\.0\.0\.1:\d+: there is no API with key 999$/m)
   })
 
   it('reports which logs are offline, and serves the others', async () => {
@@ -121,7 +121,9 @@ describe('kafkats serve', () => {
     const broker = await startBroker({ dir, topics: { orders: {} } })
     await broker.close()
     unlinkSync(join(dir, '.kafka_cleanshutdown'))
-    expect((await served([dir])).stderr).toMatch(/1 partition; no clean stop before, recovered in /)
+    expect((await served([dir])).stderr).toMatch(
+      /1 partition; not shut down cleanly, recovered in /,
+    )
   })
 
   it('serves a copy of a directory without writing, up to its high watermark', async () => {
@@ -155,7 +157,9 @@ describe('kafkats serve', () => {
     const run = await served(['--config-file', file, '--topic', 'orders'], async (port) => {
       expect(await topicsOf(port)).toEqual(['orders'])
     })
-    expect(run.stderr).toContain(`${file}: kafkats has no use for num.io.threads\n`)
+    expect(run.stderr).toContain(
+      `${file}: these configs have no effect in kafkats: num.io.threads\n`,
+    )
     expect(run.stderr).toContain(`${dir}: 1 topic, 3 partitions; `)
     expect(readFileSync(join(dir, 'meta.properties'), 'latin1')).toContain('node.id=7\n')
     const other = await runCommand(Serve, ['--config-file', file, '--node-id', '8'])
@@ -163,7 +167,7 @@ describe('kafkats serve', () => {
     expect(other.stderr).toContain('belongs to node 7, not to node 8')
     writeFileSync(file, lines.join('\n').replace(',controller', ''))
     const member = await runCommand(Serve, ['--config-file', file, '--read-only'])
-    expect(member.stderr).toContain('--read-only is not for a broker of a cluster')
+    expect(member.stderr).toContain('--read-only cannot be used for a broker in a cluster')
     const controllers = ['--bootstrap-controller', '127.0.0.1:1', '--controller-protocol', 'SSL']
     const secured = await runCommand(Serve, ['--config-file', file, ...controllers])
     expect(secured.stderr).toContain('SSL needs --tls-ca')
@@ -250,9 +254,9 @@ describe('kafkats serve refuses', () => {
     [
       'a setting that no broker has',
       ['--broker-config', 'nope=1'],
-      'does not know the broker setting nope',
+      'does not know the broker config nope',
     ],
-    ['a setting that no topic has', ['--config', 'nope=1'], 'nope is not a topic setting'],
+    ['a setting that no topic has', ['--config', 'nope=1'], 'nope is not a Kafka topic config'],
     ['a key without a certificate', ['--tls-key', users], '--tls-cert'],
     [
       'a certificate that is none',

@@ -195,7 +195,7 @@ describe('reindex of a log directory', () => {
     const { stderr, exitStatus } = await runCommand(Reindex, [root, ...ids])
     expect({ stderr, exitStatus }).toEqual({ stderr: '', exitStatus: 0 })
     expect(readFileSync(path, 'utf8')).toMatch(/^node\.id=1\n.*\n.*\ncluster.id=OhB/m)
-    expect(await fatal()).toContain('A broker starts on this')
+    expect(await fatal()).toContain('A broker can start on this log directory')
   })
 
   test('writes a missing partition.metadata, without which a broker sets the directory aside', async () => {
@@ -250,7 +250,7 @@ describe('reindex refuses an id that cannot be right, and changes nothing', () =
 
   test.each([
     ['OhBtE3USSg6', 'it is not a topic id'],
-    ['AAAAAAAAAAAAAAAAAAAAAA', 'it stands for a topic without an id'],
+    ['AAAAAAAAAAAAAAAAAAAAAA', 'that value is reserved for topics without an id'],
     ['AAAAAAAAAAAAAAAAAAAAAQ', 'topic __cluster_metadata has it'],
   ])('of a topic: %s', async (id, message) => {
     const root = copyRoot('keyed-0', 'meta.properties')
@@ -311,7 +311,7 @@ test('a missing partition.metadata whose topic id nothing names leads to command
   const command = `"kafkats reindex ${shellQuoted(join(root, 'keyed-0'))} --topic-id ID" writes it`
   expect((await runCommand(Verify, [root])).stdout).toContain(command)
   const run = await runCommand(Reindex, [root])
-  expect(run.stdout).toContain('partition.metadata: it stays missing')
+  expect(run.stdout).toContain('partition.metadata: the file stays missing')
   expect(run.stdout).toContain(command)
   const given = [join(root, 'keyed-0'), '--topic-id', 'OhBtE3USSg6flJqCxqDQDw']
   expect((await runCommand(Reindex, given)).exitStatus).toBe(0)
@@ -325,7 +325,7 @@ test('verify asks only for ids that meta.properties no longer names', async () =
     'version=1\nnode.id=1\ncluster.id=OhBtE3USSg6flJqCxqDQDw\ndirectory.id=AAAAAAAAAAAAAAAAAAAAAA\n',
   )
   const { stdout } = await runCommand(Verify, [root])
-  expect(stdout).toContain(`"kafkats reindex ${shellQuoted(root)}" writes it anew`)
+  expect(stdout).toContain(`"kafkats reindex ${shellQuoted(root)}" rebuilds it`)
   expect((await runCommand(Reindex, [root])).exitStatus).toBe(0)
 })
 

@@ -147,7 +147,7 @@ describe('to a socket', () => {
       })
       const run = await runCommand(Stream, [largePartition(12), '--to', to, '--method', method])
       expect(run.exitStatus).toBe(1)
-      expect(run.stderr).toMatch(/^Error: the reader has gone/)
+      expect(run.stderr).toMatch(/^Error: the receiver closed the connection/)
     },
   )
 })

@@ -122,7 +122,7 @@ describe('topics', () => {
     expect(others).toEqual([])
     expect(keyed).toMatchObject({ partitions: 2, partitionsOfCluster: null, settings: null })
     expect(keyed?.records).toBeNull()
-    expect((await runCommand(Topics, [root])).stdout).toContain('settings are not known')
+    expect((await runCommand(Topics, [root])).stdout).toContain('configs are not known')
   })
 
   it('are listed without an id if no directory has one that can be read', async () => {

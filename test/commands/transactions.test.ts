@@ -158,7 +158,7 @@ describe('completed transactions', () => {
   it('may be none', async () => {
     const run = await runCommand(Transactions, [join(FIXTURES, 'legacy/v1-gzip-0')])
     expect(run.stdout).toMatchInlineSnapshot(`
-      "Last stable offset 200: the log end, nothing holds it back.
+      "Last stable offset 200: this is the log end, so no transaction is open.
 
       No open transactions.
 

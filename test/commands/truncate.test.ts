@@ -67,7 +67,7 @@ describe('--to-offset', () => {
     const result = resultOf(run)
     expect(result.logEndOffset).toBeLessThan(1501)
     expect(result.findings).toMatchObject([
-      { message: expect.stringContaining('goes as a whole') as string },
+      { message: expect.stringContaining('is removed as a whole') as string },
     ])
     const log = Log.open(dir, { readOnly: true })
     expect(Number(log.logEndOffset)).toBe(result.logEndOffset)
@@ -77,7 +77,7 @@ describe('--to-offset', () => {
   it('cuts nothing at the log end', async () => {
     const dir = copyFixture('broker-4.1.0/orders-none-0')
     const run = await runCommand(Truncate, [dir, '--to-offset', '9999', ...NOW])
-    expect(run.stdout).toContain('the log ends at 2000: there is nothing to cut')
+    expect(run.stdout).toContain('the log ends at 2000, so there is nothing to truncate')
     expect(run.exitStatus).toBe(0)
   })
 
@@ -192,13 +192,13 @@ describe('usage', () => {
     expect(run.stdout.replaceAll(folder, 'trimmed-0')).toMatchInlineSnapshot(`
       "trimmed-0: offsets 137 to 395 (last was 399), 7 segments
 
-        trimmed-0: the log ends at 396: a batch that reaches offset 399 goes as a whole
+        trimmed-0: the log ends at 396, because the batch that contains offset 399 is removed as a whole
 
       Files that would change:
         recovery-point-offset-checkpoint  rewritten  276 bytes
         replication-offset-checkpoint     rewritten  276 bytes
-        00000000000000000378.log          cut        2764 -> 2272 bytes
-        00000000000000000378.timeindex    cut        36 -> 24 bytes
+        00000000000000000378.log          truncated  2764 -> 2272 bytes
+        00000000000000000378.timeindex    truncated  36 -> 24 bytes
         00000000000000000396.snapshot     new        56 bytes
         00000000000000000400.snapshot     removed    56 bytes
         leader-epoch-checkpoint           rewritten  16 -> 10 bytes

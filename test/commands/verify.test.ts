@@ -73,12 +73,12 @@ describe('verify', () => {
       "damaged/flip-mid-segment/before/ledger-0/00000000000000000160.log
         error L4-crc-mismatch at byte 846, offset 175
           crc differs: stored 0x63abe430, computed 0xf157b25a, in a batch of 166 bytes; offsets 175 to 179 are lost
-          Hint: first copy the segment from a replica or a backup, or all that can be read with "kafkats recover damaged/flip-mid-segment/before/ledger-0 --salvage FOLDER"
+          Hint: restore the segment from a replica or a backup, or copy all that can be read with "kafkats recover damaged/flip-mid-segment/before/ledger-0 --salvage DIR"
 
       damaged/flip-mid-segment/before/ledger-0
         error P2-recovery-removes at offset 175
           "kafkats recover", and a broker after a crash, would end the log at offset 175 and remove 148 offsets, among them 135 valid records
-          Hint: first copy the segment from a replica or a backup, or all that can be read with "kafkats recover damaged/flip-mid-segment/before/ledger-0 --salvage FOLDER"
+          Hint: restore the segment from a replica or a backup, or copy all that can be read with "kafkats recover damaged/flip-mid-segment/before/ledger-0 --salvage DIR"
 
       info I3-preallocated, 2 times
           128 unused entries end the file, which is being written, or was when its writer died, first in damaged/flip-mid-segment/before/ledger-0/00000000000000000318.index
@@ -100,7 +100,7 @@ describe('verify', () => {
   it('says of a log directory whether a broker starts on it', async () => {
     const { stdout, exitStatus } = await runCommand(Verify, [join(FIXTURES, 'broker-4.1.0')])
     expect(stdout).toMatch(
-      /\nIntact \(\d+ notes\)\nA broker starts on this\.\nAbout 30 seconds after its start, a broker deletes all records of .*\.\n$/,
+      /\nIntact \(\d+ notes\)\nA broker can start on this log directory\.\nAbout 30 seconds after its start, a broker deletes all records of .*\.\n$/,
     )
     expect(exitStatus).toBe(0)
     // A directory of copied partitions has no meta.properties, without which none starts.
@@ -129,7 +129,7 @@ describe('verify', () => {
       position: 0,
       offset: 318,
       message: '454 bytes (0 to 453) at the end are an incomplete batch',
-      hint: `"kafkats recover ${shellQuoted(TORN)}" cuts it, as a broker does after a crash`,
+      hint: `"kafkats recover ${shellQuoted(TORN)}" truncates the log there, as a broker does after a crash`,
     })
     expect(exitStatus).toBe(0)
   })

@@ -102,7 +102,7 @@ describe.each(readdirSync(STORED))('what the release in %s stored', (archive) =>
       const before = folderBytes(written)
       const refused = await runCommand(Restore, [backupIn(written)])
       expect([refused.exitStatus, folderBytes(written)]).toEqual([1, before])
-      expect(refused.stderr).toContain('was written to since')
+      expect(refused.stderr).toContain('was written to after')
     }
     await stdoutOf(Restore, [backupIn(dir)])
     const whole = readFileSync(at('plain/none-0', FIRST_LOG))

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from '
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, it, test, vi } from 'vitest'
-import { BaseCommand } from '../../src/cli/base/base-command.ts'
+import { parserWords } from '../../src/cli/flags/typed-words.ts'
 import { blocksOf, exampleFolder, ROOT, shownCommands } from '../support/shown-commands.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
@@ -58,12 +58,13 @@ test.each(commands)('%s is a command line', async (_, words) => {
   const { default: command } = (await import(pathToFileURL(path).href)) as {
     readonly default: typeof Command
   }
-  const { flags, args, strict, enableJsonFlag } = command
-  const input = { flags, args, strict, enableJsonFlag, baseFlags: BaseCommand.baseFlags }
+  const { args, strict, enableJsonFlag } = command
+  const flags = { ...command.baseFlags, ...command.flags }
+  const id = words.slice(0, length).join(':')
   // What follows -- is a command of its own.
   const end = words.indexOf('--')
   const argv = words.slice(length, end === -1 ? undefined : end)
-  await Parser.parse(argv, input)
+  await Parser.parse(parserWords(argv, { id, flags }), { flags, args, strict, enableJsonFlag })
 })
 
 test.each(['docs/export.md', 'docs/repair.md'])(

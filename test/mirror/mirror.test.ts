@@ -187,7 +187,7 @@ describe('a second run', () => {
     topics.create('orders', 1, new Map())
     produce(broker, 'orders', 3)
     const { notes, partitions } = await once(broker, root)
-    expect(notes).toEqual([expect.stringMatching(/^orders-0 was set aside as orders-0\..*-stray/)])
+    expect(notes).toEqual([expect.stringMatching(/^orders-0 was renamed to orders-0\..*-stray/)])
     expect(partitions[0]).toMatchObject({ partition: 'orders-0', logEndOffset: 9n })
     expect(partitions[0]?.topicId).not.toBe(old?.topicId)
   })
@@ -264,7 +264,7 @@ describe('what is refused', () => {
     const other = await source()
     expect(await run(root, '--bootstrap-server', addressOf(other), '--once')).toEqual([
       2,
-      expect.stringContaining('mirrors the cluster'),
+      expect.stringContaining('is a mirror of the cluster'),
     ])
   })
 })

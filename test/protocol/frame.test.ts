@@ -207,7 +207,7 @@ it('answers ApiVersions with header 0 in every version, and what it does not kno
 it('refuses what is not a request', () => {
   expect(() => readRequestStart(Buffer.from('0003', 'hex'))).toThrow(MalformedMessageError)
   expect(() => readRequestStart(Buffer.from('7fff0000000000000000', 'hex'))).toThrow(
-    'there is no api with key 32767',
+    'there is no API with key 32767',
   )
   expect(() => readRequestStart(Buffer.from('00030001000000', 'hex'))).toThrow(
     'RequestHeader 1: need 1 more bytes',

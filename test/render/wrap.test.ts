@@ -11,7 +11,7 @@ test.each([
   ['Error: /var/lib/kafka-0.log: damaged'],
   ['in /data/my big disk/kafka logs/t-0/0.log: damaged'],
   ['(/data/my disk/t-0)'],
-  [`"kafkats recover '/data/my disk' --salvage FOLDER" copies it`],
+  [`"kafkats recover '/data/my disk' --salvage DIR" copies it`],
   [`"kafkats dump '/it'\\''s a disk'" shows it`],
 ])('a path stays whole, also one with blanks: %s', (text) => {
   const [path = ''] = /\/.*(?:log|t-0|disk)(?=[:)'])/.exec(text) ?? []
@@ -29,7 +29,7 @@ test('a path does not take the text that follows with it', () => {
 })
 
 test('a command stays on one line: its first line alone may do something else', () => {
-  const command = '"kafkats recover ledger-0 --salvage FOLDER"'
+  const command = '"kafkats recover ledger-0 --salvage DIR"'
   expect(wrap(`valid records follow: ${command} copies them`, 30)).toBe(
     `valid records follow:\n${command}\ncopies them`,
   )

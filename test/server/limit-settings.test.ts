@@ -112,7 +112,7 @@ describe('a batch that its topic allows', () => {
 it.each([
   ['kafkats.max.group', 'did you mean kafkats.max.groups?'],
   ['log.retention.hour', 'did you mean log.retention.hours?'],
-  ['nope', 'docs/serve-settings.md lists the settings'],
+  ['nope', 'docs/serve-settings.md lists the configs'],
 ])('the unknown setting %s is refused: %s', async (name, hint) => {
   await expect(served({ brokerConfig: { [name]: '1' } })).rejects.toMatchObject({ hint })
 })

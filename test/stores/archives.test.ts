@@ -138,7 +138,7 @@ it('gives what is before the cut of an archive with --skip-damaged', async () =>
   const run = await runCommand(Read, [archive, '--count', '--skip-damaged'])
   expect(run).toMatchObject({
     exitStatus: 3,
-    stderr: expect.stringContaining('is cut off') as string,
+    stderr: expect.stringContaining('is truncated') as string,
   })
   expect(Number(run.stdout)).toBeGreaterThan(1000)
 })

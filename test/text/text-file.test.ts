@@ -45,7 +45,7 @@ describe('readTextFile', () => {
       'line 3: it is not UTF-8',
     )
     expect(() => read(Buffer.concat([WINDOWS_1252, Buffer.from(TEXT)]))).toThrow(
-      'line 3: it is UTF-8, but a line before it is not',
+      'line 3: it is UTF-8, but an earlier line is not',
     )
   })
 

@@ -167,7 +167,7 @@ it('names the objects that nothing needs', async () => {
   expect(unused).toMatch(
     /^copied-twice.*other segments have offsets 74 to 145 too; its objects have \d+ bytes$/m,
   )
-  expect(unused).toMatch(/^diverged.* to 373 are of a leader whose log was given up/m)
+  expect(unused).toMatch(/^diverged.* to 373 were written by a leader whose log was discarded/m)
   expect(unused).toMatch(/^half-deleted.*below the log start 170/m)
   expect(unused).toMatch(/^events.*the metadata log has no topic of the id/m)
   expect(unused).not.toContain('late-follower')

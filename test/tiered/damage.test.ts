@@ -158,7 +158,7 @@ it('names a key that is missing or wrong with status 1, and takes one as Windows
     [
       `old=${right}`,
       1,
-      /\.log is encrypted with the key test-key, which is missing; given is only old/,
+      /\.log is encrypted with the key test-key, which is missing; the given keys are old/,
     ],
     [`test-key=${other}`, 1, /other\.pem is the wrong key: it does not decrypt .*\.log/],
     [`test-key=${set.path('keys/test-key.public.pem')}`, 1, /holds a public key/],

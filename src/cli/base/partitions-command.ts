@@ -13,7 +13,7 @@ export type PartitionOutcome<R> =
 /** What a command over partitions takes. */
 export const partitionArgs = {
   dir: Args.string({
-    description: 'A partition directory or a log directory; more may follow.',
+    description: 'One or more partition directories or log directories.',
     required: true,
     ignoreStdin: true,
   }),

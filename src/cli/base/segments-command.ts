@@ -20,8 +20,7 @@ export abstract class SegmentsCommand<R, Named> extends ReadingCommand<R | reado
   static override strict = false
   static override args = {
     path: Args.string({
-      description:
-        'A partition directory, a file of a segment, or a log directory; more may follow.',
+      description: 'One or more partition directories, segment files or log directories.',
       required: true,
       ignoreStdin: true,
     }),

@@ -7,26 +7,26 @@ const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 /** Flags of all benchmarks. */
 export const benchFlags = {
   size: sizeFlag({
-    summary: 'Bytes of log that a round writes or reads.',
+    summary: 'Write or read this many bytes in each round.',
     helpGroup: 'SIZE',
     default: 256 * 1024 * 1024,
     defaultHelp: () => Promise.resolve('256MiB'),
   }),
   'record-size': sizeFlag({
-    summary: "Bytes of a record's value; records have no key.",
+    summary: 'Give each record a value of this size, and no key.',
     helpGroup: 'SIZE',
     default: 1024,
     defaultHelp: () => Promise.resolve('1KiB'),
   }),
   'records-per-batch': Flags.integer({
-    summary: 'Records in a batch.',
+    summary: 'Put this many records in each batch.',
     helpValue: 'N',
     helpGroup: 'SIZE',
     default: 16,
     min: 1,
   }),
   compression: Flags.option({
-    summary: 'Codec of the batches; several, separated by commas, take turns.',
+    summary: 'Compress with this codec, or compare several, separated by commas.',
     options: CODECS,
     multiple: true,
     multipleNonGreedy: true,

@@ -46,7 +46,7 @@ export const writeFlags = {
     exclusive: ['partition'],
   }),
   partitions: Flags.integer({
-    summary: 'Have N partitions in a log directory, and create those that are missing.',
+    summary: 'Give the topic N partitions, and create those that are missing.',
     helpValue: 'N',
     helpGroup: 'TOPIC',
     dependsOn: ['topic'],
@@ -54,7 +54,7 @@ export const writeFlags = {
     min: 1,
   }),
   fsync: Flags.option({
-    summary: 'When to force data to the disk.',
+    summary: 'Choose when data is flushed to the disk.',
     helpGroup: 'SAFETY',
     options: ['never', 'batch', 'end'] as const,
     default: 'end' as const,
@@ -105,14 +105,15 @@ export const appendFlags = {
     helpGroup: 'FORMAT',
   }),
   'linger-ms': Flags.integer({
-    summary: 'Wait MS for more input before a batch is appended; 0: until the input pauses.',
+    summary:
+      'Wait MS for more input before appending a batch; with 0, append when the input pauses.',
     helpGroup: 'BATCHES',
     helpValue: 'MS',
     min: 0,
     default: 0,
   }),
   as: Flags.option({
-    summary: 'Append the batches of --input batches in this role.',
+    summary: 'Append the batches of --input batches as a leader or as a follower would.',
     helpGroup: 'BATCHES',
     options: ['leader', 'coordinator', 'follower'] as const,
   })(),
@@ -123,11 +124,11 @@ export const appendFlags = {
     min: 0,
   }),
   'allow-lower-epoch': Flags.boolean({
-    summary: "Accept an epoch below the log's latest, which erases later ones.",
+    summary: "Accept a leader epoch below the log's latest, which erases the later epochs.",
     helpGroup: 'BATCHES',
   }),
   'max-decompressed-bytes': sizeFlag({
-    summary: 'Refuse batches that decompress to more [default: 128MiB].',
+    summary: 'Refuse batches that decompress to more than this size [default: 128MiB].',
     helpGroup: 'BATCHES',
   }),
   'producer-id': Flags.custom<bigint>({
@@ -270,7 +271,7 @@ export function checkAppendFlags(flags: AppendFlags): void {
   )
   const wrong = given ?? (flags.compression === 'none' ? undefined : 'compression')
   if (wrong !== undefined) {
-    throw new InvalidArgumentError(`--${wrong} cannot change batches that are made already`)
+    throw new InvalidArgumentError(`--${wrong} cannot change batches that are already encoded`)
   }
   if (flags.as === 'follower' && flags['leader-epoch'] !== undefined) {
     throw new InvalidArgumentError('--as follower keeps the leader epochs of the batches')

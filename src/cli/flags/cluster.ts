@@ -29,7 +29,7 @@ const loginFlagsFor = (...addresses: AddressFlag[]) => ({
     ...beside(addresses),
   }),
   'sasl-user': Flags.string({
-    summary: 'Log in as this user.',
+    summary: 'Authenticate as this SASL user.',
     helpValue: 'NAME',
     helpGroup: 'CLUSTER',
     dependsOn: ['sasl-password-file'],
@@ -42,7 +42,7 @@ const loginFlagsFor = (...addresses: AddressFlag[]) => ({
     dependsOn: ['sasl-user'],
   }),
   'sasl-mechanism': Flags.option({
-    summary: 'Log in with this mechanism [default: SCRAM-SHA-512].',
+    summary: 'Authenticate with this SASL mechanism [default: SCRAM-SHA-512].',
     options: MECHANISMS,
     helpGroup: 'CLUSTER',
     dependsOn: ['sasl-user'],
@@ -52,7 +52,7 @@ const loginFlagsFor = (...addresses: AddressFlag[]) => ({
 /** How a client connects to the nodes that one of `addresses` names. */
 const clientFlagsFor = (...addresses: AddressFlag[]) => ({
   'command-config': Flags.string({
-    summary: "Connect as this client.properties of Kafka's tools says.",
+    summary: "Connect with the configs in this client.properties, as Kafka's tools do.",
     helpValue: 'FILE',
     helpGroup: 'CLUSTER',
     ...beside(addresses),
@@ -101,19 +101,19 @@ export const controllerFlags = {
 export const clusterBrokerFlags = {
   ...loginFlagsFor('bootstrap-controller'),
   'controller-protocol': Flags.option({
-    summary: 'Protocol of the controllers [default: that of the brokers].',
+    summary: 'Use this security protocol for the controllers [default: that of the brokers].',
     options: PROTOCOLS,
     helpGroup: 'CLUSTER',
     dependsOn: ['bootstrap-controller'],
   })(),
   'controller-mechanism': Flags.option({
-    summary: 'Log in to the controllers with this mechanism [default: that of the brokers].',
+    summary: 'Authenticate to the controllers with this mechanism [default: that of the brokers].',
     options: MECHANISMS,
     helpGroup: 'CLUSTER',
     dependsOn: ['sasl-user'],
   })(),
   'listener-name': Flags.string({
-    summary: 'Name of the listener between brokers [default: its protocol].',
+    summary: 'Use this name for the listener between brokers [default: its protocol].',
     helpValue: 'NAME',
     helpGroup: 'CLUSTER',
     dependsOn: ['bootstrap-controller'],

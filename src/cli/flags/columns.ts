@@ -17,7 +17,7 @@ export const columnFlags = {
   })(),
   'value-as': Flags.option({
     summary:
-      'Values in Parquet; decoded ones have typed columns [default: bytes, or decoded with --value-decoder].',
+      'Store values in Parquet as this type; decoded gives typed columns [default: bytes, or decoded with --value-decoder].',
     helpGroup: 'FORMAT',
     options: COLUMN_KINDS,
   })(),

@@ -28,7 +28,7 @@ export const offsetFlag = Flags.custom<bigint>({
 
 /** `--config name=value`, repeatable: `config: configFlag()`, then `parseConfig(flags.config ?? [])`. */
 export const configFlag = Flags.custom<string[]>({
-  summary: 'Topic setting with its Kafka name, repeatable.',
+  summary: 'Set a topic config by its Kafka name; can be repeated.',
   helpValue: 'NAME=VALUE',
   helpGroup: 'SETTINGS',
   multiple: true,
@@ -49,14 +49,14 @@ export const nowFlag = timeFlag({
 
 /** `--kafka-version`, for commands whose bytes or output differ between releases. */
 export const kafkaVersionFlag = Flags.string({
-  summary: 'Do as this release of Kafka, where releases differ [default: 4.1].',
+  summary: 'Behave like this release of Kafka [default: 4.1].',
   helpValue: 'VERSION',
   helpGroup: 'SETTINGS',
 })
 
 /** `--accept-loss`, for a command that opens a log for writing. */
 export const acceptLossFlag = Flags.boolean({
-  summary: 'Do not ask before valid records go because they follow damage.',
+  summary: 'Remove valid records that follow damage without asking.',
   helpGroup: 'SAFETY',
 })
 
@@ -74,18 +74,18 @@ export function nowOf(flag: bigint | undefined): bigint {
 /** `--encoding`, `--key-encoding`, `--value-encoding`; spread them into `flags`. */
 export const encodingFlags = {
   encoding: Flags.option({
-    summary: 'Encoding of keys and values as text.',
+    summary: 'Represent keys and values in this text encoding.',
     options: ENCODINGS,
     helpGroup: 'FORMAT',
     default: 'utf8' as const,
   })(),
   'key-encoding': Flags.option({
-    summary: 'Encoding of keys, if it differs.',
+    summary: 'Use this encoding for keys instead.',
     options: ENCODINGS,
     helpGroup: 'FORMAT',
   })(),
   'value-encoding': Flags.option({
-    summary: 'Encoding of values and header values, if it differs.',
+    summary: 'Use this encoding for values and header values instead.',
     options: ENCODINGS,
     helpGroup: 'FORMAT',
   })(),

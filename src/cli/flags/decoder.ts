@@ -3,7 +3,7 @@ import { DECODER_CHOICES } from '../../operations/read/decoder-choice.ts'
 
 /** `--decoder`, for records of internal topics. */
 export const decoderFlag = Flags.option({
-  summary: "Decoder for records of Kafka's internal topics; auto goes by the topic's name.",
+  summary: "Decode the records of an internal topic; auto chooses by the topic's name.",
   options: DECODER_CHOICES,
   helpGroup: 'FORMAT',
   default: 'auto' as const,

@@ -17,47 +17,48 @@ export const recordArgs = {
 /** Which records, by what is in them; spread them into `flags`. */
 export const filterFlags = {
   key: Flags.string({
-    summary: 'Only records with this key.',
+    summary: 'Select only records with this key.',
     helpValue: 'TEXT',
     helpGroup: 'FILTER',
   }),
   'key-regex': Flags.string({
-    summary: 'Only records whose key matches this regular expression.',
+    summary: 'Select only records whose key matches this regular expression.',
     helpValue: 'REGEX',
     helpGroup: 'FILTER',
   }),
   'value-regex': Flags.string({
-    summary: 'Only records whose value matches this regular expression.',
+    summary: 'Select only records whose value matches this regular expression.',
     helpValue: 'REGEX',
     helpGroup: 'FILTER',
   }),
   header: Flags.string({
-    summary: 'Only records with this header; repeatable.',
+    summary: 'Select only records with this header; repeatable.',
     helpValue: 'NAME[=VALUE]',
     helpGroup: 'FILTER',
     multiple: true,
     multipleNonGreedy: true,
   }),
   where: Flags.string({
-    summary: `Only records whose JSON value fulfils this, such as "customer.id = 42 AND status = 'paid'"; repeatable.`,
+    summary:
+      'Select only records whose JSON value meets this condition, such as "customer.id = 42 AND status = \'paid\'"; repeatable.',
     helpValue: 'CONDITION',
     helpGroup: 'FILTER',
     multiple: true,
     multipleNonGreedy: true,
   }),
   tombstones: Flags.boolean({
-    summary: 'Only records whose value is null.',
+    summary: 'Select only records whose value is null.',
     helpGroup: 'FILTER',
   }),
   'producer-id': Flags.custom<bigint>({
-    summary: 'Only records of this producer.',
+    summary: 'Select only records of this producer.',
     helpValue: 'N',
     helpGroup: 'FILTER',
     noCacheDefault: true,
     parse: (text) => Promise.resolve(parseOffset(text)),
   })(),
   transactional: Flags.boolean({
-    summary: 'Only records of transactions.',
+    summary: 'Select only transactional records.',
     helpGroup: 'FILTER',
   }),
 }

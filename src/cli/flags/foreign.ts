@@ -79,7 +79,7 @@ const HINTS: readonly (readonly [names: string, needs: string | undefined, hint:
   [
     '-b --bootstrap-server --broker-list --zookeeper',
     undefined,
-    'this command reads the directory of a broker, which may be running; "kafkats mirror DIR --bootstrap-server HOST:PORT --once" copies a cluster into a directory',
+    'this command reads a broker\'s log directory, even while the broker runs; to copy a cluster into a directory, run "kafkats mirror DIR --bootstrap-server HOST:PORT --once"',
   ],
   [
     '-t --topic -p --partition',

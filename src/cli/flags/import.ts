@@ -27,7 +27,8 @@ export const importFlags = {
     helpValue: 'NAME',
   }),
   'timestamp-column': Flags.string({
-    summary: 'Take timestamps from this column [default: timestamp, beside a column of values].',
+    summary:
+      'Take timestamps from this column [default: timestamp, if there is also a column of values].',
     helpGroup: 'FORMAT',
     helpValue: 'NAME',
   }),
@@ -44,12 +45,13 @@ export const importFlags = {
     parse: (text) => Promise.resolve(parseDelimiter(text)),
   }),
   quoting: Flags.option({
-    summary: 'How a quoted field has a quote; with none all quotes are text [default: double].',
+    summary:
+      'Choose how a quote is escaped inside a quoted field; with none, all quotes are text [default: double].',
     helpGroup: 'TABLE',
     options: QUOTINGS,
   })(),
   'skip-lines': Flags.integer({
-    summary: 'Pass over N lines before the table [default: its title].',
+    summary: 'Skip N lines before the table [default: title rows are detected].',
     helpGroup: 'TABLE',
     helpValue: 'N',
     min: 0,

@@ -27,7 +27,9 @@ export function parseSize(text: string): number {
   const factor = UNITS[unit?.toLowerCase() ?? ' ']
   const bytes = Number(digits) * (factor ?? Number.NaN)
   if (!Number.isSafeInteger(bytes)) {
-    throw new InvalidArgumentError(`"${text}" is not a size: give bytes, or such as 64KiB or 1GiB`)
+    throw new InvalidArgumentError(
+      `"${text}" is not a size: give a number of bytes, or a size such as 64KiB or 1GiB`,
+    )
   }
   return bytes
 }
@@ -126,7 +128,7 @@ export function parseConfig(texts: readonly string[]): Record<string, string> {
       const name = text.slice(0, Math.max(at, 0)).trim()
       if (name === '') {
         throw new InvalidArgumentError(
-          `"${text}" is not a setting: give name=value, such as segment.bytes=1048576`,
+          `"${text}" is not a config: give name=value, such as segment.bytes=1048576`,
         )
       }
       return [name, text.slice(at + 1).trim()]

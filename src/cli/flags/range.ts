@@ -13,19 +13,20 @@ export const rangeFlags = {
     parse: (text) => Promise.resolve(parseStartOffset(text)),
   })(),
   timestamp: timeFlag({
-    summary: 'Only records of TIME or later, wherever they are in the log.',
+    summary: 'Select only records whose timestamp is TIME or later.',
     helpGroup: 'RANGE',
     exclusive: ['last'],
   }),
   last: Flags.integer({
-    summary: 'Only the last N records of each partition, with --merge of all together.',
+    summary:
+      'Select the last N records of each partition, or with --merge of all partitions together.',
     helpValue: 'N',
     helpGroup: 'RANGE',
     min: 0,
   }),
   'until-offset': offsetFlag({ summary: 'Stop before this offset.', helpGroup: 'RANGE' }),
   'until-timestamp': timeFlag({
-    summary: 'Only records before TIME, wherever they are in the log.',
+    summary: 'Select only records whose timestamp is before TIME.',
     helpGroup: 'RANGE',
   }),
   'max-records': Flags.integer({
@@ -42,13 +43,14 @@ export const rangeFlags = {
     min: 0,
   }),
   isolation: Flags.option({
-    summary: 'Whether to include open and aborted transactions.',
+    summary: 'Choose whether records of open and aborted transactions are included.',
     helpGroup: 'RANGE',
     options: ['read_uncommitted', 'read_committed'] as const,
     default: 'read_uncommitted' as const,
   })(),
   merge: Flags.option({
-    summary: 'Put the records of several partitions in one order [default: one after the other].',
+    summary:
+      'Merge the records of several partitions in this order [default: one partition after the other].',
     helpGroup: 'RANGE',
     options: ['time', 'offset'] as const,
   })(),
@@ -61,7 +63,7 @@ export const rangeFlags = {
     helpGroup: 'RANGE',
   }),
   'max-decompressed-bytes': sizeFlag({
-    summary: 'Refuse batches that decompress to more [default: 128MiB].',
+    summary: 'Refuse batches that decompress to more than this size [default: 128MiB].',
     helpGroup: 'RANGE',
   }),
 }
@@ -102,7 +104,7 @@ export function emptyRangeNote(flags: Parameters<typeof selectionOf>[0]): string
     ({ begin, end }) => typeof begin === 'bigint' && end !== undefined && end <= begin,
   )
   if (empty === undefined) return undefined
-  return `nothing is selected: --until-${empty.name} is not included, and not after --${empty.name}`
+  return `the range is empty: --until-${empty.name} is exclusive, and must be after --${empty.name}`
 }
 
 /** Whether the flags select everything, so that the size of the logs is that of the work. */

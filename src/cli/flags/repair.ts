@@ -7,16 +7,19 @@ export const repairFlags = {
   now: nowFlag,
   'kafka-version': kafkaVersionFlag,
   'dry-run': Flags.boolean({
-    summary: 'Print what would be done; touch nothing.',
+    summary: 'Print what would be done, and change nothing.',
     helpGroup: 'SAFETY',
   }),
   'backup-dir': Flags.string({
-    summary: 'Keep what is removed below PATH [default: in the partition directory].',
+    summary: 'Write the backup of what is removed below PATH [default: the partition directory].',
     helpValue: 'PATH',
     helpGroup: 'SAFETY',
     exclusive: ['no-backup'],
   }),
-  'no-backup': Flags.boolean({ summary: 'Do not keep what is removed.', helpGroup: 'SAFETY' }),
+  'no-backup': Flags.boolean({
+    summary: 'Do not keep a backup of what is removed.',
+    helpGroup: 'SAFETY',
+  }),
   'follow-links': followLinksFlag,
   'broker-is-stopped': Flags.boolean({
     summary: 'Work in a log directory even if its broker was not shut down cleanly.',
@@ -30,7 +33,7 @@ export const cutFlags = {
   'accept-loss': acceptLossFlag,
   yes: Flags.boolean({
     char: 'y',
-    summary: 'Do not ask before any records go.',
+    summary: 'Remove records without asking.',
     helpGroup: 'SAFETY',
   }),
 }

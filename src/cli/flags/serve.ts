@@ -20,18 +20,18 @@ const addressFlag = Flags.custom<HostPort>({
 /** Flags of `serve`; spread them into `flags`. */
 export const serveFlags = {
   'config-file': Flags.string({
-    summary: "Take settings from a server.properties of Kafka; the command line's go first.",
+    summary: 'Read configs from a Kafka server.properties; flags override them.',
     helpValue: 'FILE',
   }),
   listen: addressFlag({
     summary: `Listen on this address; port 0 takes a free one [default: ${DEFAULT_LISTEN}].`,
   }),
   advertise: addressFlag({
-    summary: 'Address that clients are given [default: the one it listens on].',
+    summary: 'Advertise this address to clients [default: the one it listens on].',
   }),
   topic: Flags.custom<string[]>({
     summary:
-      'Create this topic if it is missing, repeatable; without a number it has num.partitions.',
+      'Create this topic if it is missing, by default with num.partitions partitions; can be repeated.',
     helpValue: 'NAME[:PARTITIONS]',
     multiple: true,
     multipleNonGreedy: true,
@@ -42,25 +42,25 @@ export const serveFlags = {
       return Promise.resolve(text as unknown as string[])
     },
   })(),
-  'read-only': Flags.boolean({ summary: 'Write nothing, and refuse requests that would.' }),
+  'read-only': Flags.boolean({ summary: 'Write nothing, and reject requests that would write.' }),
   'to-end': Flags.boolean({
     summary: 'Serve records after the high watermark too.',
     dependsOn: ['read-only'],
   }),
   'accept-loss': Flags.boolean({
-    summary: 'Start even if damage, or missing metadata, takes more records than it leaves.',
+    summary: 'Start even if more records would be lost than kept.',
     exclusive: ['read-only'],
   }),
-  'no-backup': Flags.boolean({ summary: 'Keep no copy of what recovery cuts from logs.' }),
+  'no-backup': Flags.boolean({ summary: 'Keep no backup of what recovery truncates.' }),
   adopt: Flags.string({
     summary: 'Copy the partitions into a new log directory NEW, and serve that.',
     description:
-      'For a directory of a Kafka with ZooKeeper, or of a larger cluster. "kafkats adopt" has more options.',
+      'Use this for the directory of a Kafka with ZooKeeper, or of one node of a cluster. "kafkats adopt" has more options.',
     helpValue: 'NEW',
     exclusive: ['read-only'],
   }),
   'release-version': Flags.string({
-    summary: 'Create a new directory for this release of Kafka [default: 4.4].',
+    summary: 'Format a new directory for this release of Kafka [default: 4.4].',
     helpValue: 'RELEASE',
     exclusive: ['read-only'],
   }),
@@ -91,7 +91,7 @@ export const serveFlags = {
     exclusive: [...SINGLE_NODE_FLAGS],
   }),
   'node-id': Flags.integer({
-    summary: 'Id of this broker in the cluster.',
+    summary: 'Use this node id in the cluster.',
     helpValue: 'N',
     helpGroup: 'CLUSTER',
     min: 0,
@@ -99,7 +99,7 @@ export const serveFlags = {
     relationships: [{ type: 'some', flags: ['bootstrap-controller', 'config-file'] }],
   }),
   rack: Flags.string({
-    summary: 'Rack of this broker, by which replicas are spread.',
+    summary: 'Register in this rack, so that replicas are spread over racks.',
     helpValue: 'NAME',
     helpGroup: 'CLUSTER',
     relationships: [{ type: 'some', flags: ['bootstrap-controller', 'config-file'] }],
@@ -113,32 +113,32 @@ export const serveFlags = {
     summary: 'Serve /metrics for Prometheus, and /health, on this address.',
   }),
   'log-format': Flags.option({
-    summary: 'Lines on stderr: the message alone, with time and level, or as JSON.',
+    summary: 'Log the message alone, with its time and level, or as JSON.',
     options: LOG_FORMATS,
     default: 'plain' as const,
   })(),
   'broker-config': configFlag({
-    summary: 'Broker setting with its Kafka name, repeatable.',
+    summary: 'Set a broker config by its Kafka name; can be repeated.',
     description:
-      'Limits that Kafka does not have begin with "kafkats.max.", as in kafkats.max.groups=500000. docs/limits.md lists them, and what a client receives at each.',
+      'Limits that Kafka does not have begin with "kafkats.max.", as in kafkats.max.groups=500000. docs/limits.md lists them.',
   }),
   config: configFlag({
-    summary: 'Default of a topic setting with its Kafka name, repeatable.',
+    summary: 'Set the default of a topic config by its Kafka name; can be repeated.',
   }),
   'tls-cert': Flags.string({
-    summary: 'Certificate chain (PEM); clients then connect with TLS.',
+    summary: 'Serve TLS with this certificate chain (PEM).',
     helpValue: 'FILE',
     helpGroup: 'SECURITY',
     dependsOn: ['tls-key'],
   }),
   'tls-key': Flags.string({
-    summary: 'Private key of the certificate (PEM).',
+    summary: 'Use this private key (PEM) for the certificate.',
     helpValue: 'FILE',
     helpGroup: 'SECURITY',
     dependsOn: ['tls-cert'],
   }),
   'sasl-users': Flags.string({
-    summary: 'Users who may connect, with SCRAM-SHA-256, SCRAM-SHA-512 or, over TLS, PLAIN.',
+    summary: 'Require SASL authentication, and read the users from this file.',
     helpValue: 'FILE',
     helpGroup: 'SECURITY',
   }),
@@ -148,7 +148,7 @@ export const serveFlags = {
     dependsOn: ['sasl-users'],
   }),
   'allow-anonymous': Flags.boolean({
-    summary: 'Accept everybody who can reach the address.',
+    summary: 'Accept clients without authentication on an address other than loopback.',
     helpGroup: 'SECURITY',
   }),
 }

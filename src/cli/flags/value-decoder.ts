@@ -23,7 +23,7 @@ export const decoderFlags = {
     dependsOn: ['value-decoder'],
   }),
   'key-schema': Flags.string({
-    summary: 'Schema of keys likewise.',
+    summary: 'Read the schema of keys from this file or directory.',
     helpValue: 'PATH',
     helpGroup: 'FORMAT',
     dependsOn: ['key-decoder'],

@@ -39,16 +39,16 @@ export async function settingsOf(
       : (await import('../../server/index.ts')).withServerProperties(own, file)
   const unfit = SINGLE_NODE_FLAGS.find((name) => flags[name] !== undefined && flags[name] !== false)
   if (settings.controllers !== undefined && unfit !== undefined) {
-    throw new InvalidArgumentError(`--${unfit} is not for a broker of a cluster`, {
+    throw new InvalidArgumentError(`--${unfit} cannot be used for a broker in a cluster`, {
       file,
-      hint: 'process.roles=broker,controller makes a node of its own',
+      hint: 'to run a single node, set process.roles=broker,controller',
     })
   }
   if (settings.dir === undefined) {
     throw new InvalidArgumentError('there is no directory to serve', {
       hint: [
         ...(settings.notes ?? []),
-        'name one, such as "kafkats serve data"; log.dirs in a --config-file can do so, too',
+        'name a directory, as in "kafkats serve data", or set log.dirs in the --config-file',
       ].join('; '),
     })
   }

@@ -10,21 +10,19 @@ const MAX_RESULT_BYTES = 16 * 1024 * 1024
 
 export default class Bench extends BaseCommand<readonly BenchComparison[]> {
   static override summary = 'Measure the engine on this machine, or compare two runs.'
-  static override description = `"bench write", "bench read", "bench verify", "bench stream" and "bench open" measure. \
---compare puts two files that they printed with --json side by side, run by run: runs with the same \
-settings, and runs that differ only in sizes, which are named. It also names different machines, and \
-runs that only one file has.
+  static override description = `The subcommands write, read, verify, stream and open run the benchmarks. --compare \
+shows two files that they printed with --json side by side. It pairs runs that have the same options or differ only \
+in size, and it reports different machines and runs that have no partner.
 
-Trust ratios more than small differences: on a busy machine, 15 % means nothing. A "~" marks a ratio \
-whose rounds overlap.`
+On a busy machine, a difference of 15% means nothing. A "~" marks a ratio whose rounds overlap.`
   static override examples = [
     {
-      description: 'Two runs of one benchmark, which should differ little.',
+      description: 'Compare two runs of one benchmark.',
       command:
         '<%= config.bin %> bench write --size 8MiB --json > a.json; <%= config.bin %> bench write --size 8MiB --json > b.json; <%= config.bin %> bench --compare a.json b.json',
     },
     {
-      description: 'How to make such a file.',
+      description: 'Record a run for a later comparison.',
       command: '<%= config.bin %> bench write --from records,batches --size 64MiB --json',
     },
   ]
@@ -40,7 +38,7 @@ whose rounds overlap.`
   override async run(): Promise<readonly BenchComparison[]> {
     const { flags } = await this.parse(Bench)
     if (flags.compare === undefined) {
-      throw new InvalidArgumentError('nothing to measure or compare is given', {
+      throw new InvalidArgumentError('name a benchmark to run, or give --compare with two files', {
         hint: 'give "bench write", "read", "verify", "stream" or "open", or --compare A.json B.json',
       })
     }

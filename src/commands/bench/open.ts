@@ -6,18 +6,17 @@ import { FOLDER_STATES, type BenchResult } from '../../operations/bench/run.ts'
 
 export default class BenchOpen extends BenchCommand {
   static override summary = 'Measure how long a partition takes to open or recover.'
-  static override description = `Writes a partition into a temporary directory and opens it for writing, as a broker does \
-when it starts. --state clean is a log that was closed; unclean is a log whose writer died: every \
-batch is checked, indexes and producer state are rebuilt; no-indexes is the same without index files.
+  static override description = `Writes a partition into a temporary directory and opens it for writing, as a broker \
+does at startup. With --state clean the log was shut down cleanly. With unclean its writer died, so every batch is \
+checked and the indexes and producer state are rebuilt. With no-indexes the index files are missing too.
 
-Only the opening counts, not the work that brings the directory into its state. After a warm-up, each \
-round opens the log once, or as many times as take 200 ms. The log is in the page cache. MiB/s is the \
-size of the log divided by the time, although a clean opening reads almost nothing of it. Several \
-values, separated by commas, or all, take turns, round by round. With --json one combination prints \
-one result, several print a list.`
+Only the opening is timed, and the log is in the page cache. After a warm-up, each round opens the log repeatedly \
+for at least 200 ms. MiB/s is the size of the log divided by the time, although a clean opening reads almost none \
+of it. If you give several states, separated by commas, or all, they run alternately. --json prints one result for \
+one combination, and a list for several.`
   static override examples = [
     {
-      description: 'A clean opening beside both kinds of recovery.',
+      description: 'Compare a clean opening with both kinds of recovery.',
       command: '<%= config.bin %> bench open --size 64MiB',
     },
     {
@@ -29,19 +28,19 @@ one result, several print a list.`
   static override flags = {
     ...benchFlags,
     size: sizeFlag({
-      summary: 'Bytes of log in the partition.',
+      summary: 'Write a partition of this size.',
       helpGroup: 'SIZE',
       default: 256 * 1024 * 1024,
       defaultHelp: () => Promise.resolve('256MiB'),
     }),
     'segment-size': sizeFlag({
-      summary: 'Largest size of a segment (segment.bytes).',
+      summary: 'Roll segments at this size (segment.bytes).',
       helpGroup: 'SIZE',
       default: 1024 * 1024 * 1024,
       defaultHelp: () => Promise.resolve('1GiB'),
     }),
     state: Flags.option({
-      summary: 'How the last writer left the directory.',
+      summary: 'Open the partition in this state.',
       options: [...FOLDER_STATES, 'all'] as const,
       multiple: true,
       multipleNonGreedy: true,

@@ -3,14 +3,13 @@ import type { BenchResult } from '../../operations/bench/run.ts'
 
 export default class BenchRead extends ReadingBenchCommand {
   static override summary = 'Measure how fast records are read and decoded.'
-  static override description = `Writes a partition into a temporary directory, closes it and reads all of it: every batch \
-is decompressed and every record decoded, with key, value and headers. Checksums are not checked; \
-"bench verify" measures that.
+  static override description = `Writes a partition into a temporary directory and reads it back from the page \
+cache. Every batch is decompressed and every record is decoded. Checksums are not checked; "bench verify" measures \
+that.
 
-The log was just written, so it is read from the page cache. After a warm-up, each round reads the \
-whole log, a small log several times. Several codecs take turns, round by round; the table shows the \
-median round of each, the slowest and the fastest. Percentiles are over all rounds. With --json one \
-codec prints one result, several codecs print a list.`
+After a warm-up, each round reads the whole log at least once. Several codecs run alternately, and the table shows \
+the median, slowest and fastest round of each. Percentiles cover all rounds. --json prints one result for one \
+codec, and a list for several.`
   static override examples = [
     { description: 'Uncompressed batches.', command: '<%= config.bin %> bench read --size 64MiB' },
     {

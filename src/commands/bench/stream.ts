@@ -16,18 +16,17 @@ export default class BenchStream extends BaseCommand<
   StreamBenchResult | readonly StreamBenchResult[]
 > {
   static override summary = 'Measure how fast a log is sent to a socket.'
-  static override description = `Writes a partition into a temporary directory and sends it over loopback to a reader, a \
-process of its own that drops the bytes or copies them. sendfile and copy are the methods of \
-"stream"; pipe is what a program without them would do: Node's createReadStream().pipe().
+  static override description = `Writes a partition into a temporary directory and sends it from the page cache over \
+loopback to a reader process, which drops or copies the bytes. The methods sendfile and copy are those of "stream". \
+For comparison, pipe is Node's createReadStream().pipe().
 
-The log is in the page cache. The table shows the median round of each method, the CPU time of the \
-sender for each GiB over all rounds, and the longest delay of the event loop in an extra round with 8 \
-more readers that are connected but read nothing. The methods take turns, round by round. With --json \
-one combination prints one result, several print a list.`
+The methods run alternately. The table shows the median round of each and the sender's CPU time per GiB. It also \
+shows the longest event-loop delay while 8 more readers are connected but read nothing. --json prints one result \
+for one combination, and a list for several.`
   static override examples = [
     { description: 'All methods.', command: '<%= config.bin %> bench stream --size 64MiB' },
     {
-      description: 'To a unix socket, with a reader that copies.',
+      description: 'Send to a unix socket whose reader copies the bytes.',
       command: '<%= config.bin %> bench stream --to unix --reader copy --size 64MiB --json',
     },
   ]
@@ -35,7 +34,7 @@ one combination prints one result, several print a list.`
   static override flags = {
     ...benchFlags,
     method: Flags.option({
-      summary: 'How it is sent; several, separated by commas, take turns.',
+      summary: 'Send with this method, or compare several, separated by commas.',
       options: [...STREAM_METHODS, 'all'] as const,
       multiple: true,
       multipleNonGreedy: true,
@@ -43,12 +42,12 @@ one combination prints one result, several print a list.`
       default: ['all'] as 'all'[],
     })(),
     to: Flags.option({
-      summary: 'The kind of socket.',
+      summary: 'Use this kind of socket.',
       options: STREAM_SOCKETS,
       default: 'tcp' as const,
     })(),
     reader: Flags.option({
-      summary: 'What the reader does with the bytes.',
+      summary: 'Choose whether the reader drops or copies the bytes.',
       options: STREAM_READERS,
       default: 'discard' as const,
     })(),

@@ -6,27 +6,26 @@ import { FSYNC_MODES, SOURCES, type BenchResult } from '../../operations/bench/r
 
 export default class BenchWrite extends BenchCommand {
   static override summary = 'Measure how fast batches are appended.'
-  static override description = `Appends to a partition in a temporary directory, as a leader does, with every check. \
---from records encodes (and compresses) each batch from its records; --from batches appends ready \
-batches, as a broker does with those of a producer.
+  static override description = `Appends to a partition in a temporary directory, with all the checks of a leader. \
+--from records encodes and compresses each batch from its records. --from batches appends encoded batches, as a \
+broker does with those of a producer.
 
-Each round starts a new partition: first a warm-up, which is not counted, then --size of log. The \
-latency of a batch is the time from its records, or its bytes, to the end of the append, fsync \
-included. With --fsync never the time excludes the final flush and close; --fsync end counts one \
-flush at the end of the round, --fsync batch one after each append.
+Each round starts a new partition, warms up, and then writes --size bytes. The latency of a batch includes encoding \
+it and any fsync. --fsync never leaves the final flush out of the time, end counts one flush per round, and batch \
+counts one per append.
 
-Several values, separated by commas (--fsync never,batch), or all, take turns, round by round; the \
-table shows the median round of each, the slowest and the fastest. Percentiles are over all rounds. \
-With --json one combination prints one result, several print a list. The temporary directory is below \
-TMPDIR; --dir measures another disk and keeps the last round.`
+If you give several values, separated by commas, or all, they run alternately. The table shows the median, slowest \
+and fastest round of each, and percentiles cover all rounds. --json prints one result for one combination, and a \
+list for several. The partition is written below TMPDIR; --dir measures another disk and keeps the last round's \
+files.`
   static override examples = [
     { description: 'The engine alone.', command: '<%= config.bin %> bench write --size 32MiB' },
     {
-      description: 'What a broker does, with and without fsync.',
+      description: 'Append as a broker does, with and without fsync.',
       command: '<%= config.bin %> bench write --from batches --fsync all --size 16MiB',
     },
     {
-      description: 'All codecs, for a file to compare with later.',
+      description: 'Measure all codecs, and save the result for a later comparison.',
       command:
         '<%= config.bin %> bench write --compression none,gzip,snappy,lz4,zstd --size 16MiB --rounds 1 --json',
     },
@@ -34,7 +33,7 @@ TMPDIR; --dir measures another disk and keeps the last round.`
   static override flags = {
     ...benchFlags,
     size: sizeFlag({
-      summary: 'Bytes of log that a round writes.',
+      summary: 'Write this many bytes in each round.',
       helpGroup: 'SIZE',
       default: 64 * 1024 * 1024,
       defaultHelp: () => Promise.resolve('64MiB'),
@@ -49,7 +48,7 @@ TMPDIR; --dir measures another disk and keeps the last round.`
       default: ['records'] as (typeof SOURCES)[number][],
     })(),
     fsync: Flags.option({
-      summary: 'When the log is flushed to the disk.',
+      summary: 'Choose when the log is flushed to the disk.',
       options: [...FSYNC_MODES, 'all'] as const,
       multiple: true,
       multipleNonGreedy: true,

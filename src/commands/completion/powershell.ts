@@ -8,7 +8,7 @@ export default class CompletionPowershell extends BaseCommand {
     'Print it again after an update.'
   static override examples = [
     {
-      description: 'For every new shell.',
+      description: 'Enable the completions in every new shell.',
       command: '<%= config.bin %> completion powershell >> $PROFILE',
     },
     {

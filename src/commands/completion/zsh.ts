@@ -8,7 +8,8 @@ export default class CompletionZsh extends BaseCommand {
     'Print it again after an update.'
   static override examples = [
     {
-      description: 'For every new shell. ~/.zshrc calls compinit after the line below.',
+      description:
+        'Enable the completions in every new shell. ~/.zshrc must call compinit after the line below.',
       command: '<%= config.bin %> completion zsh > ~/.zsh/completions/_kafkats',
     },
     {

@@ -93,7 +93,7 @@ export function* walkMetadataFileInSteps(
           return { endOffset, position, fault: undefined, isDamaged: false }
         }
         const fault = new CorruptBatchError(
-          `the file ends within a batch: ${scanner.end - position} bytes are left of it`,
+          `the file ends inside a batch, of which only ${scanner.end - position} bytes are present`,
           { file: path, position, offset: endOffset },
         )
         return { endOffset, position, fault, ...judged(file, position, endOffset, budget) }

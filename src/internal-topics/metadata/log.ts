@@ -38,7 +38,7 @@ const HINT =
  * @param offset at which the snapshot ends
  */
 export function snapshotHint(dir: string, offset: bigint): string {
-  return `the snapshot at offset ${offset} holds what is damaged: "kafkats recover ${shellQuoted(dir)} --salvage FOLDER" copies it and all valid records; put that copy in the place of the directory`
+  return `the snapshot at offset ${offset} covers the damaged part: run "kafkats recover ${shellQuoted(dir)} --salvage DIR", and put the copy in place of the directory`
 }
 
 /** The contents of a metadata log, read without changing anything. */
@@ -228,7 +228,7 @@ function* readSegments(
     // What came before the snapshot is not needed.
     if (base !== expected && (expected === undefined || base < expected || base > from)) {
       throw new CorruptBatchError(
-        `a segment of the metadata log begins at offset ${base}, the one before ends at ${expected}`,
+        `a segment of the metadata log begins at offset ${base}, but the previous one ends at ${expected}`,
         { file: path, position: 0, offset: base, hint: HINT },
       )
     }

@@ -21,7 +21,7 @@ export interface QuorumState {
 }
 
 const HINT =
-  'restore it from a backup; if the cluster has no other controller, remove it: the metadata log has the epoch, too'
+  'restore the file from a backup; if the cluster has no other controller, you can remove it, because the metadata log has the epoch too'
 export const QUORUM_STATE_NAME = 'quorum-state'
 const MAX_QUORUM_STATE_BYTES = 1024 * 1024
 
@@ -70,7 +70,7 @@ export function readQuorumState(fs: FileSystem, path: string): QuorumState {
   try {
     value = JSON.parse(firstObject(text.split(/\r\n|\n|\r/, 1)[0] ?? ''))
   } catch (error) {
-    throw new CorruptCheckpointError(`${QUORUM_STATE_NAME} is no JSON`, {
+    throw new CorruptCheckpointError(`${QUORUM_STATE_NAME} is not valid JSON`, {
       file: path,
       hint: HINT,
       cause: error,

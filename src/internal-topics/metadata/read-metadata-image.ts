@@ -87,7 +87,8 @@ export function metadataFileNotes(
 
 function readNode(fs: FileSystem, path: string): void {
   const { nodeId } = readMetaProperties(fs, path)
-  if (nodeId === undefined) throw new CorruptCheckpointError('it names no node', { file: path })
+  if (nodeId === undefined)
+    throw new CorruptCheckpointError('the file has no node id', { file: path })
 }
 
 function foundIn(

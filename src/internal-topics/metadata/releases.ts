@@ -115,7 +115,7 @@ export function levelOfRelease(release: string): number {
   if (at !== -1) return OLDEST_LEVEL + at
   const releases = [...new Set(LEVELS.map((name) => name.replace(/-.*/, '')))]
   throw new InvalidArgumentError(`${JSON.stringify(release)} is not a known release of Kafka`, {
-    hint: `releases: ${releases.join(', ')}; a level of one is named as in 4.1-IV0`,
+    hint: `the known releases are ${releases.join(', ')}; you can also give a metadata version such as 4.1-IV0`,
   })
 }
 
@@ -124,9 +124,9 @@ export function ensureWritableLevel(level: number, file: string): void {
   if (level >= OLDEST_LEVEL && level <= NEWEST_LEVEL) return
   const isNewer = level > NEWEST_LEVEL
   const age = isNewer ? 'a newer Kafka' : 'an older Kafka'
-  const adoption = isNewer ? '' : ', --adopt DIR makes a new root of its partitions'
+  const adoption = isNewer ? '' : ', and --adopt DIR copies its partitions into a new log directory'
   throw new UnsupportedVersionError(`${METADATA_VERSION_FEATURE} of ${age}`, level, {
     file,
-    hint: `levels ${levelName(OLDEST_LEVEL)} to ${levelName(NEWEST_LEVEL)} can be written; --read-only serves the directory as it is${adoption}`,
+    hint: `kafkats can write metadata versions ${levelName(OLDEST_LEVEL)} to ${levelName(NEWEST_LEVEL)}; --read-only serves the directory as it is${adoption}`,
   })
 }

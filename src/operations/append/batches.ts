@@ -78,7 +78,7 @@ export class BatchSplitter {
     if (field >= MIN_SIZE_FIELD && size <= this.#maxBytes) return size
     throw new CorruptBatchError(
       field < MIN_SIZE_FIELD
-        ? `a batch has size field ${field}, at least ${MIN_SIZE_FIELD} is needed`
+        ? `a batch has size field ${field}, but the minimum is ${MIN_SIZE_FIELD}`
         : `a batch has ${size} bytes by its size field, more than the ${this.#maxBytes} that a segment takes`,
       {
         file: this.#name,

@@ -131,8 +131,8 @@ export class FolderAppender {
     }
     if (writer.cut !== undefined) {
       const { backup, validRecords } = writer.cut
-      if (validRecords > 0) options.onNote(`${validRecords} valid records were cut off`)
-      if (options.fs === undefined) options.onNote(`what was cut is kept in ${backup}`)
+      if (validRecords > 0) options.onNote(`${validRecords} valid records were truncated`)
+      if (options.fs === undefined) options.onNote(`a backup of what was truncated is in ${backup}`)
     }
     try {
       const appender = new BatchAppender(log, appenderOptions(log, epochOnDisk, options))

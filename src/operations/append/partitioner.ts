@@ -65,7 +65,7 @@ export async function partitionerOf(name: string): Promise<PartitionerFactory> {
   if (known !== undefined) return (options) => builtIn(known, options)
   if (!/[./\\]/.test(name)) {
     throw new InvalidArgumentError(`"${name}" is not a partitioner`, {
-      hint: `there are ${PARTITIONERS.join(', ')}, or give the path of a module`,
+      hint: `choose one of ${PARTITIONERS.join(', ')}, or give the path of a module`,
     })
   }
   const choose = await loadFunction(name)

@@ -18,5 +18,5 @@ export function unknownPartitionsNote(dirs: readonly string[]): string | undefin
   })
   if (unknown.length === 0) return undefined
   const names = unknown.map((dir) => basename(dir)).join(', ')
-  return `the metadata log beside it has no ${names}, so a broker sets that aside: append outside of the log directory, and "kafkats adopt" brings it in with its topic`
+  return `the metadata log does not list ${names}, so a broker would rename that as a stray: append outside the log directory, and then add the partition with "kafkats adopt"`
 }

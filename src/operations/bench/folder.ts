@@ -73,7 +73,7 @@ export class BenchFolder {
     if (free >= bytes + SPARE_BYTES) return
     throw new StorageIoError(
       `${bytes} bytes are needed, ${free} are free on the disk of ${this.path}`,
-      { file: this.path, hint: 'give less with --size, or a directory on another disk with --dir' },
+      { file: this.path, hint: 'give a smaller --size, or a directory on another disk with --dir' },
     )
   }
 

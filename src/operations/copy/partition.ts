@@ -142,7 +142,7 @@ function refuseDestination(dir: string): void {
   if (fs.exists(path) && fs.list(path).length > 0) {
     throw new InvalidArgumentError(`${dir} is not empty`, {
       file: dir,
-      hint: 'name a directory that is not there yet, so that nothing is overwritten',
+      hint: 'name a directory that does not exist yet, so that nothing is overwritten',
     })
   }
   const root = dataRootOf(fs, path)

@@ -56,7 +56,7 @@ export function redactPartition(
     const what = root === undefined ? 'is not empty' : `would be in the log directory ${root}`
     throw new InvalidArgumentError(`${to} ${what}`, {
       file: to,
-      hint: 'name a directory that is not there yet',
+      hint: 'name a directory that does not exist yet',
     })
   }
   refuseNewStranger(fs, to, '--output')

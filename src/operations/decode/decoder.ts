@@ -45,7 +45,7 @@ export async function decoderOf(name: string, options: DecoderOptions): Promise<
 async function ofModule(name: string): Promise<Decoder> {
   if (!/[./\\]/.test(name)) {
     throw new InvalidArgumentError(`"${name}" is not a decoder`, {
-      hint: `there are ${DECODERS.join(', ')}, or give the path of a module`,
+      hint: `choose one of ${DECODERS.join(', ')}, or give the path of a module`,
     })
   }
   try {

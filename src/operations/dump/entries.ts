@@ -60,7 +60,7 @@ function baseOffsetOf(target: DumpTarget): bigint {
   if (target.baseOffset !== undefined) return target.baseOffset
   throw new InvalidArgumentError(`${target.name} does not begin with a base offset`, {
     file: target.path,
-    hint: 'an index has offsets relative to the number in its name; give it the name it had',
+    hint: 'the offsets in an index are relative to the number in its file name, so restore the original name',
   })
 }
 

@@ -143,7 +143,7 @@ function refuseMisspelt(
         ? '--value-column value leaves it out'
         : `--${meant}-column takes it as the ${meant}`
     throw new InvalidArgumentError(
-      `${quoted(name)} is not a field of a record; is "${meant}" meant?`,
+      `${quoted(name)} is not a field of a record; did you mean "${meant}"?`,
       {
         hint: hasFlags ? `${flag}, and --whole-row makes a JSON value of each row` : undefined,
       },

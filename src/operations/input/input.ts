@@ -91,7 +91,7 @@ async function* unzipped(source: ReadAhead, name: string): AsyncGenerator<Buffer
   try {
     yield* gunzip as AsyncIterable<Buffer>
   } catch (cause) {
-    const message = `${name} is compressed with gzip and cannot be unpacked: ${messageOf(cause)}`
+    const message = `${name} is compressed with gzip and cannot be decompressed: ${messageOf(cause)}`
     throw new InvalidInputError(message, { file: name, cause })
   }
 }

@@ -52,7 +52,7 @@ function hintFor(text: string): string {
   const forms =
     'milliseconds since 1970, or a date with the year first, such as 2026-01-31 12:00:00+01:00'
   if (/^\d\d?[./-]\d\d?[./-]\d\d/.test(text))
-    return `the order of day and month is in doubt; give ${forms}`
+    return `the order of day and month is ambiguous; give ${forms}`
   if (/^\d[.,]\d+E\+\d+$/i.test(text))
     return 'a spreadsheet has rounded the number; format the column as text before you save it'
   return /^\d{10}\.\d+$/.test(text) ? `it looks like seconds; give ${forms}` : `give ${forms}`

@@ -91,5 +91,5 @@ function* startNotes(
 function settingsHint(results: readonly (RepairResult | PartitionError)[]): string {
   const metadata = results.find(({ partition }) => basename(partition) === METADATA_FOLDER)
   if (metadata === undefined || !('backup' in metadata) || metadata.backup === null) return ''
-  return `. First "kafkats restore ${shellQuoted(metadata.backup)}": the records that were removed have the settings of the topics`
+  return `. Run "kafkats restore ${shellQuoted(metadata.backup)}" first, because the removed records hold the topics' configs`
 }

@@ -96,17 +96,17 @@ export function idsHint(
   ),
 ): string {
   if (!hasPartitions(fs, root))
-    return 'write it anew, with the lines version=1, node.id=N and cluster.id=ID as in another log directory of the node'
+    return 'create the file with the lines version=1, node.id=N and cluster.id=ID, as in another log directory of the node'
   const missing = [
     nodeId === undefined && ['--node-id N', 'server.properties has node.id'],
     clusterId === undefined && [
       '--cluster-id ID',
-      'meta.properties in another log directory or on another node has cluster.id',
+      'you can find cluster.id in the meta.properties of another log directory or node',
     ],
   ].filter((each) => each !== false)
   const command = ['kafkats reindex', shellQuoted(root), ...missing.map(([flag]) => flag)].join(' ')
   const sources = missing.map(([, source]) => source).join(', and ')
-  return `"${command}" writes it anew${sources === '' ? ', with the ids that it still names' : `; ${sources}`}`
+  return `"${command}" rebuilds it${sources === '' ? ', with the ids that the file still has' : `; ${sources}`}`
 }
 
 /** Checks the files that a broker reads before it loads a log: of the metadata log, and of a new cluster. */
@@ -180,13 +180,13 @@ export function sharedIdHint(fs: FileSystem, folders: readonly string[], topicId
   for (const dir of folders) {
     const right = metadata && rightFolderName(basename(dir), topicId, topicsOf(metadata))
     if (right !== undefined)
-      return `${dir} has records of another topic: if it was renamed, its name was ${right}; if it is a copy, move it out of the log directory`
+      return `${dir} holds the records of another topic: if it was renamed, its name was ${right}; if it is a copy, move it out of the log directory`
   }
   if (folders.some((dir) => losesRecords(fs, dir))) {
-    return `one of them is a copy, and valid records follow damage: "kafkats recover ${roots.map(shellQuoted).join(' ')} --salvage FOLDER" copies them, and "adopt" gives each copy an id of its own`
+    return `one of them is a copy, and valid records follow damage: "kafkats recover ${roots.map(shellQuoted).join(' ')} --salvage DIR" copies them, and "adopt" gives each copy an id of its own`
   }
   return roots.length === 1 && fs.exists(join(root, METADATA_FOLDER))
-    ? `one of them is a copy: move its directories out of the log directory; "kafkats adopt FOLDER --into ${shellQuoted(root)}" then takes them back with a topic id of their own`
+    ? `one of them is a copy: move its directories out of the log directory; "kafkats adopt DIR --into ${shellQuoted(root)}" then takes them back with a topic id of their own`
     : `one of them is a copy: "kafkats adopt ${roots.map(shellQuoted).join(' ')} --into NEW" makes a log directory in which each has an id of its own`
 }
 

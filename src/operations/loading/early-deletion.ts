@@ -52,7 +52,7 @@ export function earlyDeletion(
       file: join(dir, timeIndexFileName(segment.baseOffset)),
       firstOffset: segment.baseOffset,
       lastOffset: next - 1n,
-      reason: `the time index ends with ${timestampText(segment.largestTimestamp)}, and the newest record is of ${timestampText(newest.timestamp)} (${limit})`,
+      reason: `the time index ends at ${timestampText(segment.largestTimestamp)}, but the newest record has timestamp ${timestampText(newest.timestamp)} (${limit})`,
     }
   }
   return undefined

@@ -67,7 +67,7 @@ export function verifyLoad(
     reporter.report(
       'P5-early-deletion',
       { file: join(dir, basename(file)), offset: firstOffset },
-      `the next retention check of a broker deletes offsets ${firstOffset} to ${lastOffset} too early: ${reason}`,
+      `a broker's next retention check would delete offsets ${firstOffset} to ${lastOffset} too early: ${reason}`,
     )
   }
   if (recovered === undefined) return {}
@@ -78,7 +78,7 @@ export function verifyLoad(
     reporter.report(
       'P3-hidden-records',
       { file: dir, offset: end },
-      `a broker trusts a wrong index of a log that was closed: it ends the log at offset ${end}, does not serve offsets ${end} to ${recovered.logEndOffset - 1n}, and writes new records in their place`,
+      `the index is wrong, and a broker would trust it: the broker would end the log at offset ${end}, hide offsets ${end} to ${recovered.logEndOffset - 1n}, and overwrite them with new records`,
     )
   }
   return instead
@@ -96,8 +96,8 @@ function reportFalseNames(
     reporter.report(
       'N7-segment-name',
       { file: join(dir, logFileName(name)), offset: right },
-      `the segment was renamed: its offsets are those of ${logFileName(right)}`,
-      `"kafkats recover ${shellQuoted(dir)} --salvage FOLDER" copies all segments under their right names`,
+      `the segment was renamed: its offsets belong in a file named ${logFileName(right)}`,
+      `"kafkats recover ${shellQuoted(dir)} --salvage DIR" copies all segments under their right names`,
     )
   }
 }

@@ -78,7 +78,7 @@ export function identityHint(fs: FileSystem, root: string, roots: readonly strin
   const command = reindexCommand(all)
   const named = beside.map((other) => namedIds(fs, other))
   if (commonId(named, 'nodeId') !== undefined && commonId(named, 'clusterId') !== undefined) {
-    return `${command} writes it anew, with the ids of the node in the other log directories`
+    return `${command} rebuilds it with the ids from the node's other log directories`
   }
   return all.some((dir) => fs.exists(join(dir, METADATA_FOLDER)))
     ? `${command} rebuilds it from the metadata log, or says which ids it needs`
@@ -107,13 +107,12 @@ export function compareRoots(roots: readonly CheckedRoot[], reporter: FindingRep
   for (const { dir, meta } of others) {
     const say = (message: string, cure: string): void => {
       const file = join(dir, META_PROPERTIES_NAME)
-      const apart =
-        'name in log.dirs only directories of one node, and none that is a copy of another'
+      const apart = 'list in log.dirs only directories of one node, and no copies'
       reporter.report(
         'K10-meta-properties',
         { file },
-        `no broker starts with both: ${message}`,
-        canBeOne ? `if they are of one node, ${cure}; else ${apart}` : apart,
+        `a broker does not start with both directories: ${message}`,
+        canBeOne ? `if they belong to one node, ${cure}; otherwise ${apart}` : apart,
       )
     }
     const same = (...flag: readonly string[]): string =>
@@ -135,8 +134,8 @@ export function compareRoots(roots: readonly CheckedRoot[], reporter: FindingRep
     const other = directories.get(directoryId)
     if (directoryId !== undefined && other !== undefined) {
       say(
-        `directory.id ${directoryId} is that of ${other}, too`,
-        'remove its line directory.id: a broker writes a new one',
+        `directory.id ${directoryId} is also the id of ${other}`,
+        'remove the line directory.id from the file, and a broker writes a new id',
       )
     }
     directories.set(directoryId, dir)

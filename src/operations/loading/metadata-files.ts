@@ -53,7 +53,7 @@ function checkTopicId(fs: FileSystem, dir: string, reporter: FindingReporter): v
   reporter.report(
     'P1-not-loaded',
     { file: join(dir, PARTITION_METADATA_NAME) },
-    `a broker does not load the partition (InconsistentTopicIdException): the topic id is ${topicId}, that of every metadata log is ${METADATA_TOPIC_ID}`,
+    `a broker does not load the partition (InconsistentTopicIdException): the topic id is ${topicId}, but a metadata log must have ${METADATA_TOPIC_ID}`,
     'remove the file: a broker writes it again',
   )
 }
@@ -101,16 +101,16 @@ function checkSnapshot(fs: FileSystem, path: string, reporter: FindingReporter):
     reporter.report(
       'K20-metadata-snapshot',
       { file: path, position: failure?.position },
-      `a broker does not start, because it loads the newest snapshot of the metadata: ${why}`,
+      `a broker does not start, because it cannot load the newest metadata snapshot: ${why}`,
       isSpare(fs, dirname(path))
-        ? 'move it out of the directory: the log holds what it had'
+        ? 'move the snapshot out of the directory, because the log has the same records'
         : FROM_CONTROLLER_HINT,
     )
   } else if (!hasFooter) {
     reporter.report(
       'K21-snapshot-cut',
       { file: path },
-      `${basename(path)} has no end: a broker loads what is left of it, and sets the partitions of all other topics aside`,
+      `${basename(path)} is incomplete: a broker would load what is left, and rename the partitions of all other topics as strays`,
     )
   }
 }

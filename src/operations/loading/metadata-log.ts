@@ -225,7 +225,7 @@ export function checkMetadataLog(
     reporter.report(
       'K23-metadata-gap',
       { file, position, offset },
-      `metadata is missing that no snapshot holds: ${offsetsAre(offset, end - 1n, 'gone')}`,
+      `part of the metadata log is missing, and no snapshot covers it: ${offsetsAre(offset, end - 1n, 'gone')}`,
       cure,
     )
   }

@@ -44,10 +44,10 @@ export function checkStray(
     reporter.report(
       'K24-not-in-metadata',
       { file: join(dir, PARTITION_METADATA_NAME) },
-      `a broker sets the directory aside as stray: its topic id is ${topicId}, and the topic has ${known.topicId} in the metadata log`,
+      `a broker would rename the directory as a stray partition: its topic id is ${topicId}, but the metadata log has ${known.topicId}`,
       owner === undefined
-        ? `if the records are of this topic, remove the file: "kafkats reindex ${shellQuoted(dir)}" then writes the right one`
-        : `the id is that of topic ${owner}: if the directory was renamed, its name was ${owner}-${partition}`,
+        ? `if the records belong to this topic, remove the file, and "kafkats reindex ${shellQuoted(dir)}" then writes the right one`
+        : `the id belongs to topic ${owner}: if the directory was renamed, its name was ${owner}-${partition}`,
     )
     return
   }
@@ -60,8 +60,8 @@ export function checkStray(
   reporter.report(
     'K24-not-in-metadata',
     { file: dir },
-    `a broker sets the directory aside as stray, because the metadata log ${where}`,
-    `to keep its records, "kafkats adopt ${shellQuoted(dir)} --into NEW" makes a log directory of it`,
+    `a broker would rename the directory as a stray partition, because the metadata log ${where}`,
+    `to keep its records, copy them to a new log directory with "kafkats adopt ${shellQuoted(dir)} --into NEW"`,
   )
 }
 
@@ -76,10 +76,10 @@ export function strayHint(
 ): string {
   const right = metadata && rightFolderName(basename(dir), topicId, topicsOf(metadata))
   if (right === undefined) {
-    return `to keep its records, "kafkats adopt ${shellQuoted(dir)} --into NEW" makes a log directory of it`
+    return `to keep its records, copy them to a new log directory with "kafkats adopt ${shellQuoted(dir)} --into NEW"`
   }
   const root = dirname(dir)
-  return `its records are of another topic: rename it to ${right}, and "kafkats adopt ${shellQuoted(join(root, right))} --into ${shellQuoted(root)}" takes them back`
+  return `its records belong to another topic: rename it to ${right}, and then run "kafkats adopt ${shellQuoted(join(root, right))} --into ${shellQuoted(root)}"`
 }
 
 /**
@@ -116,7 +116,7 @@ export function checkPlacement(
       reporter.report(
         'K26-partition-lost',
         { file: join(root.dir, name) },
-        `the only replica of ${name} was in a log directory whose place ${root.dir} has taken: a broker creates it empty`,
+        `the only replica of ${name} was in the log directory that ${root.dir} has replaced, so a broker would create it empty`,
       )
     } else reportMissing(root, name, hasOtherReplicas, reporter)
   }

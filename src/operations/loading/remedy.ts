@@ -59,14 +59,14 @@ export function rebuildOf(
 
 /** What works whatever the damage is. @param shown the partition directory as the user named it */
 export function salvageHint(shown: string): string {
-  return `"kafkats recover ${shellQuoted(shown)} --salvage FOLDER" copies the valid batches to a new directory`
+  return `"kafkats recover ${shellQuoted(shown)} --salvage DIR" copies the valid batches to a new directory`
 }
 
 /** What removes the reason itself; undefined if only the batches can be saved. */
 export function directRemedyFor(fs: FileSystem, refusal: KafkatsError): string | undefined {
   const { file, hint } = refusal
   if (file?.endsWith(LOG_SUFFIX + SWAP_SUFFIX) && fs.exists(file.slice(0, -SWAP_SUFFIX.length))) {
-    return 'the segments that it was to replace are still there: move all .swap files out of the directory, and try again'
+    return 'the segments that the .swap files were to replace still exist: move all .swap files out of the directory, and try again'
   }
   // That of a damaged batch leads to "verify", which leads here.
   return refusal instanceof CorruptBatchError ? undefined : hint

@@ -15,5 +15,5 @@ export function strayProblem(fs: FileSystem, root: string): string | undefined {
   const [only, ...others] = strays
   const which = others.length === 0 ? only : `${strays.length} partitions`
   const cure = metadataCure(root, voters, namedIds(fs, root).nodeId)
-  return `a broker will set ${which} of ${root} aside, because the metadata log does not have them; ${cure}`
+  return `a broker will rename ${which} of ${root} as strays, because the metadata log does not list them; ${cure}`
 }

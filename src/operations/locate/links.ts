@@ -21,6 +21,6 @@ export function refuseLinkOutOfRoot(
   if (dirname(target) === realpathSync(root)) return
   throw new InvalidArgumentError(
     `${shown} is a symbolic link out of the log directory ${root}, to ${target}`,
-    { file: shown, hint: '--follow-links writes through it' },
+    { file: shown, hint: 'give --follow-links to write through the link' },
   )
 }

@@ -192,7 +192,7 @@ function followLink(fs: FileSystem, path: string, link: string): Found {
   try {
     real = realpathSync(link)
   } catch {
-    throw missing(path, 'a symbolic link that leads nowhere')
+    throw missing(path, 'a symbolic link whose target does not exist')
   }
   const stat = fs.stat(real)
   if (stat?.isFile === true) return { absolute: real, shown: real, isFile: true }
@@ -212,7 +212,7 @@ function missing(path: string, what: string, hint = HINT): NotAPartitionError {
 /** A topic has no directory of its own. */
 function topicHint(fs: FileSystem, path: string): string | undefined {
   if (!fs.exists(`${resolve(path)}-0`)) return undefined
-  return `it is a topic: name the directories of its partitions, ${path}-*`
+  return `that is a topic: name its partition directories, as in ${path}-*`
 }
 
 function filePath(fs: FileSystem, { absolute, shown }: Found): FilePath {

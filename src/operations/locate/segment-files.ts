@@ -87,7 +87,7 @@ export function findSegments(
   throw new NotAPartitionError(`${path} has no segments`, { file: path })
 }
 
-/** FOLDER/BASE-OFFSET; undefined if there is no such segment. */
+/** DIR/BASE-OFFSET; undefined if there is no such segment. */
 function segmentByOffset(fs: FileSystem, path: string): SegmentFiles | undefined {
   const name = basename(path)
   if (!/^\d{1,20}$/.test(name) || fs.exists(path)) return undefined
@@ -95,7 +95,7 @@ function segmentByOffset(fs: FileSystem, path: string): SegmentFiles | undefined
   if (fs.exists(segment.log) || fs.exists(segment.offsetIndex)) return segment
   throw new NotAPartitionError(`there is no segment ${path}`, {
     file: path,
-    hint: 'give a directory, a file of a segment, or FOLDER/BASE-OFFSET',
+    hint: 'give a directory, a file of a segment, or DIR/BASE-OFFSET',
   })
 }
 

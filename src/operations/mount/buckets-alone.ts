@@ -24,7 +24,7 @@ import type { StoreMounts } from './store-mounts.ts'
 import { isOrdinary } from './store-paths.ts'
 
 const ALONE_NOTE =
-  'a bucket alone lacks the newest records, which are only on the brokers. It does not know the log start, so deleted records may come back, nor the outcome of transactions that are open at its end, so read_committed stops before them. For the whole log, name a log directory and give the bucket to --remote'
+  'a bucket alone lacks the newest records, which are only on the brokers. Deleted records may reappear, because the log start offset is unknown, and read_committed stops before transactions that are open at the end. To read the whole log, name a log directory and give the bucket to --remote'
 
 export interface AloneOptions {
   readonly context: RemoteContext

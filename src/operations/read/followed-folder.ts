@@ -89,7 +89,7 @@ export class FollowedFolder implements SourcePass {
   refresh(): void {
     const newest = newestSegment(this.#dir)
     if (newest === undefined) {
-      if (!this.#isWaiting) this.#note(`${this.#dir} is gone; waiting until it is there again`)
+      if (!this.#isWaiting) this.#note(`${this.#dir} is gone; waiting until it exists again`)
       this.#isWaiting = true
       this.#pass?.close()
       this.#pass = undefined
@@ -138,7 +138,7 @@ export class FollowedFolder implements SourcePass {
     const { startOffset } = opened
     const expected = this.#nextOffset
     if (this.#isWaiting) {
-      this.#note(`${this.#dir} is there again; reading continues at offset ${startOffset}`)
+      this.#note(`${this.#dir} exists again; reading continues at offset ${startOffset}`)
     } else if (startOffset > expected) {
       this.#note(
         `offsets ${expected} to ${startOffset - 1n} were deleted before they were read; reading continues at offset ${startOffset}`,

@@ -205,7 +205,7 @@ export class RecordReader {
         {
           file: this.dir,
           offset: startOffset,
-          hint: '--offset earliest and --offset latest are always inside',
+          hint: '--offset earliest and --offset latest are always valid',
         },
       )
     }

@@ -59,7 +59,7 @@ export function compactionSettings(config: ConfigProperties): ConfigProperties {
     throw new InvalidArgumentError(
       `the topic's cleanup.policy ${known}, so nothing may be compacted`,
       {
-        hint: 'give --config cleanup.policy=compact; the log directory has no such setting for the topic',
+        hint: 'give --config cleanup.policy=compact; the metadata log has no such config for the topic',
       },
     )
   }

@@ -166,10 +166,10 @@ function consequences({ dir, node }: RepairTarget, { backup, config }: RepairOpt
           'the backup still holds the records: delete it when they must be gone, or erase with --no-backup',
         ]
       : []),
-    `each replica of the partition needs the same command${known}, because brokers do not pass this on`,
+    `each replica of the partition needs the same command${known}, because brokers do not replicate an erasure`,
     ...(parseLogConfig(config).compact
       ? [
-          'the topic is compacted: where the newest record of a key is erased, an older one counts again',
+          'the topic is compacted: if the newest record of a key is erased, an older record of that key becomes current again',
         ]
       : []),
   ]

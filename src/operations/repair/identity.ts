@@ -97,7 +97,7 @@ export function rebuildMetaProperties(
     : `its cluster id ${clusterId}`
   rebuilt.set(path, {
     file: shownPath(target, path),
-    message: `a broker does not start with it (${reason}), so it is rebuilt: ${node}, with ${cluster}`,
+    message: `a broker does not start with this file (${reason}), so it is rebuilt: ${node}, with ${cluster}`,
   })
 }
 
@@ -138,13 +138,13 @@ export function ensureIdentity(fs: FileSystem, root: string, sources: IdentitySo
     throw new InvalidArgumentError(`${problem}; nothing was changed`, { file, hint })
   }
   const replace = (key: string): string =>
-    `leave it out; or, if the file is wrong, name the log directory with the right id, too, or remove the line ${key}`
+    `leave the flag out; if the file is wrong, also name a log directory that has the right id, or remove the line ${key}`
   if (nodeId !== undefined) {
     const nodes = sources.nodesOf?.(root) ?? []
     if (nodes.length > 0 && !nodes.includes(nodeId)) {
       const hint =
         nodes.length === 1
-          ? `leave it out: "kafkats reindex ${shellQuoted(root)}" takes it from the metadata log`
+          ? `leave the flag out, and "kafkats reindex ${shellQuoted(root)}" takes the id from the metadata log`
           : 'server.properties has node.id'
       refuse(`--node-id ${nodeId}: the metadata log knows only node ${nodes.join(', ')}`, hint)
     }
@@ -176,7 +176,7 @@ export function withoutIdentity(
   const missing = [nodeId === undefined && 'node', clusterId === undefined && 'cluster']
   const ids = missing.filter((each) => each !== false).join(' and ')
   if (ids === '' && hasPartitions(fs, root)) return undefined
-  const reason = ids === '' ? 'there is no partition' : `nothing there names the ${ids}`
+  const reason = ids === '' ? 'there is no partition' : `no file there has the ${ids}`
   return new CorruptCheckpointError(
     `a broker does not start on ${root}: ${META_PROPERTIES_NAME} cannot be rebuilt (${problem}), because ${reason}`,
     {

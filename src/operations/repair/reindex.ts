@@ -202,7 +202,7 @@ function rebuild(
     if (sideFiles.size === 0) {
       throw new InvalidRecordError(message, { file, position: finding?.position, hint: cure })
     }
-    const next = `it is damaged, so it stays as it is, and so do the indexes (${message}): ${cure}`
+    const next = `the log is damaged, so it and its indexes are left unchanged (${message}): ${cure}`
     const findings = [...sideFiles.values(), ...left, { file, message: next }]
     return { logStartOffset, findings, isStillDamaged: true }
   }
@@ -250,7 +250,7 @@ function cureOfLog({ dir, shown }: RepairTarget, fs: FileSystem): string {
   if (endOffset !== undefined && endOffset < trial.logStartOffset) return WITHOUT_LOG_START
   return records === 0
     ? `"kafkats recover ${shellQuoted(shown)}" repairs the log and its indexes`
-    : `${salvageHint(shown)}; without --salvage it cuts the log at the damage`
+    : `${salvageHint(shown)}; without --salvage it truncates the log at the damage`
 }
 
 function guardRoot(fs: FileSystem, root: string, options: RepairOptions): void {
@@ -436,7 +436,7 @@ function withoutMetadata(target: RepairTarget, fs: FileSystem): readonly RepairF
   return [
     {
       file: join(target.shown, PARTITION_METADATA_NAME),
-      message: `it stays missing, because nothing names the topic id, and a broker sets the directory aside as stray: ${missingTopicIdHint(fs, target.shown)}`,
+      message: `the file stays missing, because no other file has the topic id, so a broker would rename the directory as a stray partition: ${missingTopicIdHint(fs, target.shown)}`,
     },
   ]
 }

@@ -168,7 +168,7 @@ function readManifest(fs: FileSystem, path: string): BackupManifest {
   const newest = newestBackup(inside.map((name) => join(path, name)))
   const hint =
     newest === undefined
-      ? 'name a directory kafkats-cut-TIME, which a command that cuts leaves in the partition directory'
+      ? 'name a directory kafkats-cut-TIME, which a repair leaves in the partition directory'
       : `the newest backup in it is ${newest}`
   if (!fs.exists(file)) {
     throw new InvalidInputError(`${backupDir} is not a backup: it has no ${BACKUP_MANIFEST_NAME}`, {
@@ -281,7 +281,7 @@ function refuseIfWritten(
   const segment = writtenSince(fs, place, manifest)
   if (segment === undefined) return
   throw new RestoreRefusedError(
-    `${place.dir} was written to since ${manifest.time}, so its newest state stays`,
+    `${place.dir} was written to after ${manifest.time}, so the backup cannot be restored`,
     join(place.dir, segment),
   )
 }

@@ -105,7 +105,7 @@ function reasonsToStay(target: RepairTarget, log: Log, now: bigint): readonly Re
     .filter(({ largestTimestamp, size }) => size > 0 && now - largestTimestamp <= retentionMs)
     .map((segment) => {
       const future = segment.largestTimestamp > now ? ', in the future' : ''
-      const message = `it stays, and all after it: ${ageText(segment)}${future}`
+      const message = `this segment and all later ones are kept: ${ageText(segment)}${future}`
       const file = join(target.shown, logFileName(segment.baseOffset))
       return { baseOffset: segment.baseOffset, finding: { file, message } }
     })
@@ -120,10 +120,10 @@ function ageText(segment: LogSegment): string {
     return `its records have no timestamps, and its file was last changed at ${used}`
   }
   if (newest.timestamp === largestTimestamp) {
-    return `its newest record, at offset ${newest.offset}, is of ${used}`
+    return `its newest record, at offset ${newest.offset}, has timestamp ${used}`
   }
   const { offset, timestamp } = newest
-  return `its time index ends with ${used}, which a broker goes by, though its newest record, at offset ${offset}, is of ${timestampText(timestamp)} ("kafkats reindex" rebuilds the index)`
+  return `a broker uses the last time in its time index, ${used}, although its newest record, at offset ${offset}, has timestamp ${timestampText(timestamp)} ("kafkats reindex" rebuilds the index)`
 }
 
 /** For each segment the reason to remove it, if any: the rules are checked in the order in which they are applied. */
@@ -144,9 +144,9 @@ function reasonsToRemove(target: RepairTarget, log: Log): readonly Reason[] {
   )
   return segments.map((segment) => {
     let message = `${ageText(segment)}, older than retention.ms=${config.retentionMs}`
-    if (below.has(segment)) message = `it is below the log start ${logStartOffset}`
+    if (below.has(segment)) message = `it is below the log start offset ${logStartOffset}`
     else if (bySize.has(segment)) {
-      message = `the log has retention.bytes=${config.retentionBytes} without it`
+      message = `deleted by size: the remaining segments hold at least retention.bytes=${config.retentionBytes}`
     }
     const { baseOffset, size } = segment
     const file = join(target.shown, logFileName(baseOffset))

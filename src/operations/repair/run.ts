@@ -231,7 +231,10 @@ function act(
     if (fingerprint(fs, target.dir) === plan.planned) return
     throw new PartitionLockedError(
       `${target.shown} was written to while "${work.command}" was being planned`,
-      { file: target.dir, hint: 'nothing was changed; run it again when nobody writes there' },
+      {
+        file: target.dir,
+        hint: 'nothing was changed; run the command again when nothing else writes there',
+      },
     )
   }
   if (!options.backup) {
@@ -260,7 +263,7 @@ function act(
       `nothing was changed, because no backup could be made: ${error.message}`,
       {
         file: error.file,
-        hint: 'make room, name another place with --backup-dir, or do without by --no-backup',
+        hint: 'free some space, name another place with --backup-dir, or give --no-backup',
         cause: error.cause,
       },
     )

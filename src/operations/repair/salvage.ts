@@ -141,7 +141,7 @@ export function requireEmpty(fs: FileSystem, folder: string): void {
     `${folder} is ${stat.isDirectory ? 'not empty' : 'no directory'}`,
     {
       file: folder,
-      hint: 'name a directory that is not there yet, so that nothing is overwritten',
+      hint: 'name a directory that does not exist yet, so that nothing is overwritten',
     },
   )
 }
@@ -203,7 +203,7 @@ class Salvage {
     const name = logFileName(baseOffset)
     const path = join(this.#target.dir, name)
     if (!this.#fs.exists(path)) {
-      this.#lose(path, 0, 0, 'the file is missing, there is only its index')
+      this.#lose(path, 0, 0, 'the file is missing, and only its index is left')
       return
     }
     const file = this.#fs.open(path, 'read')

@@ -224,7 +224,7 @@ export function ensureTopicId(
   if (parseUuid(topicId) === undefined) {
     refuse('it is not a topic id, which has 22 letters, digits, "-" and "_"', source)
   }
-  if (topicId === ZERO_UUID) refuse('it stands for a topic without an id', source)
+  if (topicId === ZERO_UUID) refuse('that value is reserved for topics without an id', source)
   const lacking = new Map<
     string | undefined,
     RepairTarget & { readonly known?: string | undefined }
@@ -242,7 +242,10 @@ export function ensureTopicId(
     refuse(`topic ${other} has the id ${known}`, `"kafkats reindex ${shellQuoted(shown)}" finds it`)
   } else if (unknown.length > 1) {
     const topics = unknown.map(([name]) => name).join(', ')
-    refuse(`it is that of one topic, and these lack theirs: ${topics}`, noTopicIdHint(target.shown))
+    refuse(
+      `an id belongs to one topic, but several lack theirs: ${topics}`,
+      noTopicIdHint(target.shown),
+    )
   } else {
     const beside = topicIdsBeside(fs, target.dir, (each) => each !== topic)
     const known = [{ topic: METADATA_TOPIC, id: METADATA_TOPIC_ID }, ...beside]

@@ -85,7 +85,9 @@ function cutEnd(
   }
   if (offset >= end) {
     log.truncateTo(offset)
-    return [{ file: target.shown, message: `the log ends at ${end}: there is nothing to cut` }]
+    return [
+      { file: target.shown, message: `the log ends at ${end}, so there is nothing to truncate` },
+    ]
   }
   log.truncateTo(offset)
   const last = log.segments.at(-1)
@@ -101,7 +103,7 @@ function cutEnd(
   return [
     {
       file: target.shown,
-      message: `the log ends at ${kept}: a batch that reaches offset ${offset} goes as a whole`,
+      message: `the log ends at ${kept}, because the batch that contains offset ${offset} is removed as a whole`,
     },
   ]
 }
@@ -163,7 +165,7 @@ function moveStart(
   return [
     {
       file: target.shown,
-      message: `the log starts at ${log.logStartOffset}, with the segment that contains offset ${offset}: a directory outside a log directory has no place to keep a later start`,
+      message: `the log starts at ${log.logStartOffset}, with the segment that contains offset ${offset}, because only a log directory can record a later start offset`,
     },
   ]
 }

@@ -68,7 +68,7 @@ export async function collectReport(path: string, options: ReportOptions): Promi
   if (target.kind === 'file') {
     throw new NotAPartitionError(`${path} is a file`, {
       file: path,
-      hint: `"kafkats report ${shellQuoted(target.partition.shown)}" is about its directory`,
+      hint: `run "kafkats report ${shellQuoted(target.partition.shown)}" to report on its directory`,
     })
   }
   if (target.kind === 'partition') needLog(target)

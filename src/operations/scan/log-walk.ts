@@ -23,10 +23,10 @@ import {
 const LEGACY_LENGTHS_BYTES = 8
 const OFFSET_BYTES = 8
 const CRASH_HINT =
-  'a crash or "preallocate" leaves such an end; "kafkats recover" cuts it off, as a broker does'
+  'a crash or "preallocate" leaves such an end; "kafkats recover" truncates it, as a broker does'
 /** What to do where records are lost. */
 export const FROM_REPLICA_HINT =
-  'first copy the segment from a replica or a backup, or all that can be read with "kafkats recover --salvage FOLDER"'
+  'restore the segment from a replica or a backup, or copy all that can be read with "kafkats recover --salvage DIR"'
 
 /** What is wrong at a position at which a batch should begin. */
 export interface LogProblem {

@@ -186,7 +186,7 @@ export class PartitionWalk {
     const end = this.#options.follow === true ? segment.file.size() : segment.size
     if (end < this.#position) {
       throw new StorageIoError(
-        `${this.#file} was cut to ${end} bytes while it was read at byte ${this.#position}`,
+        `${this.#file} was truncated to ${end} bytes while it was being read at byte ${this.#position}`,
         { file: this.#file, position: end, hint: 'the log was truncated; read it again' },
       )
     }

@@ -158,7 +158,7 @@ function startOffset(reader: RecordReader, asked: StreamSelection['offset'] = 'e
     {
       file: reader.dir,
       offset: asked,
-      hint: '--offset earliest and --offset latest are always inside',
+      hint: '--offset earliest and --offset latest are always valid',
     },
   )
 }

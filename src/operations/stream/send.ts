@@ -187,10 +187,13 @@ export async function closeConnection(socket: Socket, bytesSent: number): Promis
     patience.abort()
     await tooLong.catch(() => undefined)
   } catch (cause) {
-    throw new ConnectionLostError(`the reader has gone before it had all of ${bytesSent} bytes`, {
-      bytesSent,
-      cause,
-    })
+    throw new ConnectionLostError(
+      `the receiver closed the connection before it had all ${bytesSent} bytes`,
+      {
+        bytesSent,
+        cause,
+      },
+    )
   } finally {
     socket.destroy()
   }

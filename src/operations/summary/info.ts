@@ -136,7 +136,7 @@ function rootInfo(root: DataRootPath, fs: FileSystem, now: bigint): PathInfo {
     problems.push(
       mayRun
         ? 'it is unknown whether a broker runs here or has crashed, because this system does not show locks: logs may end inside a batch'
-        : 'the broker was not stopped in order: logs may end inside a batch',
+        : 'the broker was not shut down cleanly, so logs may end inside a batch',
     )
   }
   return {
@@ -159,9 +159,12 @@ function rootInfo(root: DataRootPath, fs: FileSystem, now: bigint): PathInfo {
     problems,
     notes: [...placementNotes(root.node), ...notesOn(readable, fs, now)],
     next: withVerify(shown, problems, [
-      { command: `topics ${shellQuoted(shown)}`, why: 'what is in it, under which settings' },
-      { command: `groups ${shellQuoted(shown)}`, why: 'who reads it, how far behind' },
-      { command: `transactions ${shellQuoted(shown)}`, why: 'what holds readers up' },
+      { command: `topics ${shellQuoted(shown)}`, why: 'lists the topics and their configs' },
+      { command: `groups ${shellQuoted(shown)}`, why: 'lists the consumer groups and their lag' },
+      {
+        command: `transactions ${shellQuoted(shown)}`,
+        why: 'shows which transactions block consumers',
+      },
     ]),
   }
 }
@@ -211,7 +214,7 @@ function partitionInfo(partition: PartitionPath, fs: FileSystem, now: bigint): P
     next: withVerify(shown, problems, [
       { command: `read ${shellQuoted(shown)} --last 5`, why: 'its newest records' },
       { command: `stats ${shellQuoted(shown)}`, why: 'sizes, codecs, keys' },
-      { command: `segments ${shellQuoted(shown)}`, why: 'its files, one by one' },
+      { command: `segments ${shellQuoted(shown)}`, why: 'lists its segments' },
     ]),
   }
 }
@@ -250,8 +253,8 @@ function withVerify(
 ): PathInfo['next'] {
   const command = `verify ${shellQuoted(shown)}`
   return problems.length > 0
-    ? [{ command, why: 'what exactly is wrong' }, ...others]
-    : [...others, { command, why: 'whether every batch is valid' }]
+    ? [{ command, why: 'shows exactly what is wrong' }, ...others]
+    : [...others, { command, why: 'checks every batch' }]
 }
 
 const INDEX_KINDS: readonly DumpKind[] = ['offset-index', 'time-index', 'txn-index']
@@ -260,7 +263,7 @@ function fileInfo(file: FilePath, fs: FileSystem): PathInfo {
   const { shown, name } = file
   const target = dumpTarget(shown)
   if (target === undefined) {
-    throw new NotAPartitionError(`${shown} is not a file of Kafka's`, {
+    throw new NotAPartitionError(`${shown} is not a Kafka file`, {
       file: shown,
       hint: `"kafkats info ${shellQuoted(dirname(shown))}" looks at its directory`,
     })
@@ -293,7 +296,7 @@ function fileInfo(file: FilePath, fs: FileSystem): PathInfo {
     ? [
         {
           command: `dump-index ${shellQuoted(shown)} --check`,
-          why: `whether ${name} agrees with its log`,
+          why: `checks ${name} against its log`,
         },
       ]
     : []

@@ -105,7 +105,7 @@ function withoutMetadata(dir: string, fs: FileSystem): InvalidArgumentError {
       : version === 0
         ? [`: it belongs to broker ${nodeId} of a cluster with ZooKeeper`, LIST_TOPICS]
         : [
-            `: it belongs to broker ${nodeId} of a cluster, which leaves it to the controllers`,
+            `: it belongs to broker ${nodeId} of a cluster whose controllers keep that log`,
             ASK_CONTROLLERS,
           ]
   return new InvalidArgumentError(`${dir} has no metadata log${owner}`, { file: dir, hint })

@@ -101,7 +101,7 @@ function whyUnused(
   if (placed === undefined) {
     const isFailed =
       state === 'COPY_SEGMENT_STARTED' && links.every((link) => link.segment !== undefined)
-    return isFailed ? 'Kafka takes the upload of this segment for failed' : undefined
+    return isFailed ? 'Kafka considers the upload of this segment failed' : undefined
   }
   const { baseOffset, lastOffset } = placed
   const offsets = `offsets ${baseOffset} to ${lastOffset}`
@@ -109,7 +109,7 @@ function whyUnused(
   const from = baseOffset > logStartOffset ? baseOffset : logStartOffset
   const end = validEnd(placed, history, from)
   if (end === from)
-    return `${offsets} are of a leader whose log was given up in an unclean election`
+    return `${offsets} were written by a leader whose log was discarded in an unclean election`
   return end > endOffset ? undefined : `other segments have ${offsets} too`
 }
 

@@ -70,7 +70,7 @@ export class EpochCheck {
       this.#reporter.report(
         'E1-format',
         { file: this.#path },
-        'the file can be read, but no writer of Kafka writes it so',
+        'the file can be read, but Kafka does not write it in this form',
         RECOVER,
       )
     }
@@ -132,7 +132,7 @@ export class EpochCheck {
     } else {
       this.#say(
         'E3-epoch-start',
-        `epoch ${epoch} begins at offset ${listed.startOffset}, but a batch at offset ${baseOffset} has it`,
+        `epoch ${epoch} begins at offset ${listed.startOffset}, but the batch at offset ${baseOffset} already has that epoch`,
         baseOffset,
       )
     }

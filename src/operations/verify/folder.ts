@@ -99,7 +99,7 @@ export function listPartition(
       reporter.report(
         'N4-unfinished-swap',
         { file: path },
-        'a finished compaction is not in its place yet',
+        'a compaction finished, but its files were not yet renamed',
       )
     } else if (suffix !== '') {
       reporter.report('N4-leftover', { file: path }, LEFTOVERS[suffix])
@@ -206,13 +206,13 @@ function reportUnknown(
     reporter.report(
       'N5-file-name',
       { file: path, offset },
-      'the offset in the name has not 20 digits',
+      'the offset in the name does not have 20 digits',
     )
   } else {
     reporter.report(
       'N5-unknown-file',
       { file: path },
-      'Kafka writes no such name into a partition directory',
+      'Kafka does not write a file with this name in a partition directory',
     )
   }
 }

@@ -143,7 +143,7 @@ export class OffsetIndexCheck implements LogVisitor {
         this.#say(
           'I5-position',
           n,
-          `entry ${n} names byte ${position}, after ${this.#lastPosition} and in a log of ${this.#logSize} bytes`,
+          `entry ${n} names byte ${position}, but the previous entry names ${this.#lastPosition} and the log has ${this.#logSize} bytes`,
         )
       } else if (
         following !== undefined &&

@@ -336,7 +336,7 @@ class PartitionVerification {
       this.#reporter.report(
         base === last ? 'S5-snapshot-missing' : 'S5-older-snapshot-missing',
         { file: snapshotPath(dir, base), offset: base },
-        `the segment from offset ${base} on has no snapshot of the producers before it`,
+        `the segment at offset ${base} has no producer snapshot`,
       )
     }
   }
@@ -351,7 +351,7 @@ class PartitionVerification {
         this.#reporter.report(
           'K8-metadata-edited',
           { file: path },
-          'a broker reads the file, but no writer of Kafka writes it so',
+          'a broker can read the file, but Kafka does not write it in this form',
         )
       }
       return topicId

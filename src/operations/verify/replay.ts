@@ -269,7 +269,7 @@ export class ProducerReplay {
     if (this.#isExact && this.#isNotReplayed(entries, before)) {
       say(
         'S3-not-replayed',
-        'holds the state of the snapshot before it, as Kafka leaves it if it cuts a log whose producers have all expired',
+        'repeats the state of the previous snapshot, which Kafka leaves when it truncates a log whose producers have all expired',
       )
       this.seed(entries)
       return
@@ -351,7 +351,7 @@ export class ProducerReplay {
     producer = this.#producers.get(entry.producerId),
   ): string | undefined {
     if (producer === undefined) {
-      return this.#isExact ? 'the log below has no batch of it' : undefined
+      return this.#isExact ? 'the log has no batch of this producer below the snapshot' : undefined
     }
     // A producer that expired when an earlier snapshot was loaded starts again with its next batch, and the epoch of the
     // coordinator that ended its older transactions is forgotten.
@@ -368,7 +368,9 @@ export class ProducerReplay {
     })
     if (different.length === 0) return undefined
     return different
-      .map((field) => `${field} is ${entry[field]}, by the log ${producer[field]}`)
+      .map(
+        (field) => `${field} is ${entry[field]}, but according to the log it is ${producer[field]}`,
+      )
       .join('; ')
   }
 }

@@ -131,7 +131,7 @@ export class RootFiles implements PlacedRoot {
         this.#reporter.report(
           'K6-not-read',
           { file: path },
-          `a broker reads it for the first partition that it serves, and the metadata log names none: ${error.message}`,
+          `a broker reads this file only when it serves a partition, and the metadata log has none: ${error.message}`,
         )
       } else {
         this.#reporter.report(
@@ -371,7 +371,7 @@ export class RootFiles implements PlacedRoot {
     this.#reporter.report(
       'K27-foreign-metadata',
       { file: join(this.dir, METADATA_FOLDER) },
-      `the metadata log knows none of the ${ids.length} partitions here: a broker sets all of them aside`,
+      `the metadata log lists none of the ${ids.length} partitions here, so a broker would rename all of them as strays`,
       metadataCure(this.dir, [], undefined),
     )
     return true
@@ -397,7 +397,7 @@ export class RootFiles implements PlacedRoot {
     this.#reporter.report(
       'K8-metadata-missing',
       { file: path },
-      'the partition has no topic id: a broker sets such a directory aside as stray',
+      'the partition has no topic id, so a broker would rename the directory as a stray partition',
       instead.reindex ??
         missingTopicIdHint(this.#fileSystem, dir, (_, topic) => this.#node.topic(topic)?.topicId),
     )
@@ -421,7 +421,7 @@ export class RootFiles implements PlacedRoot {
       this.#reporter.report(
         'K9-not-clean',
         { file: join(this.dir, partition), offset: logEndOffset },
-        `the log directory says that it was closed in order, but ${what}`,
+        `the log directory is marked as shut down cleanly, but ${what}`,
         report.instead.recover ?? RECOVER.hint,
       )
     }
@@ -467,7 +467,7 @@ export class RootFiles implements PlacedRoot {
       'K10-meta-properties',
       { file: join(this.dir, META_PROPERTIES_NAME) },
       `a broker does not start with it: it names node ${nodeId}, and the metadata log knows only node ${nodes.join(', ')}`,
-      `remove its line node.id: "kafkats reindex ${shellQuoted(this.dir)}" then writes the right one, or says which id it needs`,
+      `remove the line node.id from the file, and "kafkats reindex ${shellQuoted(this.dir)}" then writes the right id or asks for it`,
     )
   }
 
@@ -481,7 +481,7 @@ export class RootFiles implements PlacedRoot {
     this.#reporter.report(
       'K14-older-writer',
       { file: join(this.dir, META_PROPERTIES_NAME) },
-      `the root is of Kafka ${this.#olderReleases} with ZooKeeper${ids}`,
+      `the log directory was written by Kafka ${this.#olderReleases} with ZooKeeper${ids}`,
     )
   }
 }
@@ -489,8 +489,9 @@ export class RootFiles implements PlacedRoot {
 type Aside = '-delete' | '-stray'
 
 const ASIDE: Readonly<Record<Aside, string>> = {
-  '-delete': 'the partition was deleted; the next start of a broker removes the directory',
-  '-stray': 'a broker set the partition aside, because its cluster did not know it',
+  '-delete': 'the partition was deleted, and a broker removes the directory at its next startup',
+  '-stray':
+    "a broker renamed the partition as a stray, because the cluster's metadata did not list it",
 }
 
 /** The suffix of a directory that is no longer a replica. */

@@ -277,7 +277,7 @@ class VerifyRun {
       this.#reporter.report(
         'K19-shared-topic-id',
         { file: join(dir, 'partition.metadata') },
-        `topic id ${topicId} is that of topic ${namesake.topic} in ${namesake.dir}, too`,
+        `topic id ${topicId} also belongs to topic ${namesake.topic} in ${namesake.dir}`,
         sharedIdHint(this.#options.fileSystem, [dir, namesake.dir], topicId),
       )
     }
@@ -288,7 +288,7 @@ class VerifyRun {
         'K8-topic-ids-differ',
         { file: join(dir, 'partition.metadata') },
         `topic id ${topicId} differs from ${known.id} in ${known.dir}`,
-        'one of the directories is of another topic of the same name',
+        'one of the directories belongs to another topic with the same name',
       )
     }
   }

@@ -181,7 +181,7 @@ function reportAge(file: string, totals: LogTotals, reporter: FindingReporter): 
   reporter.report(
     'L23-far-timestamp',
     { file, offset },
-    `the newest record is of ${timestampText(maxTimestamp)}: retention ${effect}`,
+    `the newest record has timestamp ${timestampText(maxTimestamp)}: retention ${effect}`,
   )
 }
 
@@ -225,12 +225,12 @@ function reportShape(
   if (zeroSlots === 0) return false
   const isTimeIndex = entryBytes === TIME_INDEX_ENTRY_BYTES
   const effect = isTimeIndex
-    ? ': retention takes the newest record for one of 1970, and deletes the segment'
+    ? ': retention would date the newest record to 1970 and delete the segment'
     : ''
   reporter.report(
     canBeLive ? 'I3-preallocated' : 'I3-zero-tail',
     place,
-    `${zeroSlots} unused entries end the file, which ${canBeLive ? 'is being written, or was when its writer died' : `should have been cut off${effect}`}`,
+    `${zeroSlots} unused entries end the file, which ${canBeLive ? 'is being written, or was when its writer died' : `should have been trimmed${effect}`}`,
   )
   return canBeLive
 }

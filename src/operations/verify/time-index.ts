@@ -111,7 +111,7 @@ export class TimeIndexCheck implements LogVisitor {
     this.#say(
       'I10-largest-timestamp',
       Math.max(0, this.entries.count - 1),
-      `the last entry has timestamp ${last}, the segment's largest is ${totals.maxTimestamp}; retention goes by the entry`,
+      `the last entry has timestamp ${last}, but the segment's largest is ${totals.maxTimestamp}; retention uses the entry`,
     )
   }
 

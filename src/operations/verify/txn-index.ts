@@ -126,7 +126,7 @@ export class TxnIndexCheck {
       this.#say(
         code,
         at,
-        `entry ${entry.n} has ${what} ${stored}, by the log it is ${real ?? 'none'}`,
+        `entry ${entry.n} has ${what} ${stored}, but according to the log it is ${real ?? 'none'}`,
         marker.offset,
       )
     }
@@ -135,7 +135,7 @@ export class TxnIndexCheck {
     }
     if (!marker.isExact) return
     if (marker.firstOffset === undefined && entry.firstOffset === marker.offset) {
-      const message = `entry ${entry.n} is of an abort without a transaction, as brokers up to 2.7 wrote it`
+      const message = `entry ${entry.n} records an abort without a transaction, as brokers up to 2.7 did`
       this.#say('X4-older-writer', at, message, marker.offset)
     } else if (entry.firstOffset !== marker.firstOffset) {
       say('X4-first-offset', 'first offset', entry.firstOffset, marker.firstOffset)
@@ -159,7 +159,7 @@ export class TxnIndexCheck {
     this.#say(
       'X6-last-stable-offset',
       n * ABORTED_TXN_BYTES,
-      `entry ${n} has last stable offset ${lastStableOffset}, by the log it is ${marker.lastStableOffset}`,
+      `entry ${n} has last stable offset ${lastStableOffset}, but according to the log it is ${marker.lastStableOffset}`,
       marker.offset,
     )
   }

@@ -79,11 +79,11 @@ export function comparisonNotes(files: BenchComparisons): readonly string[] {
   ]
   return [
     ...(pairs.some((pair) => pair.roundsOverlap)
-      ? ['~ the rounds of A and B overlap, so the difference may be none']
+      ? ['~ the rounds of A and B overlap, so the difference may be noise']
       : []),
     ...differing,
     ...machines,
-    ...lone.map(([file, run]) => `${nameWith(run, TELLING)} is in ${file} alone`),
+    ...lone.map(([file, run]) => `${nameWith(run, TELLING)} is only in ${file}`),
   ]
 }
 

@@ -43,6 +43,6 @@ export function renderStreamBenches(
     `Node ${first.node}, ${first.cpus} cpus`,
   ]
   const head = paint('dim', `${facts.join(' · ')}\n${machine.join(' · ')}`, options.color)
-  const foot = `delay: the event loop's longest, with ${first.config.stalledReaders} stalled readers connected`
+  const foot = `delay: the longest event-loop delay, with ${first.config.stalledReaders} stalled readers connected`
   return `${head}\n\n${table}\n\n${paint('dim', foot, options.color)}\n`
 }

@@ -12,14 +12,14 @@ export function compactionText(pass: CompactionPass, length?: TextLength): strin
 function boundText(bound: CleanerBound): string {
   switch (bound.kind) {
     case 'active-segment':
-      return 'What follows is in the active segment, which is never cleaned: a broker rolls\nit after segment.ms or segment.bytes.'
+      return 'The rest is in the active segment, which is never compacted. A broker rolls\nit after segment.ms or segment.bytes.'
     case 'transaction': {
       const { producerId, offset } = bound
       const who = producerId === undefined ? 'a transaction' : `producer ${producerId}`
-      return `What follows is held by ${who}, whose transaction is open since\noffset ${offset} ("kafkats transactions" shows it).`
+      return `The rest is blocked by ${who}, whose transaction is open since\noffset ${offset} ("kafkats transactions" shows it).`
     }
     case 'young-segment':
-      return `What follows from offset ${bound.offset} on is younger than min.compaction.lag.ms: its\nnewest record is of ${timestampText(bound.newest)}.`
+      return `The rest, from offset ${bound.offset} on, is younger than min.compaction.lag.ms. Its\nnewest timestamp is ${timestampText(bound.newest)}.`
   }
 }
 
@@ -39,7 +39,7 @@ function passText(pass: CompactionPass): string {
     `Bytes:    ${formatCount(cleaned.bytesBefore)} -> ${formatCount(cleaned.bytesAfter)}`,
     `Segments: ${formatCount(cleaned.segmentsBefore)} -> ${formatCount(cleaned.segmentsAfter)}`,
     ...(recordsWithoutKey > 0
-      ? [`Without a key, so removed: ${formatCount(recordsWithoutKey)}`]
+      ? [`Records removed because they have no key: ${formatCount(recordsWithoutKey)}`]
       : []),
     `The next pass begins at offset ${cleaned.endOffset}.`,
     '',

@@ -13,7 +13,7 @@ import { escapeLine } from '../../text/escape.ts'
 const CHANGES: Readonly<Record<ChangedFile['change'], string>> = {
   created: 'new',
   removed: 'removed',
-  cut: 'cut',
+  cut: 'truncated',
   grown: 'grown',
   rewritten: 'rewritten',
 }
@@ -89,10 +89,11 @@ export function repairSummary(results: readonly RepairResult[], failed: number):
   const worked = results.filter(hasWork).length
   const records = results.reduce((sum, { recordsRemoved = 0 }) => sum + recordsRemoved, 0)
   const counts = [
-    worked > 0 && `${formatCount(worked)} ${isPlan ? 'with files to cut or rebuild' : 'repaired'}`,
+    worked > 0 &&
+      `${formatCount(worked)} ${isPlan ? 'with files to truncate or rebuild' : 'repaired'}`,
     failed > 0 && `${formatCount(failed)} failed`,
     results.length > worked &&
-      `${formatCount(results.length - worked)} without${worked === 0 || !isPlan ? ' files to cut or rebuild' : ''}`,
+      `${formatCount(results.length - worked)} without${worked === 0 || !isPlan ? ' files to truncate or rebuild' : ''}`,
   ].filter((part) => part !== false)
   const all = results.length + failed
   const lost = plural(records, 'valid record')
@@ -151,12 +152,13 @@ function closingLines({
     return [dryRun === true ? 'Nothing would change.' : 'Nothing had to change.']
   }
   const lines: string[] = []
-  if (!hasWork({ filesChanged })) lines.push('This is no damage: a broker does it at every start.')
+  if (!hasWork({ filesChanged }))
+    lines.push('This is not damage. A broker does the same at every startup.')
   if (dryRun === true) {
     const removed = bytesRemoved === 0 ? '' : ` ${bytesRemoved} bytes of the log would be removed.`
     lines.push(`Nothing was touched.${removed}`)
     if (recordsRemoved > 0) {
-      lines.push(`${records} would go: a replica may have them, and --salvage copies them.`)
+      lines.push(`${records} would be lost. A replica may have them, and --salvage copies them.`)
     }
   } else {
     const isBelowStart = logEndOffsetBefore < logStartOffset
@@ -164,8 +166,8 @@ function closingLines({
     if (recordsRemoved > 0)
       lines.push(`${records} ${recordsRemoved === 1 ? 'was' : 'were'} removed, because ${why}.`)
     if (backup !== null) {
-      lines.push(`What was removed is kept in ${backup}`)
-      lines.push('"kafkats restore" with that directory puts it back.')
+      lines.push(`A backup of what was removed is in ${backup}`)
+      lines.push('To undo this, run "kafkats restore" with that directory.')
     }
   }
   return lines

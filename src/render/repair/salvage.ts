@@ -19,7 +19,7 @@ export function salvageText(result: SalvageResult): string {
   if (unproven > 0) {
     lines.push(
       '',
-      `${plural(unproven, 'record')} in them can still be read, but nothing proves their bytes or offsets:`,
+      `${plural(unproven, 'record')} in these bytes can still be read, but no checksum confirms them:`,
       `  kafkats dump ${shellQuoted(result.partition)} --skip-damaged --print-data-log`,
     )
   }
@@ -30,7 +30,10 @@ export function salvageText(result: SalvageResult): string {
     }
   }
   if (correctedFields.length > 0) {
-    lines.push('', 'Corrected, because no checksum covers it and only one value fits:')
+    lines.push(
+      '',
+      'Corrected header fields, which no checksum covers and for which only one value fits:',
+    )
     for (const { file, position, field, before, after } of correctedFields) {
       lines.push(`  ${basename(file)}, byte ${position}, ${field}: ${before} -> ${after}`)
     }

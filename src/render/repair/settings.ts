@@ -7,5 +7,5 @@ export function settingsText(settings: ConfigProperties, given: ConfigProperties
     const isGiven = (given[name] ?? given[`internal.${name}`]) !== undefined
     return `${name}=${value}${isGiven ? '' : ' (not given)'}`
   })
-  return `Settings: ${texts.join(', ')}`
+  return `Configs: ${texts.join(', ')}`
 }

@@ -144,7 +144,7 @@ export function segmentsChart(
     position === undefined ? [] : [{ at: (position / Math.max(1, bytes)) * PERCENT, finding }],
   )
   return figure({
-    title: 'Segments, as wide as their logs are large',
+    title: 'Segments, each as wide as its log is large',
     label: `${plural(count, 'segment')} with ${formatBytes(bytes)}${placed.length === 0 ? '' : `, damaged at ${plural(placed.length, 'place')}`}. ${density}`,
     height: DENSITY_TOP + DENSITY_HEIGHT,
     content: [

@@ -82,7 +82,7 @@ function settingsTable(topics: readonly TopicRow[]): Html | undefined {
   })
   if (rows.length === 0) return undefined
   const columns = [{ title: 'Topic' }, { title: 'Settings' }]
-  return markup`<details><summary>Settings that differ from Kafka's defaults <span class="soft">${plural(rows.length, 'topic')}</span></summary>${table({ label: 'Settings', columns, rows })}</details>`
+  return markup`<details><summary>Configs that differ from Kafka's defaults <span class="soft">${plural(rows.length, 'topic')}</span></summary>${table({ label: 'Configs', columns, rows })}</details>`
 }
 
 export function groupsSection({ groups: found }: Report): Html | undefined {

@@ -29,7 +29,7 @@ export function infoText(
     const list = items.map((item) => `  ${wrap(item, width - 2).replaceAll('\n', '\n  ')}`)
     if (items.length > 0) parts.push(`${paint('bold', head, color)}\n${list.join('\n')}`)
   }
-  addList(found === null ? 'Wrong at a glance' : 'Wrong', problems)
+  addList(found === null ? 'Problems found by a quick check' : 'Wrong', problems)
   addList('Take care', notes.map(sentence))
   const commands = next.map(({ command, why }) => `  kafkats ${command}\n      ${why}`)
   parts.push(`${paint('bold', 'Next', color)}\n${commands.join('\n')}`)
@@ -38,7 +38,7 @@ export function infoText(
 
 function verdictRow(found: NonNullable<CheckedInfo['found']>): readonly [string, string] {
   const { words, counted } = verdictOf(found)
-  return ['verify says', counted === '' ? words : `${words} (${counted})`]
+  return ['verdict', counted === '' ? words : `${words} (${counted})`]
 }
 
 /** The facts that are known, each with what it is called. */

@@ -84,7 +84,7 @@ export function transactionsOverview(
   const names = new Map(ids.map((id) => [id.producerId, escapeLine(id.transactionalId)]))
   const held = rows.filter(({ result }) => result.open.length > 0 || isHeld(result))
   const parts: string[] = []
-  if (held.length === 0) parts.push('No transaction holds back a reader of committed records.')
+  if (held.length === 0) parts.push('No transaction blocks read_committed consumers.')
   else {
     const table = renderTable({
       head: ['partition', 'last stable', 'open', 'held by', 'since'],

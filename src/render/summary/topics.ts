@@ -35,13 +35,13 @@ export function topicsText(
       settings[i - 1]?.[0] === topic ? '' : topic,
       setting,
     ])
-    parts.push(renderTable({ head: ['topic', 'settings'], rows, ...options }))
+    parts.push(renderTable({ head: ['topic', 'configs'], rows, ...options }))
   } else if (topics.every((topic) => topic.settings === null)) {
     // Only a running cluster leaves out the segments.
     const reason = topics.every(({ segments }) => segments === null)
       ? 'the user is not authorized to describe them'
       : 'there is no metadata log that can be read'
-    parts.push(`The settings are not known, because ${reason}.`)
+    parts.push(`The configs are not known, because ${reason}.`)
   }
   const hasRemote = topics.some(({ remoteOffsets = 0n }) => remoteOffsets > 0n)
   const notes = [
@@ -60,7 +60,7 @@ const REMOTE_NOTE =
   '"remote" counts the offsets that are only in remote storage. All other figures are those of the local segments.'
 
 const ESTIMATE_NOTE =
-  '"~" marks a number of offsets in place of a count. Transaction markers and compaction leave fewer records than that.'
+  '"~" marks a number of offsets instead of records. Transaction markers and compaction leave fewer records than that.'
 
 function recordsText({ records, recordsAreEstimated, remoteOffsets = 0n }: ListedTopic): string {
   const local = records === null ? [] : [`${recordsAreEstimated ? '~' : ''}${formatCount(records)}`]

@@ -63,10 +63,8 @@ export function transactionsText(
   return `${parts.join('\n\n')}\n`
 }
 
-const HANGING = `No marker will come for a transaction that hangs: its coordinator has ended
-it, or never knew this partition. kafka-transactions.sh abort ends it on a
-running cluster, "kafkats append --transactional --producer-id N --abort" in a
-directory.`
+const HANGING =
+  'A hanging transaction never gets a marker, because its coordinator has already\nended it or never knew this partition. On a running cluster, end it with\nkafka-transactions.sh abort. On a stopped broker, use\n"kafkats append --transactional --producer-id N --abort".'
 
 function coordinatorText({ coordinator }: OpenTransaction): string {
   if (coordinator === null) return 'not here'
@@ -77,9 +75,9 @@ function coordinatorText({ coordinator }: OpenTransaction): string {
 function holderText(holder: StableOffsetHolder): string {
   switch (holder.kind) {
     case 'log-end':
-      return 'the log end, nothing holds it back.'
+      return 'this is the log end, so no transaction is open.'
     case 'high-watermark':
-      return 'the high watermark, no transaction holds it back.'
+      return 'this is the high watermark; no transaction blocks it.'
     case 'open': {
       const { producerId, firstOffset } = holder.transaction
       const since = holder.since === undefined ? '' : ` of ${formatTime(holder.since)}`

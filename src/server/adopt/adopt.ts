@@ -221,8 +221,8 @@ function planTopics(
   return Array.from(byTopic, ([topic, of]) => {
     const existing = image?.topics.get(topic)
     if (existing !== undefined && topic.startsWith('__')) {
-      throw new InvalidArgumentError(`the root has its own ${topic}`, {
-        hint: 'groups and transactions can be taken into a new root only; name the partitions of the topics instead',
+      throw new InvalidArgumentError(`the log directory already has ${topic}`, {
+        hint: 'groups and transactions can be adopted only into a new log directory; name the partitions of the other topics instead',
       })
     }
     const known = of.find(({ from }) => from.image?.topics.has(topic) === true)?.from.image
@@ -292,7 +292,7 @@ function ensureRoom(root: string, hasMetadata: boolean, sources: readonly Source
   if (!hasMetadata && folders.length > 0) {
     throw new InvalidArgumentError(`${root} has partitions without metadata`, {
       file: root,
-      hint: `adopt all into a new log directory: "kafkats adopt ${shellQuoted(root)} FOLDER --into NEW"`,
+      hint: `adopt all into a new log directory: "kafkats adopt ${shellQuoted(root)} DIR --into NEW"`,
     })
   }
   for (const { name } of sources) {
@@ -304,7 +304,7 @@ function ensureRoom(root: string, hasMetadata: boolean, sources: readonly Source
     if (!hasRecords) continue
     throw new InvalidArgumentError(`${root} has records of ${name} already`, {
       file: dir,
-      hint: 'move that directory out of the root first, or adopt into a new one',
+      hint: 'move that partition out of the log directory first, or adopt into a new one',
     })
   }
 }

@@ -119,7 +119,7 @@ function sourceRoot(
   for (const note of notes) onNote(note)
   if (error !== undefined) {
     onNote(
-      `the metadata log cannot be read whole, so settings come from what is left of it: ${error.message}`,
+      `the metadata log cannot be read completely, so configs come from the readable part: ${error.message}`,
     )
   }
   return {

@@ -55,7 +55,7 @@ export function tryLogs(
   })
   ensureLossAccepted(copies, acceptLoss, (dirs) => {
     const folders = dirs.length === 1 ? dirs : [...new Set(dirs.map((dir) => dirname(dir)))]
-    return `"kafkats recover ${folders.map(shellQuoted).join(' ')} --salvage FOLDER" copies them, to be adopted instead; --accept-loss adopts the rest`
+    return `"kafkats recover ${folders.map(shellQuoted).join(' ')} --salvage DIR" copies them, to be adopted instead; --accept-loss adopts the rest`
   })
   if (existsSync(root)) ensureRootKeeps(root, areClosed, options)
   return new Map(copies.map(({ name, records }) => [name, records]))

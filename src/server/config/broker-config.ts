@@ -66,7 +66,7 @@ function hintForUnknown(name: string): string {
     .filter(({ typos }) => typos <= MAX_TYPOS)
     .sort((a, b) => a.typos - b.typos)
   return nearest === undefined
-    ? 'docs/serve-settings.md lists the settings'
+    ? 'docs/serve-settings.md lists the configs'
     : `did you mean ${nearest.known}?`
 }
 
@@ -106,7 +106,7 @@ export class BrokerConfig {
   constructor(given: ConfigProperties = {}, topicDefaults: ConfigProperties = {}) {
     for (const name of Object.keys(given)) {
       if (!isServed(name)) {
-        throw new InvalidConfigError(`kafkats does not know the broker setting ${name}`, {
+        throw new InvalidConfigError(`kafkats does not know the broker config ${name}`, {
           hint: hintForUnknown(name),
         })
       }

@@ -41,7 +41,7 @@ export function keystoreOf(
   if (clientAuth?.toLowerCase() === 'required') {
     throw new InvalidConfigError(
       'ssl.client.auth is required, and kafkats asks clients for no certificates',
-      { hint: 'users can log in with SASL' },
+      { hint: 'authenticate clients with SASL instead' },
     )
   }
   const protocols = (get('ssl.enabled.protocols') ?? '').split(',').map((each) => each.trim())

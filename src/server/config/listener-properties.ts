@@ -54,7 +54,7 @@ export function controllerListener(
   const [name] = names
   if (name === undefined) {
     throw new InvalidConfigError('controller.listener.names is missing', {
-      hint: 'it names the listener of the controllers, mostly CONTROLLER',
+      hint: "it must name the controllers' listener, usually CONTROLLER",
     })
   }
   const protocols = protocolsOf(properties)

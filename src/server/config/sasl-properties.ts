@@ -51,8 +51,8 @@ export function ownLogin(properties: PropertyReader, listener: string, setting: 
 function supported(name: string, setting: string): SaslMechanism {
   const mechanism = MECHANISMS.find((each) => each === name)
   if (mechanism !== undefined) return mechanism
-  throw new InvalidConfigError(`${setting}: kafkats does not have ${name}`, {
-    hint: `it has ${MECHANISMS.join(', ')}`,
+  throw new InvalidConfigError(`${setting}: kafkats does not support ${name}`, {
+    hint: `it supports ${MECHANISMS.join(', ')}`,
   })
 }
 

@@ -67,13 +67,13 @@ export interface ServerPropertiesOptions {
 
 /** Settings that must not be passed over, with the reason, and the value that changes nothing. */
 const REFUSED: Readonly<Record<string, readonly [reason: string, harmless?: string]>> = {
-  'config.providers': ['it looks up no values, and would take them as they are written'],
+  'config.providers': ['it does not resolve variables, and would use them literally'],
   'remote.log.storage.system.enable': ['it has no tiered storage', 'false'],
 }
 const SECRET = /(password|sasl\.jaas\.config|ssl\.keystore\.key)$/
 /** What a broker leaves to the controllers, or has from them. */
 const REFUSED_OF_CONTROLLERS: typeof REFUSED = {
-  'alter.config.policy.class.name': ['it runs no policies, and every setting would be accepted'],
+  'alter.config.policy.class.name': ['it runs no policies, so every config would be accepted'],
   'create.topic.policy.class.name': ['it runs no policies, and every topic would be accepted'],
 }
 const INTENDED = 'remove the line if that is intended'
@@ -167,7 +167,7 @@ function isOwnController(properties: PropertyReader): boolean {
       ? 'process.roles is missing'
       : `process.roles is ${roles.join()}, and kafkats is always a broker`,
     {
-      hint: 'process.roles=broker joins the cluster of other controllers, process.roles=broker,controller is a node of its own',
+      hint: 'use process.roles=broker to join a cluster, or process.roles=broker,controller to run a single node',
     },
   )
 }
@@ -217,20 +217,20 @@ function listenersOf(
   const listeners = brokerListeners(properties)
   const [first, ...others] = listeners
   if (first === undefined) {
-    throw new InvalidConfigError('listeners has only those of the controller')
+    throw new InvalidConfigError("listeners has only the controller's listeners")
   }
   const names = listeners.map(({ name }) => name).join(', ')
   const between = interBrokerListener(properties)
   if (!isMember) {
     if (others.length === 0) return [first]
-    throw new InvalidConfigError(`listeners has ${names}, and a node of its own opens only one`, {
+    throw new InvalidConfigError(`listeners has ${names}, but a single node opens only one`, {
       hint: 'keep the one that clients connect to',
     })
   }
   const main = listeners.find(({ name }) => name === between)
   if (main !== undefined) return [main, ...listeners.filter((each) => each !== main)]
   throw new InvalidConfigError(`listeners lacks ${between}, the listener between brokers`, {
-    hint: `inter.broker.listener.name names one of those that are there: ${names}`,
+    hint: `set inter.broker.listener.name to one of these: ${names}`,
   })
 }
 
@@ -271,7 +271,9 @@ function refuseUnsafe(properties: PropertyReader, refused: typeof REFUSED): void
 function refuseOtherMetadata(properties: PropertyReader, logDirs: readonly string[]): void {
   const dir = properties.get('metadata.log.dir')
   if (dir === undefined || logDirs.includes(dir)) return
-  throw new InvalidConfigError(`metadata.log.dir is ${dir}, and kafkats keeps all in log.dirs`)
+  throw new InvalidConfigError(
+    `metadata.log.dir is ${dir}, but kafkats keeps the metadata log in log.dirs`,
+  )
 }
 
 /** Anything else may be part of a key or a password. */
@@ -287,14 +289,14 @@ function isKafkas(name: string): boolean {
 /** Without what is no name: it may be a secret whose line was broken. */
 function unknownNote(names: readonly string[]): string[] {
   const unknown = names.filter((name) => NAME.test(name))
-  return unknown.length > 0 ? [`Kafka's brokers have no setting ${unknown.join(', ')}`] : []
+  return unknown.length > 0 ? [`Kafka has no broker config ${unknown.join(', ')}`] : []
 }
 
 function notesOn(names: readonly string[]): string[] {
   const [unused, others] = [names.filter(isKafkas), names.filter((name) => !isKafkas(name))]
   const strayLines = others.filter((name) => !NAME.test(name)).length
   return [
-    ...(unused.length > 0 ? [`kafkats has no use for ${unused.join(', ')}`] : []),
+    ...(unused.length > 0 ? [`these configs have no effect in kafkats: ${unused.join(', ')}`] : []),
     ...unknownNote(others),
     ...(strayLines > 0
       ? [`${strayLines} lines are no settings; a backslash continues the line before`]

@@ -134,7 +134,7 @@ function advertisedAddress(
   if (named !== '' && isEveryAddress(named)) {
     throw new InvalidConfigError(`clients cannot connect to ${named}`, {
       file,
-      hint: `advertised.listeners=${name}://HOST:PORT names the address that is returned to them`,
+      hint: `set advertised.listeners=${name}://HOST:PORT to the address that clients should connect to`,
     })
   }
   const at = advertised ?? (host === '' ? { host, port } : undefined)

@@ -8,7 +8,7 @@ type Group = ClassicGroup | ConsumerGroup
 /** The limit for the ids of all groups together. */
 const MAX_ID_CHARS = 33_554_432
 
-export const MAKE_ROOM = 'delete some with their offsets, or lower offsets.retention.minutes'
+export const MAKE_ROOM = 'delete some groups, or lower offsets.retention.minutes'
 
 export interface GroupLimits {
   readonly maxGroups: number

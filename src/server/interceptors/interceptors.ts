@@ -70,7 +70,7 @@ export class Interceptors {
   /** @throws InvalidArgumentError for a name that is not an api's */
   add<A extends ApiName>(api: A, fn: Interceptor<A>): Interception {
     const known = (APIS as Readonly<Record<string, (typeof APIS)[ApiName]>>)[api]
-    if (known === undefined) throw new InvalidArgumentError(`Kafka has no api ${api}`)
+    if (known === undefined) throw new InvalidArgumentError(`Kafka has no API ${api}`)
     const entry: Entry = { fn: fn as unknown as Interceptor, calls: 0 }
     this.#entries.set(known.key, [entry, ...(this.#entries.get(known.key) ?? [])])
     const remove = (): void => {

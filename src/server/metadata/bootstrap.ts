@@ -63,7 +63,8 @@ export function readBootstrap(fs: FileSystem, root: string): Bootstrap | undefin
   return bootstrapOf(values, path)
 }
 
-const REMOVE_HINT = 'remove the file: the next start writes one for the newest metadata.version'
+const REMOVE_HINT =
+  'remove the file, and the broker writes a new one for the newest metadata.version at startup'
 
 /** @throws CorruptSnapshotError, UnsupportedVersionError for records that do not set metadata.version, or are unknown */
 export function bootstrapOf(values: readonly Buffer[], file: string): Bootstrap {

@@ -16,7 +16,7 @@ import type {
 /** What a mount has to do without in the metadata, one sentence each. */
 export function damagedMetadataNotes({ notes, error }: ReadableMetadata): readonly string[] {
   if (error === undefined) return notes
-  const why = `the metadata log cannot be read, so topics come from the directories, with the default settings: ${error.message}`
+  const why = `the metadata log cannot be read, so topics come from the directory names and have default configs: ${error.message}`
   return [...notes, why]
 }
 
@@ -30,7 +30,7 @@ export function metadataNotes(
     const { newerRecords, accessControlEntries: entries } = found
     const newer = `a newer Kafka wrote metadata records that are left out: ${newerRecords.toString()}`
     const count = `${entries} access control ${entries === 1 ? 'entry' : 'entries'}`
-    const open = `the metadata has ${count} without effect here: every client that can connect may do everything`
+    const open = `the metadata has ${count}, which a single node does not enforce: every client that can connect may do everything`
     return [
       ...(newerRecords.isEmpty ? [] : [newer]),
       ...(entries === 0 || hasAuthorizer ? [] : [open]),
@@ -41,7 +41,7 @@ export function metadataNotes(
     !diskFileSystem.exists(path) || damageOf(diskFileSystem, path, readMetaProperties) !== undefined
   if (isUnknown || readMetaProperties(diskFileSystem, path).version > 0) return []
   return [
-    'the directory belongs to a Kafka with ZooKeeper, which kept the metadata: settings of topics and of the broker, users, quotas and ACLs are unknown, and defaults are used',
+    'the directory belongs to a Kafka whose metadata was in ZooKeeper, so configs, users, quotas and ACLs are unknown and defaults are used',
   ]
 }
 

@@ -74,7 +74,7 @@ export function planMetadata(root: string, options: MetadataPlanOptions = {}): M
   if (options.level !== undefined && options.level !== level) {
     throw new InvalidArgumentError(
       `${root} has ${METADATA_VERSION_FEATURE} ${level} already, not ${options.level}`,
-      { file: root, hint: 'the release of a directory is chosen once, when it is new' },
+      { file: root, hint: '--release-version applies only to a new directory' },
     )
   }
   if (bootstrap !== undefined) ensureAdoptable(fs, root)
@@ -129,7 +129,10 @@ function identityOf(
   if (version === 0 && nodeId === undefined) {
     throw new CorruptCheckpointError(`${META_PROPERTIES_NAME} names no node`, {
       file: path,
-      hint: found === undefined ? 'remove it, and a start writes a new one' : REBUILD,
+      hint:
+        found === undefined
+          ? 'remove the file, and the broker writes a new one at startup'
+          : REBUILD,
     })
   }
   if (version !== 1 || clusterId === undefined || nodeId === undefined) {
@@ -137,7 +140,7 @@ function identityOf(
       file: path,
       hint:
         version === 0
-          ? 'the directory belongs to a Kafka with ZooKeeper; --read-only serves it as it is, --adopt DIR makes a new root of its partitions'
+          ? 'the directory belongs to a Kafka with ZooKeeper; --read-only serves it as it is, and --adopt DIR copies its partitions into a new log directory'
           : 'version 1 is known (Kafka 2.8 to 4.4); --read-only serves the directory as it is',
     })
   }
@@ -158,7 +161,7 @@ function ensureSingleNode({ dir, voters, state }: MetadataLog, nodeId: number): 
       : `partitions have replicas on the brokers ${brokers.join(', ')}, this is node ${nodeId}`,
     {
       file: dir,
-      hint: 'only a cluster of one node can be written to; --read-only serves the directory as it is, --adopt DIR makes a new root of its partitions',
+      hint: 'serve can write only to the directory of a single-node cluster; --read-only serves this one as it is, and --adopt DIR copies its partitions into a new log directory',
     },
   )
 }

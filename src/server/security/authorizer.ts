@@ -130,9 +130,12 @@ export function configuredAuthorizer(
 ): Authorizer | undefined {
   const name = config.get('authorizer.class.name')
   if (name !== '' && name !== STANDARD_AUTHORIZER) {
-    throw new InvalidConfigError(`authorizer.class.name is ${name}, which kafkats does not have`, {
-      hint: `it has ${STANDARD_AUTHORIZER}`,
-    })
+    throw new InvalidConfigError(
+      `authorizer.class.name is ${name}, which kafkats does not support`,
+      {
+        hint: `it has ${STANDARD_AUTHORIZER}`,
+      },
+    )
   }
   if (name === '' && !isRequired) return undefined
   const allowsUnlisted = config.boolean('allow.everyone.if.no.acl.found')

@@ -29,13 +29,13 @@ export function checkListener(options: {
   const { host } = options
   if (!isLoopback(host) && !options.hasUsers && !options.allowAnonymous) {
     throw new InvalidArgumentError(
-      `others can reach ${host || 'every address'} without authentication`,
+      `other machines could reach ${host || 'every address'} without authentication`,
       { hint: 'give --sasl-users FILE, or --allow-anonymous if that is intended' },
     )
   }
   if (isEveryAddress(host) && !options.isAdvertised) {
     throw new InvalidArgumentError(`clients cannot connect to ${host || 'every address'}`, {
-      hint: 'give --advertise HOST:PORT, the address that is returned to clients',
+      hint: 'give --advertise HOST:PORT with the address that clients should connect to',
     })
   }
 }

@@ -31,8 +31,8 @@ export function ensureRoomFor(root: string, losses: readonly LogLoss[]): void {
 
 function noRoom(file: string, why: string, cause?: unknown): StorageIoError {
   return new StorageIoError(
-    `nothing was changed, because no copy can be kept of what recovery cuts from logs: ${why}`,
-    { file, hint: 'make room on the disk, or start with --no-backup, which keeps no copy', cause },
+    `nothing was changed, because no backup can be made of what recovery truncates: ${why}`,
+    { file, hint: 'free some disk space, or start with --no-backup', cause },
   )
 }
 
@@ -74,7 +74,7 @@ export function lossText(loss: LogLoss, backup: string | undefined): string {
   const removed = findings.length - 1
   const more =
     removed > 0 ? `, and ${removed} later ${removed === 1 ? 'segment' : 'segments'} removed` : ''
-  return `${name} ${lost}${where}${more}${backup === undefined ? '' : `; a copy is in ${backup}`}`
+  return `${name} ${lost}${where}${more}${backup === undefined ? '' : `; a backup is in ${backup}`}`
 }
 
 function causeOf({ message, bytes }: LogLoss['findings'][number]): string {
@@ -97,5 +97,5 @@ export function shortenedText({
 export function strayText({ name, aside, why, logStartOffset, logEndOffset }: StrayFolder): string {
   const offsets =
     logEndOffset > logStartOffset ? `offsets ${logStartOffset} to ${logEndOffset - 1n}` : 'empty'
-  return `${name} (${offsets}) was set aside as ${aside}: ${why}`
+  return `${name} (${offsets}) was renamed to ${aside}: ${why}`
 }

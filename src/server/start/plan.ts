@@ -210,7 +210,7 @@ function ensureOwnMetadata(
     `${root} is node ${identity.nodeId} of a cluster, or has lost its metadata log`,
     {
       file: join(root, META_PROPERTIES_NAME),
-      hint: `--bootstrap-controller joins the cluster, and --read-only serves the directory as it is; "kafkats adopt ${shellQuoted(root)} --into NEW" copies the partitions to a log directory of their own, and --accept-loss makes one of this, which cannot go back`,
+      hint: `give --bootstrap-controller to join the cluster, or --read-only to serve the directory as it is; "kafkats adopt ${shellQuoted(root)} --into NEW" copies the partitions to a new log directory, and --accept-loss converts this one for good`,
     },
   )
 }
@@ -324,7 +324,7 @@ function ensureNoneEmptied(logs: LogManager, losses: readonly LogLoss[]): void {
     `nothing was changed, because ${emptied.name} would be emptied: it ends at offset ${emptied.endOffset}, and ${LOG_START_OFFSET_CHECKPOINT_NAME} has its start at ${emptied.logEndOffset}`,
     {
       file: join(logs.root, LOG_START_OFFSET_CHECKPOINT_NAME),
-      hint: 'remove the line of the partition from that file, and lower the count in its second line; --accept-loss starts all the same',
+      hint: "remove the partition's line from that file, and lower the count in its second line; --accept-loss starts the broker anyway",
     },
   )
 }
@@ -353,7 +353,7 @@ function ensureMoreIsKept(
   const parts = [
     ...(removed > 0n ? [`${removed} offsets would be removed`] : []),
     ...(aside > 0n
-      ? [`${strays.length} partitions with ${aside} offsets would be set aside as strays`]
+      ? [`${strays.length} partitions with ${aside} offsets would be renamed as strays`]
       : []),
     `${kept} offsets would stay`,
   ]
@@ -361,13 +361,13 @@ function ensureMoreIsKept(
   const cure =
     aside > removed
       ? `"kafkats adopt ${shellQuoted(logs.root)} --into NEW" copies the partitions to a log directory that knows them`
-      : `"kafkats recover ${shellQuoted(logs.root)} --salvage FOLDER" copies what can be read, and "kafkats serve FOLDER --read-only" gives it to clients`
+      : `"kafkats recover ${shellQuoted(logs.root)} --salvage DIR" copies what can be read, and "kafkats serve DIR --read-only" gives it to clients`
   throw new LossNotAcceptedError(
     `nothing was changed, because more would be lost than kept: ${parts.join(', ')}`,
     {
       file: first?.file ?? logs.root,
       position: first?.position,
-      hint: `"kafkats verify ${shellQuoted(logs.root)}" shows what is wrong; ${cure}; --accept-loss starts all the same`,
+      hint: `"kafkats verify ${shellQuoted(logs.root)}" shows what is wrong; ${cure}; --accept-loss starts the broker anyway`,
     },
   )
 }

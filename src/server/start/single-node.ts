@@ -48,7 +48,7 @@ import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { ensureWholeNode, unservedNotes } from './whole-node.ts'
 
 const UNKNOWN_TOPICS =
-  'the settings of the topics are unknown, so retention is off for them, and only compaction was recognized'
+  "the topics' configs are unknown, so retention is off for them, and only compaction was recognized"
 /** To start over a directory that others write to. */
 const MAX_ATTEMPTS = 3
 

@@ -117,7 +117,7 @@ export class TransactionCompletion {
     // Only the release of a hold begins an attempt beside another.
     job.left = job.left === asked ? failed : failed.filter((place) => job.left?.includes(place))
     if ([...errors].some((error) => FENCED.has(error))) {
-      this.#onFailure(stuck(transaction, errors, 'is not tried again before the next start'))
+      this.#onFailure(stuck(transaction, errors, 'is not retried until the broker restarts'))
       return
     }
     if (errors.size === 0) {

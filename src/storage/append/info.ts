@@ -81,7 +81,7 @@ export function analyzeRecords(bytes: Buffer, params: AnalyzeParams): AnalyzedRe
         `a batch of a producer has base offset ${batch.baseOffset} instead of 0`,
         {
           ...batch.place,
-          hint: 'the leader assigns offsets; bytes of another log keep theirs when they are appended as a follower',
+          hint: 'a leader assigns offsets itself; to keep the offsets of another log, append as a follower',
         },
       )
     }

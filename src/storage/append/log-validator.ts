@@ -106,7 +106,7 @@ export function validateAndAssignOffsets(
   if (first === undefined) throw new InvalidRecordError('there is no batch to append')
   if ((first.magic >= 2 || params.sourceCompression !== 'none') && batches.length > 1) {
     throw new InvalidRecordError(
-      `an append of a producer has one batch, this one has ${batches.length}`,
+      `a producer's append must hold one batch, but this one holds ${batches.length}`,
       { hint: 'append the batches one by one' },
     )
   }

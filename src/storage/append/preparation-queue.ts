@@ -79,7 +79,7 @@ export class PreparationQueue {
     try {
       this.#worker ??= this.#start()
     } catch (cause) {
-      const message = 'no thread can be started to unpack the batch'
+      const message = 'no thread can be started to decompress the batch'
       return this.#skip(job, new ThreadFailedError(message, { cause }))
     }
     this.#current = job
@@ -90,7 +90,9 @@ export class PreparationQueue {
     this.#worker.postMessage({ ...order, bytes }, [bytes.buffer as ArrayBuffer])
     if (order.work !== 'prepare') return
     this.#timer = setTimeout(() => {
-      this.#stop(new CompressionFailedError(`the batch took more than ${this.#maxMs} ms to unpack`))
+      this.#stop(
+        new CompressionFailedError(`the batch took more than ${this.#maxMs} ms to decompress`),
+      )
     }, this.#maxMs)
   }
 
@@ -111,7 +113,7 @@ export class PreparationQueue {
     // Out of memory, for one.
     worker.on('error', (cause) => {
       if (worker === this.#worker)
-        this.#stop(new ThreadFailedError('the batch cannot be unpacked', { cause }))
+        this.#stop(new ThreadFailedError('the batch cannot be decompressed', { cause }))
     })
     worker.unref()
     return worker

@@ -233,9 +233,9 @@ function readEpochEntry({ fields, error }: CheckpointLine): EpochEntry {
   const [epochText = '', offsetText = ''] = fields
   const epoch = parseInt32(epochText)
   const startOffset = parseInt64(offsetText)
-  if (epoch === undefined || epoch < 0) throw error(`${quoted(epochText)} is no epoch`)
+  if (epoch === undefined || epoch < 0) throw error(`${quoted(epochText)} is not an epoch`)
   if (startOffset === undefined || startOffset < 0n) {
-    throw error(`${quoted(offsetText)} is no offset`)
+    throw error(`${quoted(offsetText)} is not an offset`)
   }
   return { epoch, startOffset }
 }

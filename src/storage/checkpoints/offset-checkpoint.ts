@@ -42,7 +42,7 @@ export function readOffsetCheckpoint(fileSystem: FileSystem, path: string): Map<
       return new CheckpointNumberError(text, { file: path, hint })
     }
     if (partition === undefined) throw fail(`${quoted(partitionText)} is not a partition number`)
-    if (offset === undefined) throw fail(`${quoted(offsetText)} is no offset`)
+    if (offset === undefined) throw fail(`${quoted(offsetText)} is not an offset`)
     offsets.set(`${topic}-${partition}`, offset)
   }
   return offsets

@@ -39,7 +39,7 @@ export function readPartitionMetadata(fileSystem: FileSystem, path: string): Par
   const versionText = valueOf(0)
   const version = parseInt32(versionText)
   if (version === undefined || version < 0) {
-    throw fail(`line 1: ${quoted(versionText)} is no version`)
+    throw fail(`line 1: ${quoted(versionText)} is not a version`)
   }
   const idText = valueOf(1)
   const id = parseUuid(idText)

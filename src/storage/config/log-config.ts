@@ -178,8 +178,8 @@ function parse(properties: ConfigProperties): LogConfig {
   }
   for (const name of left.keys()) {
     if (!WITHOUT_EFFECT.has(name)) {
-      throw new InvalidConfigError(`${name} is not a topic setting of Kafka`, {
-        hint: "settings have the names of Kafka's topic configuration, such as segment.bytes or retention.ms",
+      throw new InvalidConfigError(`${name} is not a Kafka topic config`, {
+        hint: "use the names of Kafka's topic configs, such as segment.bytes or retention.ms",
       })
     }
   }

@@ -364,7 +364,7 @@ class PooledFile implements OpenFile {
       file.close()
       throw new StorageIoError(`another file has taken the place of ${path}`, {
         file: path,
-        hint: 'Something else changes the directory: stop it, then restart.',
+        hint: 'Another process is changing the directory. Stop it, and then restart.',
       })
     }
     this.#file = file

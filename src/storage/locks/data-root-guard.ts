@@ -76,10 +76,10 @@ export function ensureNoBroker(
           if (options.brokerIsStopped === true) return
       }
       throw new PartitionLockedError(
-        `${file} is there and no ${CLEAN_SHUTDOWN_NAME} beside it: a broker may be running on ${root}`,
+        `${file} exists and ${CLEAN_SHUTDOWN_NAME} does not, so a broker may be running on ${root}`,
         {
           file,
-          hint: 'stop the broker; where it has crashed, say so with --broker-is-stopped',
+          hint: 'stop the broker; if it has crashed, give --broker-is-stopped',
         },
       )
   }

@@ -55,7 +55,7 @@ export class DisplacedSegments {
       if (stat === undefined || stat.size < bytes) {
         throw new StorageIoError(`${path} had ${bytes} bytes, and is gone or shorter`, {
           file: path,
-          hint: 'put the file back, or restart to continue with what is there',
+          hint: 'put the file back, or restart the broker to continue without it',
         })
       }
       isCopy ||= stat.inode !== inode

@@ -268,7 +268,7 @@ export class LogState {
     this.ensureOpen()
     const { dir, readOnly } = this.context
     if (!readOnly) return
-    throw new InvalidArgumentError(`the log ${dir} was opened to be read only`, { file: dir })
+    throw new InvalidArgumentError(`the log ${dir} was opened read-only`, { file: dir })
   }
 
   /** Runs something that writes; a failure in the middle makes the log unusable until it is opened again. */
@@ -289,10 +289,10 @@ export class LogState {
     this.fail()
     const { dir } = this.context
     throw new StorageIoError(
-      `${dir} was removed, moved or replaced, or its last segment cut, while the log was open`,
+      `${dir} was removed, moved or replaced, or its active segment was truncated, while the log was open`,
       {
         file: dir,
-        hint: 'put the directory back, restart to continue with what is there, or delete the topic',
+        hint: 'put the directory back, restart the broker to continue with the files as they are, or delete the topic',
       },
     )
   }

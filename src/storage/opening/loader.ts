@@ -134,7 +134,7 @@ export class LogLoader {
     if (this.#params.refusesLoss) {
       throw new LossNotAcceptedError(`${path} was damaged since it was checked: ${message}`, {
         ...{ file: path, ...cut },
-        hint: 'start again: a start keeps a copy of what it cuts',
+        hint: 'restart the broker, which then recovers the log and keeps a backup of what it truncates',
       })
     }
     const finding: LoadFinding = { file: path, message, ...cut, bytes, isLoss: true }
@@ -188,7 +188,7 @@ export class LogLoader {
         if (name.endsWith(SWAP_SUFFIX)) continue
         const offset = offsetOfFileName(name)
         if (offset !== undefined && offset >= replaced.from && offset < replaced.to) {
-          this.#remove(name, 'its compacted form takes its place')
+          this.#remove(name, 'it is replaced by its compacted version')
         }
       }
     }
@@ -280,7 +280,12 @@ export class LogLoader {
       leaderEpochs,
       (bytes, reason) => {
         const position = segment.file.size() - bytes
-        this.#reportLoss(segment.logPath, `cut at byte ${position}: ${reason}`, bytes, position)
+        this.#reportLoss(
+          segment.logPath,
+          `truncated at byte ${position}: ${reason}`,
+          bytes,
+          position,
+        )
         beforeCut()
       },
     )
@@ -334,7 +339,7 @@ export class LogLoader {
         deleted = unflushed.slice(index + 1)
         this.#deleteSegments(
           deleted,
-          'it follows a segment that had to be cut, so its offsets would not continue the log',
+          'it follows a truncated segment, so its offsets would not continue the log',
         )
       }
       let truncated: number

@@ -294,7 +294,7 @@ function ensureOwnTxnIndex(fs: FileSystem, { file, logPath }: LogSegment, path: 
     return
   throw new StorageIoError(`${path} was removed or replaced since the log was opened`, {
     file: path,
-    hint: 'a broker changes the directory: start again, or read a copy',
+    hint: 'a broker is changing the directory: try again, or read a copy',
   })
 }
 

@@ -136,7 +136,7 @@ export class ProducerAppendInfo {
     const known = this.#updated.coordinatorEpoch
     if (known > marker.coordinatorEpoch && this.#origin !== 'replication') {
       throw new CoordinatorFencedError(
-        `a marker of producer ${this.producerId} comes from coordinator epoch ${marker.coordinatorEpoch}, the log knows ${known}`,
+        `a marker of producer ${this.producerId} has coordinator epoch ${marker.coordinatorEpoch}, but the log has already seen ${known}`,
         { offset },
       )
     }
@@ -156,7 +156,7 @@ export class ProducerAppendInfo {
     const known = this.#updated.producerEpoch
     if (producerEpoch < known && this.#origin !== 'replication') {
       throw new ProducerFencedError(
-        `producer ${this.producerId} sends epoch ${producerEpoch}, the log knows ${known}`,
+        `producer ${this.producerId} sends epoch ${producerEpoch}, but the log has already seen ${known}`,
         { offset },
       )
     }

@@ -83,7 +83,7 @@ function checkVerified(known: KnownProducers, batch: Batch, guard: true | Verifi
   const isVerified = verification !== undefined && (guard === true || guard.entry === verification)
   if (isOpen || isVerified) return
   throw new InvalidTxnStateError(
-    `producer ${producerId} sends a batch of a transaction that was not looked up, or that has ended meanwhile`,
+    `producer ${producerId} sends a batch of a transaction that was not verified, or that has ended since`,
     batch.place,
   )
 }

@@ -141,7 +141,7 @@ export class ProducerState {
     const known = this.#producers.get(producerId)
     if (known !== undefined && producerEpoch < known.producerEpoch) {
       throw new ProducerFencedError(
-        `producer ${producerId} sends epoch ${producerEpoch}, the log knows ${known.producerEpoch}`,
+        `producer ${producerId} sends epoch ${producerEpoch}, but the log has already seen ${known.producerEpoch}`,
       )
     }
     if (this.hasOngoingTransaction(producerId, producerEpoch)) return false

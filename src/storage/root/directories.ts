@@ -372,7 +372,7 @@ function ensureApart(managers: readonly LogManager[]): void {
         hint:
           empty !== undefined
             ? `move ${empty.dir} out of the log directory: it has no records`
-            : 'move one of the directories out of the log directory: the other replicas have what it lacks',
+            : 'move one of the directories out of the log directory; the broker fetches what is missing from the other replicas',
       })
     }
   }

@@ -45,6 +45,6 @@ export function* rootFolders(
 function linkError(dir: string): NotAPartitionError {
   return new NotAPartitionError(`${dir} is a symbolic link, which is not followed`, {
     file: dir,
-    hint: 'move the directory that it leads to here, because a log must not change outside of its log directory; --read-only follows the link',
+    hint: 'replace the link with the directory that it points to, because the broker does not write outside its log directory; --read-only follows the link',
   })
 }

@@ -258,7 +258,7 @@ export class LogManager extends MaintainedLogs {
     if (this.#closing !== undefined) throw new LogClosedError(`${this.root} is being closed`)
     this.#deleted.freeName(name)
     if (this.#logs.has(name) || this.#fs.exists(pathIn(this.root, name))) {
-      throw new InvalidArgumentError(`the partition ${name} is there already`, {
+      throw new InvalidArgumentError(`the partition ${name} already exists`, {
         file: pathIn(this.root, name),
       })
     }

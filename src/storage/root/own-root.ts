@@ -86,7 +86,7 @@ class OwnRoot extends ForwardingFileSystem {
     if (folderInode(file) !== this.#inode) {
       throw new StorageIoError(`${file} was removed, moved or replaced while it was open`, {
         file,
-        hint: 'move the directory back, or restart to continue with what is there',
+        hint: 'move the directory back, or restart the broker to continue with the files as they are',
       })
     }
     this.#seenMs = now

@@ -114,7 +114,7 @@ export class BatchScanner {
     const sizeField = window.readInt32BE(at + SIZE_POSITION)
     if (sizeField < MIN_SIZE_FIELD) {
       throw new CorruptBatchError(
-        `a batch has size field ${sizeField}, at least ${MIN_SIZE_FIELD} is needed`,
+        `a batch has size field ${sizeField}, but the minimum is ${MIN_SIZE_FIELD}`,
         {
           file: this.#name,
           position,

@@ -69,7 +69,7 @@ export function ensureTxnVersion(
   const { file, position = 0 } = place
   throw new UnsupportedVersionError('an aborted transaction', version, {
     ...{ file, position: position + at },
-    hint: '"kafkats reindex" writes the index anew from the log',
+    hint: '"kafkats reindex" rebuilds the index from the log',
   })
 }
 
@@ -250,7 +250,7 @@ export class TransactionIndex {
       if (lastOffset <= previous && ++count > MAX_OUT_OF_ORDER) {
         throw new CorruptIndexError(`the markers of ${count} entries do not rise`, {
           file: this.#path,
-          hint: '"kafkats reindex" writes the index anew from the log',
+          hint: '"kafkats reindex" rebuilds the index from the log',
         })
       }
       previous = lastOffset

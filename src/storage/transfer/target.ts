@@ -62,10 +62,13 @@ export class TransferTarget {
     }
     const code = this.#error === undefined ? undefined : errorCodeOf(this.#error)
     const reason = code === undefined ? '' : ` (${code})`
-    return new ConnectionLostError(`the reader has gone after ${bytesSent} bytes${reason}`, {
-      bytesSent,
-      cause: this.#error,
-    })
+    return new ConnectionLostError(
+      `the receiver closed the connection after ${bytesSent} bytes${reason}`,
+      {
+        bytesSent,
+        cause: this.#error,
+      },
+    )
   }
 
   /** Waits until the socket is connected and what was written to it before has left Node; sooner if it is stopped. */

@@ -100,9 +100,12 @@ function checkedTotal(parts: readonly (LogSlice | Uint8Array)[]): number {
     const { file, position, length } = part
     const end = position + length
     if (![position, length, end].every((value) => Number.isSafeInteger(value) && value >= 0)) {
-      throw new InvalidArgumentError(`${length} bytes from byte ${position} on are no range`, {
-        file: file.path,
-      })
+      throw new InvalidArgumentError(
+        `${length} bytes from byte ${position} are not a valid range`,
+        {
+          file: file.path,
+        },
+      )
     }
   }
   return total

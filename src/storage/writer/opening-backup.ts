@@ -61,7 +61,7 @@ export function planOpening(
     throw new CorruptBatchError('no batch of Kafka was found in the log', {
       file: first.path,
       position: 0,
-      hint: `nothing was changed; "kafkats recover" would empty the log and keep what it takes away`,
+      hint: 'nothing was changed; "kafkats recover" would empty the log and keep a backup of it',
     })
   }
   const { records: validRecords } = lostRecords(fs, loadFindings)
@@ -82,7 +82,7 @@ function hiddenRecords({ segments, logEndOffset }: Log): CorruptIndexError | und
   }
   const { path } = active.offsetIndex
   return new CorruptIndexError(
-    `the log would end at offset ${logEndOffset}, because its index is wrong, and its records after that would be written over`,
+    `the index is wrong, so the log would end at offset ${logEndOffset} and the records after that would be overwritten`,
     { file: path, hint: `"kafkats reindex ${shellQuoted(dirname(path))}" rebuilds the index` },
   )
 }

@@ -43,7 +43,7 @@ async function run(
     execFile('java', [...command, ...args], { timeout: 60_000 }, (error, stdout, stderr) => {
       const text = `${stdout}\n${stderr}`
         .replaceAll(bootstrap, 'ADDRESS')
-        .replaceAll(folder, 'FOLDER')
+        .replaceAll(folder, 'DIR')
         .replace(/\bid: \d+ rack/g, 'id: N rack')
         .replace(/TopicId: [\w-]{22}/g, 'TopicId: ID')
         .replace(/(Cluster ID: ).*/g, '$1ID')

@@ -75,7 +75,10 @@ it('a damaged snapshot of the metadata is moved away if the log has all of it', 
   writeFileSync(path, '')
   const fatal = verified([root]).findings.filter(({ severity }) => severity === 'fatal')
   expect(fatal.map(({ code, hint }) => [code, hint])).toEqual([
-    ['K20-metadata-snapshot', 'move it out of the directory: the log holds what it had'],
+    [
+      'K20-metadata-snapshot',
+      'move the snapshot out of the directory, because the log has the same records',
+    ],
   ])
   renameSync(path, join(temporaryFolder(), 'snapshot'))
   expect(await start()).toEqual([])
@@ -99,5 +102,5 @@ it('reindex refuses a node id that a whole meta.properties contradicts', async (
 it('adopt says which partitions of a root it leaves out', async () => {
   renameSync(join(root, 't-none-0'), join(root, `t-none-0.${'0'.repeat(32)}-stray`))
   const { stderr } = await runCommand(Adopt, [root, '--into', join(temporaryFolder(), 'new')])
-  expect(stderr).toContain('1 directory that a broker has set aside')
+  expect(stderr).toContain('1 directory that a broker has renamed as stray')
 })

@@ -67,7 +67,7 @@ describe('the hint about a meta.properties that is missing in', () => {
 it('log directories that disagree about the cluster get the id of one of them', async () => {
   writeFileSync(join(first, META), original.replace(CLUSTER, OTHER_CLUSTER))
   const alone = await runCommand(Reindex, [first, '--cluster-id', CLUSTER])
-  expect(alone.stderr).toContain('name the log directory with the right id, too')
+  expect(alone.stderr).toContain('also name a log directory that has the right id')
   await follow(problems())
   expect(readFileSync(join(first, META), 'utf8')).toContain(`cluster.id=${CLUSTER}`)
   expect(problems()).toEqual([])

@@ -59,12 +59,12 @@ describe('damage of the metadata log before its newest snapshot', () => {
   it('loses no record that the snapshot holds', async () => {
     const { stdout } = await runCommand(Verify, [root])
     expect(stdout).toContain('would end the log at offset 270 and remove 2 offsets')
-    expect(stdout).toContain('the snapshot at offset 270 holds what is damaged')
+    expect(stdout).toContain('the snapshot at offset 270 covers the damaged part')
   })
 
   it('is gone when the copy of "recover --salvage" takes its place', async () => {
     const refusal = await losses(root).then(String, (error: unknown) => error)
-    expect(refusal).toMatchObject({ hint: expect.stringContaining('--salvage FOLDER') as string })
+    expect(refusal).toMatchObject({ hint: expect.stringContaining('--salvage DIR') as string })
     const dir = join(root, METADATA)
     const saved = join(temporaryFolder(), 'saved')
     expect((await runCommand(Recover, [dir, '--salvage', saved])).exitStatus).toBe(0)
@@ -79,7 +79,7 @@ it('offsets that neither the metadata log nor a snapshot holds are an error', ()
   const other = copyFixture('broker-4.1.0')
   without('ProducerIdsRecord')(other)
   expect(found(other)).toContainEqual(
-    'error K23-metadata-gap: metadata is missing that no snapshot holds: offset 134 is gone',
+    'error K23-metadata-gap: part of the metadata log is missing, and no snapshot covers it: offset 134 is gone',
   )
 })
 
@@ -110,7 +110,7 @@ it('recover says that a broker sets partitions aside which a cut metadata log no
   writeFileSync(path, readFileSync(path).fill('damage', 3000, 3006))
   const { stderr, exitStatus } = await runCommand(Recover, [other])
   expect(exitStatus).toBe(0)
-  expect(stderr).toContain('a broker will set 16 partitions')
+  expect(stderr).toContain('a broker will rename 16 partitions')
   const into = join(temporaryFolder(), 'new')
   const [, backup = ''] = /"kafkats restore ([^"]+)"/.exec(stderr) ?? []
   expect((await runCommand(Restore, [...shellWords(backup)])).exitStatus).toBe(0)
@@ -122,7 +122,7 @@ it('a metadata log of another log directory is one error, not one for each parti
   rmSync(join(root, METADATA), { recursive: true })
   cpSync(join(FIXTURES, 'broker-4.1.0', METADATA), join(root, METADATA), { recursive: true })
   expect(found(root)).toEqual([
-    'error K27-foreign-metadata: the metadata log knows none of the 25 partitions here: a broker sets all of them aside',
+    'error K27-foreign-metadata: the metadata log lists none of the 25 partitions here, so a broker would rename all of them as strays',
   ])
 })
 
@@ -130,7 +130,7 @@ describe('a partition directory that the metadata log', () => {
   it('does not know is set aside', () => {
     cpSync(join(root, 't-none-0'), join(root, 't-none-7'), { recursive: true })
     expect(found(root)).toContainEqual(
-      'error K24-not-in-metadata: a broker sets the directory aside as stray, because the metadata log does not know the partition',
+      'error K24-not-in-metadata: a broker would rename the directory as a stray partition, because the metadata log does not know the partition',
     )
   })
 
@@ -143,8 +143,8 @@ describe('a partition directory that the metadata log', () => {
       code === 'K24-not-in-metadata' ? [hint] : [],
     )
     expect(hints.sort()).toEqual([
-      'the id is that of topic t-gzip: if the directory was renamed, its name was t-gzip-0',
-      'the id is that of topic t-none: if the directory was renamed, its name was t-none-0',
+      'the id belongs to topic t-gzip: if the directory was renamed, its name was t-gzip-0',
+      'the id belongs to topic t-none: if the directory was renamed, its name was t-none-0',
     ])
   })
 
@@ -267,7 +267,7 @@ it('a log directory without metadata keeps its records, whatever their age', asy
   rmSync(join(root, METADATA), { recursive: true })
   rmSync(join(root, 'meta.properties'))
   await using broker = await startBroker({ dir: root, port: 0 })
-  expect(broker.notes.join()).toContain('the settings of the topics are unknown')
+  expect(broker.notes.join()).toContain("the topics' configs are unknown")
   const { config } = broker.logs.logs.get('t-none-0')?.log ?? {}
   expect(config?.retentionMs).toBe(-1n)
   expect(broker.logs.logs.get('__share_group_state-0')?.log.config.compact).toBe(false)
@@ -283,5 +283,7 @@ it('a start says which partitions retention will empty', async () => {
 it('a log directory without its metadata log needs one from elsewhere', async () => {
   rmSync(join(root, METADATA), { recursive: true })
   const { stdout } = await runCommand(Verify, [root])
-  expect(stdout).toContain('\nA broker starts on this, if its metadata log is elsewhere.\n')
+  expect(stdout).toContain(
+    '\nA broker can start on this log directory if its metadata log is in another one.\n',
+  )
 })

@@ -6,8 +6,8 @@ it.each([
   ['/my data/a-0', 'or "kafkats reindex"', `or "kafkats reindex '/my data/a-0'"`],
   [
     '/data/a-0/0.log',
-    'copy it with "kafkats recover --salvage FOLDER"',
-    'copy it with "kafkats recover /data/a-0 --salvage FOLDER"',
+    'copy it with "kafkats recover --salvage DIR"',
+    'copy it with "kafkats recover /data/a-0 --salvage DIR"',
   ],
   ['/data/meta.properties', '"kafkats reindex" rebuilds it', '"kafkats reindex /data" rebuilds it'],
 ])('a command that names no directory gets that of %s', (file, hint, expected) => {

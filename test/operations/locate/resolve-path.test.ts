@@ -163,7 +163,7 @@ describe('what is none of them', () => {
 
   it.each([
     ['gone', 'gone: no such file or directory'],
-    ['broken-0', 'broken-0: a symbolic link that leads nowhere'],
+    ['broken-0', 'broken-0: a symbolic link whose target does not exist'],
     ['.', 'is neither a partition nor a log directory'],
     ['/dev/null', '/dev/null: neither a directory nor a regular file'],
   ])('%s has the same error from every resolver', (name, message) => {

@@ -50,7 +50,7 @@ test.each([
     const run = await runCommand(command, [link, ...argv])
     expect(run.exitStatus).toBe(2)
     expect(run.stderr).toContain(`${link} is a symbolic link out of the log directory`)
-    expect(run.stderr).toContain('--follow-links writes through it')
+    expect(run.stderr).toContain('give --follow-links to write through the link')
     expect(contents(target)).toEqual(before)
   },
 )

@@ -95,7 +95,7 @@ describe('files that macOS has put beside others', () => {
         severity: 'fatal',
         file: root,
         message:
-          'a broker does not start with 366 files of macOS, named like those of a log after "._"',
+          'a broker does not start with 366 files that macOS added, with names that begin with "._"',
         hint: `remove what macOS has added:\nfind '${root}' -name '._*' -type f -delete`,
       },
     ])

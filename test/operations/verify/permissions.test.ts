@@ -72,7 +72,7 @@ it.each([
       severity: 'error',
       file,
       message: `cannot ${action} ${file}: permission denied (EACCES)`,
-      hint: 'give it the owner and the permissions that its neighbours have, or run this as a user who may read it',
+      hint: 'give it the same owner and permissions as the files beside it, or run this command as a user who may read it',
     },
   ])
 })

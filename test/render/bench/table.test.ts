@@ -156,7 +156,7 @@ describe('a comparison', () => {
       write batches, none, fsync never  1.00 → 0.5000  3.00 → 3.00  50.0 → 50.0
       write batches, none, fsync end      1.00 → 1.10  3.00 → 3.00  50.0 → 50.0
 
-      ~ the rounds of A and B overlap, so the difference may be none
+      ~ the rounds of A and B overlap, so the difference may be noise
       "
     `)
     expect(widest(text)).toBeLessThanOrEqual(80)
@@ -183,8 +183,8 @@ describe('a comparison', () => {
       'write batches, none, fsync never: size is 1.0 KiB in A, 64.0 MiB in B',
       'write batches, none, fsync never: recordsPerBatch is 16 in A, not set in B',
       'A ran on Node v20.20.2 with 2 cpus, B on Node v24.1.0 with 8 cpus',
-      'read zstd is in A alone',
-      'open none, clean is in B alone',
+      'read zstd is only in A',
+      'open none, clean is only in B',
       '',
     ])
   })

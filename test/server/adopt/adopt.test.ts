@@ -208,7 +208,7 @@ describe('into a root that has topics', () => {
     const before = readdirSync(root)
     expect(() => adopt([join(backup, 'keyed-0')], root)).toThrow('has records of keyed-0 already')
     expect(() => adopt([join(backup, '__consumer_offsets-0')], root)).toThrow(
-      'its own __consumer_offsets',
+      'already has __consumer_offsets',
     )
     expect(readdirSync(root)).toEqual(before)
     expect(complaints(root)).toEqual([])
@@ -255,7 +255,7 @@ it('the command takes roots and directories, and says what is left to do', async
   const { stdout, exitStatus } = await runCommand(Adopt, [from, '--into', root])
   expect(exitStatus).toBe(0)
   expect(stdout).toMatch(/t-txn-0 +0 +107/)
-  expect(stdout).toContain('The settings of 1 topic are unknown')
+  expect(stdout).toContain('The configs of 1 topic are unknown')
   expect(stdout).toContain('Retention is off for 1 topic')
 })
 
@@ -268,9 +268,9 @@ it('gives a copied topic an id of its own, in the way that verify names', async 
     const [, words = ''] = /"kafkats adopt ([^"]+)"/.exec(stdout) ?? []
     const folder = join(temporaryFolder(), 'second-0')
     const into = from === undefined ? newRoot() : root
-    if (words.includes('FOLDER')) renameSync(join(root, 'second-0'), folder)
+    if (words.includes('DIR')) renameSync(join(root, 'second-0'), folder)
     const argv = shellWords(words).map((word) =>
-      word === 'FOLDER' ? folder : word === 'NEW' ? into : word,
+      word === 'DIR' ? folder : word === 'NEW' ? into : word,
     )
     expect((await runCommand(Adopt, argv)).exitStatus).toBe(0)
     const ids = ['keyed-0', 'second-0'].map((name) =>

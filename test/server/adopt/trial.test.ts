@@ -38,7 +38,7 @@ it('refuses to leave out valid records, counts them, and names a way to adopt th
   for (const command of commands) {
     const { stderr, exitStatus } = await command()
     expect(stderr).toMatch(/would remove valid records that follow damage: \d+ of ledger-0/)
-    expect(stderr).toContain(`"kafkats recover ${shellQuoted(dir)} --salvage FOLDER"`)
+    expect(stderr).toContain(`"kafkats recover ${shellQuoted(dir)} --salvage DIR"`)
     expect(exitStatus).toBe(3)
     expect(existsSync(root)).toBe(false)
   }

@@ -103,8 +103,8 @@ describe('a server.properties', () => {
       ...['zookeeper.connect=localhost:2181', 'my.plugin=1', 'socket.request.max.bytes=1048576'],
     ]
     expect(read([...ALONE, ...lines]).notes).toEqual([
-      'server.properties: kafkats has no use for num.io.threads, listener.name.plaintext.scram-sha-256.sasl.jaas.config',
-      "server.properties: Kafka's brokers have no setting zookeeper.connect, my.plugin",
+      'server.properties: these configs have no effect in kafkats: num.io.threads, listener.name.plaintext.scram-sha-256.sasl.jaas.config',
+      'server.properties: Kafka has no broker config zookeeper.connect, my.plugin',
     ])
   })
 
@@ -114,7 +114,7 @@ describe('a server.properties', () => {
       ...['A7b==', '-----END PRIVATE KEY-----', 'password="secret";', 'constructor=1'],
     ]
     expect(read([...ALONE, ...lines], { given: { 'num.partitions': '1' } }).notes).toEqual([
-      'server.properties: kafkats has no use for ssl.keystore.key',
+      'server.properties: these configs have no effect in kafkats: ssl.keystore.key',
       'server.properties: 5 lines are no settings; a backslash continues the line before',
     ])
   })
@@ -164,7 +164,7 @@ describe('a server.properties', () => {
     expect(() => read([...MEMBER, ...lines, own])).toThrow('certificates')
     // Of all listeners it does not concern those with SASL.
     expect(read([...MEMBER, ...lines, 'ssl.client.auth=required'])).toMatchObject({
-      notes: ['server.properties: kafkats has no use for ssl.client.auth'],
+      notes: ['server.properties: these configs have no effect in kafkats: ssl.client.auth'],
     })
     expect(read([...MEMBER, ...lines])).toMatchObject({
       keystore: { source: { location: '/own.pem' } },
@@ -192,7 +192,7 @@ describe('a server.properties', () => {
       expect.objectContaining({
         message: expect.stringContaining('process.roles is missing') as string,
         hint: expect.stringMatching(
-          /^Kafka's brokers have no setting proces\.roles; process\.roles=broker joins/,
+          /^Kafka has no broker config proces\.roles; use process\.roles=broker to join/,
         ) as string,
       }),
     )
@@ -220,7 +220,7 @@ describe('a server.properties', () => {
     ['only the other one', [...MEMBER, 'listeners=SSL://:1'], 'lacks PLAINTEXT'],
     ['no such listener', [...MEMBER, 'advertised.listeners=SSL://a:1'], 'which listeners lacks'],
     ['an unmapped one', [...MEMBER, 'listeners=OWN://:1'], 'map lacks the listener OWN'],
-    ['Kerberos', [...ALONE, 'listeners=SASL_PLAINTEXT://:1'], 'kafkats does not have GSSAPI'],
+    ['Kerberos', [...ALONE, 'listeners=SASL_PLAINTEXT://:1'], 'kafkats does not support GSSAPI'],
     [
       'no login',
       [...ALONE, 'listeners=SASL_PLAINTEXT://:1', 'sasl.enabled.mechanisms=PLAIN'],
@@ -245,7 +245,7 @@ describe('a server.properties', () => {
   it('may name what changes nothing, and policies that the controllers of its cluster run', () => {
     const harmless = ['remote.log.storage.system.enable=false', 'authorizer.class.name=']
     expect(read([...MEMBER, ...harmless, 'create.topic.policy.class.name=X']).notes).toEqual([
-      'server.properties: kafkats has no use for create.topic.policy.class.name',
+      'server.properties: these configs have no effect in kafkats: create.topic.policy.class.name',
     ])
   })
 })

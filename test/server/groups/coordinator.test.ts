@@ -420,7 +420,7 @@ describe('groups', () => {
     expect(groups.join('c')?.error).toBe('GROUP_MAX_SIZE_REACHED')
     expect(commit(groups, 'c', 1n)).toBe('POLICY_VIOLATION')
     expect(groups.failures.splice(0).map(String)).toEqual([
-      'Error: groups have reached their limit of 2, and new ones are refused; delete some with their offsets, or lower offsets.retention.minutes, or raise kafkats.max.groups',
+      'Error: groups have reached their limit of 2, and new ones are refused; delete some groups, or lower offsets.retention.minutes, or raise kafkats.max.groups',
     ])
     expect(groups.join('a', { apiVersion: 9 })?.error).toBe('MEMBER_ID_REQUIRED')
     expect(groups.join('a', { apiVersion: 9 })?.error).toBe('GROUP_MAX_SIZE_REACHED')

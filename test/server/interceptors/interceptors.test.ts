@@ -187,7 +187,7 @@ describe('intercept', () => {
   it('refuses unknown apis, and answers that it cannot build', async () => {
     const failures: unknown[] = []
     const broker = await start({ onFailure: (error) => failures.push(error) })
-    expect(() => broker.intercept('Produced' as ApiName, () => 'pass')).toThrow('no api Produced')
+    expect(() => broker.intercept('Produced' as ApiName, () => 'pass')).toThrow('no API Produced')
     const asJavaScript = (() => ({ error: 'UNKNOWN_SERVER_ERROR' })) as unknown as () => 'pass'
     broker.intercept('OffsetForLeaderEpoch', asJavaScript)
     const client = await connected(broker)
@@ -228,7 +228,7 @@ describe('startBroker', () => {
   it.each([
     ['a name', { 'a/b': {} }, '"a/b" is not a valid topic name'],
     ['a number of partitions', { a: { partitions: 0 } }, 'a cannot have 0 partitions'],
-    ['a setting', { a: { config: { nope: '1' } } }, 'nope is not a topic setting'],
+    ['a setting', { a: { config: { nope: '1' } } }, 'nope is not a Kafka topic config'],
   ])('refuses topics with %s that cannot be', async (_, topics, message) => {
     await expect(startBroker({ topics })).rejects.toThrow(message)
   })

@@ -28,8 +28,13 @@ function newRoot(): string {
 }
 
 /** Of the roots of releases. */
+/** These fixtures have one partition of those that their metadata logs list. */
+const ABSENT_NOTES: unknown[] = [
+  expect.stringMatching(/^according to the metadata log, .* are missing here$/),
+  expect.stringContaining('the partitions that are not here have no leader'),
+]
 const ACL_NOTE =
-  'the metadata has 2 access control entries without effect here: every client that can connect may do everything'
+  'the metadata has 2 access control entries, which a single node does not enforce: every client that can connect may do everything'
 
 /** A root of Kafka 4.4.0, stopped cleanly, with a deleted file that a start removes. */
 function kafkaRoot(): string {
@@ -99,7 +104,7 @@ describe('a directory that is refused keeps every byte', () => {
     [
       'a newer metadata.version',
       /metadata\.version of a newer Kafka has version 34/,
-      /levels 7 \(3\.3-IV3\) to 33 \(4\.4-IV2\).*--read-only/,
+      /metadata versions 7 \(3\.3-IV3\) to 33 \(4\.4-IV2\).*--read-only/,
       () => {
         const root = kafkaRoot()
         const value = { name: 'metadata.version', featureLevel: 34 }
@@ -275,7 +280,7 @@ it.each([true, false])('ACLs, which have no effect, are noted (readOnly: %s)', a
   const root = kafkaRoot()
   for (let start = 1; start <= 2; start++) {
     const broker = await Broker.start({ dir: root, port: 0, readOnly })
-    expect(broker.notes, `start ${start}`).toEqual([ACL_NOTE])
+    expect(broker.notes, `start ${start}`).toEqual([ACL_NOTE, ...(readOnly ? ABSENT_NOTES : [])])
     await broker.close()
   }
 })
@@ -290,6 +295,7 @@ describe('a mount of a directory of a newer Kafka', () => {
     expect(broker.notes).toEqual([
       'a newer Kafka wrote metadata records that are left out: 1 of the unknown type 99, 1 TopicRecord of version 1 (known: up to 0)',
       ACL_NOTE,
+      ...ABSENT_NOTES,
     ])
     await broker.close()
     expect(bytesOf(root)).toEqual(before)
@@ -306,7 +312,7 @@ describe('a mount of a directory of a newer Kafka', () => {
       append(root, [rawRecord(TOPIC_RECORD, 1, topicOfTomorrow(addition))])
       await using broker = await Broker.start({ dir: root, port: 0, readOnly: true })
       expect(broker.notes.join()).toMatch(
-        /topics come from the directories.*TopicRecord has version 1/,
+        /topics come from the directory names.*TopicRecord has version 1/,
       )
       expect([...broker.services.metadata.image.topics.keys()]).toEqual(['t-none'])
     },
@@ -320,7 +326,7 @@ it('a mount of a directory of ZooKeeper notes what it cannot know', async () => 
   const before = bytesOf(root)
   const broker = await Broker.start({ dir: root, port: 0, readOnly: true })
   expect(broker.services.metadata.image.topics.has('orders')).toBe(true)
-  expect(broker.notes).toEqual([expect.stringMatching(/ZooKeeper.*settings of topics.*defaults/)])
+  expect(broker.notes).toEqual([expect.stringMatching(/ZooKeeper.*configs.*defaults/)])
   await broker.close()
   expect(bytesOf(root)).toEqual(before)
 })
@@ -334,7 +340,7 @@ describe('the directories of Kafka releases', () => {
     const root = newRoot()
     cpSync(join(FIXTURES, 'releases', release), root, { recursive: true })
     const mount = await Broker.start({ dir: root, port: 0, readOnly: true })
-    expect(mount.notes).toEqual([ACL_NOTE])
+    expect(mount.notes).toEqual([ACL_NOTE, ...ABSENT_NOTES])
     expect(mount.services.metadata.image.features.get('metadata.version')).toBe(level)
     const topics = [...mount.services.metadata.image.topics.keys()]
     expect(topics).toContain('t-none')

@@ -175,7 +175,7 @@ describe('a start over many partitions that were not closed', () => {
     expect(broker.recovered).toBe(true)
     expect([...broker.logs.opened.keys()]).toEqual(['many-7'])
     expect(broker.losses).toHaveLength(1)
-    expect(broker.losses[0]).toMatch(/^many-7 lost no intact record.*; a copy is in /)
+    expect(broker.losses[0]).toMatch(/^many-7 lost no intact record.*; a backup is in /)
     const ends = await askForEnds(await connected(broker))
     expect(JSON.stringify(ends).match(/"offset":1,/g)).toHaveLength(COUNT)
     await broker.close()

@@ -136,7 +136,7 @@ it('a disk without room for what recovery cuts is refused before anything is wri
   const loss = { name: 'orders-0', findings: [], logEndOffset: 1n, endOffsetBefore: 1n, records: 0 }
   const losses = [{ ...loss, endOffset: undefined, bytes: 2 ** 52, onlyZeros: false, cuts: [cut] }]
   const check = (): void => ensureRoomFor(tmpdir(), losses)
-  expect(check).toThrow(/^nothing was changed, because no copy can be kept/)
+  expect(check).toThrow(/^nothing was changed, because no backup can be made/)
   expect(check).toThrow(
     expect.objectContaining({ hint: expect.stringContaining('--no-backup') as string }),
   )

@@ -45,9 +45,9 @@ describe('a start that would lose more than it keeps', () => {
     const [line = '', ...others] = await losses(root, { acceptLoss: true })
     expect(others).toEqual([])
     expect(line).toMatch(
-      /^orders-0 lost offsets 0 to 119, among them 70 intact records: 0{20}\.log cut at byte 0: .*, and 2 later segments removed; a copy is in /,
+      /^orders-0 lost offsets 0 to 119, among them 70 intact records: 0{20}\.log truncated at byte 0: .*, and 2 later segments removed; a backup is in /,
     )
-    const backup = line.slice(line.indexOf('a copy is in ') + 'a copy is in '.length)
+    const backup = line.slice(line.indexOf('a backup is in ') + 'a copy is in '.length)
     const after = restored(dir, backup)
     for (const name of Object.keys(before).filter((each) => each.endsWith('.log'))) {
       expect(after[name]).toBe(before[name])
@@ -89,7 +89,7 @@ describe('a start that would lose more than it keeps', () => {
     const before = folderState(root)
     await expect(losses(root)).rejects.toMatchObject({
       message: expect.stringMatching(
-        /\d+ partitions with \d+ offsets would be set aside/,
+        /\d+ partitions with \d+ offsets would be renamed as strays/,
       ) as string,
       hint: expect.stringContaining(`"kafkats adopt ${shellQuoted(root)} --into NEW"`) as string,
     })
@@ -99,10 +99,10 @@ describe('a start that would lose more than it keeps', () => {
     expect(await losses(into)).toEqual([])
 
     const lines = await losses(root, { acceptLoss: true })
-    expect(lines[0]).toMatch(/^__cluster_metadata-0 lost no intact record: 0{20}\.log cut at byte /)
+    expect(lines[0]).toMatch(/^__cluster_metadata-0 lost no intact record: 0{20}\.log truncated at byte /)
     expect(lines).toContainEqual(
       expect.stringMatching(
-        /^orders-none-0 \(offsets 0 to 1999\) was set aside as orders-none-0\.\w{32}-stray: the metadata has no topic orders-none$/,
+        /^orders-none-0 \(offsets 0 to 1999\) was renamed to orders-none-0\.\w{32}-stray: the metadata has no topic orders-none$/,
       ),
     )
   })
@@ -119,9 +119,7 @@ it('the directories of a deleted topic that a crash has left are no reason to re
     { kind: 'delete-topic', topicId: metadata.image.topics.get('orders')?.topicId ?? '' },
   ])
   await broker.close()
-  expect(await losses(dir)).toEqual([
-    expect.stringMatching(/^orders-0 .* was set aside as .*-stray/),
-  ])
+  expect(await losses(dir)).toEqual([expect.stringMatching(/^orders-0 .* was renamed to .*-stray/)])
 })
 
 describe('a start that cuts the end of a log', () => {
@@ -138,7 +136,7 @@ describe('a start that cuts the end of a log', () => {
     const root = damaged(Buffer.from('half a batch, written when the power went'))
     const [line] = await losses(root)
     expect(line).toMatch(
-      /^orders-0 lost no intact record: 0{18}50\.log cut at byte 1260: .*; a copy is in/,
+      /^orders-0 lost no intact record: 0{18}50\.log truncated at byte 1260: .*; a backup is in/,
     )
   })
 
@@ -154,7 +152,7 @@ it('a start without damage reports nothing, and a directory that is in the way i
   rmSync(join(root, 'keyed-1'), { recursive: true })
   writeFileSync(join(root, 'keyed-1'), 'a file with the name of a partition')
   const before = folderState(root)
-  await expect(losses(root)).rejects.toThrow(/keyed-1 is there already/)
+  await expect(losses(root)).rejects.toThrow(/keyed-1 already exists/)
   expect(folderState(root)).toEqual(before)
   expect(existsSync(join(root, '.kafka_cleanshutdown'))).toBe(true)
 })

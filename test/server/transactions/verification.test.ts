@@ -91,7 +91,7 @@ describe('a verification', () => {
       )
     const overtaken = await ask('NONE')
     abort()
-    expect(() => append(overtaken, 0)).toThrow('has ended meanwhile')
+    expect(() => append(overtaken, 0)).toThrow('has ended since')
     const asked = ask('NONE')
     abort()
     expect(append(await asked, 0)).toBeDefined()

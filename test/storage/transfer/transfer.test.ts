@@ -185,7 +185,7 @@ describe.each(methods)('%s', (method) => {
       expect(error).toBeInstanceOf(ConnectionLostError)
       expect((error as ConnectionLostError).bytesSent).toBeLessThan(length)
       expect((error as ConnectionLostError).message).toMatch(
-        /^the reader has gone after \d+ bytes( \((EPIPE|ECONNRESET)\))?$/,
+        /^the receiver closed the connection after \d+ bytes( \((EPIPE|ECONNRESET)\))?$/,
       )
       expect(ours.destroyed).toBe(true)
     })
@@ -397,6 +397,6 @@ it('sendfile to what is not a socket is refused, and so is an invalid range', as
   )
   expect(refused).toBeInstanceOf(InvalidArgumentError)
   const wrong = await errorOf(transfer({ to, parts: [{ file, position: -1, length: 10 }] }))
-  expect((wrong as Error).message).toBe('10 bytes from byte -1 on are no range')
+  expect((wrong as Error).message).toBe('10 bytes from byte -1 are not a valid range')
   expect(to.readableLength).toBe(0)
 })

@@ -18,7 +18,7 @@ const COMMANDS = new Map<string, typeof Recover | typeof Reindex | typeof Adopt>
   ['reindex', Reindex],
 ])
 /** Names that stand for a directory which is not there yet. */
-const NEW_FOLDERS = ['FOLDER', 'NEW']
+const NEW_FOLDERS = ['DIR', 'NEW']
 /** What a reader puts in place of a word of a hint. */
 const WORDS: Readonly<Record<string, string>> = { N: '1', ID: 'ckmGzLGRTFqDZNZ2RXHV2A' }
 

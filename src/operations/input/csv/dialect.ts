@@ -159,7 +159,7 @@ function bestOf(
   const [first = candidates[0], second] = best.sort((a, b) => widthOf(b) - widthOf(a))
   if (first === undefined || second === undefined) return first
   const [name, other] = [delimiterNameOf(first.syntax), delimiterNameOf(second.syntax)]
-  const doubt = `the delimiter is in doubt: both the ${name} and the ${other} make a table`
+  const doubt = `the delimiter is ambiguous: both the ${name} and the ${other} give a valid table`
   if (widthOf(first) === widthOf(second)) {
     throw new InvalidLineError(
       first.rows[0]?.line ?? 1,

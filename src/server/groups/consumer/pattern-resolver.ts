@@ -149,7 +149,7 @@ export class PatternResolver {
     if (patterns.reduce((sum, { length }) => sum + length, 0) > MAX_PATTERN_CHARS) {
       const limit =
         'the regular expressions of a group are too long together, and match no new topics'
-      this.#table.usage.warnOnce(limit, 'give its consumers the same one')
+      this.#table.usage.warnOnce(limit, 'give all consumers of the group the same expression')
       return
     }
     const found = { version: this.#metadataOffset(), timestamp: BigInt(this.#clock.now()) }
@@ -166,7 +166,7 @@ export class PatternResolver {
           const limit = 'the regular expressions of a group match too many topics together'
           this.#table.usage.warnOnce(
             `${limit}, and some match no new ones`,
-            'give its consumers the same one, or one that matches fewer',
+            'give all consumers of the group the same expression, or one that matches fewer topics',
           )
         }
         const resolved = new Map<string, ResolvedPattern>()
