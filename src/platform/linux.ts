@@ -41,12 +41,12 @@ let calls: LinuxCalls | null | undefined
 
 /** Undefined on other systems, and on processors that the module is not built for. */
 export function linuxCalls(): LinuxCalls | undefined {
+  if (process.platform !== 'linux') return undefined
   if (calls === undefined) calls = load()
   return calls ?? undefined
 }
 
 function load(): LinuxCalls | null {
-  if (process.platform !== 'linux') return null
   try {
     return require(`../../packages/linux/prebuilt/linux-${process.arch}.node`) as LinuxCalls
   } catch {

@@ -1,6 +1,6 @@
 import { readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Compact from '../../src/commands/compact.ts'
 import Export from '../../src/commands/export.ts'
@@ -16,15 +16,6 @@ import { Log } from '../../src/storage/index.ts'
 import { IMITATIONS } from '../support/folders/other-systems.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
-
-// The module is loaded once, so it has to be taken away whenever another system is imitated.
-vi.mock('../../src/platform/linux.ts', async (original) => {
-  const linux = await original<{ linuxCalls: () => unknown }>()
-  return {
-    ...linux,
-    linuxCalls: () => (process.platform === 'linux' ? linux.linuxCalls() : undefined),
-  }
-})
 
 const LOG = '00000000000000000000.log'
 

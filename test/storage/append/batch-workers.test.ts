@@ -8,7 +8,7 @@ import type { CompressionType } from '../../../src/records/compression.ts'
 import { BatchWorkers } from '../../../src/storage/append/batch-workers.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
-import * as entries from '../../support/worker-entry.ts'
+import { entries } from '../../support/worker-entry.ts'
 
 const NOW = 1_767_225_600_000n
 const thread = new BatchWorkers()
