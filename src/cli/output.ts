@@ -57,11 +57,15 @@ export class Output {
     return this.#closed
   }
 
-  /** Adds to the batch; the bytes are copied. Await what comes back: it is a promise when the batch went out. */
+  /** Adds to the batch. It returns a promise if bytes went out; await that before you reuse the chunk. */
   write(chunk: string | Uint8Array): Promise<void> | undefined {
     if (this.#closed) return undefined
     if (typeof chunk === 'string') {
       this.#text += chunk
+    } else if (chunk.length > SPARE_BYTES && this.#stream === process.stdout) {
+      // A copy would double the memory of a large value, and stdout keeps nothing after the write.
+      const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
+      return Promise.all([this.flush(), this.#send(bytes)]).then(() => undefined)
     } else {
       this.#textToBytes()
       this.#add(chunk)
