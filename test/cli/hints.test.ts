@@ -57,7 +57,10 @@ it.each([
     'this command reads a broker\'s log directory, even while the broker runs; to copy a cluster into a directory, run "kafkats mirror DIR --bootstrap-server localhost:9092 --once"',
   ],
   [Info, "this command reads a broker's log directory, "],
-  [Read, 'to read a topic of a running cluster, give "--bootstrap-server localhost:9092 --topic NAME"'],
+  [
+    Read,
+    'to read a topic of a running cluster, give "--bootstrap-server localhost:9092 --topic NAME"',
+  ],
   [Metadata, 'to ask a running cluster, give --bootstrap-controller HOST:PORT'],
 ])('the error for the address of a broker says what takes it: %o', async (command, hint) => {
   const { stderr, exitStatus } = await runCommand(command, ['localhost:9092'])
@@ -74,7 +77,9 @@ it.each([
   const path = join(FIXTURES, 'broker-4.1.0/keyed-0')
   for (const command of [Read, Export]) {
     const { stdout, stderr, exitStatus } = await runCommand(command, [path, ...flags])
-    expect(stderr).toContain(name === undefined ? '' : `Note: the range is empty: ${name} is exclusive`)
+    expect(stderr).toContain(
+      name === undefined ? '' : `Note: the range is empty: ${name} is exclusive`,
+    )
     if (name === undefined) expect(stderr).toBe('')
     else expect(stdout).toBe('')
     expect(exitStatus).toBe(0)

@@ -104,7 +104,11 @@ test.each([
     ['new-0'],
     'does not list new-0, so a broker would rename that',
   ],
-  ['a topic that it does not know', ['', '--topic', 'new', '--partitions', '2'], 'does not list new-'],
+  [
+    'a topic that it does not know',
+    ['', '--topic', 'new', '--partitions', '2'],
+    'does not list new-',
+  ],
   ['a partition that it knows', ['keyed-0'], undefined],
 ])('what a broker would not serve is noted: %s', async (_, [name = '', ...flags], note) => {
   const root = join(temporaryFolder(), 'data')

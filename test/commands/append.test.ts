@@ -757,7 +757,7 @@ test('a torn tail is cut before the append, and said', async () => {
   const path = join(dir, SEGMENT)
   writeFileSync(path, readFileSync(path).subarray(0, -3))
   const run = await append(dir, [], 'c\n')
-  expect(run.stderr).toContain(`Note: ${SEGMENT}: cut at byte`)
+  expect(run.stderr).toContain(`Note: ${SEGMENT}: truncated at byte`)
   expect(await values(dir)).toEqual(['a', 'c'])
 })
 

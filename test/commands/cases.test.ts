@@ -229,6 +229,6 @@ it('a time index with unused entries makes a segment old, and that is said', asy
     'a broker uses the last time in its time index, 1970-01-01T00:00:00.000Z, although its newest record, at offset 199, has timestamp 2026-01-01',
   )
   expect((await runCommand(Verify, [root])).stdout).toContain(
-    'retention takes the newest record for one of 1970, and deletes the segment',
+    'retention would date the newest record to 1970 and delete the segment',
   )
 })

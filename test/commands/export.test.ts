@@ -392,9 +392,7 @@ describe('import', () => {
     const folder = temporaryFolder()
     const run = await runCommand(Import, [join(folder, 'a-0'), '--format', format], { stdin })
     expect(run.exitStatus).toBe(1)
-    expect(run.stderr).toMatch(
-      /line 1: "\w+" is not a field of a record; did you mean "\w+"\?/,
-    )
+    expect(run.stderr).toMatch(/line 1: "\w+" is not a field of a record; did you mean "\w+"\?/)
     expect(readdirSync(folder)).toEqual([])
   })
 

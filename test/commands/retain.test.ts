@@ -146,7 +146,7 @@ describe('in a log directory', () => {
     const flags = [...config({ 'cleanup.policy': 'compact' }), ...NOW]
     const result = await retain([dir, ...flags])
     expect(result).toMatchObject({ segmentsRemoved: 1, logStartOffset: second })
-    expect(result.findings[0]?.message).toBe(`it is below the log start ${second}`)
+    expect(result.findings[0]?.message).toBe(`it is below the log start offset ${second}`)
     expect(readFileSync(checkpoint, 'utf8')).toBe(`0\n1\ntrimmed 0 ${second}\n`)
   })
 })

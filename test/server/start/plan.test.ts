@@ -47,7 +47,7 @@ describe('a start that would lose more than it keeps', () => {
     expect(line).toMatch(
       /^orders-0 lost offsets 0 to 119, among them 70 intact records: 0{20}\.log truncated at byte 0: .*, and 2 later segments removed; a backup is in /,
     )
-    const backup = line.slice(line.indexOf('a backup is in ') + 'a copy is in '.length)
+    const backup = line.slice(line.indexOf('a backup is in ') + 'a backup is in '.length)
     const after = restored(dir, backup)
     for (const name of Object.keys(before).filter((each) => each.endsWith('.log'))) {
       expect(after[name]).toBe(before[name])
@@ -99,7 +99,9 @@ describe('a start that would lose more than it keeps', () => {
     expect(await losses(into)).toEqual([])
 
     const lines = await losses(root, { acceptLoss: true })
-    expect(lines[0]).toMatch(/^__cluster_metadata-0 lost no intact record: 0{20}\.log truncated at byte /)
+    expect(lines[0]).toMatch(
+      /^__cluster_metadata-0 lost no intact record: 0{20}\.log truncated at byte /,
+    )
     expect(lines).toContainEqual(
       expect.stringMatching(
         /^orders-none-0 \(offsets 0 to 1999\) was renamed to orders-none-0\.\w{32}-stray: the metadata has no topic orders-none$/,
