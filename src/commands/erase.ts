@@ -57,7 +57,9 @@ each replica needs the same command. A topic with tiered storage is refused.`
     }
     return this.repairOne(args.dir, flags, {
       refuse: refuseErasure,
-      repair: (target, options) => erasePartition(target, selection, options),
+      // Agreeing to an erasure is not agreeing to lose the valid records that follow damage.
+      repair: (target, options) =>
+        erasePartition(target, selection, { ...options, acceptLoss: flags['accept-loss'] }),
       removesRecords: ({ recordsErased }) => recordsErased > 0,
       text: erasureText,
     })

@@ -170,7 +170,7 @@ describe('erase', () => {
     const second = await erase(dir, '--offset', '6-9')
     const erased = folderState(dir)
     const early = await runCommand(Restore, [first.backup])
-    expect(early.stderr).toContain('was written to since')
+    expect(early.stderr).toContain('the backup cannot be restored')
     expect(folderState(dir)).toEqual(erased)
     for (const { backup } of [second, first])
       expect((await runCommand(Restore, [backup])).exitStatus).toBe(0)
@@ -231,6 +231,16 @@ describe('erase changes nothing', () => {
     expect(output).toContain(words)
     expect(exitStatus).toBe(status)
     expect(folderState(root)).toEqual(before)
+  })
+
+  it('if recovery would remove valid records, unless that is accepted', async () => {
+    const dir = copyFixture('damaged/flip-mid-segment/before/ledger-0')
+    const state = folderState(dir)
+    const refused = await runCommand(Erase, [dir, '--offset', '1', '--no-backup', '--yes'])
+    expect(refused.stderr).toContain('--accept-loss')
+    expect(refused.exitStatus).not.toBe(0)
+    expect(folderState(dir)).toEqual(state)
+    expect((await erase(dir, '--offset', '1', '--accept-loss')).recordsErased).toBe(1)
   })
 
   it('in a tiered topic', async () => {

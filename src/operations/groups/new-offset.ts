@@ -79,7 +79,7 @@ function offsetAtTime(name: string, timestamp: bigint, log: Log): bigint {
   if (needsRemote) {
     throw new InvalidArgumentError(
       `the time cannot be looked up in ${name}, because its older records are only in remote storage`,
-      { hint: 'give --to-offset' },
+      { hint: 'name that storage with --remote LOCATION, or give --to-offset' },
     )
   }
   const offset = found?.offset ?? behindLogStart(log, timestamp) ?? highWatermark
