@@ -5,9 +5,16 @@
  * @param built `new URL('./NAME.js', import.meta.url)`, as the build has it
  */
 export function workerEntry(built: URL): URL {
-  if (!import.meta.url.endsWith('.ts')) return built
+  if (!import.meta.url.endsWith('.ts')) {
+    // A thread inherits --input-type from a program such as `node --input-type=module -e`, and then refuses to start from a file.
+    const hasInputType = process.execArgv.some((flag) => flag.startsWith('--input-type'))
+    return hasInputType ? moduleOf(`await import(${JSON.stringify(built.href)})`) : built
+  }
   const loader = import.meta.resolve('tsx/esm/api')
   const source = built.href.replace(/\.js$/, '.ts')
-  const code = `import { register } from '${loader}'; register(); await import('${source}')`
+  return moduleOf(`import { register } from '${loader}'; register(); await import('${source}')`)
+}
+
+function moduleOf(code: string): URL {
   return new URL(`data:text/javascript,${encodeURIComponent(code)}`)
 }
