@@ -153,7 +153,7 @@ export class BatchFetcher {
       (following === undefined || !this.#isRefutedBy(batch, following))
     if (isPossible) return undefined
     return new CorruptBatchError(
-      `a batch of ${this.name} ends at offset ${lastOffset}, where one from offset ${this.#nextOffset} on and below ${highWatermark} must follow`,
+      `a batch of ${this.name} ends at offset ${lastOffset}, but it must end at or after offset ${this.#nextOffset} and below the high watermark ${highWatermark}`,
       { offset: this.#nextOffset, hint: DAMAGE_HINT },
     )
   }

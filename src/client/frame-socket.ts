@@ -121,7 +121,8 @@ export class FrameSocket {
   #beginFrame(bytes: number): void {
     const maxBytes = this.#pending[0]?.maxBytes ?? 0
     if (bytes >= MIN_RESPONSE_BYTES && bytes <= maxBytes) this.#target = Buffer.allocUnsafe(bytes)
-    else this.close(new MalformedMessageError(`it has ${bytes} bytes, of ${maxBytes} at most`))
+    else
+      this.close(new MalformedMessageError(`it has ${bytes} bytes, but the limit is ${maxBytes}`))
   }
 }
 

@@ -223,7 +223,7 @@ export class MetadataObserver {
   #lossAt({ address }: NodeConnection, end: LogEnd): KafkatsError {
     return refusal(
       'UNKNOWN_SERVER_ERROR',
-      `the controllers lost committed metadata: ${address} ends at offset ${end.offset} in epoch ${end.epoch}, ${this.#log.committed.offset} was committed`,
+      `the controllers lost committed metadata: ${address} ends at offset ${end.offset} in epoch ${end.epoch}, but offset ${this.#log.committed.offset} was committed`,
     )
   }
 

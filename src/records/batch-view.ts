@@ -47,7 +47,7 @@ export abstract class BatchView {
   ensureValid(): void {
     if (this.sizeInBytes < this.minBytes) {
       throw new CorruptBatchError(
-        `a batch of magic ${this.magic} has ${this.sizeInBytes} bytes, at least ${this.minBytes} are needed`,
+        `a batch of magic ${this.magic} has ${this.sizeInBytes} bytes, but needs at least ${this.minBytes}`,
         this.place,
       )
     }

@@ -57,7 +57,7 @@ function checkedSize(buffer: Buffer, at: number, file: string | undefined): numb
   }
   if (magic === MAGIC_VALUE_V2 && size + LOG_OVERHEAD_BYTES < RECORD_BATCH_OVERHEAD) {
     throw new CorruptBatchError(
-      `a batch has ${size + LOG_OVERHEAD_BYTES} bytes, its header alone needs ${RECORD_BATCH_OVERHEAD}`,
+      `a batch has ${size + LOG_OVERHEAD_BYTES} bytes, but its header alone needs ${RECORD_BATCH_OVERHEAD}`,
       place,
     )
   }

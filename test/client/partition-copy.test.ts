@@ -36,7 +36,7 @@ it('refuses a batch after which no fetch could name an offset', () => {
   const records = batch(0)
   records.writeBigInt64BE(2n ** 63n - 1n)
   const answer = { partitionIndex: 0, errorCode: 0, highWatermark: 0n, records }
-  expect(() => copy.take(answer)).toThrow('leaves none for the log end')
+  expect(() => copy.take(answer)).toThrow('is the highest possible offset')
   expect(log.logEndOffset).toBe(0n)
 })
 

@@ -81,7 +81,7 @@ test.each([
   expect(run.exitStatus).toBe(2)
   expect(JSON.parse(run.stdout)).toMatchObject({
     error: {
-      message: `${join(folder, name)} is not named like the directory of a partition, topic-partition`,
+      message: `${join(folder, name)} is not named like a partition directory, such as orders-0`,
       hint: `is ${join(folder, meant)} meant?`,
     },
   })

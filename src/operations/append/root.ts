@@ -99,7 +99,7 @@ function unnamedPartition(root: string): InvalidArgumentError {
   const names = diskFileSystem.exists(root) ? diskFileSystem.list(root) : []
   if (isDataRoot(diskFileSystem, root) || names.some(isLivePartitionFolder)) {
     return new InvalidArgumentError(
-      `the records do not name the partition of ${root} that they are from`,
+      `the records do not say which partition of ${root} they came from`,
       { file: root, hint: 'give --topic, or the directory of one partition' },
     )
   }
@@ -108,7 +108,7 @@ function unnamedPartition(root: string): InvalidArgumentError {
   const [, topic = name, partition = '0'] = /^(.*?[^-_. \d])[-_. ]*(\d{0,4})$/.exec(name) ?? []
   const meant = isValidTopicName(topic) ? partitionFolderName(topic, Number(partition)) : 'orders-0'
   return new InvalidArgumentError(
-    `${root} is not named like the directory of a partition, topic-partition`,
+    `${root} is not named like a partition directory, such as orders-0`,
     { file: root, hint: `is ${join(dirname(root), meant)} meant?` },
   )
 }

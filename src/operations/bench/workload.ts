@@ -35,7 +35,7 @@ export class BenchWorkload {
     const batchBytes = options.recordSize * options.recordsPerBatch
     if (batchBytes > MAX_BATCH_BYTES) {
       throw new InvalidArgumentError(
-        `a batch of ${options.recordsPerBatch} records of ${options.recordSize} bytes has ${batchBytes} bytes, at most ${MAX_BATCH_BYTES} are measured`,
+        `a batch of ${options.recordsPerBatch} records of ${options.recordSize} bytes would have ${batchBytes} bytes, but the benchmark allows at most ${MAX_BATCH_BYTES}`,
         { hint: 'make --record-size or --records-per-batch smaller' },
       )
     }

@@ -58,14 +58,15 @@ export function readIndexes(bytes: Buffer): {
 } {
   const count = decodeVarint(bytes, 0, bytes.length)
   if (count === undefined || count.value < 0 || count.value > MAX_DEPTH) {
-    throw new InvalidInputError('no indexes of a message follow the id of the schema')
+    throw new InvalidInputError('the Protobuf message indexes are missing after the schema id')
   }
   if (count.value === 0) return { path: [0], length: count.next }
   const path: number[] = []
   let at = count.next
   while (path.length < count.value) {
     const index = decodeVarint(bytes, at, bytes.length)
-    if (index === undefined) throw new InvalidInputError('the indexes of the message are cut off')
+    if (index === undefined)
+      throw new InvalidInputError('the Protobuf message indexes are truncated')
     path.push(index.value)
     at = index.next
   }

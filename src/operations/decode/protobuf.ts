@@ -31,10 +31,11 @@ export async function protobufDecoder(
     const known = byPath.get(indexes)
     if (known !== undefined) return known
     const [first, other] = namesAt(messages, path).map((each) => (name ? `${name}.${each}` : each))
-    if (first === undefined) throw new InvalidInputError(`the schema has no message ${indexes}`)
+    if (first === undefined)
+      throw new InvalidInputError(`the schema has no message with the indexes ${indexes}`)
     if (other !== undefined) {
       onNote?.(
-        `the indexes ${indexes} are taken for the message ${first}, but a serializer that normalizes schemas means ${other} by them; a schema given as FILE#${other} chooses that one`,
+        `the message indexes ${indexes} are read as the message ${first}, but a serializer that normalizes schemas would mean ${other}; to choose that one, give the schema as FILE#${other}`,
       )
     }
     const type = root.lookupType(`.${first}`)

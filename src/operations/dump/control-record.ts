@@ -96,7 +96,9 @@ function feature(reader: Reader): Record<string, unknown> {
 function list<T>(reader: Reader, item: () => T): T[] {
   const count = reader.unsignedVarint() - 1
   if (count > reader.remaining) {
-    throw reader.error(`${count} items do not fit into ${reader.remaining} bytes`)
+    throw reader.error(
+      `the record claims ${count} items, but only ${reader.remaining} bytes remain`,
+    )
   }
   return Array.from({ length: Math.max(0, count) }, item)
 }

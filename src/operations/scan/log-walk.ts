@@ -317,7 +317,7 @@ export function headerProblem(batch: Batch): LogProblem | undefined {
       : LEGACY_LENGTHS_BYTES + (magic === 0 ? LEGACY_HEADER_V0_BYTES : LEGACY_HEADER_V1_BYTES)
   if (sizeInBytes >= least) return undefined
   const error = new CorruptBatchError(
-    `a batch of magic ${magic} has ${sizeInBytes} bytes, at least ${least} are needed`,
+    `a batch of magic ${magic} has ${sizeInBytes} bytes, but needs at least ${least}`,
     batch.place,
   )
   return { kind: 'size', error }

@@ -82,7 +82,7 @@ function verifyV2Header(batch: RecordBatch, say: Say): void {
   if (lastOffsetDelta < 0 || count < 0 || count > lastOffsetDelta + 1) {
     say(
       'L8-record-count',
-      `a batch up to offset delta ${lastOffsetDelta} has record count ${count}`,
+      `a batch has the record count ${count}, which is impossible with the last offset delta ${lastOffsetDelta}`,
     )
   }
   if ((attributes & UNUSED_ATTRIBUTES) !== 0) {
@@ -197,7 +197,7 @@ function verifyV2Records(batch: RecordBatch, say: Say): number {
     if (delta <= last || delta > lastOffsetDelta) {
       say(
         'L9-record-offset',
-        `record ${index} has offset delta ${delta}, after ${last} and up to ${lastOffsetDelta}`,
+        `record ${index} has offset delta ${delta}, but it must be above ${last} and at most ${lastOffsetDelta}`,
       )
     }
     last = delta
@@ -206,14 +206,17 @@ function verifyV2Records(batch: RecordBatch, say: Say): number {
     if (index === 0 && isWhole && timestampDelta !== 0n && !batch.hasDeleteHorizon) {
       say(
         'L12-timestamp',
-        `the base timestamp is ${baseTimestamp}, the first record's ${timestamp}`,
+        `the batch's base timestamp is ${baseTimestamp}, but its first record has ${timestamp}`,
       )
     }
     if (max === undefined || timestamp > max) max = timestamp
     index++
   }
   if (max !== undefined && batch.timestampType === 'CreateTime' && max !== batch.maxTimestamp) {
-    say('L12-timestamp', `the largest timestamp is ${max}, the header has ${batch.maxTimestamp}`)
+    say(
+      'L12-timestamp',
+      `the largest timestamp of the records is ${max}, but the batch header has ${batch.maxTimestamp}`,
+    )
   }
   return index
 }
@@ -239,7 +242,7 @@ function verifyLegacyRecords(batch: Batch, say: Say): number {
   if (batch.isCompressed && last !== batch.lastOffset) {
     say(
       'L21-inner-message',
-      `the last inner message has offset ${last}, its wrapper ${batch.lastOffset}`,
+      `the last inner message has offset ${last}, but its wrapper has ${batch.lastOffset}`,
     )
   }
   return records

@@ -127,7 +127,7 @@ export class EpochCheck {
       this.#reporter.report(
         'E4-batch-epoch',
         { file, position, offset: baseOffset },
-        `a batch has leader epoch ${epoch}, leader-epoch-checkpoint has ${says} for offset ${baseOffset}`,
+        `a batch has leader epoch ${epoch}, but leader-epoch-checkpoint has ${says} for offset ${baseOffset}`,
       )
     } else {
       this.#say(
@@ -161,7 +161,7 @@ export class EpochCheck {
     if (first.startOffset > end.start && first.startOffset < end.logEndOffset) {
       this.#say(
         'E3-starts-later',
-        `the first epoch begins at offset ${first.startOffset}, the log at ${end.start}`,
+        `the first epoch begins at offset ${first.startOffset}, but the log begins at ${end.start}`,
         first.startOffset,
       )
     }

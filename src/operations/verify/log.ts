@@ -307,7 +307,7 @@ class LogCheck {
         'L14-epoch-decreased',
         position,
         batch.baseOffset,
-        `a batch has leader epoch ${epoch}, the batches around it have ${right}`,
+        `a batch has leader epoch ${epoch}, but the batches around it have ${right}`,
       )
     }
     this.#falseEpoch = right === undefined ? undefined : epoch

@@ -150,7 +150,11 @@ export class OffsetIndexCheck implements LogVisitor {
         following <= position &&
         following > this.#lastPosition
       ) {
-        this.#say('I5-position', n, `entry ${n} names byte ${position}, the next one ${following}`)
+        this.#say(
+          'I5-position',
+          n,
+          `entry ${n} names byte ${position}, but the next entry names ${following}`,
+        )
       } else {
         this.#lastPosition = position
         this.#next = entry

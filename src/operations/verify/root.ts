@@ -283,7 +283,7 @@ export class RootFiles implements PlacedRoot {
     }
     const cleaned = this.#cleaned.get(name)
     if (cleaned !== undefined && (cleaned < start || cleaned > activeBaseOffset)) {
-      const message = `cleaned up to ${cleaned}, which is not within ${start} to ${activeBaseOffset}`
+      const message = `the cleaner checkpoint is ${cleaned}, which is not within ${start} to ${activeBaseOffset}`
       say('K5-cleaner-offset', CLEANER_OFFSET_CHECKPOINT_NAME, cleaned, message)
     }
     if (this.wasClosed) this.#checkClosed(report, start, recoveryPoint)
@@ -414,7 +414,7 @@ export class RootFiles implements PlacedRoot {
     const isPointKnown = !this.#denied.has(RECOVERY_POINT_CHECKPOINT_NAME)
     if (recoveryPoint !== logEndOffset && isPointKnown && partition !== METADATA_FOLDER) {
       broken.push(
-        `the recovery point is ${recoveryPoint ?? 'missing'}, the log end ${logEndOffset}`,
+        `the recovery point is ${recoveryPoint ?? 'missing'}, but the log ends at ${logEndOffset}`,
       )
     }
     for (const what of broken) {

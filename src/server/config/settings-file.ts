@@ -114,10 +114,10 @@ export function withServerProperties(given: BrokerSettings, file: string): Broke
 
 function refuseSeveral(logDirs: readonly string[], file: string): never {
   throw new InvalidArgumentError(
-    `log.dirs has ${logDirs.length} directories, and a node of its own serves one`,
+    `log.dirs has ${logDirs.length} directories, but a single node serves only one`,
     {
       file,
-      hint: 'a new node needs only one of them; the directories of an old one belong together',
+      hint: 'for a new node, list only one directory; the directories of an existing node cannot be separated',
     },
   )
 }
@@ -132,7 +132,7 @@ function advertisedAddress(
 ): Endpoint | undefined {
   const named = advertised?.host ?? host
   if (named !== '' && isEveryAddress(named)) {
-    throw new InvalidConfigError(`clients cannot connect to ${named}`, {
+    throw new InvalidConfigError(`clients cannot connect to the address ${named}`, {
       file,
       hint: `set advertised.listeners=${name}://HOST:PORT to the address that clients should connect to`,
     })

@@ -187,7 +187,7 @@ class FoundTopics {
     else if (topic.topicId === undefined) topic.topicId = topicId
     else if (topic.topicId !== topicId && this.#contradictions === 'refused') {
       throw new InvalidArgumentError(
-        `${dir} belongs to topic id ${topicId}, other directories of ${name} to ${topic.topicId}`,
+        `${dir} has topic id ${topicId}, but other directories of ${name} have ${topic.topicId}`,
         { file: dir, hint: 'keep the directories of one of the two topics' },
       )
     }

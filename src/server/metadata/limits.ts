@@ -160,7 +160,7 @@ function longChars(values: ReadonlyMap<string, string | undefined>): number {
 function checkLength(what: string, { length }: { readonly length: number }): void {
   if (length > MAX_NAME_LENGTH)
     throw new PolicyViolationError(
-      `a ${what} has a length of ${length}; ${MAX_NAME_LENGTH} are allowed`,
+      `a ${what} has a length of ${length}, but the limit is ${MAX_NAME_LENGTH}`,
     )
 }
 

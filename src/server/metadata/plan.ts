@@ -157,8 +157,8 @@ function ensureSingleNode({ dir, voters, state }: MetadataLog, nodeId: number): 
   if (others.length === 0 && brokers.length === 0) return
   throw new InvalidArgumentError(
     others.length > 0
-      ? `the metadata belongs to the controllers ${voters.join(', ')}, this is node ${nodeId}`
-      : `partitions have replicas on the brokers ${brokers.join(', ')}, this is node ${nodeId}`,
+      ? `the metadata belongs to the controllers ${voters.join(', ')}, but this is node ${nodeId}`
+      : `partitions have replicas on the brokers ${brokers.join(', ')}, but this is node ${nodeId}`,
     {
       file: dir,
       hint: 'serve can write only to the directory of a single-node cluster; --read-only serves this one as it is, and --adopt DIR copies its partitions into a new log directory',

@@ -93,7 +93,7 @@ export function parseScramVerifier(
   }
   if (iterations < MIN_SCRAM_ITERATIONS || iterations > MAX_SCRAM_ITERATIONS) {
     throw new InvalidArgumentError(
-      `${iterations} iterations: from ${MIN_SCRAM_ITERATIONS} to ${MAX_SCRAM_ITERATIONS} are taken`,
+      `${iterations} iterations are not allowed; use ${MIN_SCRAM_ITERATIONS} to ${MAX_SCRAM_ITERATIONS}`,
     )
   }
   return { mechanism, verifier: { salt, iterations, storedKey, serverKey } }

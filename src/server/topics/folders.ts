@@ -40,7 +40,7 @@ export function reconcileFolders(
         known === undefined
           ? `the metadata has no topic ${topic}`
           : isOther
-            ? `it belongs to topic id ${topicId}, the metadata has ${known.topicId}`
+            ? `it has topic id ${topicId}, but the metadata has ${known.topicId}`
             : `the topic has ${known.partitions.length} partitions`
       const aside = logs.setStray(managed)
       strays.push({ name, aside, topicId, why, logStartOffset, logEndOffset })

@@ -78,7 +78,7 @@ export function analyzeRecords(bytes: Buffer, params: AnalyzeParams): AnalyzedRe
   for (const batch of loneBatch(bytes) ?? batchesIn(bytes)) {
     if (batch.magic >= 2 && origin === 'client' && batch.baseOffset !== 0n) {
       throw new InvalidRecordError(
-        `a batch of a producer has base offset ${batch.baseOffset} instead of 0`,
+        `a producer's batch has base offset ${batch.baseOffset} instead of 0`,
         {
           ...batch.place,
           hint: 'a leader assigns offsets itself; to keep the offsets of another log, append as a follower',
@@ -140,8 +140,11 @@ export function isUncompressedV2(batch: Batch): batch is RecordBatch {
 }
 
 export function recordTooLarge(size: number, limit: number, batch: Batch): RecordTooLargeError {
-  return new RecordTooLargeError(`a batch has ${size} bytes, max.message.bytes allows ${limit}`, {
-    ...batch.place,
-    hint: 'make batches smaller, or raise max.message.bytes (--config max.message.bytes=…)',
-  })
+  return new RecordTooLargeError(
+    `a batch has ${size} bytes, but max.message.bytes allows ${limit}`,
+    {
+      ...batch.place,
+      hint: 'make batches smaller, or raise max.message.bytes (--config max.message.bytes=…)',
+    },
+  )
 }

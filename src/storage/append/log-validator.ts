@@ -160,7 +160,7 @@ function recordsToRebuild(batch: Batch, params: ValidationParams): Iterable<LogR
 function validateBatch(first: Batch, batch: Batch, origin: AppendOrigin): void {
   if (first.magic !== batch.magic) {
     throw new InvalidRecordError(
-      `a batch has magic ${batch.magic}, the first one of the append has ${first.magic}`,
+      `a batch has magic ${batch.magic}, but the first batch of the append has ${first.magic}`,
       batch.place,
     )
   }
@@ -169,7 +169,7 @@ function validateBatch(first: Batch, batch: Batch, origin: AppendOrigin): void {
     const fromOffsets = (batch as RecordBatch).lastOffsetDelta + 1
     if (fromOffsets <= 0) {
       throw new InvalidRecordError(
-        `a batch has the offsets ${batch.baseOffset} to ${batch.lastOffset}`,
+        `a batch has the invalid offset range ${batch.baseOffset} to ${batch.lastOffset}`,
         batch.place,
       )
     }

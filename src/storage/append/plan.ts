@@ -132,7 +132,7 @@ export function planFollowerAppend(
   if (validBytes === 0) return undefined
   if (lastOffset >= MAX_INT64) {
     throw new UnexpectedAppendOffsetError(
-      `a batch ends at offset ${lastOffset}, which leaves none for the log end`,
+      `a batch ends at offset ${lastOffset}, which is the highest possible offset, so the log could not end after it`,
       { offset: lastOffset },
     )
   }

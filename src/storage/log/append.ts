@@ -322,7 +322,7 @@ class GatheredAppends {
     assignEpochs(state, batches)
     if (bytes.length > segmentBytes) {
       throw new RecordListTooLargeError(
-        `an append has ${bytes.length} bytes, segment.bytes allows ${segmentBytes}`,
+        `an append has ${bytes.length} bytes, but segment.bytes allows ${segmentBytes}`,
         { hint: 'make batches smaller, or raise segment.bytes (--config segment.bytes=…)' },
       )
     }

@@ -62,7 +62,9 @@ export class DisplacedSegments {
       yield
     }
     if (isCopy && (yield* this.#hasChanged()))
-      throw new StorageIoError(`the copy to ${this.#dir} may not have ended`, { file: this.#dir })
+      throw new StorageIoError(`the copy to ${this.#dir} may not have finished`, {
+        file: this.#dir,
+      })
   }
 
   /** Indexes and snapshots may come after the segments. */

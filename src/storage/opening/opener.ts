@@ -230,7 +230,7 @@ function initializeTopicId(
     const { topicId } = readPartitionMetadata(fs, path)
     if (wanted !== undefined && wanted !== topicId) {
       throw new InvalidArgumentError(
-        `topic id ${wanted} was given, the directory belongs to topic id ${topicId}`,
+        `topic id ${wanted} was given, but the directory has topic id ${topicId}`,
         { file: path },
       )
     }

@@ -171,7 +171,7 @@ export class ProducerAppendInfo {
     if (producerEpoch !== known || currentTxnFirstOffset === undefined) return
     if (producerEpoch === LAST_EPOCH || this.#origin === 'replication') return
     throw new ProducerFencedError(
-      `a marker of producer ${this.producerId} has epoch ${producerEpoch}, which its open transaction has, too`,
+      `a marker of producer ${this.producerId} has epoch ${producerEpoch}, but must have a higher epoch than the open transaction`,
       { offset: baseOffset },
     )
   }
@@ -196,7 +196,7 @@ export class ProducerAppendInfo {
       firstSequence === lastSequence + 1 || (firstSequence === 0 && lastSequence === MAX_INT32)
     if (current.producerEpoch !== NO_PRODUCER_EPOCH && !follows) {
       throw new OutOfOrderSequenceError(
-        `producer ${this.producerId} sends sequence ${firstSequence}, the last one was ${lastSequence}`,
+        `producer ${this.producerId} sends sequence ${firstSequence}, but its last sequence was ${lastSequence}`,
         { offset },
       )
     }
@@ -215,7 +215,7 @@ export class ProducerAppendInfo {
     const { lowestSequence } = verification
     if (firstSequence > lowestSequence) {
       throw new OutOfOrderSequenceError(
-        `producer ${this.producerId} begins its transaction with sequence ${firstSequence}, but has sent ${lowestSequence}`,
+        `producer ${this.producerId} begins its transaction with sequence ${firstSequence}, but it has already sent a batch with the lower sequence ${lowestSequence}`,
         { offset },
       )
     }

@@ -73,7 +73,10 @@ function* entriesIn(
   const stored = reader.uint32()
   const count = reader.int32()
   if (count < 0 || count * SNAPSHOT_ENTRY_BYTES > reader.remaining) {
-    throw reader.error(`${count} entries do not fit into ${reader.remaining} bytes`, -4)
+    throw reader.error(
+      `the snapshot claims ${count} entries, but only ${reader.remaining} bytes remain`,
+      -4,
+    )
   }
   const computed = crc ?? crc32c(bytes.subarray(ENTRIES_POSITION))
   if (stored !== computed) {

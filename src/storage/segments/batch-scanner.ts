@@ -129,7 +129,7 @@ export class BatchScanner {
     const headerBytes = magic < 2 ? Math.min(LEGACY_HEADER_V1_BYTES, size) : RECORD_BATCH_OVERHEAD
     if (headerBytes > end - position) {
       throw new CorruptBatchError(
-        `a batch has ${size} bytes, its header alone needs ${RECORD_BATCH_OVERHEAD}`,
+        `a batch has ${size} bytes, but its header alone needs ${RECORD_BATCH_OVERHEAD}`,
         { file: this.#name, position, offset: window.readBigInt64BE(at) },
       )
     }

@@ -54,7 +54,7 @@ export function openIndexFile(
   if (exists) return { file: fileSystem.open(path, 'read-write'), ...opened }
   if (maxIndexBytes < entryBytes && !grows) {
     throw new InvalidConfigError(
-      `segment.index.bytes is ${maxIndexBytes}, less than one entry of ${entryBytes} bytes`,
+      `segment.index.bytes is ${maxIndexBytes}, which is less than one index entry of ${entryBytes} bytes`,
       { file: path },
     )
   }

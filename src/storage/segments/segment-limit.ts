@@ -37,7 +37,7 @@ export function segmentLimit(
   return (name) => (segmentCount) => {
     if (!hasTooManySegments(segmentCount)) return false
     if (!isTold) {
-      const limit = `${name} has ${segmentCount} segments, and each further one is filled to 16 MiB`
+      const limit = `${name} has ${segmentCount} segments, so new segments grow to 16 MiB whatever its configs say`
       tell(new Error(`${limit}; raise its segment.ms and segment.bytes, or lower its retention`))
     }
     return (isTold = true)

@@ -66,7 +66,7 @@ it('begins no other log in a directory that is being copied back', () => {
   runToCompletion(store.retry())
   expect(readdirSync(dir)).toEqual([])
   cpSync(away, dir, { recursive: true })
-  expect(() => store.apply(creationOf('b'))).toThrow('may not have ended')
+  expect(() => store.apply(creationOf('b'))).toThrow('may not have finished')
   expect([...store.apply(creationOf('b')).topics.keys()]).toEqual(['a', 'b'])
   store.close()
 })

@@ -224,7 +224,7 @@ describe('producer snapshots', () => {
     const cases: [string, Buffer, number][] = [
       ['version 2 is unknown', broken((b) => b.writeInt16BE(2, 0)), 0],
       ['crc differs', broken((b) => b.writeInt8(1, 20)), 2],
-      ['2 entries do not fit into 46 bytes', broken((b) => b.writeInt32BE(2, 6)), 6],
+      ['2 entries, but only 46 bytes', broken((b) => b.writeInt32BE(2, 6)), 6],
       ['-1 entries', broken((b) => b.writeInt32BE(-1, 6)), 6],
       ['need 4 more bytes', broken((b) => b.subarray(0, 6)), 6],
       ['need 2 more bytes', Buffer.alloc(0), 0],

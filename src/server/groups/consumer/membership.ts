@@ -282,7 +282,7 @@ export class ConsumerMembership {
   #checkGrowth(group: ConsumerGroup, before: ConsumerMember): void {
     const { table, maxProtocolBytes } = this.options
     if (table.usage.protocolBytes <= maxProtocolBytes) return
-    const limit = 'the members of all groups have too many partitions, and get no more'
+    const limit = "the groups' members hold too many partitions, so no more are assigned"
     table.usage.warnOnce(limit, 'stop some consumers')
     const isMember = table.find(group.groupId) === group && group.members.has(before.memberId)
     if (isMember) this.restartSession(group, before)

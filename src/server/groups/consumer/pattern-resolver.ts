@@ -148,7 +148,7 @@ export class PatternResolver {
     const patterns = [...subscribedPatterns(group)]
     if (patterns.reduce((sum, { length }) => sum + length, 0) > MAX_PATTERN_CHARS) {
       const limit =
-        'the regular expressions of a group are too long together, and match no new topics'
+        "a group's regular expressions are too long in total, so they match no new topics"
       this.#table.usage.warnOnce(limit, 'give all consumers of the group the same expression')
       return
     }
