@@ -44,7 +44,7 @@ export function refuseTiered(target: RepairTarget, options: Options, why: string
       file: target.shown,
       hint: isGuess
         ? `its log starts below its first segment; if the topic is not tiered, give --config ${ENABLE}=false`
-        : 'leave it to the broker, which knows what is in remote storage; local.retention.ms and local.retention.bytes free the disk',
+        : "leave this to the broker, which knows what is in remote storage: the topic's retention configs delete records, and local.retention.ms frees only the disk",
     },
   )
 }

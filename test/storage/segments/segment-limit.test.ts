@@ -59,7 +59,7 @@ it('each log keeps its share when all together have too many, and the operator h
   const told: string[] = []
   const tell = ({ message }: Error): void => void told.push(message)
   expect([5, 9, 9].map(segmentLimit(logs, tell, 10)('a-0'))).toEqual([false, true, true])
-  expect(told).toEqual([expect.stringMatching(/^a-0 has 9 segments, and each further one/)])
+  expect(told).toEqual([expect.stringMatching(/^a-0 has 9 segments, so new segments grow/)])
   expect([9, 1999, 2000].map(segmentLimit(logs, tell, 11)('a-0'))).toEqual([false, false, true])
 })
 
