@@ -24,6 +24,7 @@ const SCHEMAS = join(ROOT, 'schemas')
 const MODES: Readonly<Record<string, { readonly flag: string; readonly type: string }>> = {
   groups: { flag: '--reset-offsets', type: 'OffsetReset' },
   metadata: { flag: '--bootstrap-server', type: 'MetadataSummary<null>' },
+  topics: { flag: '--bootstrap-server', type: 'readonly ListedTopic[]' },
 }
 
 type Schema = Readonly<Record<string, unknown>>

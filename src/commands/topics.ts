@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core'
 import { RootCommand } from '../cli/base/root-command.ts'
 import { connectionInsteadOf, summaryFlags } from '../cli/flags/cluster.ts'
 import { topics } from '../operations/library/topics.ts'
-import type { ListedTopic } from '../operations/summary/topics.ts'
+import type { ListedTopic, TopicSummary } from '../operations/summary/topics.ts'
 import { topicsText } from '../render/summary/topics.ts'
 
 export default class Topics extends RootCommand<readonly ListedTopic[]> {
@@ -48,7 +48,7 @@ topic with tiered storage, the records and bytes are the local ones, and the rem
     ...summaryFlags,
   }
 
-  override async run(): Promise<readonly ListedTopic[]> {
+  override async run(): Promise<readonly TopicSummary[] | readonly ListedTopic[]> {
     const { argv, flags } = await this.parse(Topics)
     const connection = connectionInsteadOf(argv, flags)
     const { fast, internal } = flags

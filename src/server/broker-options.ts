@@ -23,7 +23,7 @@ export interface InitialTopic {
 }
 
 /** @deprecated Use {@link InitialTopic}. */
-export type FirstTopic = Readonly<InitialTopic>
+export type FirstTopic = { readonly [Field in keyof InitialTopic]: InitialTopic[Field] }
 
 export interface BrokerOptions {
   /** The log directory; created if missing. */
