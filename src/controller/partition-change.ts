@@ -103,13 +103,11 @@ type Assignment = Pick<PartitionState, 'addingReplicas' | 'isr' | 'removingRepli
 
 /** Kafka: controller/PartitionReassignmentReplicas.java, maybeCompleteReassignment */
 function completeReassignment(assignment: Assignment): Assignment {
-  const { addingReplicas: adding, removingReplicas: removing } = assignment
   if (!isReassigning(assignment)) return assignment
-  const isr = without(assignment.isr, removing)
-  const replicas = without(assignment.replicas, removing)
-  if (isr.length === 0 || without(adding, isr).length > 0) return assignment
-  // A partition that loses replicas must not end up with fewer in-sync replicas than it is to have.
-  if (removing.length > adding.length && isr.length < replicas.length) return assignment
+  const isr = without(assignment.isr, assignment.removingReplicas)
+  const replicas = without(assignment.replicas, assignment.removingReplicas)
+  // Every replica that stays has to be in sync, not only those that were added.
+  if (isr.length === 0 || without(replicas, isr).length > 0) return assignment
   return { isr, replicas, addingReplicas: [], removingReplicas: [] }
 }
 

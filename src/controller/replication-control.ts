@@ -179,7 +179,7 @@ export class ReplicationControl {
     return areEligible ? undefined : 'INELIGIBLE_REPLICA'
   }
 
-  /** Begins to move a partition to other brokers. The move is complete when they have joined the ISR. */
+  /** Begins to move a partition to other brokers. The move is complete when all of them are in the ISR. */
   reassign(partition: Located, wanted: readonly number[], mayChangeCount = true): ApiError {
     const { replicas, addingReplicas, removingReplicas } = partition.state
     const fault = assignmentFault(wanted, [...this.#state.brokers.keys()])
