@@ -9,7 +9,7 @@ export default class Help extends BaseCommand {
   static override strict = false
   static override examples = [
     { description: 'List all commands by purpose.', command: '<%= config.bin %> help' },
-    { description: 'One command.', command: '<%= config.bin %> help bench write' },
+    { description: 'Describe one command.', command: '<%= config.bin %> help bench write' },
   ]
   static override args = {
     command: Args.string({ description: 'The name of the command.' }),

@@ -14,9 +14,9 @@ and which commands show more.
 Up to 64 MiB of logs in at most 500 partitions are verified, and the exit status is 3 if they are damaged. Larger \
 directories get only quick checks; "kafkats verify" checks everything. The command is read-only.`
   static override examples = [
-    { description: 'A log directory.', command: '<%= config.bin %> info data' },
+    { description: 'Describe a log directory.', command: '<%= config.bin %> info data' },
     {
-      description: 'A partition.',
+      description: 'Describe a partition.',
       command: '<%= config.bin %> info data/orders-0',
     },
   ]

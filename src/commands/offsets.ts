@@ -35,8 +35,8 @@ remote.
 
 --bootstrap-server asks the leaders of a running cluster instead.
 
-With --json, a partition directory or --partition prints one result. A log directory or several paths print a list \
-of results, each with "partition".`
+--json prints one object if you name a single partition, by its directory or with --partition. Otherwise it \
+prints a list of objects, each with "partition".`
   static override examples = [
     {
       description: 'Show the offsets of all partitions of a log directory.',

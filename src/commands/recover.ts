@@ -38,7 +38,7 @@ command also reports anything else that would keep a broker from starting.
 partition in DIR and reports what is missing. For a log directory, it copies the partitions in which verify finds \
 errors or warnings.
 
-With --json, a partition directory prints one result, and a log directory or several paths print a list. A dry run \
+--json prints one object for a single partition, and a list for a log directory or several paths. A dry run \
 exits with 3 if it finds damage; routine cleanup that a broker does at every startup does not count.`
   static override examples = [
     {

@@ -34,7 +34,7 @@ docs/repair.md describes what can be lost.
 The offset index gets an entry about every index.interval.bytes. A broker leaves larger gaps after a restart or \
 compaction, so a healthy index may be replaced by a denser one.
 
-With --json, a partition directory prints one result, and a log directory or several paths print a list. A dry run \
+--json prints one object for a single partition, and a list for a log directory or several paths. A dry run \
 exits with 3 if something would change.`
   static override examples = [
     {

@@ -32,7 +32,7 @@ The page reveals the names of topics, groups and clients, and the configs. It ha
 --samples. The directory is only read. If something is damaged, the page is still written and the exit status is 3.`
   static override examples = [
     {
-      description: 'One partition.',
+      description: 'Draw one partition.',
       command: '<%= config.bin %> report data/payments-0 --html payments.html',
     },
     {

@@ -21,7 +21,7 @@ several repairs, restore the newest backup first.`
         '<%= config.bin %> truncate data/payments-0 --to-offset 300 && <%= config.bin %> restore data/payments-0/kafkats-cut-*',
     },
     {
-      description: 'Print what would be put back after retention.',
+      description: 'Run retention, and then show what restoring its backup would put back.',
       command:
         '<%= config.bin %> retain data/orders-0 --config retention.bytes=100000 && <%= config.bin %> restore data/orders-0/kafkats-cut-* --dry-run',
     },

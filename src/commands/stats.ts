@@ -26,10 +26,10 @@ It also shows what each codec saves, the most frequent keys, the numbers of dist
 time span. Above 50,000 distinct keys, their number is an estimate with an error of about 1%. A damaged log is \
 summarized up to the damage, and the exit status is 3. The command is read-only.
 
-With --json, a partition directory or a file prints one result, and a log directory or several paths print a list.`
+--json prints one object for a single partition, and a list for a log directory or several paths.`
   static override examples = [
     {
-      description: 'One partition.',
+      description: 'Summarize one partition.',
       command: '<%= config.bin %> stats data/orders-0',
     },
     {

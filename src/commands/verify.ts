@@ -25,7 +25,7 @@ warning is something that recovery would rebuild or truncate, and an info is har
 finding is at least as severe as --fail-on. docs/verify.md lists all findings.`
   static override examples = [
     {
-      description: 'One partition.',
+      description: 'Check one partition.',
       command: '<%= config.bin %> verify data/payments-0',
     },
     {

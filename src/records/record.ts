@@ -183,7 +183,7 @@ export class RecordCursor {
       throw new DecompressedTooLargeError(message, this.#batchPlace)
     }
     if (this.headersCount <= headers && this.keyLength <= keyBytes) return
-    const message = `a record may have ${headers} headers and a key of ${keyBytes} bytes`
+    const message = `the record exceeds a limit: it may have at most ${headers} headers, and a key of at most ${keyBytes} bytes`
     throw new InvalidRecordError(message, {
       ...this.#batchPlace,
       rejection: { message, records: [{ batchIndex: this.#read, message }] },

@@ -131,7 +131,9 @@ class ZipEntry {
       const isThere = header.readUInt32LE(0) === LOCAL_HEADER.signature
       if (isThere && start + compressedSize <= archive.size) return start
     }
-    throw this.#damaged('is not where the directory of the archive has it')
+    throw this.#damaged(
+      "is not at the position that the zip file's index names, so the archive is damaged",
+    )
   }
 
   #inflaterAt(start: number, position: number): Inflater {

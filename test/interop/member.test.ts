@@ -247,7 +247,7 @@ test('a Kafka broker continues on the directory of kafkats, and the other way ro
   }
   const { length } = member.said
   await member.start()
-  expect(member.said.slice(length)).not.toContain('no clean stop')
+  expect(member.said.slice(length)).not.toContain('not shut down cleanly')
   await send('shared', 'kafkats again', 'lz4')
   await expectEqual('shared')
 }, 180_000)
@@ -287,7 +287,7 @@ test('the server.properties of a Kafka broker starts one of kafkats, and a log d
     await other.stop()
     await other.start()
     for (const topic of ['kept', 'lost']) await expectReplica(topic)
-    expect(other.said).toMatch(/has no use for .*broker\.session\.timeout\.ms/)
+    expect(other.said).toMatch(/have no effect in kafkats: .*broker\.session\.timeout\.ms/)
   } finally {
     await Promise.all([other.stop(), admin.disconnect()])
   }

@@ -20,7 +20,7 @@ one combination, and a list for several.`
       command: '<%= config.bin %> bench open --size 64MiB',
     },
     {
-      description: 'Many segments.',
+      description: 'Open a partition that has many segments.',
       command:
         '<%= config.bin %> bench open --state clean,unclean --size 64MiB --segment-size 1MiB',
     },

@@ -11,9 +11,12 @@ After a warm-up, each round reads the whole log at least once. Several codecs ru
 the median, slowest and fastest round of each. Percentiles cover all rounds. --json prints one result for one \
 codec, and a list for several.`
   static override examples = [
-    { description: 'Uncompressed batches.', command: '<%= config.bin %> bench read --size 64MiB' },
     {
-      description: 'What decompression costs.',
+      description: 'Read uncompressed batches.',
+      command: '<%= config.bin %> bench read --size 64MiB',
+    },
+    {
+      description: 'Measure what decompression costs.',
       command: '<%= config.bin %> bench read --compression none,lz4,zstd --size 16MiB',
     },
   ]

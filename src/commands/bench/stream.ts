@@ -24,7 +24,7 @@ The methods run alternately. The table shows the median round of each and the se
 shows the longest event-loop delay while 8 more readers are connected but read nothing. --json prints one result \
 for one combination, and a list for several.`
   static override examples = [
-    { description: 'All methods.', command: '<%= config.bin %> bench stream --size 64MiB' },
+    { description: 'Compare all methods.', command: '<%= config.bin %> bench stream --size 64MiB' },
     {
       description: 'Send to a unix socket whose reader copies the bytes.',
       command: '<%= config.bin %> bench stream --to unix --reader copy --size 64MiB --json',

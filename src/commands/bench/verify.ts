@@ -10,9 +10,12 @@ After a warm-up, each round reads the whole log at least once. Several codecs ru
 the median, slowest and fastest round of each. Percentiles cover all rounds. --json prints one result for one \
 codec, and a list for several.`
   static override examples = [
-    { description: 'Batches of 16 KiB.', command: '<%= config.bin %> bench verify --size 64MiB' },
     {
-      description: 'Small batches.',
+      description: 'Verify batches of 16 KiB.',
+      command: '<%= config.bin %> bench verify --size 64MiB',
+    },
+    {
+      description: 'Verify small batches.',
       command:
         '<%= config.bin %> bench verify --records-per-batch 1 --record-size 100 --size 16MiB',
     },

@@ -19,7 +19,10 @@ and fastest round of each, and percentiles cover all rounds. --json prints one r
 list for several. The partition is written below TMPDIR; --dir measures another disk and keeps the last round's \
 files.`
   static override examples = [
-    { description: 'The engine alone.', command: '<%= config.bin %> bench write --size 32MiB' },
+    {
+      description: 'Measure the engine alone.',
+      command: '<%= config.bin %> bench write --size 32MiB',
+    },
     {
       description: 'Append as a broker does, with and without fsync.',
       command: '<%= config.bin %> bench write --from batches --fsync all --size 16MiB',

@@ -8,12 +8,12 @@ export default class CompletionBash extends BaseCommand {
     'Print it again after an update.'
   static override examples = [
     {
-      description: 'For every new shell.',
+      description: 'Enable the completions in every new shell.',
       command:
         '<%= config.bin %> completion bash > ~/.local/share/bash-completion/completions/kafkats',
     },
     {
-      description: 'For this shell.',
+      description: 'Enable the completions in this shell.',
       command: 'source <(<%= config.bin %> completion bash)',
     },
   ]

@@ -8,11 +8,11 @@ export default class CompletionFish extends BaseCommand {
     'Print it again after an update.'
   static override examples = [
     {
-      description: 'For every new shell.',
+      description: 'Enable the completions in every new shell.',
       command: '<%= config.bin %> completion fish > ~/.config/fish/completions/kafkats.fish',
     },
     {
-      description: 'For this shell.',
+      description: 'Enable the completions in this shell.',
       command: '<%= config.bin %> completion fish | source',
     },
   ]

@@ -12,7 +12,7 @@ export default class CompletionPowershell extends BaseCommand {
       command: '<%= config.bin %> completion powershell >> $PROFILE',
     },
     {
-      description: 'For this shell.',
+      description: 'Enable the completions in this shell.',
       command: '<%= config.bin %> completion powershell | Out-String | Invoke-Expression',
     },
   ]

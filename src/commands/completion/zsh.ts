@@ -13,7 +13,7 @@ export default class CompletionZsh extends BaseCommand {
       command: '<%= config.bin %> completion zsh > ~/.zsh/completions/_kafkats',
     },
     {
-      description: 'In ~/.zshrc.',
+      description: 'Put this line in ~/.zshrc.',
       command: 'fpath=(~/.zsh/completions $fpath)',
     },
   ]

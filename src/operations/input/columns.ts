@@ -125,7 +125,7 @@ function refuseIncomplete(
     throw new InvalidArgumentError('it has neither "key" nor "value"', { hint })
   if (foreign[0] === undefined) return
   throw new InvalidArgumentError(
-    `it has no "value", and ${quoted(foreign[0])} is not a field of a record; give "value":null for a null`,
+    `it has no "value" field, and ${quoted(foreign[0])} is not a field of a record; to append a null value, write "value":null`,
     { hint },
   )
 }
