@@ -120,6 +120,6 @@ function asideNotes(root: string): readonly string[] {
     const { length } = found.partitions.filter(({ name }) => name.endsWith(suffix))
     if (length === 0) return []
     const count = plural(length, 'directory', 'directories')
-    return `${count} that a broker ${what} in ${root} ${length === 1 ? 'is' : 'are'} left out; to adopt them, name ${root}/*${suffix}`
+    return `${count} that a broker ${what} in ${root} ${length === 1 ? 'is' : 'are'} left out; to adopt them, give the path ${root}/*${suffix}`
   })
 }

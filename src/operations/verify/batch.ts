@@ -47,7 +47,10 @@ export function verifyBatchHeader(batch: Batch, file: string, reporter: FindingR
       batch,
       file,
       reporter,
-    )('L13-unknown-codec', `a message of magic ${batch.magic} names codec ${legacyCodec(batch)}`)
+    )(
+      'L13-unknown-codec',
+      `a message of magic ${batch.magic} names codec ${legacyCodec(batch)}, which that format does not have`,
+    )
   }
 }
 

@@ -197,7 +197,7 @@ function controllersOf(properties: PropertyReader, isMember: boolean): readonly 
   if (isMember && named.length === 0) throw new InvalidConfigError(`${servers} is missing`)
   if (!isMember && named.length > 1) {
     throw new InvalidConfigError('kafkats cannot be one of several controllers', {
-      hint: 'with process.roles=broker it joins their cluster',
+      hint: "set process.roles=broker to join those controllers' cluster as a broker",
     })
   }
   return named.map((text) => {

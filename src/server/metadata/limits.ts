@@ -124,7 +124,7 @@ function checkBrokerValues(
   }
   if (!isLarger || (count <= MAX_BROKER_SETTINGS && chars <= MAX_BROKER_CHARS)) return
   throw new PolicyViolationError(
-    `the broker keeps at most ${MAX_BROKER_SETTINGS} settings with ${MAX_BROKER_CHARS} characters; delete some first`,
+    `the broker keeps at most ${MAX_BROKER_SETTINGS} altered configs, with at most ${MAX_BROKER_CHARS} characters in total; delete some first`,
   )
 }
 

@@ -90,7 +90,7 @@ it('reindex writes the meta.properties of a root of which only the partitions we
   }
   expect((await runCommand(Reindex, [root])).exitStatus).toBe(0)
   expect(existsSync(join(root, 'meta.properties'))).toBe(true)
-  expect((await start()).filter((line) => line.includes('set aside'))).toEqual([])
+  expect((await start()).filter((line) => line.includes('was renamed to'))).toEqual([])
 })
 
 it('reindex refuses a node id that a whole meta.properties contradicts', async () => {

@@ -139,7 +139,7 @@ export class ClassicMembers {
     if (isOther) {
       throw new GroupRefusal(
         'INCONSISTENT_GROUP_PROTOCOL',
-        `${protocolName} is not what was chosen.`,
+        `${protocolName} is not the protocol that the group has selected.`,
       )
     }
     if (group.epoch > member.epoch && member.state !== MEMBER_STATES.unrevoked) {
