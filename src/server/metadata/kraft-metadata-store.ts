@@ -5,12 +5,12 @@ import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts
 import { randomUuid } from '../../bytes/uuid.ts'
 import { StorageIoError } from '../../errors.ts'
 import { OFFSET_POSITION } from '../../records/layout.ts'
+import type { Log } from '../../storage/index.ts'
 import {
   diskFileSystem,
   DisplacedSegments,
   type FileSystem,
   type LoadFinding,
-  Log,
   type LogOptions,
   META_PROPERTIES_NAME,
   writeMetaProperties,
