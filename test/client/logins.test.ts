@@ -98,7 +98,7 @@ test.each([
   ['list of mechanisms', { mechanisms: Array<string>(3000).fill('') }],
 ])('a long %s is not parsed', async (_, answers) => {
   const { address } = await peer(0, answers)
-  await expect(NodeConnection.open(address, SCRAM)).rejects.toThrow('of 2048 at most')
+  await expect(NodeConnection.open(address, SCRAM)).rejects.toThrow('but the limit is 2048')
 })
 
 test('logins take one thread at a time', async () => {

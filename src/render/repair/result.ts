@@ -97,7 +97,7 @@ export function repairSummary(results: readonly RepairResult[], failed: number):
   ].filter((part) => part !== false)
   const all = results.length + failed
   const lost = plural(records, 'valid record')
-  const losses = records === 0 ? '' : `. ${lost} ${isPlan ? 'would go' : 'were removed'}`
+  const losses = records === 0 ? '' : `. ${lost} ${isPlan ? 'would be lost' : 'were removed'}`
   const damaged = results.filter(({ isStillDamaged }) => isStillDamaged).length
   const left = damaged === 0 ? '' : `. Logs that are still damaged: ${formatCount(damaged)}`
   return `${plural(all, 'partition')}: ${counts.join(', ')}${losses}${left}`
@@ -158,7 +158,7 @@ function closingLines({
     const removed = bytesRemoved === 0 ? '' : ` ${bytesRemoved} bytes of the log would be removed.`
     lines.push(`Nothing was touched.${removed}`)
     if (recordsRemoved > 0) {
-      lines.push(`${records} would be lost. A replica may have them, and --salvage copies them.`)
+      lines.push(`${records} would be lost; --salvage copies them, or use a replica.`)
     }
   } else {
     const isBelowStart = logEndOffsetBefore < logStartOffset

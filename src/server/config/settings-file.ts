@@ -132,7 +132,7 @@ function advertisedAddress(
 ): Endpoint | undefined {
   const named = advertised?.host ?? host
   if (named !== '' && isEveryAddress(named)) {
-    throw new InvalidConfigError(`clients cannot connect to the address ${named}`, {
+    throw new InvalidConfigError(`clients cannot connect to ${named}`, {
       file,
       hint: `set advertised.listeners=${name}://HOST:PORT to the address that clients should connect to`,
     })

@@ -34,11 +34,8 @@ export function checkListener(options: {
     )
   }
   if (isEveryAddress(host) && !options.isAdvertised) {
-    throw new InvalidArgumentError(
-      `clients cannot connect to the address ${host || 'every address'}`,
-      {
-        hint: 'give --advertise HOST:PORT with the address that clients should connect to',
-      },
-    )
+    throw new InvalidArgumentError(`clients cannot connect to ${host || 'every address'}`, {
+      hint: 'give --advertise HOST:PORT with the address that clients should connect to',
+    })
   }
 }

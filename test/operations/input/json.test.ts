@@ -80,7 +80,7 @@ describe('a line', () => {
     ['{"key":"k","value ":"a"}', /did you mean "value"/],
     ['{"value":"a","header":[]}', /did you mean "headers"/],
     ['{"value":"a","time_stamp":1}', /did you mean "timestamp"/],
-    ['{"key":"k","payload":"a"}', /no "value", and "payload" is not a field.*"value":null/],
+    ['{"key":"k","payload":"a"}', /no "value" field, and "payload" is not a field.*"value":null/],
   ])('refuses %s, in which a field is missing or misspelt', async (line, message) => {
     await expect(recordOf(line)).rejects.toThrow(message)
   })

@@ -41,7 +41,7 @@ it('the settings of the broker are bounded by number and length, and can always 
       },
     ])
   expect(() => check(settings(499, '1'), 'new', '1')).not.toThrow()
-  expect(() => check(settings(500, '1'), 'new', '')).toThrow('at most 500 settings')
+  expect(() => check(settings(500, '1'), 'new', '')).toThrow('at most 500 altered configs')
   expect(() => check(settings(32, 'x'.repeat(32_767)), 'new', '1')).toThrow('1048576 characters')
   expect(() => check(settings(600, '1'), 'unknown.1', '2')).not.toThrow()
   expect(() => check(settings(600, '1'), 'unknown.1')).not.toThrow()

@@ -170,7 +170,7 @@ describe('a directory that is refused keeps every byte', () => {
     ],
     [
       'another node of the cluster',
-      /controllers 1, this is node 2/,
+      /controllers 1, but this is node 2/,
       /--read-only/,
       () => {
         const root = kafkaRoot()
