@@ -75,7 +75,7 @@ it('topics are not searched for more expressions than a batch has room for', asy
     const says = { ...join, subscribedTopicRegex: `${i}`.padEnd(16_000, 'x') }
     for (const step of groups.heartbeatInSteps('g', `m${i}`, 0, says)) await step
   }
-  // One search is held until the expressions are too long together.
+  // One search is held until the expressions are too long in total.
   let fail = (): void => undefined
   const held = new Promise<never>((_, reject) => (fail = () => reject(new Error('no thread'))))
   match.mockResolvedValueOnce([]).mockReturnValueOnce(held)
@@ -84,7 +84,7 @@ it('topics are not searched for more expressions than a batch has room for', asy
   await nextTurn()
   await joinWith(530)
   expect(match.mock.calls.filter(([patterns]) => patterns.length > 1).length).toBe(0)
-  expect(String(groups.failures.at(-1))).toContain('too long together')
+  expect(String(groups.failures.at(-1))).toContain('too long in total')
 })
 
 it('a large group that keeps changing is not planned without a pause', () => {
