@@ -1,5 +1,5 @@
+import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
 import { type Api, APIS } from '../protocol/api-keys.ts'
-import { OFFSETS_TOPIC } from '../server/groups/log.ts'
 import type { BrokerServices } from '../server/services.ts'
 import type { ApiHandler } from '../server/network/api-handler.ts'
 import { whenReplicated } from '../server/replicas/delayed-produce.ts'

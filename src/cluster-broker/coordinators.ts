@@ -1,4 +1,4 @@
-import { OFFSETS_TOPIC } from '../server/groups/log.ts'
+import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
 import { coordinatorHandler } from '../server/handlers/find-coordinator.ts'
 import type { ApiHandler } from '../server/network/api-handler.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'

@@ -1,6 +1,6 @@
+import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
 import type { Steps } from '../concurrency/steps.ts'
 import { StorageIoError } from '../errors.ts'
-import { OFFSETS_TOPIC } from '../server/groups/log.ts'
 import { ReplicaManager } from '../server/replicas/replica-manager.ts'
 import { BackgroundWork } from '../server/scheduling/background-work.ts'
 import { type BrokerServices, createServices } from '../server/services.ts'

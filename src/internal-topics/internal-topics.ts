@@ -1,5 +1,7 @@
 import { naturalOrder } from '../text/natural-order.ts'
 
+export const OFFSETS_TOPIC = '__consumer_offsets'
+
 /** The topics that Kafka keeps for itself, and what decodes their records. */
 const DECODERS = {
   __consumer_offsets: 'offsets',

@@ -1,5 +1,6 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
 import { randomUuid } from '../bytes/uuid.ts'
 import type { ClusterTopic, TopicSetting } from '../client/catalog.ts'
 import type {
@@ -28,7 +29,6 @@ import {
 /** Makes a log directory a mirror. Brokers ignore the file. */
 const MIRROR_NAME = 'kafkats-mirror.json'
 const MAX_BYTES = 65_536
-const OFFSETS_TOPIC = '__consumer_offsets'
 
 /** What a mirror was made of. */
 export interface MirrorOrigin {

@@ -3,6 +3,7 @@ import { randomBytes, randomInt } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
 import { AttackClient } from '../../../benchmarks/attack/client.ts'
 import {
   DELETE_GROUPS,
@@ -369,7 +370,6 @@ function changingGroups(isCompacted: boolean): Scenario {
 /** The topic, the offset and the checksum of a batch. */
 type Acknowledged = readonly [string, number, number]
 
-const OFFSETS_TOPIC = '__consumer_offsets'
 const LONG_ID = '€'.repeat(1024)
 
 export const KILLS: readonly Scenario[] = [

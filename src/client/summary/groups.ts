@@ -1,6 +1,6 @@
 import { ERROR_CODES, errorName } from '../../error-codes.ts'
 import { KafkatsError } from '../../errors.ts'
-import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
+import { byTopicAndNumber, OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { passErrors, type SummaryOptions } from '../../operations/library/operation.ts'
 import type { GroupOffset, GroupSummary } from '../../operations/summary/groups.ts'
 import { type Cluster, type ClusterOptions, metadataRequest, withCluster } from '../cluster.ts'
@@ -27,7 +27,6 @@ import {
 } from './partitions.ts'
 
 const TYPES: readonly GroupAt['type'][] = ['Classic', 'Consumer', 'Share', 'Streams']
-const OFFSETS_TOPIC = '__consumer_offsets'
 const GROUP_KEY = 0
 
 type Group = GroupAt & GroupDescription & { readonly positions: readonly Position[] }

@@ -8,7 +8,7 @@ import {
   ShareStateReplay,
   type SharePartitionState,
 } from '../../internal-topics/groups/share-state.ts'
-import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
+import { byTopicAndNumber, OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { KafkatsError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -22,7 +22,6 @@ import { livePartitions, type NodePaths } from '../locate/nodes.ts'
 import { absenceNotes } from '../../internal-topics/placement/notes.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 
-export const OFFSETS_TOPIC = '__consumer_offsets'
 const SHARE_STATE_TOPIC = '__share_group_state'
 /** Kafka's default of `offsets.retention.minutes`. */
 export const OFFSETS_RETENTION_MS = 7n * 24n * 3_600_000n

@@ -1,3 +1,4 @@
+import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
@@ -35,7 +36,7 @@ import { refusedSync, type JoinAnswer, type LeaveAnswer, type SyncAnswer } from 
 import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../scheduling/clock.ts'
 import { type Leaving, leavingAtOnce } from './leaving.ts'
 import { loadIfSmall } from '../coordinator/loader.ts'
-import { GroupLog, OFFSETS_TOPIC } from './log.ts'
+import { GroupLog } from './log.ts'
 import { GroupMembership, type JoinRequest, type SyncRequest } from './membership.ts'
 import {
   GroupOffsets,

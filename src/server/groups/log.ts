@@ -1,3 +1,4 @@
+import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import { readGroupRecord, type CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
@@ -13,8 +14,6 @@ import type { CoordinatorLogReader } from '../coordinator/log-reader.ts'
 import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
 import { CoordinatorLog, type CoordinatorLogOptions } from '../coordinator/log.ts'
 import type { Partition } from '../replicas/partition.ts'
-
-export const OFFSETS_TOPIC = '__consumer_offsets'
 
 const VERIFICATION = 'transaction.partition.verification.enable'
 const BYTES_PER_STEP = 8192

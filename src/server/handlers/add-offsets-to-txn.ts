@@ -1,3 +1,4 @@
+import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import { ADD_OFFSETS_TO_TXN_REQUEST } from '../../protocol/messages/add-offsets-to-txn-request.ts'
@@ -5,7 +6,6 @@ import {
   ADD_OFFSETS_TO_TXN_RESPONSE,
   type AddOffsetsToTxnResponse,
 } from '../../protocol/messages/add-offsets-to-txn-response.ts'
-import { OFFSETS_TOPIC } from '../groups/log.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from '../services.ts'
 import { fencedError } from './transaction-errors.ts'

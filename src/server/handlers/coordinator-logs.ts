@@ -1,5 +1,5 @@
+import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { type Api, APIS } from '../../protocol/api-keys.ts'
-import { OFFSETS_TOPIC } from '../groups/log.ts'
 import type { ApiHandler } from '../network/api-handler.ts'
 import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
 import type { BrokerServices } from '../services.ts'

@@ -1,3 +1,4 @@
+import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import {
@@ -5,7 +6,6 @@ import {
   type TxnOffsetCommitRequest,
 } from '../../protocol/messages/txn-offset-commit-request.ts'
 import { TXN_OFFSET_COMMIT_RESPONSE } from '../../protocol/messages/txn-offset-commit-response.ts'
-import { OFFSETS_TOPIC } from '../groups/log.ts'
 import type { OffsetToCommit } from '../groups/offsets.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { coordinatorError } from '../coordinator/append.ts'

@@ -1,8 +1,8 @@
+import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { KafkatsError } from '../../errors.ts'
 import { readGroupRecord, readTransactionRecord } from '../../protocol/coordinator-record.ts'
 import type { LogManager, ManagedLog } from '../../storage/index.ts'
 import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
-import { OFFSETS_TOPIC } from '../groups/log.ts'
 import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
 
 /** Kafka's default of `offsets.topic.num.partitions` and `transaction.state.log.num.partitions`. */

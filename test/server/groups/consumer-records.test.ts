@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, it } from 'vitest'
+import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
 import {
   readGroupRecord,
   type CoordinatorRecord,
 } from '../../../src/protocol/coordinator-record.ts'
 import type { HeartbeatRequest } from '../../../src/server/groups/consumer/membership.ts'
-import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'

@@ -1,4 +1,5 @@
 import { afterEach, expect, it } from 'vitest'
+import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
 import { readGroupRecord, writeGroupRecord } from '../../../src/protocol/coordinator-record.ts'
 import { Log } from '../../../src/storage/index.ts'
 import {
@@ -8,7 +9,7 @@ import {
   loadGroup,
 } from '../../../src/server/groups/records.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
-import { GroupLog, OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
+import { GroupLog } from '../../../src/server/groups/log.ts'
 import type { CoordinatorRecord } from '../../../src/protocol/coordinator-record.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'

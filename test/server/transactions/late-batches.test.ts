@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
+import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
-import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
 import { isTimedOut } from '../../../src/server/transactions/transitions.ts'
 import { BatchWorkers } from '../../../src/storage/index.ts'

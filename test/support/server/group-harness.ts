@@ -1,5 +1,6 @@
+import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
 import type { MetadataImage, MetadataStore } from '../../../src/internal-topics/metadata/image.ts'
-import { GroupLog, OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
+import { GroupLog } from '../../../src/server/groups/log.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import type { JoinAnswer, SyncAnswer } from '../../../src/server/groups/answers.ts'
 import type {
