@@ -1,3 +1,4 @@
+import { byPartitionName } from '../by-partition-name.ts'
 import { ERROR_CODES, errorName } from '../../error-codes.ts'
 import type { ListOffsetsPartition } from '../../protocol/messages/list-offsets-request.ts'
 import type { ListOffsetsPartitionResponse } from '../../protocol/messages/list-offsets-response.ts'
@@ -55,9 +56,5 @@ async function listOffsets(
     ...{ replicaId, isolationLevel: 0, timeoutMs: 0 },
     topics: Array.from(byTopic, ([name, partitions]) => ({ name, partitions })),
   })
-  return new Map(
-    topics.flatMap(({ name, partitions }) =>
-      partitions.map((each) => [`${name}-${each.partitionIndex}`, each] as const),
-    ),
-  )
+  return byPartitionName(topics)
 }

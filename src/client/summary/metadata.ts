@@ -1,3 +1,4 @@
+import { byPartitionName } from '../by-partition-name.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import type { MetadataSummary } from '../../operations/summary/metadata.ts'
@@ -52,7 +53,7 @@ export function metadataOfCluster(
       timeoutMs: cluster.settings.requestTimeoutMs,
       topics: null,
     })
-    const moves = byName(moving?.topics ?? [])
+    const moves = byPartitionName(moving?.topics ?? [])
     const eligible = await eligibleReplicas(send)
     return {
       ...{ clusterId, endOffset, epoch },
@@ -139,15 +140,5 @@ async function eligibleReplicas(
     pages.push(page?.topics ?? [])
     cursor = page?.nextCursor ?? null
   } while (cursor !== null)
-  return byName(pages.flat())
-}
-
-function byName<P extends { readonly partitionIndex: number }>(
-  topics: readonly { readonly name: string | null; readonly partitions: readonly P[] }[],
-): Map<string, P> {
-  return new Map(
-    topics.flatMap(({ name, partitions }) =>
-      partitions.map((each) => [`${name}-${each.partitionIndex}`, each] as const),
-    ),
-  )
+  return byPartitionName(pages.flat())
 }

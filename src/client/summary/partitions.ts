@@ -1,3 +1,4 @@
+import { byPartitionName } from '../by-partition-name.ts'
 import { groupBy } from '../../collections/group-by.ts'
 import { ERROR_CODES, errorName } from '../../error-codes.ts'
 import { BrokerRefusedError, KafkatsError } from '../../errors.ts'
@@ -96,11 +97,7 @@ export async function listOffsets(
   const attempt = async (): Promise<void> => {
     const names = [...new Set(open.map(({ topic }) => topic))]
     const { topics } = await cluster.sendToAny(METADATA, metadataRequest(names))
-    const leaders = new Map<string, number>(
-      topics.flatMap(({ name, partitions }) =>
-        partitions.map((each) => [`${name}-${each.partitionIndex}`, each.leaderId] as const),
-      ),
-    )
+    const known = byPartitionName(topics)
     const failed: Place[] = []
     let failure: KafkatsError | undefined
     const fromLeader = async ([leader, own]: [number, Place[]]): Promise<void> => {
@@ -115,7 +112,7 @@ export async function listOffsets(
     }
     await Promise.all(
       Array.from(
-        groupBy(open, (place) => leaders.get(nameOf(place)) ?? -1),
+        groupBy(open, (place) => known.get(nameOf(place))?.leaderId ?? -1),
         fromLeader,
       ),
     )
@@ -162,10 +159,7 @@ async function listAt(
         ),
       })
       const { topics = [] } = (await (isOptional ? unlessRefused(request) : request)) ?? {}
-      const named = topics.flatMap(({ name, partitions }) =>
-        partitions.map((each) => [`${name}-${each.partitionIndex}`, each] as const),
-      )
-      responses.set(target, new Map(named))
+      responses.set(target, byPartitionName(topics))
     }
   } catch (error) {
     if (error instanceof KafkatsError) return () => error
