@@ -49,6 +49,6 @@ export function cellsOf({ results }: CommandResults): Cells {
   return { head: ['work', 'peer', 'time', ...figures], texts: 3, rows }
 }
 
-export function originOf({ machine, takenAt }: CommandResults): string {
-  return `Command: \`npm run bench:commands -- --record\`, on ${takenAt.slice(0, 10)}; medians of interleaved runs.\nMachine: ${machine}.`
+export function originOf({ machine }: CommandResults): string {
+  return `Command: \`npm run bench:commands -- --record\`; medians of interleaved runs.\nMachine: ${machine}.`
 }
