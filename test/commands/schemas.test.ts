@@ -46,6 +46,7 @@ const ARGV: Readonly<Record<string, (path: string) => readonly string[]>> = {
   copy: (path) => [path, fresh('copy-0')],
   diff: (path) => [path, LEDGER],
   epochs: (path) => [path],
+  erase: (path) => [path, '--offset', '300', '--dry-run'],
   export: (path) => [path, '--output', fresh('out.csv')],
   groups: (path) => [path],
   import: (path) => [path, lines, '--format', 'tsv', '--value-column', 'a'],
