@@ -18,8 +18,7 @@ import {
 import { refuseNewStranger } from '../locate/foreign-folder.ts'
 import { topicSettings } from '../locate/topic-settings.ts'
 import { DEFAULT_BATCH_BYTES, type AppendOutcome } from './sink.ts'
-import { nodeAround } from '../locate/resolve-path.ts'
-import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
+import { hasRemoteOffsets } from '../repair/tiered.ts'
 
 /** A producer to write as. */
 export interface AppendProducer {
@@ -115,7 +114,7 @@ export class FolderAppender {
     ).latestEpoch
     const writer = PartitionWriter.open(dir, {
       config: parseLogConfig({ ...topicSettings(diskFileSystem)(dir), ...options.config }),
-      isTiered: remoteOffsetsOf(nodeAround(diskFileSystem, dir), dir) !== undefined,
+      isTiered: hasRemoteOffsets({ dir }, { fs: diskFileSystem, config: options.config }),
       fs: options.fs ?? diskFileSystem,
       now: options.now,
       topicId: options.topicId,

@@ -24,8 +24,12 @@ export function targetTiering(target: RepairTarget, options: Options): Tiering |
   )
 }
 
-/** Whether the log starts below its first segment, so that it has to be opened as a tiered one. */
-export function hasRemoteOffsets(target: RepairTarget, options: Options): boolean {
+/** Whether the log may start below its first segment, so that it has to be opened as a tiered one. */
+export function hasRemoteOffsets(
+  target: Pick<RepairTarget, 'dir' | 'node'>,
+  options: Options,
+): boolean {
+  if (isDeclaredTiered(options)) return true
   const node = target.node ?? nodeAround(options.fs, target.dir)
   return unlessDenied(remoteOffsetsOf(node, target.dir), options) !== undefined
 }
@@ -36,7 +40,7 @@ export function hasRemoteOffsets(target: RepairTarget, options: Options): boolea
  */
 export function refuseTiered(target: RepairTarget, options: Options, why: string): void {
   const tiering = targetTiering(target, options)
-  if (tiering === undefined && !isTiered(new Map(Object.entries(options.config)))) return
+  if (tiering === undefined && !isDeclaredTiered(options)) return
   const isGuess = tiering?.isCertain === false
   throw new InvalidArgumentError(
     `${target.shown} ${isGuess ? 'seems to have' : 'has'} tiered storage, so nothing was changed: ${why}`,
@@ -47,6 +51,11 @@ export function refuseTiered(target: RepairTarget, options: Options, why: string
         : "leave this to the broker, which knows what is in remote storage: the topic's retention configs delete records, and local.retention.ms frees only the disk",
     },
   )
+}
+
+/** A partition that was copied without its log directory has no checkpoint, so only `--config` can say that it is tiered. */
+function isDeclaredTiered({ config }: Options): boolean {
+  return isTiered(new Map(Object.entries(config)))
 }
 
 function unlessDenied(tiering: Tiering | undefined, { config }: Options): Tiering | undefined {

@@ -1,4 +1,4 @@
-import { readFileSync, rmSync } from 'node:fs'
+import { cpSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import Adopt from '../../../src/commands/adopt.ts'
@@ -147,6 +147,18 @@ describe('changing a tiered partition', () => {
     expect((await runCommand(Retain, args)).stderr).toContain('seems to have tiered storage')
     const overruled = await runCommand(Retain, [...args, '--config', 'remote.storage.enable=false'])
     expect(overruled.exitStatus).toBe(0)
+  })
+
+  it('keeps the snapshot at the first local offset of a lone copy that --config calls tiered', async () => {
+    const dir = join(temporaryFolder(), 'payments-0')
+    cpSync(join(ROOT, 'payments-0'), dir, { recursive: true })
+    const snapshot = join(dir, '00000000000000000533.snapshot')
+    const before = readFileSync(snapshot)
+    const args = [dir, '--config', 'remote.storage.enable=true']
+    expect((await runCommand(Recover, args)).exitStatus).toBe(0)
+    expect((await runCommand(Reindex, args)).exitStatus).toBe(0)
+    expect((await runCommand(Append, args, { stdin: 'one\n' })).exitStatus).toBe(0)
+    expect(readFileSync(snapshot)).toEqual(before)
   })
 
   it('keeps the log start, the older epochs and the snapshot at the first local offset', async () => {

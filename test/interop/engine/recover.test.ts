@@ -49,7 +49,27 @@ const campaign = fc.record({
   /** The directory is in a log directory, which names its log start and recovery point. */
   inRoot: fc.boolean(),
   logStart: fc.constantFrom(0, 0, 137, 400),
+  /** Both sides are told, because a log that has lost its first segment has the files of a tiered one. */
+  isTiered: fc.constantFrom(false, false, false, true),
 })
+
+type Input = typeof campaign extends fc.Arbitrary<infer T> ? T : never
+
+/** The first segment is gone, and the log starts below the second. Only a tiered log keeps the snapshot at that base offset. */
+const examples = [false, true].flatMap((isTiered) =>
+  [false, true].map((inRoot): [Input] => [
+    {
+      path: 'broker-4.1.0/orders-none-0',
+      harms: [
+        { kind: 'remove', suffix: '.log', file: 0, at: 0, bytes: 1, bit: 0, leftover: '.swap' },
+      ],
+      recoverFrom: 0,
+      inRoot,
+      logStart: 400,
+      isTiered,
+    },
+  ]),
+)
 
 function configOf(path: string): Record<string, string> {
   const { 'segment.bytes': segmentBytes, ...config } = partitionFixture(path).config
@@ -63,10 +83,7 @@ function lastOffsetOf(dir: string): number {
 
 const refused: Record<string, number> = {}
 
-async function compare(
-  root: string,
-  input: typeof campaign extends fc.Arbitrary<infer T> ? T : never,
-): Promise<void> {
+async function compare(root: string, input: Input): Promise<void> {
   const { path, harms, inRoot } = input
   const name = basename(path)
   const ours = join(root, 'kafkats', name)
@@ -85,7 +102,7 @@ async function compare(
     writeFileSync(join(root, 'kafkats', 'log-start-offset-checkpoint'), line(logStartOffset))
   }
   const before = folderBytes(ours)
-  const config = configOf(path)
+  const config = { ...configOf(path), 'remote.storage.enable': String(input.isTiered) }
   const answer = await oracle.call({
     cmd: 'open',
     dir: theirs,
@@ -156,7 +173,7 @@ test(
           rmSync(root, { recursive: true, force: true })
         }
       }),
-      { numRuns: runs, seed, endOnFailure: process.env['SHRINK'] === undefined },
+      { numRuns: runs, examples, seed, endOnFailure: process.env['SHRINK'] === undefined },
     )
     console.log(`recover: ${runs} runs, SEED=${seed}, refused by both: ${JSON.stringify(refused)}`)
   },
