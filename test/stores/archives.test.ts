@@ -178,6 +178,33 @@ it('follows no link, takes no name that leads out, and leaves no file behind', a
   expect(readdirSync(temporary)).toEqual([])
 })
 
+it('verify warns of a link below its path, as it does on the disk', async () => {
+  const top = temporaryFolder()
+  cpSync(set.path('broker-1/not-tiered-0'), join(top, 'not-tiered-0'), { recursive: true })
+  symlinkSync(set.path('broker-1/orders-0'), join(top, 'orders-0'))
+  const archive = tarOf(top, 'linked.tar')
+  const whole = await runCommand(Verify, [archive, '--fail-on', 'warning', '--json'])
+  expect(whole.exitStatus).toBe(3)
+  expect((JSON.parse(whole.stdout) as { findings: object[] }).findings).toContainEqual(
+    expect.objectContaining({ code: 'N5-not-followed', file: join(archive, 'orders-0') }),
+  )
+  const other = await runCommand(Verify, [join(archive, 'not-tiered-0'), '--fail-on', 'warning'])
+  expect(other.exitStatus).toBe(0)
+})
+
+it('verify says that a repair needs the files on a disk', async () => {
+  const damaged = join(FIXTURES, 'damaged/flip-mid-segment/before')
+  const hintsOf = async (path: string): Promise<string[]> => {
+    const { stdout } = await runCommand(Verify, [path, '--json'])
+    const { findings } = JSON.parse(stdout) as { findings: { hint?: string }[] }
+    return findings.flatMap(({ hint = '' }) => (hint.includes('kafkats recover') ? [hint] : []))
+  }
+  const hints = await hintsOf(tarOf(damaged, 'damaged.tar'))
+  expect(hints).not.toEqual([])
+  for (const hint of hints) expect(hint).toContain('unpack or download the files first')
+  expect((await hintsOf(damaged)).join()).not.toContain('unpack')
+})
+
 it('limits what an entry inflates to', async () => {
   const name = 'orders-0/00000000000000000000.log'
   const header = new Header({ path: name, size: 2 ** 32, type: 'File' })

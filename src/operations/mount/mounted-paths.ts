@@ -1,4 +1,4 @@
-import { basename, dirname, resolve } from 'node:path'
+import { basename, dirname, join, resolve, sep } from 'node:path'
 import {
   type CorruptObjectError,
   InvalidArgumentError,
@@ -118,6 +118,16 @@ export class MountedPaths implements Mounts {
   /** The first read that has failed, even if its reader did without the file. */
   get failure(): KafkatsError | undefined {
     return this.#stores.failure
+  }
+
+  /** The symbolic links in archives that stand for a partition directory or a file below the paths, named as those are. */
+  get links(): readonly string[] {
+    return this.paths.flatMap((path) => {
+      const prefix = resolve(path) + sep
+      return this.#stores.links
+        .filter((link) => link.startsWith(prefix))
+        .map((link) => join(path, link.slice(prefix.length)))
+    })
   }
 
   remotePartOf(dir: string): RemotePart | undefined {

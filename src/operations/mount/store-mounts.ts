@@ -33,6 +33,8 @@ export interface StoreOptions {
 export class StoreMounts {
   /** The disk with all stores so far. */
   fs: FileSystem
+  /** The absolute paths of the partition directories and files that archives hold only as symbolic links. */
+  readonly links: string[] = []
   readonly #options: StoreOptions
   /** The newest comes first, as an archive lies in what was mounted before it. */
   readonly #mounts: StoreMount[] = []
@@ -142,11 +144,12 @@ export class StoreMounts {
     this.#add(root, archive)
     this.#archives.set(root, archive)
     const links = archive.links
-      .map((link) => splitKey(link).name)
-      .filter((name) => isLivePartitionFolder(name) || parseFileName(name))
-    if (links.length > 0) {
+      .map((link) => join(root, link))
+      .filter((link) => isLivePartitionFolder(basename(link)) || parseFileName(basename(link)))
+    this.links.push(...links)
+    if (links[0] !== undefined) {
       onNote(
-        `symbolic links in ${named} are not followed, so ${links[0]}${links.length > 1 ? ` and ${links.length - 1} more are` : ' is'} left out; "tar -h" stores what links lead to`,
+        `symbolic links in ${named} are not followed, so ${basename(links[0])}${links.length > 1 ? ` and ${links.length - 1} more are` : ' is'} left out; "tar -h" stores what links lead to`,
       )
     }
   }

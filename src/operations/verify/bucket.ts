@@ -9,6 +9,7 @@ import { REQUESTS_AT_ONCE } from '../../stores/store.ts'
 import { type Finding, FindingReporter, isAtLeast } from '../finding.ts'
 import type { JoinedPartitions } from '../mount/joined-partitions.ts'
 import type { MountedPaths } from '../mount/mounted-paths.ts'
+import { isInStore } from '../mount/store-paths.ts'
 import { verifyPartition } from './partition.ts'
 
 export interface BucketCheckOptions {
@@ -31,7 +32,8 @@ export function bucketChecks(mounted: MountedPaths): BucketChecks {
 
 /**
  * Checks what the walk over the partitions of tiered storage has not seen: whether each segment has all its objects, the segments that
- * the log does not use whole, and objects that nothing needs. Then it reports the damage that all reading has met. Call it after that walk.
+ * the log does not use whole, and objects that nothing needs. Then it reports the links in archives, and the damage that all reading has
+ * met. Call it after that walk.
  */
 function* verifyBuckets(
   mounted: MountedPaths,
@@ -64,6 +66,10 @@ function* verifyBuckets(
     }
   }
   for (const joined of mounted.joinedRoots) reportOtherTopics(mounted, joined, reporter)
+  for (const file of mounted.links) {
+    const hint = 'create the archive with "tar -h", which stores what links lead to'
+    reporter.report('N5-not-followed', { file }, 'it is a symbolic link', hint)
+  }
   for (const error of damage.values()) {
     const { file = '', position, message, hint } = error
     const code = error instanceof RemoteGapError ? 'R1-remote-gap' : 'R2-damaged-object'
@@ -80,8 +86,16 @@ function findingOfObject(mounted: MountedPaths, finding: Finding): Finding {
     ...others,
     file: mounted.shown(object ?? finding.file),
     message: mounted.shown(finding.message),
-    ...(object === undefined && hint !== undefined && { hint: mounted.shown(hint) }),
+    ...(object === undefined &&
+      hint !== undefined && { hint: mounted.shown(withDiskStep(hint, finding.file)) }),
   }
+}
+
+/** Repairs refuse a path in an archive or a bucket, so a hint that names one says what comes first. */
+function withDiskStep(hint: string, file: string): string {
+  return isInStore(file) && /"kafkats (recover|reindex|truncate|restore)\b/.test(hint)
+    ? `${hint}; unpack or download the files first, because repairs work only on a disk`
+    : hint
 }
 
 /** Of a segment that is not in the chain. Undefined if it should be, or will be when its local copy is deleted. */
