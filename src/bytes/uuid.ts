@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { asBuffer } from './views.ts'
 
 /**
  * Kafka's text form of a UUID: 16 bytes in base64url without padding, 22 characters. That text is how kafkats
@@ -24,7 +25,7 @@ export function isReservedUuid(id: Buffer): boolean {
 }
 
 export function formatUuid(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64url')
+  return asBuffer(bytes).toString('base64url')
 }
 
 /** A random (version 4) UUID; never a reserved one, nor one that a command line would take for an option. */

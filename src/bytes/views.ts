@@ -1,3 +1,8 @@
+/** The same memory as a Buffer. */
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+}
+
 /**
  * Makes views of the parts of a buffer. `subarray` asks the buffer for its memory each time, which takes longer than to copy a
  * record.

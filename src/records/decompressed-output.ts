@@ -1,3 +1,4 @@
+import { asBuffer } from '../bytes/views.ts'
 import { CompressionFailedError, DecompressedTooLargeError, type Place } from '../errors.ts'
 
 /** A piece takes some hundred bytes beside its own, so this many are joined if they are small. */
@@ -78,7 +79,7 @@ export class DecompressedOutput {
     if (this.#whole !== undefined) return this.#whole.subarray(0, this.#length)
     const [first] = this.#pieces
     if (first !== undefined && this.#pieces.length === 1) {
-      return Buffer.from(first.buffer, first.byteOffset, first.length)
+      return asBuffer(first)
     }
     return Buffer.concat(this.#pieces, this.#length)
   }

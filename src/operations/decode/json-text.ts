@@ -1,4 +1,5 @@
 import { isAscii, isUtf8 } from 'node:buffer'
+import { asBuffer } from '../../bytes/views.ts'
 import { compactJson } from '../../text/compact-json.ts'
 import { LARGE_BYTES } from '../../text/text-pieces.ts'
 import { parseJsonExact } from '../../text/exact-json.ts'
@@ -84,7 +85,7 @@ function isText(bytes: Buffer, text: string): boolean {
 
 function objectText(value: object): string {
   if (value instanceof Uint8Array) {
-    const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength)
+    const bytes = asBuffer(value)
     return isUtf8(bytes)
       ? JSON.stringify(bytes.toString())
       : JSON.stringify({ base64: bytes.toString('base64') })

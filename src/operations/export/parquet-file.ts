@@ -2,6 +2,7 @@ import type { ColumnChunk, CompressionCodec, SchemaElement } from 'hyparquet'
 import { ByteWriter, ParquetWriter } from 'hyparquet-writer'
 import { writePageHeader } from 'hyparquet-writer/src/datapage.js'
 import { writeRleBitPackedHybrid } from 'hyparquet-writer/src/encoding.js'
+import { asBuffer } from '../../bytes/views.ts'
 import { int64ToNumber } from '../../bytes/int64.ts'
 import { compress } from '../../records/compression.ts'
 import { writeSnappyBlock } from '../../records/snappy-framing.ts'
@@ -46,7 +47,7 @@ export class ParquetFile {
       createdBy: 'kafkats',
       codec: name,
       compressors: {
-        [name]: (page: Uint8Array) => pack(Buffer.from(page.buffer, page.byteOffset, page.length)),
+        [name]: (page: Uint8Array) => pack(asBuffer(page)),
       },
     })
   }

@@ -1,10 +1,6 @@
+import { asBuffer } from '../../bytes/views.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { Encoding } from '../read/record-json.ts'
-
-/** The same memory as a Buffer. */
-export function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
-}
 
 /** The bytes that a text stands for, which is given as bytes itself. Throws as {@link decodeText}. */
 export function decodeBytes(text: Uint8Array, encoding: Encoding, what: string): Uint8Array {

@@ -1,6 +1,6 @@
+import { asBuffer } from '../../bytes/views.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { parseDateTime } from '../../text/date-time.ts'
-import { asBuffer } from './encoding.ts'
 import { quoted } from './record.ts'
 import type { Row } from './row.ts'
 

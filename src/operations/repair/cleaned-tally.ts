@@ -1,3 +1,4 @@
+import { asBuffer } from '../../bytes/views.ts'
 import { SIZE_POSITION, LOG_OVERHEAD_BYTES, MAGIC_POSITION } from '../../records/layout.ts'
 import {
   CLEANED_SUFFIX,
@@ -36,7 +37,7 @@ export class CleanedTally extends ForwardingFileSystem {
 
   /** The cleaner begins a write with each batch, and writes a large one in several pieces. */
   #count(piece: Uint8Array): void {
-    const view = Buffer.from(piece.buffer, piece.byteOffset, piece.length)
+    const view = asBuffer(piece)
     const isRest = this.#bytesToCome > 0
     if (!isRest) this.#bytesToCome = LOG_OVERHEAD_BYTES + view.readInt32BE(SIZE_POSITION)
     this.#bytesToCome -= view.length

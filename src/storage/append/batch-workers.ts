@@ -1,3 +1,4 @@
+import { asBuffer } from '../../bytes/views.ts'
 import { KafkatsError } from '../../errors.ts'
 import { setImmediate } from '../../platform/timers.ts'
 import type { CompressionType } from '../../records/compression.ts'
@@ -136,9 +137,4 @@ function ifTooLarge<Result>(next: () => Result): (error: unknown) => Result {
       return next()
     throw error
   }
-}
-
-/** A Buffer arrives from another thread as plain bytes. */
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 }

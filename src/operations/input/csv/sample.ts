@@ -1,7 +1,6 @@
 import { InvalidArgumentError } from '../../../errors.ts'
-import { asBuffer } from '../encoding.ts'
 import { RowBuffer } from '../row-buffer.ts'
-import { Views } from '../../../bytes/views.ts'
+import { asBuffer, Views } from '../../../bytes/views.ts'
 import { CsvFields, type CsvSyntax, INCOMPLETE } from './fields.ts'
 
 const MAX_ROWS = 100

@@ -1,14 +1,13 @@
 import { parse as parseLossless, stringify as stringifyLossless } from 'lossless-json'
 import { InvalidArgumentError } from '../../../errors.ts'
 import { compactJson } from '../../../text/compact-json.ts'
-import { asBuffer } from '../encoding.ts'
 import { inMebibytes, MAX_NAMES_BYTES } from '../limits.ts'
 import { atLine, type ParsedRecord } from '../record.ts'
 import { RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
 import { Table, type TableOptions } from '../table.ts'
 import { LINE_FEED, type TextReader } from '../text-reader.ts'
-import { Views } from '../../../bytes/views.ts'
+import { asBuffer, Views } from '../../../bytes/views.ts'
 import {
   CLOSE_LIST,
   COMMA,

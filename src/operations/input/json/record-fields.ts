@@ -1,9 +1,9 @@
 import { InvalidArgumentError } from '../../../errors.ts'
 import type { Encoding } from '../../read/record-json.ts'
-import { asBuffer, decodeBytes, decodeText } from '../encoding.ts'
+import { decodeBytes, decodeText } from '../encoding.ts'
 import { type Headers, NO_HEADERS, quoted } from '../record.ts'
 import { RowBuffer } from '../row-buffer.ts'
-import { Views } from '../../../bytes/views.ts'
+import { asBuffer, Views } from '../../../bytes/views.ts'
 import {
   CLOSE_LIST,
   INCOMPLETE,

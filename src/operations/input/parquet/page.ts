@@ -3,8 +3,7 @@ import { decompressPage, readDataPage, readDataPageV2 } from 'hyparquet/src/data
 import { readRleBitPackedHybrid } from 'hyparquet/src/encoding.js'
 import { readPlain } from 'hyparquet/src/plain.js'
 import { getMaxDefinitionLevel, getMaxRepetitionLevel } from 'hyparquet/src/schema.js'
-import { Views } from '../../../bytes/views.ts'
-import { asBuffer } from '../encoding.ts'
+import { asBuffer, Views } from '../../../bytes/views.ts'
 import { CODECS } from './codecs.ts'
 import type { ColumnDecoder } from './values.ts'
 

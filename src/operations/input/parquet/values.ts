@@ -1,10 +1,10 @@
 import type { ParquetParsers, SchemaElement } from 'hyparquet'
 import { convert, DEFAULT_PARSERS } from 'hyparquet/src/convert.js'
 import { isUtf8 } from 'node:buffer'
+import { asBuffer } from '../../../bytes/views.ts'
 import { int64ToNumber } from '../../../bytes/int64.ts'
 import { compactJson } from '../../../text/compact-json.ts'
 import { JsonValue, jsonTextOf } from '../../decode/json-text.ts'
-import { asBuffer } from '../encoding.ts'
 import type { RowBuffer } from '../row-buffer.ts'
 import { dateText, FineTime } from './times.ts'
 
