@@ -240,6 +240,17 @@ describe('readRecords', () => {
   })
 })
 
+test.each([
+  [undefined, 'output'],
+  ['orders.csv', 'output'],
+  [{ output: 7 }, 'output'],
+  [{ output: outputFile('orders.csv'), format: 'xlsx' }, 'format'],
+])('exportRecords names the option that is wrong, case %#', async (options, name) => {
+  const exported = exportRecords(ORDERS, options as never)
+  await expect(exported).rejects.toThrow(InvalidArgumentError)
+  await expect(exported).rejects.toThrow(`the option ${name} must`)
+})
+
 test('an export that was aborted can be resumed', async () => {
   const output = outputFile('orders.ndjson')
   const stop = new AbortController()

@@ -7,7 +7,7 @@ import {
   formatOfOutput,
 } from '../export/destination.ts'
 import { withFolderSources } from '../read/folder-sources.ts'
-import { yieldToEventLoop } from './operation.ts'
+import { checkChoice, yieldToEventLoop } from './operation.ts'
 import { recordRequestOf, type RecordsOptions } from './record-selection.ts'
 
 export interface ExportOptions extends RecordsOptions {
@@ -29,14 +29,14 @@ export async function exportRecords(
   path: string | readonly string[],
   options: ExportOptions,
 ): Promise<ExportResult> {
+  // A program without types may leave out the options.
+  if (typeof (options as ExportOptions | undefined)?.output !== 'string') {
+    throw new InvalidArgumentError('the option output must name the file to write')
+  }
   const { paths, ...request } = recordRequestOf(path, options)
   const { output, force = false, resume = false, signal, onProgress } = options
   const { format = formatOfOutput(output) } = options
-  if (typeof output !== 'string' || !EXPORT_FORMATS.includes(format)) {
-    throw new InvalidArgumentError(
-      `name an output, and a format among ${EXPORT_FORMATS.join(', ')}`,
-    )
-  }
+  checkChoice('format', format, EXPORT_FORMATS)
   if (force && resume) throw new InvalidArgumentError('force and resume exclude each other')
   const isSearch = request.selection.filter !== undefined
   const result = await withFolderSources(paths, options, isSearch, (sources) =>
