@@ -1,3 +1,4 @@
+import { int64At } from '../../bytes/int64.ts'
 import type { OpenFile } from '../../storage/index.ts'
 
 const CHUNK_ENTRIES = 5000
@@ -50,6 +51,11 @@ export class IndexEntries {
   /** The int32 at byte `at` of entry `n`; cheaper than {@link entry}. */
   int32(n: number, at: number): number {
     return this.#chunk.readInt32BE(this.#locate(n) + at)
+  }
+
+  /** The int64 at byte `at` of entry `n`. */
+  int64(n: number, at: number): bigint {
+    return int64At(this.#chunk, this.#locate(n) + at)
   }
 
   /** Has entry `n` in the chunk and returns where it begins there. */

@@ -159,11 +159,10 @@ export class TimeIndexCheck implements LogVisitor {
   }
 
   #entry(n: number): Entry {
-    const bytes = this.entries.entry(n)
     return {
       n,
-      timestamp: bytes.readBigInt64BE(0),
-      offset: this.#baseOffset + BigInt(bytes.readInt32BE(8)),
+      timestamp: this.entries.int64(n, 0),
+      offset: this.#baseOffset + BigInt(this.entries.int32(n, 8)),
     }
   }
 
