@@ -42,7 +42,7 @@ export function recordCases(
       const what = `${side}, ${step.label}`
       const written = scratch(bench, `${side}-0`)
       cases[caseName('append', side, step)] = settled(
-        asked(server, `append, ${what}`, { ...command, dir: written }),
+        afterItself(asked(server, `append, ${what}`, { ...command, dir: written })),
       )
       cases[caseName('read', side, step)] = asked(
         server,
@@ -52,6 +52,20 @@ export function recordCases(
     }
   }
   return cases
+}
+
+/**
+ * Runs a case twice and keeps the second sample. The first process that writes batches of a new size fills the page cache at as
+ * little as a third of the rate of the next one, whichever side it is, so the order of the sides would decide the result.
+ */
+function afterItself(each: Case): Case {
+  return {
+    what: each.what,
+    run: async () => {
+      await each.run()
+      return each.run()
+    },
+  }
 }
 
 /**
