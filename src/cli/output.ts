@@ -1,6 +1,5 @@
 import type { Writable } from 'node:stream'
 import { StringDecoder } from 'node:string_decoder'
-import { asBuffer } from '../bytes/views.ts'
 import { StorageIoError } from '../errors.ts'
 import { systemErrorReason } from '../platform/system-errors.ts'
 import { EXIT, isClosedPipe } from './errors.ts'
@@ -65,7 +64,7 @@ export class Output {
       this.#text += chunk
     } else if (chunk.length > SPARE_BYTES && this.#stream === process.stdout) {
       // A copy would double the memory of a large value, and stdout keeps nothing after the write.
-      const bytes = asBuffer(chunk)
+      const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
       return Promise.all([this.flush(), this.#send(bytes)]).then(() => undefined)
     } else {
       this.#textToBytes()
