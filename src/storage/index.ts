@@ -121,7 +121,7 @@ export {
 } from './files/mounts.ts'
 export { removeTree } from './files/remove-tree.ts'
 export { segmentBases } from './files/segment-bases.ts'
-export { isZero, isZeroBytes } from './files/zeros.ts'
+export { isZero, isZeroBytes, usedSlots } from './files/zeros.ts'
 export { type FileChange, OverlayFileSystem } from './files/overlay-file-system.ts'
 export {
   ensureNoBroker,

@@ -8,7 +8,6 @@ import {
   OFFSET_INDEX_ENTRY_BYTES,
   OffsetIndex,
   type OffsetPosition,
-  type OpenFile,
   parseInt32,
   parseInt64,
   parsePartitionFolder,
@@ -22,6 +21,7 @@ import {
   TimeIndex,
   type TimestampOffset,
   TransactionIndex,
+  usedSlots,
 } from '../../storage/index.ts'
 import type { DumpTarget } from '../locate/file-target.ts'
 
@@ -52,7 +52,6 @@ export interface IndexUse {
   readonly oddBytes: number
 }
 
-const CHUNK_BYTES = 64 * 1024
 const NO_USE: IndexUse = { slots: 0, used: 0, oddBytes: 0 }
 
 /** The offset in an index file's name, without which its entries mean nothing. */
@@ -92,18 +91,6 @@ const ENTRY_BYTES = {
   'time-index': TIME_INDEX_ENTRY_BYTES,
   'txn-index': ABORTED_TXN_BYTES,
 } as const
-
-function usedSlots(file: OpenFile, slots: number, entryBytes: number): number {
-  const chunk = Buffer.allocUnsafe(CHUNK_BYTES)
-  for (let end = slots * entryBytes; end > 0;) {
-    const start = Math.max(0, end - CHUNK_BYTES)
-    const read = file.read(chunk, 0, end - start, start)
-    const last = chunk.subarray(0, read).findLastIndex((byte) => byte !== 0)
-    if (last >= 0) return Math.floor((start + last) / entryBytes) + 1
-    end = start
-  }
-  return 0
-}
 
 /** The entries of an offset index: the first `count` slots. */
 export function offsetEntries(

@@ -1,5 +1,5 @@
 import { int64At } from '../../bytes/int64.ts'
-import type { OpenFile } from '../../storage/index.ts'
+import { type OpenFile, usedSlots } from '../../storage/index.ts'
 
 const CHUNK_ENTRIES = 5000
 
@@ -32,7 +32,7 @@ export class IndexEntries {
     this.size = size
     this.#chunk = Buffer.allocUnsafe(CHUNK_ENTRIES * entryBytes)
     const slots = Math.floor(size / entryBytes)
-    const used = this.#usedSlots(slots)
+    const used = usedSlots(file, slots, entryBytes)
     this.count = options.mayBeZero && used === 0 && slots === 1 ? 1 : used
     this.zeroSlots = slots - this.count
   }
@@ -71,18 +71,5 @@ export class IndexEntries {
     this.#chunk.fill(0, read)
     this.#chunkFirst = start
     this.#chunkCount = CHUNK_ENTRIES
-  }
-
-  #usedSlots(slots: number): number {
-    for (let end = slots; end > 0;) {
-      const start = Math.max(0, end - CHUNK_ENTRIES)
-      const length = (end - start) * this.entryBytes
-      const read = this.file.read(this.#chunk, 0, length, start * this.entryBytes)
-      for (let at = read - 1; at >= 0; at--) {
-        if (this.#chunk[at] !== 0) return start + Math.floor(at / this.entryBytes) + 1
-      }
-      end = start
-    }
-    return 0
   }
 }

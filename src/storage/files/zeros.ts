@@ -32,3 +32,28 @@ export function isZero(file: OpenFile, from: number, end: number): boolean {
   }
   return true
 }
+
+/**
+ * How many of the first `slots` slots of an index file there are without the slots of zeros at the end. The index of an
+ * active segment ends in megabytes of them, which are too many to look at one byte at a time.
+ */
+export function usedSlots(file: OpenFile, slots: number, entryBytes: number): number {
+  let window = Buffer.allocUnsafe(FIRST_WINDOW_BYTES)
+  for (let end = slots * entryBytes; end > 0;) {
+    const start = Math.max(0, end - window.length)
+    const bytes = window.subarray(0, file.read(window, 0, end - start, start))
+    if (!isZeroBytes(bytes)) return Math.floor((start + lastNonZero(bytes)) / entryBytes) + 1
+    if (window.length < WINDOW_BYTES) window = Buffer.allocUnsafe(WINDOW_BYTES)
+    end = start
+  }
+  return 0
+}
+
+/** The position of the last byte that is not zero, in bytes that have one. */
+function lastNonZero(bytes: Buffer): number {
+  let end = bytes.length
+  while (end > FIRST_WINDOW_BYTES && isZeroBytes(bytes.subarray(end - FIRST_WINDOW_BYTES, end))) {
+    end -= FIRST_WINDOW_BYTES
+  }
+  return bytes.subarray(0, end).findLastIndex((byte) => byte !== 0)
+}

@@ -1,0 +1,36 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { diskFileSystem } from '../../../src/storage/files/disk.ts'
+import { usedSlots } from '../../../src/storage/files/zeros.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+
+const SIZE = 600_000
+const path = join(temporaryFolder(), 'index')
+
+function usedOf(bytes: Buffer, slots: number, entryBytes: number): number {
+  writeFileSync(path, bytes)
+  const file = diskFileSystem.open(path, 'read')
+  try {
+    return usedSlots(file, slots, entryBytes)
+  } finally {
+    file.close()
+  }
+}
+
+test.each([8, 12])('the used slots of %i bytes end with the last byte that is not zero', (size) => {
+  // The file is read from its end: 4 KiB, and then 256 KiB at a time in parts of 4 KiB.
+  const edges = [1, SIZE - 4096 - 262_144, SIZE - 8192, SIZE - 4096, SIZE - 2]
+  for (const last of edges.flatMap((edge) => [edge - 1, edge, edge + 1])) {
+    const bytes = Buffer.alloc(SIZE)
+    bytes[last >> 1] = bytes[last] = 1
+    expect(usedOf(bytes, SIZE / size, size), `byte ${last}`).toBe(Math.floor(last / size) + 1)
+  }
+})
+
+test('zeros, the bytes of a partial slot and what a file has lost are not used', () => {
+  expect(usedOf(Buffer.alloc(0), 0, 8)).toBe(0)
+  expect(usedOf(Buffer.alloc(SIZE), SIZE / 8, 8)).toBe(0)
+  expect(usedOf(Buffer.alloc(20).fill(1, 16), 2, 8)).toBe(0)
+  expect(usedOf(Buffer.alloc(16, 1), SIZE / 8, 8)).toBe(2)
+})
