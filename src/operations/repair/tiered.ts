@@ -7,7 +7,12 @@ import {
 } from '../../internal-topics/placement/tiering.ts'
 import { nodeAround } from '../locate/resolve-path.ts'
 import type { RepairTarget } from './result.ts'
-import type { ConfigProperties, FileSystem } from '../../storage/index.ts'
+import {
+  type ConfigProperties,
+  type FileSystem,
+  readRootState,
+  segmentBases,
+} from '../../storage/index.ts'
 
 const ENABLE = 'remote.storage.enable'
 
@@ -18,10 +23,13 @@ interface Options {
 
 /** The two starts of a tiered partition. `--config remote.storage.enable=false` overrules checkpoints, but not the metadata log. */
 export function targetTiering(target: RepairTarget, options: Options): Tiering | undefined {
-  return unlessDenied(
-    tieringOf(target.node ?? nodeAround(options.fs, target.dir), target.dir),
-    options,
-  )
+  const { fs } = options
+  const found = tieringOf(target.node ?? nodeAround(fs, target.dir), target.dir)
+  if (found !== undefined || !isDeclaredTiered(options)) return unlessDenied(found, options)
+  const logStartOffset = readRootState(fs, target.dir)?.logStartOffset ?? 0n
+  const [firstBase = 0n] = segmentBases(fs, target.dir)
+  const localLogStartOffset = logStartOffset > firstBase ? logStartOffset : firstBase
+  return { logStartOffset, localLogStartOffset, isCertain: true }
 }
 
 /** Whether the log may start below its first segment, so that it has to be opened as a tiered one. */
@@ -40,8 +48,8 @@ export function hasRemoteOffsets(
  */
 export function refuseTiered(target: RepairTarget, options: Options, why: string): void {
   const tiering = targetTiering(target, options)
-  if (tiering === undefined && !isDeclaredTiered(options)) return
-  const isGuess = tiering?.isCertain === false
+  if (tiering === undefined) return
+  const isGuess = !tiering.isCertain
   throw new InvalidArgumentError(
     `${target.shown} ${isGuess ? 'seems to have' : 'has'} tiered storage, so nothing was changed: ${why}`,
     {

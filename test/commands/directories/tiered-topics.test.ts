@@ -161,6 +161,22 @@ describe('changing a tiered partition', () => {
     expect(readFileSync(snapshot)).toEqual(before)
   })
 
+  it('is refused for a lone copy that --config calls tiered', async () => {
+    const dir = join(temporaryFolder(), 'orders-0')
+    cpSync(ORDERS, dir, { recursive: true })
+    const before = folderState(dir)
+    const args = [dir, '--config', 'remote.storage.enable=true']
+    const runs = [
+      await runCommand(Truncate, [...args, '--to-offset', '100']),
+      await runCommand(Retain, [...args, '--config', 'retention.bytes=9000']),
+    ]
+    for (const { stderr, exitStatus } of runs) {
+      expect(stderr).toContain('tiered storage')
+      expect(exitStatus).not.toBe(0)
+    }
+    expect(folderState(dir)).toEqual(before)
+  })
+
   it('keeps the log start, the older epochs and the snapshot at the first local offset', async () => {
     const root = tieredRoot()
     const dir = join(root, 'payments-0')
