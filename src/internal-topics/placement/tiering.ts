@@ -81,10 +81,19 @@ function decide(node: NodeLayout, starts: Starts): Tiering | undefined {
   const isSuggested =
     checkpoint !== undefined && checkpoint < firstBase && (firstEpochStart ?? firstBase) < firstBase
   if (configs === undefined ? !isSuggested : !isTiered(configs)) return undefined
+  return tieringAt(checkpoint, firstBase, configs !== undefined)
+}
+
+/** The starts of a partition that counts as tiered, from its checkpointed log start and the base offset of its first segment. */
+export function tieringAt(
+  checkpoint: bigint | undefined,
+  firstBase: bigint,
+  isCertain: boolean,
+): Tiering {
   const logStartOffset = checkpoint ?? 0n
   return {
     logStartOffset,
     localLogStartOffset: logStartOffset > firstBase ? logStartOffset : firstBase,
-    isCertain: configs !== undefined,
+    isCertain,
   }
 }

@@ -3,6 +3,7 @@ import {
   isTiered,
   remoteOffsetsOf,
   type Tiering,
+  tieringAt,
   tieringOf,
 } from '../../internal-topics/placement/tiering.ts'
 import { nodeAround } from '../locate/resolve-path.ts'
@@ -26,10 +27,8 @@ export function targetTiering(target: RepairTarget, options: Options): Tiering |
   const { fs } = options
   const found = tieringOf(target.node ?? nodeAround(fs, target.dir), target.dir)
   if (found !== undefined || !isDeclaredTiered(options)) return unlessDenied(found, options)
-  const logStartOffset = readRootState(fs, target.dir)?.logStartOffset ?? 0n
   const [firstBase = 0n] = segmentBases(fs, target.dir)
-  const localLogStartOffset = logStartOffset > firstBase ? logStartOffset : firstBase
-  return { logStartOffset, localLogStartOffset, isCertain: true }
+  return tieringAt(readRootState(fs, target.dir)?.logStartOffset, firstBase, true)
 }
 
 /** Whether the log may start below its first segment, so that it has to be opened as a tiered one. */
