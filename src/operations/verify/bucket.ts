@@ -93,7 +93,7 @@ function findingOfObject(mounted: MountedPaths, finding: Finding): Finding {
 
 /** Repairs refuse a path in an archive or a bucket, so a hint that names one says what comes first. */
 function withDiskStep(hint: string, file: string): string {
-  return isInStore(file) && /"kafkats (recover|reindex|truncate|restore)\b/.test(hint)
+  return /"kafkats (recover|reindex|truncate|restore)\b/.test(hint) && isInStore(file)
     ? `${hint}; unpack or download the files first, because repairs work only on a disk`
     : hint
 }
