@@ -31,7 +31,7 @@ again, the old copy is kept in a directory beside the partition.`
   ]
   static override args = {
     dir: Args.string({
-      description: 'A new directory, or the directory of an earlier run.',
+      description: 'A new directory, or a mirror directory to continue.',
       required: true,
       ignoreStdin: true,
     }),
