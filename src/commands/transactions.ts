@@ -82,7 +82,7 @@ paths print a list of results, each with "partition".`
       if (named && found.open.length + found.completedCount === 0) without++
       else {
         const title = named ? `==> ${escapeLine(partition.name)} <==\n` : ''
-        const text = transactionsText(found, { color: this.color })
+        const text = transactionsText(found, { dir: partition.shown, color: this.color })
         this.print(`${shown === 0 ? '' : '\n'}${title}${text}`)
         shown++
       }

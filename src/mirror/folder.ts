@@ -67,6 +67,7 @@ export class MirrorFolder {
     const logs = LogManager.open(root, {
       // What recovery removes is fetched again.
       acceptLoss: true,
+      alwaysRebuilds: true,
       configOf: (topic) => logProperties(topic, (store?.image ?? found)?.topicConfigs.get(topic)),
       onLocked: () => {
         const text = `${JSON.stringify(origin)}\n`

@@ -140,6 +140,7 @@ export const FINDING_KINDS = {
   'S2-stray-snapshot': info(NEXT_START),
   'S3-state-mismatch': warning(REINDEX),
   'S3-missing-producer': warning(REINDEX),
+  'S3-transaction-state': warning(REINDEX),
   'S3-older-writer': info(),
   'S3-not-replayed': info(REINDEX),
   'S3-not-checked': info(),

@@ -256,3 +256,4 @@ export { PartitionWriter, type PartitionWriterOptions } from './writer/partition
 export { RootSession } from './writer/root-session.ts'
 export type { LossOptions, RecoveryLoss } from './opening/loss-report.ts'
 export type { Erasure } from './cleaner/eraser.ts'
+export { traceTransactions } from './producers/transaction-traces.ts'

@@ -19,6 +19,7 @@ import { refuseNewStranger } from '../locate/foreign-folder.ts'
 import { topicSettings } from '../locate/topic-settings.ts'
 import { DEFAULT_BATCH_BYTES, type AppendOutcome } from './sink.ts'
 import { hasRemoteOffsets } from '../repair/tiered.ts'
+import { nodeAround } from '../locate/resolve-path.ts'
 
 /** A producer to write as. */
 export interface AppendProducer {
@@ -84,12 +85,15 @@ export class FolderAppender {
   readonly appender: BatchAppender
   readonly #writer: PartitionWriter
   readonly #options: FolderAppendOptions
+  readonly #isOnlyReplica: boolean
 
   private constructor(
     writer: PartitionWriter,
     appender: BatchAppender,
     options: FolderAppendOptions,
+    isOnlyReplica: boolean,
   ) {
+    this.#isOnlyReplica = isOnlyReplica
     this.log = writer.log
     this.appender = appender
     this.#writer = writer
@@ -112,14 +116,16 @@ export class FolderAppender {
       diskFileSystem,
       join(dir, LEADER_EPOCH_CHECKPOINT_NAME),
     ).latestEpoch
+    const node = nodeAround(diskFileSystem, dir)
     const writer = PartitionWriter.open(dir, {
       config: parseLogConfig({ ...topicSettings(diskFileSystem)(dir), ...options.config }),
-      isTiered: hasRemoteOffsets({ dir }, { fs: diskFileSystem, config: options.config }),
+      isTiered: hasRemoteOffsets({ dir, node }, { fs: diskFileSystem, config: options.config }),
       fs: options.fs ?? diskFileSystem,
       now: options.now,
       topicId: options.topicId,
       maxDecompressedBytes: options.maxDecompressedBytes,
       brokerIsStopped: options.brokerIsStopped,
+      alwaysRebuilds: true,
       keepCutsFor: options.command,
       acceptLoss: options.acceptLoss,
       rootSession,
@@ -135,7 +141,8 @@ export class FolderAppender {
     }
     try {
       const appender = new BatchAppender(log, appenderOptions(log, epochOnDisk, options))
-      return new FolderAppender(writer, appender, options)
+      const replicas = node?.topic(log.topic)?.partitions.get(log.partition)?.replicas
+      return new FolderAppender(writer, appender, options, replicas?.length === 1)
     } catch (error) {
       writer.discard()
       throw error
@@ -155,7 +162,7 @@ export class FolderAppender {
     const { totals } = this.appender
     try {
       if (problem !== undefined && totals.firstOffset === null) writer.discard()
-      else writer.close({ flush: fsync !== 'never' })
+      else writer.close({ flush: fsync !== 'never', isOnlyReplica: this.#isOnlyReplica })
     } catch (error) {
       problem ??= error
     }

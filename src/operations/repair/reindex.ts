@@ -33,9 +33,10 @@ import {
   replaceFile,
   segmentBases,
   SNAPSHOT_SUFFIX,
-  type VerifiedLogs,
   snapshotFileName,
+  traceTransactions,
   TXN_INDEX_SUFFIX,
+  type VerifiedLogs,
 } from '../../storage/index.ts'
 import { type IdentitySources, rebuildMetaProperties } from './identity.ts'
 import { shownPath, type RepairFinding, type RepairResult, type RepairTarget } from './result.ts'
@@ -319,7 +320,39 @@ function isSnapshotRight(
   for (const [producerId, entry] of expected) {
     if (!found.has(producerId) && !isExpired(entry, now)) return false
   }
-  return true
+  const differing = [...found.values()].filter(
+    (entry) =>
+      entry.currentTxnFirstOffset !==
+      (expected.get(entry.producerId) ?? entry).currentTxnFirstOffset,
+  )
+  if (differing.some(({ currentTxnFirstOffset }) => currentTxnFirstOffset < 0n)) return false
+  // A transaction also seems to begin later if its first batches are gone. Only a marker gives a coordinator epoch.
+  const doubtful = differing.filter(
+    ({ producerId }) => expected.get(producerId)?.coordinatorEpoch !== -1,
+  )
+  return !hasEnded(overlay, dirname(path), doubtful, offset)
+}
+
+/** Whether the open transaction of one of the entries has a marker below the offset of their snapshot. */
+function hasEnded(
+  fs: FileSystem,
+  dir: string,
+  entries: readonly ProducerSnapshotEntry[],
+  offset: bigint,
+): boolean {
+  if (entries.length === 0) return false
+  const open = entries.map(({ producerId, currentTxnFirstOffset: firstOffset }) => ({
+    producerId,
+    firstOffset,
+  }))
+  const log = Log.open(dir, { fs, readOnly: true })
+  try {
+    return traceTransactions(log.segments, open, offset).some(
+      ({ markerOffset }) => markerOffset !== undefined,
+    )
+  } finally {
+    log.close()
+  }
 }
 
 function readEntries(

@@ -4,6 +4,7 @@ import {
   checkpointedName,
   CLEANER_OFFSET_CHECKPOINT_NAME,
   type ConfigProperties,
+  type EpochEntry,
   type FileSystem,
   isCheckpointedFolder,
   type Log,
@@ -16,6 +17,8 @@ import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
 import { updateCheckpoint, withWriter } from './writer-pass.ts'
 import { targetTiering } from './tiered.ts'
 import type { Tiering } from '../../internal-topics/placement/tiering.ts'
+import { knownEpochs } from '../scan/header-check.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** The point at which a log is to be cut. */
 export type TruncateGoal =
@@ -40,15 +43,24 @@ export function truncatePartition(
   options: RepairOptions,
 ): RepairResult {
   const tiering = targetTiering(target, options)
+  // They are read first, because opening the log drops the epoch of a leader that wrote nothing.
+  const epochs = knownEpochs(options.fs, target.dir)
   const truncate = (fs: FileSystem): RepairOutcome => {
     const movesStart = goal.kind === 'before-offset'
     const config = movesStart ? { ...options.config, ...NO_RETENTION } : options.config
     return withWriter(fs, target, { ...options, config }, (writer) => {
       const { log } = writer
       const { loadFindings: loaded, logEndOffset } = log
+      const openBefore = log.producerState.ongoingTransactions()
       const notes = movesStart
         ? moveStart(fs, log, target, goal.offset, writer.root)
-        : cutEnd(log, target, goal, tiering)
+        : cutEnd(
+            log,
+            target,
+            goal.kind === 'to-offset' ? goal.offset : endOfEpoch(log, epochs, goal.epoch),
+            tiering,
+          )
+      notes.push(...reopened(target, log, openBefore))
       if (tiering !== undefined)
         notes.push(...remoteConsequences(target, log, tiering, logEndOffset))
       if (writer.root !== undefined) adjustCheckpoints(fs, writer.root, log, tiering !== undefined)
@@ -68,10 +80,9 @@ function isBelow(goal: TruncateGoal, log: Log, recoveredEnd: bigint): boolean {
 function cutEnd(
   log: Log,
   target: RepairTarget,
-  goal: Extract<TruncateGoal, { kind: 'to-offset' | 'to-epoch' }>,
+  offset: bigint,
   tiering: Tiering | undefined,
 ): RepairFinding[] {
-  const offset = goal.kind === 'to-offset' ? goal.offset : endOfEpoch(log, goal.epoch)
   const end = log.logEndOffset
   if (tiering !== undefined && offset < tiering.localLogStartOffset) {
     throw new OffsetOutOfRangeError(
@@ -123,11 +134,30 @@ function remoteConsequences(
   return logEndOffset < endBefore ? [{ file, message }] : []
 }
 
-function endOfEpoch(log: Log, epoch: number): bigint {
-  const { entries, latestEpoch } = log.leaderEpochs
+/** A truncation inside a transaction removes its marker, and no coordinator writes that again. */
+function reopened(
+  { shown: file }: RepairTarget,
+  log: Log,
+  openBefore: readonly { readonly firstOffset: bigint }[],
+): RepairFinding[] {
+  const known = new Set(openBefore.map(({ firstOffset }) => firstOffset))
+  const oldest = log.producerState
+    .ongoingTransactions()
+    .find(({ firstOffset }) => !known.has(firstOffset))
+  if (oldest === undefined) return []
+  const message = `the transaction of producer ${oldest.producerId} is left without a marker, so read_committed consumers cannot pass offset ${oldest.firstOffset}; "kafkats transactions ${shellQuoted(file)}" lists the open transactions`
+  return [{ file, message }]
+}
+
+/** @param checkpointed the epochs before the log was opened */
+function endOfEpoch(log: Log, checkpointed: readonly EpochEntry[], epoch: number): bigint {
+  const { entries: used, latestEpoch: latestUsed = -1 } = log.leaderEpochs
+  const entries = [...used, ...checkpointed.filter((entry) => entry.epoch > latestUsed)]
+  const latestEpoch = entries.at(-1)?.epoch
   if (epoch < 0) throw new InvalidArgumentError(`${epoch} is not a leader epoch`)
   const found = log.endOffsetForEpoch(epoch)
   if (found !== undefined) return found.endOffset
+  if (latestEpoch !== undefined && epoch <= latestEpoch) return log.logEndOffset
   throw new OffsetOutOfRangeError(
     latestEpoch === undefined
       ? 'no leader epoch is known here'

@@ -33,6 +33,7 @@ export function withWriter<T>(
     now: () => options.now,
     kafkaVersion: options.kafkaVersion,
     create: false,
+    alwaysRebuilds: true,
     isTiered: hasRemoteOffsets(target, options),
     highWatermark: 'manual',
     brokerIsStopped: options.brokerIsStopped,

@@ -8,6 +8,7 @@ import {
   type Log,
   readSnapshotFile,
   snapshotFileName,
+  traceTransactions,
 } from '../../storage/index.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 import { type CoordinatorView, coordinatorViews } from './transaction-coordinator.ts'
@@ -25,6 +26,8 @@ export interface OpenTransaction {
   readonly lastTimestamp: bigint
   /** What the log directory's `__transaction_state` says of the producer; null if it says nothing. */
   readonly coordinator: CoordinatorView | null
+  /** The log has its marker at this offset, so only the producer state is wrong. Only a scan of the log finds it. */
+  readonly markerOffset?: bigint
 }
 
 export interface CompletedTransaction {
@@ -77,11 +80,21 @@ export function* readTransactions(
   })
   const { lastStableOffset } = state
   const views = coordinatorViews(fs, partition, state.open)
-  const open = state.open.map((each) => ({
-    ...each,
-    coordinator: views?.get(each.producerId) ?? null,
-  }))
+  const markers =
+    state.open.length === 0 ? undefined : inspectLog(partition, (log) => markersOf(log, state), fs)
+  const open = state.open.map((each) => {
+    const view = views?.get(each.producerId) ?? null
+    const markerOffset = markers?.get(each.producerId)
+    if (markerOffset === undefined) return { ...each, coordinator: view }
+    return { ...each, coordinator: view && { ...view, isHanging: false }, markerOffset }
+  })
   return { lastStableOffset, open, holder: state.holder ?? heldBy(unreplicated), tornTail }
+}
+
+/** By producer. Markers that a running broker has appended since the state was read do not count. */
+function markersOf(log: Log, { open, logEndOffset }: State): Map<bigint, bigint | undefined> {
+  const traces = traceTransactions(log.segments, open, logEndOffset)
+  return new Map(traces.map(({ producerId, markerOffset }) => [producerId, markerOffset]))
 }
 
 /** {@link readTransactions}, with the last completed ones and how many there are. */
@@ -130,6 +143,7 @@ function heldBy(transaction: CompletedTransaction | undefined): StableOffsetHold
 
 interface State extends Pick<TransactionState, 'hasCompleted' | 'lastStableOffset' | 'open'> {
   readonly logStartOffset: bigint
+  readonly logEndOffset: bigint
   /** Undefined if only a walk over the log shows it. */
   readonly holder: StableOffsetHolder | undefined
 }
@@ -148,7 +162,7 @@ function inspectState(partition: PartitionPath, fs: FileSystem): State {
 }
 
 function stateOf(log: Log): State {
-  const { producerState, logStartOffset, lastStableOffset } = log
+  const { producerState, logStartOffset, logEndOffset, lastStableOffset } = log
   const open = producerState.ongoingTransactions().map(({ producerId, firstOffset }) => {
     const entry = producerState.producer(producerId)
     return {
@@ -163,7 +177,7 @@ function stateOf(log: Log): State {
   const producers = [...producerState.producers()]
   const hasCompleted = producers.some(({ coordinatorEpoch }) => coordinatorEpoch >= 0)
   const holder = holderIn(log, open[0])
-  return { logStartOffset, lastStableOffset, open, hasCompleted, holder }
+  return { logStartOffset, logEndOffset, lastStableOffset, open, hasCompleted, holder }
 }
 
 function holderIn(log: Log, oldest: OpenTransaction | undefined): StableOffsetHolder | undefined {

@@ -141,7 +141,8 @@ class PartitionVerification {
     const startOffset = files.segments[0]?.baseOffset ?? 0n
     // The coordinators of the internal topics do not number their batches.
     const checkSequences = !basename(resolve(task.dir)).startsWith('__')
-    this.#replay = new ProducerReplay({ startOffset, checkSequences, reporter })
+    const logStartOffset = task.root?.logStartOffset
+    this.#replay = new ProducerReplay({ startOffset, logStartOffset, checkSequences, reporter })
     this.#epochs = new EpochCheck(
       fileSystem,
       join(task.dir, LEADER_EPOCH_CHECKPOINT_NAME),
@@ -196,7 +197,10 @@ class PartitionVerification {
         },
         {
           batch: (sound, file) => this.#batch(sound, file),
-          damaged: () => (this.#hasDamage = true),
+          damaged: () => {
+            this.#hasDamage = true
+            this.#replay.damaged()
+          },
         },
         this.#reporter,
       )

@@ -5,9 +5,13 @@ import {
   type EndTransactionMarker,
 } from '../../records/control-record.ts'
 import { PRODUCER_ID_POSITION } from '../../records/layout.ts'
-import type { ProducerSnapshotEntry } from '../../storage/index.ts'
+import {
+  DEFAULT_PRODUCER_ID_EXPIRATION_MS,
+  type ProducerSnapshotEntry,
+} from '../../storage/index.ts'
 import type { FindingCode, FindingReporter } from '../finding.ts'
 import type { SoundBatch } from './log.ts'
+import { TransactionHistory } from './transaction-history.ts'
 
 /** More producers than this are not followed. */
 const MAX_PRODUCERS = 500_000
@@ -40,6 +44,8 @@ export interface PassedMarker {
   readonly isAbort: boolean
   /** First offset of the transaction it ends; undefined if none was open. */
   readonly firstOffset: bigint | undefined
+  /** The offset of the producer's newest committed batch, or -1. */
+  readonly lastCommitted: bigint
   /** The last stable offset right after it. */
   readonly lastStableOffset: bigint
   /** Nothing that could bear on this was missing in the log. */
@@ -63,6 +69,8 @@ export class ProducerReplay {
   readonly #loweredTimestamps = new Set<bigint>()
   /** First offsets of open transactions by producer, oldest first. */
   readonly #open = new Map<bigint, bigint>()
+  readonly #history = new TransactionHistory()
+  readonly #logStartOffset: bigint
   /** All of the log's past is known: from offset 0, or from a snapshot. */
   #isComplete: boolean
   #hasGap = false
@@ -78,10 +86,12 @@ export class ProducerReplay {
    */
   constructor(options: {
     readonly startOffset: bigint
+    readonly logStartOffset?: bigint | undefined
     readonly checkSequences: boolean
     readonly reporter: FindingReporter
   }) {
     this.#nextOffset = options.startOffset
+    this.#logStartOffset = options.logStartOffset ?? 0n
     this.#gapEnd = options.startOffset
     this.#isComplete = options.startOffset === 0n
     this.#checkSequences = options.checkSequences
@@ -125,9 +135,15 @@ export class ProducerReplay {
         `producer ${batch.producerId} ${message}`,
       )
     }
+    // A broker that replays the log begins at the log start offset, so it may or may not know this batch.
+    if (baseOffset < this.#logStartOffset) this.#gap(nextOffset)
     if (batch.isControl) return this.#marker(batch, baseOffset, say)
     this.#data(batch, baseOffset, lastOffset, say)
     return undefined
+  }
+
+  damaged(): void {
+    this.#history.damaged()
   }
 
   #gap(end: bigint): void {
@@ -175,7 +191,9 @@ export class ProducerReplay {
       producerEpoch === producer.producerEpoch &&
       producer.lastSequence >= 0 &&
       producer.lastOffset >= this.#gapEnd &&
-      baseSequence !== (producer.lastSequence === MAX_SEQUENCE ? 0 : producer.lastSequence + 1)
+      baseSequence !== (producer.lastSequence === MAX_SEQUENCE ? 0 : producer.lastSequence + 1) &&
+      // A broker takes any sequence from a producer that has expired.
+      batch.maxTimestamp - producer.timestamp < DEFAULT_PRODUCER_ID_EXPIRATION_MS
     ) {
       say('L16-sequence-gap', `has sequence ${baseSequence} after ${producer.lastSequence}`)
     }
@@ -196,6 +214,7 @@ export class ProducerReplay {
     const isCompacted = batch.count !== Number(lastOffset - baseOffset) + 1
     if (isCompacted) this.#loweredTimestamps.add(batch.producerId)
     else this.#loweredTimestamps.delete(batch.producerId)
+    if (batch.isTransactional) this.#history.batch(batch.producerId, baseOffset)
     if (batch.isTransactional && open < 0n) {
       producer.currentTxnFirstOffset = baseOffset
       this.#open.set(batch.producerId, baseOffset)
@@ -214,6 +233,7 @@ export class ProducerReplay {
       this.#gap(offset + 1n)
     }
     const read = readMarker(batch)
+    this.#history.marker(batch.producerId, offset, read?.marker.type === 'COMMIT')
     if (read === undefined) return undefined
     const { marker, timestamp } = read
     const producer = this.#producer(batch.producerId, batch.place.file ?? '')
@@ -252,6 +272,7 @@ export class ProducerReplay {
       offset,
       isAbort: marker.type === 'ABORT',
       firstOffset: open < 0n ? undefined : open,
+      lastCommitted: this.#history.lastCommitted(batch.producerId),
       lastStableOffset: oldest ?? offset + 1n,
       isExact: this.#isExact,
     }
@@ -266,7 +287,13 @@ export class ProducerReplay {
     }
     const before = this.#snapshot
     this.#snapshot = entries
-    if (this.#isExact && this.#isNotReplayed(entries, before)) {
+    const isNotReplayed = this.#isExact && this.#isNotReplayed(entries, before)
+    // In these two cases the snapshot is taken over without a comparison of all its fields.
+    if (isNotReplayed || !this.#isExact) {
+      const contradiction = this.#history.contradiction(entries, this.#gapEnd)
+      if (contradiction !== undefined) say('S3-transaction-state', contradiction)
+    }
+    if (isNotReplayed) {
       say(
         'S3-not-replayed',
         'repeats the state of the previous snapshot, which Kafka leaves when it truncates a log whose producers have all expired',

@@ -133,6 +133,11 @@ export class TxnIndexCheck {
     if (entry.producerId !== marker.producerId) {
       say('X4-producer', 'producer', entry.producerId, marker.producerId)
     }
+    if (entry.firstOffset <= marker.lastCommitted) {
+      const message = `entry ${entry.n} aborts the records of producer ${marker.producerId} from offset ${entry.firstOffset} on, but the log commits those at offset ${marker.lastCommitted}, so read_committed consumers miss them`
+      this.#say('X4-first-offset', at, message, marker.offset)
+      return
+    }
     if (!marker.isExact) return
     if (marker.firstOffset === undefined && entry.firstOffset === marker.offset) {
       const message = `entry ${entry.n} records an abort without a transaction, as brokers up to 2.7 did`

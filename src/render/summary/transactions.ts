@@ -5,6 +5,7 @@ import type {
 } from '../../operations/summary/transactions.ts'
 import { formatCount, formatTime, renderTable } from '../table.ts'
 import { escapeLine } from '../../text/escape.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** What determines the last stable offset, the open transactions, and the last completed ones. */
 export function transactionsText(
@@ -12,7 +13,7 @@ export function transactionsText(
     LastTransactions,
     'lastStableOffset' | 'open' | 'holder' | 'completed' | 'completedCount'
   >,
-  options: { readonly color?: boolean } = {},
+  options: { readonly dir: string; readonly color?: boolean },
 ): string {
   const { lastStableOffset, open, holder, completed, completedCount: count } = found
   const { color = false } = options
@@ -39,7 +40,7 @@ export function transactionsText(
       color,
     })
     parts.push(`Open:\n${table}`)
-    if (open.some(({ coordinator }) => coordinator?.isHanging === true)) parts.push(HANGING)
+    parts.push(...remedies(open, options.dir))
   }
   if (count === 0) parts.push('No completed transactions.')
   else {
@@ -63,8 +64,25 @@ export function transactionsText(
   return `${parts.join('\n\n')}\n`
 }
 
+const ENDED =
+  'The producer state is wrong: it has a transaction open whose marker is in the\nlog. Stop the broker, and rebuild the state with:'
 const HANGING =
-  'A hanging transaction never gets a marker, because its coordinator has already\nended it or never knew this partition. On a running cluster, end it with\nkafka-transactions.sh abort. On a stopped broker, use\n"kafkats append --transactional --producer-id N --abort".'
+  'A hanging transaction never gets a marker, because its coordinator has already\nended it or never knew this partition. On a running cluster, end it with\nkafka-transactions.sh abort. On a stopped broker, use:'
+
+/** An abort on top of a wrong producer state would hide committed records, so that state is rebuilt first. */
+function remedies(open: readonly OpenTransaction[], dir: string): string[] {
+  const path = escapeLine(shellQuoted(dir))
+  if (open.some(({ markerOffset }) => markerOffset !== undefined)) {
+    return [`${ENDED}\n  kafkats reindex ${path}`]
+  }
+  const aborts = open
+    .filter(({ coordinator }) => coordinator?.isHanging === true)
+    .map(
+      ({ producerId, producerEpoch }) =>
+        `  kafkats append ${path} /dev/null --transactional --producer-id ${producerId} --producer-epoch ${producerEpoch} --abort`,
+    )
+  return aborts.length === 0 ? [] : [[HANGING, ...aborts].join('\n')]
+}
 
 function coordinatorText({ coordinator }: OpenTransaction): string {
   if (coordinator === null) return 'not here'

@@ -124,6 +124,7 @@ export function adopt(dirs: readonly string[], root: string, options: AdoptOptio
   try {
     logs = LogManager.open(root, {
       acceptLoss: true,
+      alwaysRebuilds: true,
       configOf,
       onLocked: () => {
         restoreCheckpoints = mergeCheckpoints(root, sources)

@@ -57,6 +57,7 @@ import {
 } from '../segments/timestamp-lookup.ts'
 import { abortedTxnAt, type AbortedTxn } from '../segments/txn-index.ts'
 import { eraseRecords, type Erasure } from '../cleaner/eraser.ts'
+import { closeEndedTransactions } from './ended-transactions.ts'
 
 /** What the caller decides of a pass of the cleaner. */
 export interface CleanRequest extends Omit<CleanParams, 'now' | 'highWatermark'> {
@@ -99,6 +100,13 @@ export class Log {
     this.topicId = opened.topicId
     this.#maxDecompressedBytes = options.maxDecompressedBytes
     this.#state = new LogState(opened, options)
+    if (!this.#state.alwaysRebuilds) return
+    try {
+      this.loadFindings = [...opened.findings, ...closeEndedTransactions(this.#state)]
+    } catch (error) {
+      this.abandon()
+      throw error
+    }
   }
 
   /**

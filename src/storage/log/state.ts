@@ -34,6 +34,8 @@ export class LogState {
   readonly waitingAppends = new SerialQueue()
   /** Up to where `flush.messages` has asked for a flush in another thread. */
   flushDueAt: bigint | undefined
+  /** See `LogOptions`. */
+  readonly alwaysRebuilds: boolean
   readonly #followsLogEnd: boolean
   readonly #lock: PartitionLock | undefined
   #producerState: ProducerState
@@ -50,7 +52,10 @@ export class LogState {
   /** A pass of the cleaner, between two of its steps. */
   #cleaning: Steps<unknown> | undefined
 
-  constructor(opened: OpenedLog, options: Pick<LogOptions, 'highWatermark' | 'backgroundSync'>) {
+  constructor(
+    opened: OpenedLog,
+    options: Pick<LogOptions, 'highWatermark' | 'backgroundSync' | 'alwaysRebuilds'>,
+  ) {
     const { logStartOffset } = opened
     this.context = opened.context
     this.local = new LocalLog(opened)
@@ -59,6 +64,7 @@ export class LogState {
     this.#producerState = opened.producerState
     this.#producerStateIsLoaded = opened.producerStateIsLoaded
     this.flusher = options.backgroundSync && new LogFlusher(this, options.backgroundSync)
+    this.alwaysRebuilds = options.alwaysRebuilds === true
     this.#lock = opened.lock
     this.#isAsClosed = opened.isAsClosed
     this.#logStartOffset = logStartOffset

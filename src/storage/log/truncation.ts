@@ -10,6 +10,7 @@ import { flush } from './roll.ts'
 import { deleteBelowStart } from './start.ts'
 import type { LogState } from './state.ts'
 import { STRIDE, truncationStops } from './truncation-stops.ts'
+import { closeEndedTransactions } from './ended-transactions.ts'
 
 /** What a truncation to an offset would have to read the log for. */
 interface Preparation {
@@ -31,6 +32,7 @@ const HAD_NO_PRODUCERS = new WeakMap<OffsetMetadata, boolean>()
 
 /** Then a truncation replays nothing, as in Kafka. Its stops must not change that: a producer may be missing only there. */
 function hasNoProducers(state: LogState): boolean {
+  if (state.alwaysRebuilds) return false
   return HAD_NO_PRODUCERS.get(state.local.logEnd) ?? state.producerState.isEmpty
 }
 
@@ -179,6 +181,8 @@ export function truncateTo(state: LogState, offset: bigint): boolean {
     truncateFullyAndStartAt(state, offset, offset)
     return true
   }
+  // Kafka looks for the largest timestamp that is left only if the segment has read its time index before.
+  if (state.alwaysRebuilds) void local.segments.floor(offset)?.maxTimestampSoFar
   cut(state, offset, producers, () => local.truncateTo(offset, largest))
   return true
 }
@@ -191,7 +195,7 @@ function cut(
   cutSegments: () => readonly LogSegment[],
 ): void {
   const { context, local, leaderEpochs } = state
-  const hadNoProducers = HAD_NO_PRODUCERS.get(local.logEnd)
+  const hadNoProducers = state.alwaysRebuilds ? false : HAD_NO_PRODUCERS.get(local.logEnd)
   context.beforeTruncation?.(offset)
   state.endCleaning()
   state.writing(() => {
@@ -202,6 +206,7 @@ function cut(
     if (offset < state.logStartOffset) state.logStartOffset = offset
     if (producers !== undefined) state.producerState.adopt(producers)
     state.rebuildProducerState(offset, hadNoProducers)
+    if (state.alwaysRebuilds) closeEndedTransactions(state)
     context.fs.syncDirectory(context.dir) // a removed snapshot that came back would name other batches
     state.keepHighWatermarkAtEnd()
   })

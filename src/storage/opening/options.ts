@@ -37,6 +37,12 @@ export interface LogOptions extends LossOptions, FormerLogOptions {
   /** `logEndOffset`: the high watermark follows the end, as with a single replica. `manual`: it begins at the log start and is the caller's. */
   readonly highWatermark?: 'logEndOffset' | 'manual' | undefined
   readonly producerIdExpirationMs?: bigint | (() => bigint) | undefined
+  /**
+   * Reads the log also where Kafka skips that and is left with a wrong state: the producers and the largest timestamp after a
+   * truncation, and a transaction that a snapshot has as open although it has ended.
+   * @internal
+   */
+  readonly alwaysRebuilds?: boolean | undefined
   /** The release of Kafka whose decisions are followed where releases differ; 4.1 by default. */
   readonly kafkaVersion?: KafkaVersion | undefined
   /** Written to `partition.metadata` if there is none: 22 characters of base64url. */

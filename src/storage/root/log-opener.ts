@@ -163,6 +163,7 @@ export class LogOpener {
       fs,
       now,
       producerIdExpirationMs: this.#parts.options.producerIdExpirationMs,
+      alwaysRebuilds: this.#parts.options.alwaysRebuilds,
       acceptLoss: this.#parts.options.acceptLoss,
       onLoss: this.#parts.options.onLoss,
       backgroundSync: this.backgroundSyncOf(topic, name),

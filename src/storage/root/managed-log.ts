@@ -92,6 +92,11 @@ export interface LogManagerOptions extends LossOptions, FormerManagerOptions {
   readonly dedupeBufferBytes?: number | undefined
   /** `producer.id.expiration.ms` as it is now; a day by default. */
   readonly producerIdExpirationMs?: (() => bigint) | undefined
+  /**
+   * See `LogOptions`.
+   * @internal
+   */
+  readonly alwaysRebuilds?: boolean | undefined
   /** How many files of all logs may be open at once; half of what the process may open unless given. */
   readonly maxOpenFiles?: number | undefined
 }

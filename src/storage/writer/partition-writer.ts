@@ -117,8 +117,9 @@ export class PartitionWriter {
   /**
    * Closes the log. In a log directory everything is flushed, the recovery point is written, and the clean marker put back
    * if it was there; if that fails the marker stays away, so that the broker recovers.
+   * @param options.isOnlyReplica no follower has to fetch the records, so the checkpointed high watermark becomes the log end
    */
-  close(options: { readonly flush: boolean }): void {
+  close(options: { readonly flush: boolean; readonly isOnlyReplica?: boolean }): void {
     const { log } = this
     const root = this.#root
     root?.keepMarkerAway()
@@ -130,6 +131,8 @@ export class PartitionWriter {
         throw error
       }
       root?.writeRecoveryPoint(basename(log.dir), log.logEndOffset)
+      if (options.isOnlyReplica === true)
+        root?.writeHighWatermark(basename(log.dir), log.logEndOffset)
       root?.bringMarkerBack()
     } finally {
       this.#endRoot()

@@ -1,7 +1,8 @@
 import { join } from 'node:path'
 import {
-  RECOVERY_POINT_CHECKPOINT_NAME,
   readOffsetCheckpoint,
+  RECOVERY_POINT_CHECKPOINT_NAME,
+  REPLICATION_OFFSET_CHECKPOINT_NAME,
   writeOffsetCheckpoint,
 } from '../checkpoints/offset-checkpoint.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -116,9 +117,17 @@ export class RootSession {
   }
 
   writeRecoveryPoint(partition: string, offset: bigint): void {
+    this.#writeOffset(RECOVERY_POINT_CHECKPOINT_NAME, partition, offset)
+  }
+
+  writeHighWatermark(partition: string, offset: bigint): void {
+    this.#writeOffset(REPLICATION_OFFSET_CHECKPOINT_NAME, partition, offset)
+  }
+
+  #writeOffset(checkpoint: string, partition: string, offset: bigint): void {
     this.#isWritten = true
     if (!isCheckpointedFolder(partition)) return
-    const path = join(this.dir, RECOVERY_POINT_CHECKPOINT_NAME)
+    const path = join(this.dir, checkpoint)
     const offsets = this.#fs.exists(path)
       ? readOffsetCheckpoint(this.#fs, path)
       : new Map<string, bigint>()

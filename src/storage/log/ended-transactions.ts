@@ -1,0 +1,36 @@
+import { runToCompletion } from '../../concurrency/steps.ts'
+import type { LoadFinding } from '../opening/loader.ts'
+import { type TransactionTrace, traceTransactions } from '../producers/transaction-traces.ts'
+import type { LogState } from './state.ts'
+
+/**
+ * Replays the producer state if it has a transaction open that has ended in the log. Kafka leaves such a state when it truncates a log
+ * whose producers have expired, and when it starts from a snapshot whose open transaction the cleaner has removed since.
+ */
+export function closeEndedTransactions(state: LogState): LoadFinding[] {
+  const { producerState, local, logStartOffset, logEndOffset } = state
+  const firstBase = local.segments.first?.baseOffset ?? 0n
+  const hasEnded = ({ markerOffset, hasBatch, firstOffset }: TransactionTrace): boolean =>
+    markerOffset !== undefined ||
+    (!hasBatch && firstOffset >= firstBase && firstOffset >= logStartOffset)
+  const findings: LoadFinding[] = []
+  // The older snapshot from which a replay starts may be wrong about another transaction.
+  for (let replayedFrom = logEndOffset; ;) {
+    const open = producerState.ongoingTransactions()
+    const ended = traceTransactions(local.segments.all, open, logEndOffset).find(hasEnded)
+    if (ended === undefined) return findings
+    // Only the snapshot at the first segment knows the producers of remote segments.
+    const from = ended.firstOffset > firstBase ? ended.firstOffset : firstBase
+    if (from >= replayedFrom) return findings
+    replayedFrom = from
+    state.writing(() => {
+      runToCompletion(producerState.truncateAndReload(logStartOffset, from))
+      state.rebuildProducerState(logEndOffset, false)
+    })
+    producerState.onHighWatermarkUpdated(state.highWatermark)
+    findings.push({
+      file: state.context.dir,
+      message: `the producer state is rebuilt, because it had the ended transaction of producer ${ended.producerId} from offset ${ended.firstOffset} as open`,
+    })
+  }
+}

@@ -1,0 +1,49 @@
+import { CorruptBatchError } from '../../errors.ts'
+import type { LogSegment } from '../segments/segment.ts'
+import type { StartedTxn } from './append-info.ts'
+
+/** What the log holds of a transaction that a producer state has as open. */
+export interface TransactionTrace extends StartedTxn {
+  /** The offset of the marker that has ended it after all. */
+  markerOffset?: bigint
+  /** False if its batches are all gone. */
+  hasBatch: boolean
+}
+
+/**
+ * Looks for the batches and markers of transactions below `endOffset`. It reads the batch headers from the oldest one on, and
+ * nothing without a transaction. The result is empty if damage hides a part of them.
+ */
+export function traceTransactions(
+  segments: readonly LogSegment[],
+  open: readonly StartedTxn[],
+  endOffset: bigint,
+): readonly TransactionTrace[] {
+  if (open.length === 0) return []
+  const traces = new Map<bigint, TransactionTrace>(
+    open.map((txn) => [txn.producerId, { ...txn, hasBatch: false }]),
+  )
+  const from = open.reduce((min, { firstOffset: it }) => (it < min ? it : min), endOffset)
+  for (const [i, segment] of segments.entries()) {
+    if (segment.baseOffset >= endOffset) break
+    if ((segments[i + 1]?.baseOffset ?? endOffset) <= from) continue
+    // An index could be wrong, and opening one for writing may change its file.
+    const scanner = segment.scanner({ read: 'headers' })
+    try {
+      for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+        const trace = batch.isTransactional ? traces.get(batch.producerId) : undefined
+        if (trace === undefined || batch.baseOffset < trace.firstOffset) continue
+        if (batch.baseOffset >= endOffset) return [...traces.values()]
+        if (batch.isControl) trace.markerOffset ??= batch.baseOffset
+        else trace.hasBatch = true
+      }
+      if (scanner.position < scanner.end && segment !== segments.at(-1)) return []
+    } catch (error) {
+      if (!(error instanceof CorruptBatchError)) throw error
+      return []
+    } finally {
+      scanner.close()
+    }
+  }
+  return [...traces.values()]
+}
