@@ -1,5 +1,6 @@
 import { InvalidArgumentError } from '../../errors.ts'
 import { parseExpression, type Comparison, type Expression } from './condition-syntax.ts'
+import { compareDecimals, type Decimal, parseDecimal } from '../../text/decimal-order.ts'
 
 /** A condition of `--where` on a JSON value, compiled. `condition-syntax.ts` has the grammar. */
 export interface Condition {
@@ -14,6 +15,7 @@ export interface Condition {
 type Test<T> = (value: T) => boolean
 
 const BACKSLASH = 0x5c
+const DATE_OR_VERSION = /^\d+(?:[-/:T_]|\.\d+[.-])/
 const WORDS: Readonly<Record<string, boolean | null>> = { true: true, false: false, null: null }
 
 /**
@@ -67,7 +69,7 @@ function literalOf({ text, isQuoted }: Comparison): number | bigint | boolean | 
   if (isQuoted) return undefined
   const word = text.toLowerCase()
   if (Object.hasOwn(WORDS, word)) return WORDS[word]
-  if (!/^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/.test(word)) return undefined
+  if (parseDecimal(text) === undefined) return undefined
   const number = Number(text)
   return /^[+-]?\d+$/.test(text) && !Number.isSafeInteger(number) ? BigInt(text) : number
 }
@@ -76,12 +78,24 @@ function isNumber(value: unknown): value is number | bigint {
   return typeof value === 'number' || typeof value === 'bigint'
 }
 
+/** @param decimal the number that `text` stands for, if it has no quotes */
+function orderOfString(value: string, text: string, decimal: Decimal | undefined): number {
+  if (decimal !== undefined) {
+    const held = parseDecimal(value)
+    if (held !== undefined) return compareDecimals(held, decimal)
+    // A date or a version comes after the number with which it begins, but "n/a" is neither more nor less than a number.
+    if (!DATE_OR_VERSION.test(value)) return Number.NaN
+  }
+  return value < text ? -1 : value > text ? 1 : 0
+}
+
 function testOf(comparison: Comparison): Test<unknown> {
   const { operator, text } = comparison
   const literal = literalOf(comparison)
+  const decimal = isNumber(literal) ? parseDecimal(text) : undefined
   /** NaN for a field that cannot be compared with the value, so that every order is false. */
   const order = (value: unknown): number => {
-    if (typeof value === 'string') return value < text ? -1 : value > text ? 1 : 0
+    if (typeof value === 'string') return orderOfString(value, text, decimal)
     if (!isNumber(value) || !isNumber(literal)) return Number.NaN
     return value < literal ? -1 : value > literal ? 1 : 0
   }

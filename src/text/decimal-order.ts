@@ -1,0 +1,31 @@
+const DECIMAL = /^\s*([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?\s*$/i
+
+/** A number with all its digits: `sign` times 0.`digits` times ten to the `exponent`. */
+export interface Decimal {
+  readonly sign: number
+  /** Without zeros at the beginning. */
+  readonly digits: string
+  readonly exponent: number
+}
+
+/** Undefined for a text that is not a decimal number. Blanks around it do not count. */
+export function parseDecimal(text: string): Decimal | undefined {
+  const [, sign, whole = '', fraction = '', exponent = '0'] = DECIMAL.exec(text) ?? []
+  if (sign === undefined) return undefined
+  const digits = (whole + fraction).replace(/^0+/, '')
+  if (digits === '') return { sign: 0, digits, exponent: 0 }
+  return {
+    sign: sign === '-' ? -1 : 1,
+    digits,
+    exponent: Number(exponent) + digits.length - fraction.length,
+  }
+}
+
+/** Negative if `a` is less, and 0 if they are equal. Unlike doubles, it tells long ids apart. */
+export function compareDecimals(a: Decimal, b: Decimal): number {
+  if (a.sign !== b.sign) return a.sign - b.sign
+  if (a.exponent !== b.exponent) return a.sign * (a.exponent - b.exponent)
+  const x = a.digits.padEnd(b.digits.length, '0')
+  const y = b.digits.padEnd(a.digits.length, '0')
+  return x === y ? 0 : x < y ? -a.sign : a.sign
+}
