@@ -16,7 +16,9 @@ offset are removed.
 
 The limits come from the topic's configs in the metadata log, and --config overrides them. At least one of \
 cleanup.policy, retention.ms and retention.bytes must be known. Kafka's default of seven days is not assumed, \
-because it could delete data that you meant to keep.
+because it could delete data that you meant to keep. Without a cleanup.policy, the command spares the topics in \
+cleaner-offset-checkpoint and the internal topics of Kafka, Connect, Streams and the schema registry; \
+--config cleanup.policy=delete overrides that.
 
 The removed segments are backed up in kafkats-cut-TIME inside the partition directory. No disk space is freed until \
 you delete that backup, unless you give --no-backup. In a log directory, the command updates \

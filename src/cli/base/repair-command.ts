@@ -55,7 +55,7 @@ interface PartitionRepair<R> {
   /** Throws if the command does not work on the partition, before anything is printed. */
   readonly refuse?: (target: RepairTarget, options: RepairOptions) => void
   /** The settings that decide, of those that are known. */
-  readonly settings?: (known: RepairOptions['config']) => RepairOptions['config']
+  readonly settings?: (target: RepairTarget, options: RepairOptions) => RepairOptions['config']
   readonly repair: (target: RepairTarget, options: RepairOptions) => R
   /** Whether records go, so that the command asks first; by default if a log gets shorter or starts later. */
   readonly removesRecords?: (plan: R) => boolean
@@ -91,7 +91,7 @@ export abstract class PartitionRepairCommand<R extends RepairResult> extends Rep
     const config = { ...topicSettings(given.fs)(target.dir), ...given.config }
     const options = { ...given, config }
     refuse?.(target, options)
-    if (settings !== undefined) this.#printSettings(settings(config), config)
+    if (settings !== undefined) this.#printSettings(settings(target, options), config)
     if (!options.dryRun && options.acceptLoss !== true) {
       const plan = repair(target, { ...options, dryRun: true })
       const isAgreed =

@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { InvalidArgumentError } from '../../errors.ts'
 import {
   type ConfigProperties,
@@ -10,12 +10,16 @@ import {
   logFileName,
   type LogSegment,
   parseLogConfig,
+  parsePartitionFolder,
 } from '../../storage/index.ts'
 import { newestRecord, timestampText } from '../scan/segment-age.ts'
 import type { RepairFinding, RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
 import { restoreHighWatermark, withWriter, writeCheckpointedOffset } from './writer-pass.ts'
 import { refuseTiered } from './tiered.ts'
+import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import type { Compaction } from '../../internal-topics/placement/compaction.ts'
+import { targetCompaction } from './compacted.ts'
 
 const LIMITS = ['cleanup.policy', 'retention.ms', 'retention.bytes'] as const
 
@@ -31,7 +35,8 @@ export interface RetentionPass extends RepairResult {
  *
  * Throws InvalidArgumentError if none of them is known, InvalidConfigError if one is wrong.
  */
-export function retentionSettings(config: ConfigProperties): ConfigProperties {
+export function retentionSettings(target: RepairTarget, options: RepairOptions): ConfigProperties {
+  const { config } = options
   if (LIMITS.every((name) => config[name] === undefined)) {
     throw new InvalidArgumentError(
       "the topic's retention is not known, so nothing may be deleted",
@@ -41,12 +46,20 @@ export function retentionSettings(config: ConfigProperties): ConfigProperties {
     )
   }
   const settings = {
-    'cleanup.policy': config['cleanup.policy'] ?? 'delete',
+    'cleanup.policy': config['cleanup.policy'] ?? protectionOf(target, options)?.policy ?? 'delete',
     'retention.ms': config['retention.ms'] ?? '-1',
     'retention.bytes': config['retention.bytes'] ?? '-1',
   }
   parseLogConfig({ ...config, ...settings })
   return settings
+}
+
+/** Why the limits do not apply. Kafka's other internal topics are not compacted, but a broker needs their old records just as much. */
+function protectionOf(target: RepairTarget, options: RepairOptions): Compaction | undefined {
+  const { topic = '' } = parsePartitionFolder(basename(target.dir)) ?? {}
+  const isState = isKafkasOwn(topic) && options.config['cleanup.policy'] === undefined
+  const state = { policy: 'compact', reason: 'Kafka keeps its own state in it' }
+  return targetCompaction(target, options) ?? (isState ? state : undefined)
 }
 
 /** Throws InvalidArgumentError for a partition with tiered storage. */
@@ -59,7 +72,17 @@ export function refuseTieredRetention(target: RepairTarget, options: RepairOptio
 /** One retention pass: removes the segments that are wholly below the log start, too old, or too many. */
 export function retainPartition(target: RepairTarget, options: RepairOptions): RetentionPass {
   refuseTieredRetention(target, options)
-  const settings = retentionSettings(options.config)
+  const settings = retentionSettings(target, options)
+  const reason = protectionOf(target, options)?.reason
+  const spared =
+    reason === undefined
+      ? []
+      : [
+          {
+            file: target.shown,
+            message: `the topic is treated as compacted, because ${reason}, so the limits do not apply; --config cleanup.policy=delete applies them`,
+          },
+        ]
   const config = { ...options.config, ...settings }
   let segmentsRemoved = 0
   const retain = (fs: FileSystem): RepairOutcome =>
@@ -79,6 +102,7 @@ export function retainPartition(target: RepairTarget, options: RepairOptions): R
         logStartOffset: log.logStartOffset,
         loaded,
         findings: [
+          ...spared,
           ...removed
             .filter(({ baseOffset }) => !left.has(baseOffset))
             .map(({ finding }) => finding),
@@ -100,7 +124,7 @@ interface Reason {
 /** For each segment the record that keeps it. The first one that stays keeps all later ones. */
 function reasonsToStay(target: RepairTarget, log: Log, now: bigint): readonly Reason[] {
   const { retentionMs } = log.config
-  if (retentionMs < 0n) return []
+  if (retentionMs < 0n || !log.config.delete) return []
   return log.segments
     .filter(({ largestTimestamp, size }) => size > 0 && now - largestTimestamp <= retentionMs)
     .map((segment) => {

@@ -46,6 +46,7 @@ import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { remoteOffsetsOf, tieringOf } from '../../internal-topics/placement/tiering.ts'
 import { remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
 import { expiryText, expiryTimeOf } from '../loading/expiry.ts'
+import { compactionOf } from '../../internal-topics/placement/compaction.ts'
 
 const CLEAN_SHUTDOWN_NAME = '.kafka_cleanshutdown'
 /** The directories of a log directory that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */
@@ -308,14 +309,12 @@ export class RootFiles implements PlacedRoot {
   /** Only compaction takes offsets from the middle of a log. */
   #checkGap({ partition, gap }: PartitionReport): void {
     const { topic = '' } = parsePartitionFolder(partition) ?? {}
+    // The cleaner has left its gaps even if the topic is not compacted any more.
     if (gap === undefined || this.#cleaned.has(checkpointName(partition))) return
     const configs = this.#node.configsOf(topic)
     if (configs === undefined) return
-    const policies = [
-      configs.get('cleanup.policy'),
-      this.#node.clusterConfigs.get('log.cleanup.policy'),
-    ]
-    if (policies.some((policy) => policy?.includes('compact') === true)) return
+    const { clusterConfigs } = this.#node
+    if (compactionOf(topic, { configs, clusterConfigs, wasCleaned: false }) !== undefined) return
     const { first, last } = gap
     const offsets = first === last ? `offset ${first}` : `offsets ${first} to ${last}`
     this.#reporter.report(

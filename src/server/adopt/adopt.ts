@@ -3,16 +3,11 @@ import { basename, dirname, join } from 'node:path'
 import { randomUuid } from '../../bytes/uuid.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { rightFolderName } from '../../internal-topics/folder-name.ts'
-import type {
-  ConfigValues,
-  MetadataChange,
-  MetadataImage,
-} from '../../internal-topics/metadata/image.ts'
+import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { readMetadataImage } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { levelOfRelease } from '../../internal-topics/metadata/releases.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
-  CLEANER_OFFSET_CHECKPOINT_NAME,
   type ConfigProperties,
   diskFileSystem,
   isLivePartitionFolder,
@@ -34,6 +29,7 @@ import { type OnRefused, tryLogs } from './trial.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { ensureWholeNode } from '../start/whole-node.ts'
+import { compactionOf } from '../../internal-topics/placement/compaction.ts'
 
 export interface AdoptOptions {
   /** Settings of all adopted topics, before what is known of them. */
@@ -95,7 +91,7 @@ interface PlannedTopic extends AdoptedTopic {
  * one of the partitions; nothing is changed
  */
 export function adopt(dirs: readonly string[], root: string, options: AdoptOptions = {}): Adoption {
-  const { config = {}, link = false, releaseVersion } = options
+  const { link = false, releaseVersion } = options
   const level = releaseVersion === undefined ? undefined : levelOfRelease(releaseVersion)
   const named = sourcesOf(dirs, options.onNote)
   if (named.length === 0) throw new InvalidArgumentError('there is no partition to adopt')
@@ -103,7 +99,7 @@ export function adopt(dirs: readonly string[], root: string, options: AdoptOptio
   planMetadata(root, { level })
   const image = readMetadataImage(root)
   for (const source of named) ensureOwnTopic(source, root, image)
-  const planned = planTopics(named, image, config)
+  const planned = planTopics(named, image, options)
   ensureRoom(root, image !== undefined, named)
   const configs = new Map(planned.map((each) => [each.topic, each.config]))
   const configOf = (topic: string): ConfigProperties =>
@@ -210,7 +206,7 @@ function adoptedPartition(
 function planTopics(
   sources: readonly Source[],
   image: MetadataImage | undefined,
-  config: ConfigProperties,
+  options: AdoptOptions,
 ): PlannedTopic[] {
   const byTopic = new Map<string, Source[]>()
   for (const source of sources) {
@@ -238,7 +234,7 @@ function planTopics(
       existed: existing !== undefined,
       config:
         existing === undefined
-          ? configOf(topic, of, known?.topicConfigs.get(topic), config)
+          ? configOf(topic, of, known, options)
           : Object.fromEntries(image?.topicConfigs.get(topic) ?? []),
       hadUnknownConfig: existing === undefined && known === undefined,
       sources: of,
@@ -263,22 +259,29 @@ function partitionsBefore(topic: string, sources: readonly Source[]): number {
 
 const TIERING = /^(remote|local\.retention)\./
 
-/** Without the metadata of the topic, its compaction shows in the cleaner's checkpoint. */
+/** @param image the metadata of a source, if it has the topic */
 function configOf(
   topic: string,
   sources: readonly Source[],
-  known: ConfigValues | undefined,
-  given: ConfigProperties,
+  image: MetadataImage | undefined,
+  { config: given = {}, onNote }: AdoptOptions,
 ): Record<string, string> {
-  const wasCleaned = sources.some(
-    ({ name, from }) => from.checkpoints.get(CLEANER_OFFSET_CHECKPOINT_NAME)?.has(name) === true,
-  )
+  const known = image?.topicConfigs.get(topic)
+  const compaction = compactionOf(topic, {
+    configs: image && (known ?? new Map()),
+    clusterConfigs: image?.brokerConfigs.get(''),
+    wasCleaned: sources.some(({ from }) => from.cleaned.has(topic)),
+  })
+  if (compaction?.isGuess === true && given['cleanup.policy'] === undefined) {
+    onNote?.(
+      `${topic} was probably compacted, because ${compaction.reason}; it keeps all records until you set cleanup.policy=compact for it`,
+    )
+  }
+  const careful = known === undefined || compaction !== undefined ? carefulConfig(compaction) : []
   // The copy has the local segments only, and no remote storage.
-  const local = [...(known ?? carefulConfig(topic, wasCleaned))].filter(
-    ([name]) => !TIERING.test(name),
-  )
+  const local = [...(known ?? []), ...careful].filter(([name]) => !TIERING.test(name))
   const config = Object.fromEntries(local)
-  if (config['cleanup.policy'] !== 'compact') {
+  if ([config, { ...config, ...given }].some((each) => each['cleanup.policy'] !== 'compact')) {
     config['retention.ms'] = '-1'
     if (config['retention.bytes'] !== undefined) config['retention.bytes'] = '-1'
   }

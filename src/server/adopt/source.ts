@@ -21,6 +21,7 @@ import {
 } from '../../storage/index.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
+import { cleanedTopics } from '../../internal-topics/placement/compaction.ts'
 
 /** The checkpoints of a log directory that name partitions. */
 export const CHECKPOINTS = [
@@ -47,6 +48,8 @@ export interface SourceRoot {
   /** Undefined without a metadata log, as in ZooKeeper's time, or if it is damaged. */
   readonly image: MetadataImage | undefined
   readonly checkpoints: ReadonlyMap<string, ReadonlyMap<string, bigint>>
+  /** The topics in the cleaner's checkpoint. */
+  readonly cleaned: ReadonlySet<string>
   /** How many partitions of each topic it holds. */
   readonly partitionCounts: ReadonlyMap<string, number>
 }
@@ -97,7 +100,9 @@ export function sourcesOf(
     roots.set(root, around)
     // The checkpoints under its name are those of a later topic, and a broker that stops does not close such a log.
     const from =
-      folder.suffix === undefined ? around : { ...around, checkpoints: new Map(), wasClosed: false }
+      folder.suffix === undefined
+        ? around
+        : { ...around, checkpoints: new Map(), cleaned: new Set<string>(), wasClosed: false }
     const topicId = topicIdIn(diskFileSystem, path) ?? from.image?.topics.get(topic)?.topicId
     sources.set(name, { dir: path, name, topic, partition, topicId, from })
   }
@@ -130,6 +135,9 @@ function sourceRoot(
         : readDamagedMetadata(diskFileSystem, metadataDir)?.image(randomUuid(), 1),
     checkpoints: new Map(
       CHECKPOINTS.map((name) => [name, readRootCheckpoint(diskFileSystem, root, name)]),
+    ),
+    cleaned: cleanedTopics(
+      readRootCheckpoint(diskFileSystem, root, CLEANER_OFFSET_CHECKPOINT_NAME),
     ),
     partitionCounts: partitionCountsIn(root),
   }

@@ -21,6 +21,11 @@ import { Copies, emptyImage, withTopic } from './apply-change.ts'
 import { partitionCountOf } from './coordinator-topics.ts'
 import type { ConfigValues, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import {
+  cleanedTopics,
+  type Compaction,
+  compactionOf,
+} from '../../internal-topics/placement/compaction.ts'
 
 /** Kafka: server-common/ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE */
 const PRODUCER_ID_BLOCK = 1000n
@@ -37,13 +42,10 @@ export interface FolderTopic {
   readonly configs: ConfigValues
 }
 
-/** Kafka's own topics whose records all have keys. */
-const COMPACTED_TOPICS = ['__consumer_offsets', '__transaction_state']
-
-/** Settings of a topic whose own are unknown: retention deletes nothing. The cleaner's checkpoint names topics that were compacted. */
-export function carefulConfig(topic: string, wasCleaned: boolean): ConfigValues {
-  return wasCleaned || COMPACTED_TOPICS.includes(topic)
-    ? new Map([['cleanup.policy', 'compact']])
+/** Settings of a topic whose own are unknown: retention deletes nothing, and the cleaner works only where it did before. */
+export function carefulConfig(compaction: Compaction | undefined): ConfigValues {
+  return compaction !== undefined && compaction.isGuess !== true
+    ? new Map([['cleanup.policy', compaction.policy]])
     : new Map([
         ['retention.ms', '-1'],
         ['retention.bytes', '-1'],
@@ -82,7 +84,7 @@ export function imageOfFolders(logs: LogManager, nodeId = 1): MetadataImage {
  */
 export function adoptFolders(logs: LogManager, fs: FileSystem = diskFileSystem): FolderTopics {
   const topics: FolderTopic[] = []
-  const cleaned = readRootCheckpoint(fs, logs.root, CLEANER_OFFSET_CHECKPOINT_NAME)
+  const cleaned = cleanedTopics(readRootCheckpoint(fs, logs.root, CLEANER_OFFSET_CHECKPOINT_NAME))
   for (const { name, topicId = randomUuid(), leaderEpochs, withoutId } of topicsIn(logs).values()) {
     ensureTopicName(logs.root, name, leaderEpochs.length)
     for (const dir of withoutId) {
@@ -90,8 +92,8 @@ export function adoptFolders(logs: LogManager, fs: FileSystem = diskFileSystem):
       if (fs.stat(dir)?.isSymbolicLink === true) continue
       writePartitionMetadata(fs, join(dir, PARTITION_METADATA_NAME), { version: 0, topicId })
     }
-    const wasCleaned = leaderEpochs.some((_, i) => cleaned.has(partitionFolderName(name, i)))
-    topics.push({ name, topicId, leaderEpochs, configs: carefulConfig(name, wasCleaned) })
+    const compaction = compactionOf(name, { wasCleaned: cleaned.has(name) })
+    topics.push({ name, topicId, leaderEpochs, configs: carefulConfig(compaction) })
   }
   return { topics, nextProducerId: producerIdAbove(logs) }
 }

@@ -1,0 +1,57 @@
+import { type ConfigProperties, parsePartitionFolder } from '../../storage/index.ts'
+import type { ConfigValues } from '../metadata/image.ts'
+
+/** What is known about the cleanup policy of a topic. */
+export interface CleanupFacts {
+  /** The configs that the user gave. */
+  readonly given?: ConfigProperties | undefined
+  /** Those of the topic in the metadata log; undefined if that does not have the topic. */
+  readonly configs?: ConfigValues | undefined
+  /** The dynamic configs of all brokers. */
+  readonly clusterConfigs?: ConfigValues | undefined
+  /** The cleaner's checkpoint has a partition of the topic. */
+  readonly wasCleaned: boolean
+}
+
+export interface Compaction {
+  /** The value of `cleanup.policy`, which may have `delete` too. */
+  readonly policy: string
+  /** How it is known if no config says so, as it follows "because". */
+  readonly reason?: string
+  /** Other topics have such names too. That is enough to spare the topic, but not to let the cleaner remove records. */
+  readonly isGuess?: true
+}
+
+/** The topics that Kafka and its applications create compacted, under their default or usual names. */
+const KNOWN_TOPICS: readonly (readonly [RegExp, Omit<Compaction, 'policy'>])[] = [
+  [/^__(consumer_offsets|transaction_state)$/, { reason: 'Kafka creates it so' }],
+  [/^_schemas$/, { reason: 'the schema registry creates it so' }],
+  [
+    /^_*((docker|kafka)[-_.])?connect[-_.](cluster[-_.])?(offsets?|configs?|status(es)?)$|^mm2-(offsets|configs|status|offset-syncs)\..+\.internal$|\.checkpoints\.internal$/,
+    { reason: 'Kafka Connect creates it so' },
+  ],
+  [
+    /(^|[-_.])connect[-_.](.+[-_.])?(offsets?|configs?|status(es)?)$/,
+    { reason: 'it is named like a topic of Kafka Connect', isGuess: true },
+  ],
+  [/-changelog$/, { reason: 'it is named like a changelog of Kafka Streams', isGuess: true }],
+]
+
+/** The one place that decides whether a topic is compacted. Undefined if it is not, or if nothing says so. */
+export function compactionOf(topic: string, facts: CleanupFacts): Compaction | undefined {
+  const { given, configs, clusterConfigs, wasCleaned } = facts
+  const policy =
+    given?.['cleanup.policy'] ??
+    configs?.get('cleanup.policy') ??
+    clusterConfigs?.get('log.cleanup.policy')
+  if (policy !== undefined) return /compact/i.test(policy) ? { policy } : undefined
+  // The default of a broker is in its server.properties, which no log directory has.
+  if (wasCleaned) return { policy: 'compact', reason: 'the log cleaner has worked on it' }
+  const known = configs === undefined ? KNOWN_TOPICS.find(([name]) => name.test(topic)) : undefined
+  return known && { policy: 'compact', ...known[1] }
+}
+
+/** The topics of the entries of `cleaner-offset-checkpoint`. */
+export function cleanedTopics(checkpoint: ReadonlyMap<string, bigint>): ReadonlySet<string> {
+  return new Set([...checkpoint.keys()].flatMap((name) => parsePartitionFolder(name)?.topic ?? []))
+}
