@@ -62,7 +62,7 @@ export type {
   OpenMode,
 } from './files/file-system.ts'
 export { isFolder, readWhole, replaceFile } from './files/file-operations.ts'
-export { leaveToFolderOwner } from './files/folder-owner.ts'
+export { leaveToFolderOwner } from './files/permissions.ts'
 export { alignedMemory, PAGE_BYTES } from './files/io-buffer.ts'
 export { DescriptorPool } from './files/descriptor-pool.ts'
 export {

@@ -21,6 +21,7 @@ import {
   type FileChange,
   type FileSystem,
   foreignName,
+  isOutOfSpace,
   type KafkaVersion,
   type LoadFinding,
   type LockProbe,
@@ -263,7 +264,9 @@ function act(
       `nothing was changed, because no backup could be made: ${error.message}`,
       {
         file: error.file,
-        hint: 'free some space, name another place with --backup-dir, or give --no-backup',
+        hint: isOutOfSpace(error)
+          ? 'free some space, name another place with --backup-dir, or give --no-backup'
+          : error.hint,
         cause: error.cause,
       },
     )

@@ -269,7 +269,7 @@ function configOf(
   const known = image?.topicConfigs.get(topic)
   const compaction = compactionOf(topic, {
     configs: image && (known ?? new Map()),
-    clusterConfigs: image?.brokerConfigs.get(''),
+    clusterConfigs: image?.clusterConfigs,
     wasCleaned: sources.some(({ from }) => from.cleaned.has(topic)),
   })
   if (compaction?.isGuess === true && given['cleanup.policy'] === undefined) {

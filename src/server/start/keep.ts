@@ -2,7 +2,7 @@ import { statfsSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { StorageIoError } from '../../errors.ts'
 import { wallClockMs } from '../../platform/timers.ts'
-import { diskFileSystem, keepCuts } from '../../storage/index.ts'
+import { diskFileSystem, isOutOfSpace, keepCuts } from '../../storage/index.ts'
 import type { StrayFolder } from '../topics/folders.ts'
 import type { LogLoss, LogBehindCheckpoint } from './plan.ts'
 
@@ -29,10 +29,12 @@ export function ensureRoomFor(root: string, losses: readonly LogLoss[]): void {
   if (free < needed) throw noRoom(root, `${needed} bytes are needed, ${free} are free`)
 }
 
-function noRoom(file: string, why: string, cause?: unknown): StorageIoError {
+function noRoom(file: string, why: string, failure?: StorageIoError): StorageIoError {
+  const isFull = failure === undefined || isOutOfSpace(failure)
+  const hint = isFull ? 'free some disk space, or start with --no-backup' : failure.hint
   return new StorageIoError(
     `nothing was changed, because no backup can be made of what recovery truncates: ${why}`,
-    { file, hint: 'free some disk space, or start with --no-backup', cause },
+    { file, hint, cause: failure?.cause },
   )
 }
 
@@ -55,7 +57,7 @@ export function backUpLosses(
       if (folder !== undefined) kept.set(name, folder)
     } catch (error) {
       if (!(error instanceof StorageIoError)) throw error
-      throw noRoom(error.file ?? dir, error.message, error.cause)
+      throw noRoom(error.file ?? dir, error.message, error)
     }
   }
   return kept

@@ -7,7 +7,7 @@ import { linuxCalls } from '../../platform/linux.ts'
 import { syncsDirectories } from '../../platform/system.ts'
 import type { EntryKind, FileSystem, FolderEntries, OpenFile, OpenMode } from './file-system.ts'
 import { readWhole } from './file-operations.ts'
-import { leaveToFolderOwner } from './folder-owner.ts'
+import { inheritPermissions } from './permissions.ts'
 import { writeBuffers } from './gathered-writes.ts'
 import { attempt, osErrorCode, storageIoError } from './io-errors.ts'
 import { currentMounts } from './mounts.ts'
@@ -231,11 +231,12 @@ function requireRegularFile(action: string, path: string, stats: fs.Stats): void
 
 function open(path: string, mode: OpenMode): DiskFile {
   return attempt('open', path, () => {
+    const isNew = mode === 'create-new' || (mode === 'create' && !fs.existsSync(path))
     const fd = fs.openSync(path, FLAGS[mode])
     try {
       const stats = fs.fstatSync(fd)
       requireRegularFile('open', path, stats)
-      if ((FLAGS[mode] & O_CREAT) !== 0 && stats.size === 0) leaveToFolderOwner(path)
+      if (isNew) inheritPermissions(path, 'file')
       return new DiskFile(path, fd, stats)
     } catch (error) {
       fs.closeSync(fd)
@@ -255,7 +256,7 @@ function makeDirectory(dir: string): void {
     makeDirectory(dirname(dir))
     fs.mkdirSync(dir, { recursive: true }) // another process may have been faster
   }
-  leaveToFolderOwner(dir)
+  inheritPermissions(dir, 'directory')
 }
 
 function lstat(path: string): fs.Stats | undefined {
@@ -341,7 +342,7 @@ export const unmountedDisk: FileSystem = {
       // Copying a FIFO would wait for a writer.
       requireRegularFile('copy', from, fs.lstatSync(from))
       fs.copyFileSync(from, to, fs.constants.COPYFILE_EXCL | fs.constants.COPYFILE_FICLONE)
-      leaveToFolderOwner(to)
+      inheritPermissions(to, 'file')
     })
   },
 

@@ -1,0 +1,105 @@
+/** Who may use a new file or directory. The broker often runs as another user than the operator who repairs its log. */
+import * as fs from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { isSystemError } from '../../platform/system-errors.ts'
+import { LOG_SUFFIX, parseFileName, parsePartitionFolder } from './names.ts'
+
+const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK } = fs.constants
+
+/** A file with such a name is renamed over the one without the suffix. */
+const REPLACING = /\.(?:cleaned|swap|tmp)$/
+const FILES_OF_A_LOG_DIRECTORY = ['recovery-point-offset-checkpoint', 'meta.properties']
+
+interface Permissions {
+  readonly uid: number
+  readonly gid: number
+  /** Undefined leaves it to the umask. */
+  readonly mode?: number | undefined
+}
+
+/**
+ * Gives what was just created the owner, group and mode of the file that it replaces, or else those of its neighbours in the
+ * partition or log directory. Elsewhere it is {@link leaveToFolderOwner}.
+ */
+export function inheritPermissions(path: string, kind: 'file' | 'directory'): void {
+  ifAllowed(() => {
+    const wanted = kind === 'file' ? ofFile(path) : ofDirectory(path)
+    if (wanted === undefined) leaveToFolderOwner(path)
+    else apply(path, wanted)
+  })
+}
+
+/** Gives what root has just created to the owner and group of the directory that it is in. Does nothing for other users. */
+export function leaveToFolderOwner(path: string): void {
+  if (process.getuid?.() !== 0) return
+  const { uid, gid } = fs.statSync(dirname(path))
+  if (uid !== 0) apply(path, { uid, gid })
+}
+
+function ofFile(path: string): Permissions | undefined {
+  const dir = dirname(path)
+  const replaced = REPLACING.test(path) ? fileAt(path.replace(REPLACING, '')) : undefined
+  // The directory above is the log directory of a new partition, or the partition of a backup.
+  const like = replaced ?? fileIn(dir, path) ?? fileIn(dirname(dir), path)
+  if (like === undefined) return undefined
+  const folder = fs.statSync(dir)
+  // A file of root in another user's directory was left there by mistake.
+  const { uid, gid } = like.uid === 0 && folder.uid !== 0 ? folder : like
+  return { uid, gid, mode: (like.mode & 0o777) | 0o600 }
+}
+
+function ofDirectory(path: string): Permissions | undefined {
+  const dir = dirname(path)
+  if (fileIn(dir, path) === undefined) return undefined
+  const { uid, gid, mode } = fs.statSync(dir)
+  return { uid, gid, mode: (mode & 0o2777) | 0o700 }
+}
+
+/** A checkpoint of a log directory, or a segment of a partition; undefined in any other directory. */
+function fileIn(dir: string, except: string): fs.Stats | undefined {
+  for (const name of FILES_OF_A_LOG_DIRECTORY) {
+    const found = join(dir, name) === except ? undefined : fileAt(join(dir, name))
+    if (found !== undefined) return found
+  }
+  if (parsePartitionFolder(basename(dir)) === undefined) return undefined
+  // A partition may have thousands of files, and one of the first few is a segment.
+  const entries = fs.opendirSync(dir)
+  try {
+    for (let entry = entries.readSync(); entry !== null; entry = entries.readSync()) {
+      const { name } = entry
+      if (!name.endsWith(LOG_SUFFIX) || parseFileName(name) === undefined) continue
+      if (join(dir, name) !== except) return fileAt(join(dir, name))
+    }
+    return undefined
+  } finally {
+    entries.closeSync()
+  }
+}
+
+function fileAt(path: string): fs.Stats | undefined {
+  const stats = fs.lstatSync(path, { throwIfNoEntry: false })
+  return stats?.isFile() === true ? stats : undefined
+}
+
+function apply(path: string, { uid, gid, mode }: Permissions): void {
+  // The owner of the directory can put a link in its place meanwhile, and must not get what that leads to.
+  const fd = fs.openSync(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)
+  try {
+    const own = fs.fstatSync(fd)
+    // Only root can give a file away, but everybody can choose among their groups.
+    const owner = process.getuid?.() === 0 ? uid : own.uid
+    if (owner !== own.uid || gid !== own.gid) ifAllowed(() => fs.fchownSync(fd, owner, gid))
+    if (mode !== undefined && mode !== (own.mode & 0o7777)) fs.fchmodSync(fd, mode)
+  } finally {
+    fs.closeSync(fd)
+  }
+}
+
+/** Some file systems and containers know no other owners or modes, and there the file stays as it was created. */
+function ifAllowed(change: () => void): void {
+  try {
+    change()
+  } catch (error) {
+    if (!isSystemError(error)) throw error
+  }
+}
