@@ -22,6 +22,7 @@ const SCHEMAS = join(ROOT, 'schemas')
  * release has promised for the command stays as narrow as it was.
  */
 const MODES: Readonly<Record<string, { readonly flag: string; readonly type: string }>> = {
+  erase: { flag: '--topic', type: 'readonly (EraseResult | PartitionError)[]' },
   groups: { flag: '--reset-offsets', type: 'OffsetReset' },
   metadata: { flag: '--bootstrap-server', type: 'MetadataSummary<null>' },
   topics: { flag: '--bootstrap-server', type: 'readonly ListedTopic[]' },

@@ -1,26 +1,31 @@
-import { Flags } from '@oclif/core'
-import { PartitionRepairCommand } from '../cli/base/repair-command.ts'
-import { encodingFlags, encodingsOf } from '../cli/flags/common.ts'
+import { Args, Flags } from '@oclif/core'
+import { RepairCommand } from '../cli/base/repair-command.ts'
+import { encodingFlags, encodingsOf, timeFlag } from '../cli/flags/common.ts'
 import { filterFlags, filterOf } from '../cli/flags/filter.ts'
 import { parseOffset } from '../cli/flags/parse.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import { InvalidArgumentError } from '../errors.ts'
-import {
-  erasePartition,
-  type EraseResult,
-  type OffsetRange,
-  refuseErasure,
-} from '../operations/repair/erase.ts'
+import { type EraseResult, prepareErasures } from '../operations/repair/erase.ts'
 import { erasureText } from '../render/repair/erasure.ts'
+import { clusterFlags } from '../cli/flags/cluster.ts'
+import { decoderFlags, decodingOf } from '../cli/flags/value-decoder.ts'
+import { isLossAccepted } from '../cli/question.ts'
+import { eachPartition, oneOrList, type OneOrList } from '../operations/repair/each.ts'
+import type { OffsetRange } from '../operations/repair/offset-set.ts'
+import { topicTargets } from '../operations/repair/target.ts'
+import { ensureLossAccepted } from '../storage/index.ts'
 
-export default class Erase extends PartitionRepairCommand<EraseResult> {
+export default class Erase extends RepairCommand<OneOrList<EraseResult>> {
   static override summary = 'Remove particular records, and keep all other offsets.'
   static override description = `Removes the records that match --offset and all filters, such as a message that \
 crashes its consumers, or the data of one person. Run "kafkats read" with the same filters to see the records \
-first. Aborted records and those below the log start offset are erased too, but transaction markers never are.
+first. Aborted records and those below the log start offset are erased too, but transaction markers never are. \
+DIR is a partition directory, or with --topic a log directory. All partitions are checked before the first is changed.
 
 The affected segments are rewritten as in compaction, including the active one. All other records keep their \
-offsets, and the log end, producers, transactions and leader epochs are unchanged. If no record matches, nothing is \
+offsets, and the log end, producers, leader epochs and the outcomes of transactions are unchanged. For a compacted \
+topic, the command names the keys whose older value becomes current again. \
+If no record matches, nothing is \
 changed and the exit status is 0.
 
 The old segments are backed up in kafkats-cut-TIME inside the partition directory, and "kafkats restore" puts them \
@@ -32,11 +37,25 @@ each replica needs the same command. A topic with tiered storage is refused.`
       command: '<%= config.bin %> erase data/orders-0 --offset 17 --offset 40-45 --dry-run',
     },
     {
-      description: 'Remove all records of a key for good.',
-      command: '<%= config.bin %> erase data/payments-0 --key customer-38 --no-backup',
+      description: 'Remove all records of a key from a topic for good.',
+      command: '<%= config.bin %> erase data --topic payments --key customer-38 --no-backup',
     },
   ]
+  static override strict = false
+  static override args = {
+    dir: Args.string({
+      description: 'A partition directory, or a log directory with --topic; repeatable.',
+      required: true,
+      ignoreStdin: true,
+    }),
+  }
   static override flags = {
+    topic: Flags.string({
+      summary: 'Erase from the partitions of this topic.',
+      helpValue: 'NAME',
+      helpGroup: 'TOPIC',
+    }),
+    partition: clusterFlags.partition,
     offset: Flags.string({
       summary: 'Select only records at these offsets; a range includes both ends. Repeatable.',
       helpValue: 'N[-M][,…]',
@@ -45,24 +64,50 @@ each replica needs the same command. A topic with tiered storage is refused.`
       multipleNonGreedy: true,
     }),
     ...filterFlags,
+    timestamp: timeFlag({
+      summary: 'Select only records whose timestamp is TIME or later.',
+      helpGroup: 'FILTER',
+    }),
+    'until-timestamp': timeFlag({
+      summary: 'Select only records whose timestamp is before TIME.',
+      helpGroup: 'FILTER',
+    }),
+    ...decoderFlags,
     ...encodingFlags,
     ...cutFlags,
   }
 
-  override async run(): Promise<EraseResult> {
-    const { args, flags } = await this.parse(Erase)
+  override async run(): Promise<OneOrList<EraseResult>> {
+    const { argv, flags } = await this.parse(Erase)
+    const paths = argv as string[]
     const selection = {
       offsets: (flags.offset ?? []).flatMap((text) => text.split(',')).map(parseRange),
       filter: filterOf(flags, encodingsOf(flags)),
+      startTimestamp: flags.timestamp,
+      endTimestamp: flags['until-timestamp'],
     }
-    return this.repairOne(args.dir, flags, {
-      refuse: refuseErasure,
-      // Agreeing to an erasure is not agreeing to lose the valid records that follow damage.
-      repair: (target, options) =>
-        erasePartition(target, selection, { ...options, acceptLoss: flags['accept-loss'] }),
-      removesRecords: ({ recordsErased }) => recordsErased > 0,
-      text: erasureText,
-    })
+    const targets = topicTargets(paths, flags)
+    this.noteAbsent(paths, flags)
+    // Agreeing to an erasure is not agreeing to lose the valid records that follow damage.
+    const options = { ...this.optionsOf(flags), acceptLoss: flags['accept-loss'] }
+    const reading = { decoded: await decodingOf(flags), onNote: (text: string) => this.note(text) }
+    const erasures = await prepareErasures(targets, selection, options, reading)
+    const layout = this.layoutOf(flags)
+    const asks = !isLossAccepted(flags)
+    if (!options.dryRun && (asks || erasures.length > 1)) {
+      const plans = erasures.map(({ erase }) => erase({ dryRun: true }))
+      const losses = plans.map((it) => ({ dir: it.partition, records: it.recordsRemoved ?? 0 }))
+      ensureLossAccepted(losses, options.acceptLoss)
+      const isAny = plans.some(({ recordsErased }) => recordsErased > 0)
+      if (asks && isAny && !(await this.confirms(erasureText(plans, layout))))
+        return oneOrList(paths, targets, plans)
+    }
+    const results = await this.printFailures((onFailure) =>
+      eachPartition(paths, erasures, ({ erase }) => erase(options), { onFailure }),
+    )
+    const done = [results].flat().filter((each) => 'recordsErased' in each)
+    if (done.length > 0) this.print(erasureText(done, layout))
+    return results
   }
 }
 

@@ -77,7 +77,7 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
     // What still keeps a broker from starting is said last.
     const lastNotes: string[] = []
     const onNote = (text: string): void => void lastNotes.push(text)
-    const results = await this.printRepairs(options, (observers) =>
+    const results = await this.printRepairs(options, this.layoutOf(flags), (observers) =>
       recover(paths, { onNote, command: { options, observers } }),
     )
     for (const text of lastNotes) this.note(text)

@@ -82,7 +82,7 @@ exits with 3 if something would change.`
     }
     const isRootNamed = paths.some((path) => resolvePath(path).kind === 'data-root')
     const options = { ...this.optionsOf(flags), ...topicIds, ...identity, isRootNamed }
-    const results = await this.printRepairs(options, (observers) =>
+    const results = await this.printRepairs(options, this.layoutOf(flags), (observers) =>
       repairEach(paths, options, reindexPartition, observers),
     )
     const errors = this.#rootErrors(paths, options)

@@ -36,6 +36,7 @@ several repairs, restore the newest backup first.`
   }
   static override flags = {
     'dry-run': repairFlags['dry-run'],
+    verbose: repairFlags.verbose,
     'follow-links': repairFlags['follow-links'],
     'broker-is-stopped': repairFlags['broker-is-stopped'],
   }
@@ -49,7 +50,7 @@ several repairs, restore the newest backup first.`
     }
     const options = this.optionsOf({ ...flags, 'no-backup': true })
     const result = restoreBackup(args.backup, options)
-    this.print(repairText(result, { width: this.width }))
+    this.print(repairText(result, this.layoutOf(flags)))
     return result
   }
 }

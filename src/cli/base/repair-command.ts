@@ -42,13 +42,41 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
     })
   }
 
+  protected layoutOf({ verbose }: Pick<RepairFlags, 'verbose'>): TextLength {
+    return { width: this.width, isVerbose: verbose }
+  }
+
   protected override exitStatusOf(error: unknown): ExitStatus {
     return error instanceof RepairRefusedError ? EXIT.corrupt : exitStatusFor(error)
   }
-}
 
-/** A plan and the question about it fit in a small terminal. */
-const QUESTION: TextLength = { mostLines: 6 }
+  /** Shows a plan and asks. After a no it says that nothing was changed, which is a failure. */
+  protected async confirms(plan: string): Promise<boolean> {
+    if (await agrees(`${plan}Do it?`)) return true
+    this.note('nothing was changed')
+    this.setExitStatus(EXIT.failed)
+    return false
+  }
+
+  /** Prints the errors of the partitions of a list. What is wrong with a file of their log directory is printed once. */
+  protected async printFailures<T>(
+    work: (onFailure: EachObservers['onFailure']) => Promise<T>,
+  ): Promise<T> {
+    const inRoot = new Map<string, number>()
+    const results = await work((error, target) => {
+      const file = (error instanceof KafkatsError && error.file) || ''
+      const before = inRoot.get(file) ?? 0
+      if (dirname(file) === dirname(target.dir)) inRoot.set(file, before + 1)
+      if (!this.jsonEnabled() && before === 0) this.reportError(error)
+      this.setExitStatus(this.exitStatusOf(error))
+    })
+    for (const [file, count] of inRoot) {
+      if (count > 1 && !this.jsonEnabled())
+        this.note(`${file} is in the way of ${plural(count - 1, 'other partition')}, too`)
+    }
+    return results
+  }
+}
 
 /** What a command does with one partition. */
 interface PartitionRepair<R> {
@@ -57,13 +85,11 @@ interface PartitionRepair<R> {
   /** The settings that decide, of those that are known. */
   readonly settings?: (target: RepairTarget, options: RepairOptions) => RepairOptions['config']
   readonly repair: (target: RepairTarget, options: RepairOptions) => R
-  /** Whether records go, so that the command asks first; by default if a log gets shorter or starts later. */
-  readonly removesRecords?: (plan: R) => boolean
   readonly text?: (result: R, length?: TextLength) => string
 }
 
 /**
- * `truncate`, `erase`, `compact` and `retain`: exactly one partition directory. Its topic's settings come from the metadata log of the data
+ * `truncate`, `compact` and `retain`: exactly one partition directory. Its topic's settings come from the metadata log of the data
  * root, and `--config` goes before them.
  */
 export abstract class PartitionRepairCommand<R extends RepairResult> extends RepairCommand<R> {
@@ -78,34 +104,25 @@ export abstract class PartitionRepairCommand<R extends RepairResult> extends Rep
   protected async repairOne(
     path: string,
     flags: RepairFlags,
-    {
-      refuse,
-      settings,
-      repair,
-      removesRecords = takesRecords,
-      text = repairText,
-    }: PartitionRepair<R>,
+    { refuse, settings, repair, text = repairText }: PartitionRepair<R>,
   ): Promise<R> {
     const target = repairTarget(path)
     const given = this.optionsOf(flags)
     const config = { ...topicSettings(given.fs)(target.dir), ...given.config }
     const options = { ...given, config }
+    const layout = this.layoutOf(flags)
     refuse?.(target, options)
     if (settings !== undefined) this.#printSettings(settings(target, options), config)
     if (!options.dryRun && options.acceptLoss !== true) {
       const plan = repair(target, { ...options, dryRun: true })
-      const isAgreed =
-        !removesRecords(plan) ||
-        (await agrees(`${text(plan, { ...QUESTION, width: this.width })}Do it?`))
-      if (!isAgreed && (plan.recordsRemoved ?? 0) === 0) {
-        this.note('nothing was changed')
-        this.setExitStatus(EXIT.failed)
-        return plan
-      }
-      options.acceptLoss = isAgreed
+      const shown = text(plan, layout)
+      // Without consent the repair itself refuses to lose valid records, and names them.
+      if ((plan.recordsRemoved ?? 0) > 0) options.acceptLoss = await agrees(`${shown}Do it?`)
+      else if (takesRecords(plan) && !(await this.confirms(shown))) return plan
+      else options.acceptLoss = true
     }
     const result = repair(target, options)
-    this.print(text(result, { width: this.width }))
+    this.print(text(result, layout))
     return result
   }
 
@@ -131,6 +148,7 @@ export abstract class PartitionsRepairCommand<
    */
   protected async printRepairs(
     options: RepairOptions,
+    layout: TextLength,
     repairAll: (observers: RepairObservers) => Promise<OneOrList<RepairResult>>,
   ): Promise<OneOrList<RepairResult>> {
     const question = options.backup
@@ -139,7 +157,7 @@ export abstract class PartitionsRepairCommand<
     const done: RepairResult[] = []
     const around: RepairObservers['around'] = async (repair) => {
       const result = await withConsent(options.acceptLoss, question, repair)
-      this.print(repairText(result, { width: this.width }))
+      this.print(repairText(result, layout))
       if (options.dryRun && hasWork(result)) this.setExitStatus(EXIT.corrupt)
       done.push(result)
       return result
@@ -150,25 +168,6 @@ export abstract class PartitionsRepairCommand<
     )
     if ('length' in results) {
       this.print(`\n${wrap(repairSummary(done, results.length - done.length), this.width)}\n`)
-    }
-    return results
-  }
-
-  /** Prints the errors of the partitions of a list. What is wrong with a file of their log directory is printed once. */
-  protected async printFailures<T>(
-    work: (onFailure: EachObservers['onFailure']) => Promise<T>,
-  ): Promise<T> {
-    const inRoot = new Map<string, number>()
-    const results = await work((error, target) => {
-      const file = (error instanceof KafkatsError && error.file) || ''
-      const before = inRoot.get(file) ?? 0
-      if (dirname(file) === dirname(target.dir)) inRoot.set(file, before + 1)
-      if (!this.jsonEnabled() && before === 0) this.reportError(error)
-      this.setExitStatus(this.exitStatusOf(error))
-    })
-    for (const [file, count] of inRoot) {
-      if (count > 1 && !this.jsonEnabled())
-        this.note(`${file} is in the way of ${plural(count - 1, 'other partition')}, too`)
     }
     return results
   }

@@ -17,7 +17,9 @@ export const recordArgs = {
 /** Which records, by what is in them; spread them into `flags`. */
 export const filterFlags = {
   key: Flags.string({
-    summary: 'Select only records with this key.',
+    summary: 'Select only records with this key, or with one of several; repeatable.',
+    multiple: true,
+    multipleNonGreedy: true,
     helpValue: 'TEXT',
     helpGroup: 'FILTER',
   }),
@@ -64,7 +66,7 @@ export const filterFlags = {
 }
 
 interface FilterFlags {
-  readonly key?: string | undefined
+  readonly key?: readonly string[] | undefined
   readonly 'key-regex'?: string | undefined
   readonly 'value-regex'?: string | undefined
   readonly header?: readonly string[] | undefined
@@ -84,7 +86,7 @@ export function filterOf(
     text === undefined ? undefined : parsePattern(text),
   )
   return RecordFilter.from({
-    key: key === undefined ? undefined : decodeText(key, encodings.key, '--key'),
+    keys: key?.map((text) => decodeText(text, encodings.key, '--key')),
     keyPattern,
     valuePattern,
     headers: header.map((text) => {

@@ -6,6 +6,9 @@ export const repairFlags = {
   config: configFlag(),
   now: nowFlag,
   'kafka-version': kafkaVersionFlag,
+  verbose: Flags.boolean({
+    summary: 'List every file that changes, with its sizes and the reason.',
+  }),
   'dry-run': Flags.boolean({
     summary: 'Print what would be done, and change nothing.',
     helpGroup: 'SAFETY',
@@ -43,6 +46,7 @@ export interface RepairFlags {
   readonly config?: readonly string[] | undefined
   readonly now?: bigint | undefined
   readonly 'kafka-version'?: string | undefined
+  readonly verbose: boolean
   readonly 'dry-run': boolean
   readonly 'backup-dir'?: string | undefined
   readonly 'no-backup': boolean

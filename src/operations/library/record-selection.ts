@@ -65,7 +65,7 @@ export function recordRequestOf(
     isolation: options.isolation,
     corrects: skipDamaged,
     filter: RecordFilter.from({
-      key: key === undefined ? undefined : Buffer.from(key),
+      keys: key === undefined ? undefined : [Buffer.from(key)],
       conditions: where === undefined ? [] : [parseCondition(where, onNote)],
       headers: [],
       transactional: false,

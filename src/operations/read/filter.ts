@@ -12,7 +12,8 @@ export interface WantedHeader {
 
 /** What a record must have to be selected; what is absent does not matter. */
 export interface FilterOptions {
-  readonly key?: Buffer | undefined
+  /** The key is one of them. */
+  readonly keys?: readonly Buffer[] | undefined
   readonly keyPattern?: RegExp | undefined
   readonly valuePattern?: RegExp | undefined
   readonly headers: readonly WantedHeader[]
@@ -44,21 +45,21 @@ export class RecordFilter {
 
   /** Undefined if the options select all records. */
   static from(options: FilterOptions): RecordFilter | undefined {
-    const { key, keyPattern, valuePattern, producerId, headers, conditions } = options
+    const { keys, keyPattern, valuePattern, producerId, headers, conditions } = options
     const isGiven =
       options.tombstones ||
       options.transactional ||
       headers.length + conditions.length > 0 ||
-      (key ?? keyPattern ?? valuePattern ?? producerId) !== undefined
+      (keys ?? keyPattern ?? valuePattern ?? producerId) !== undefined
     return isGiven ? new RecordFilter(options) : undefined
   }
 
   /** The filter of a message; its buffers have become plain bytes on their way. */
   static of(message: FilterMessage): RecordFilter {
-    const { key, headers, conditions } = message
+    const { keys, headers, conditions } = message
     return new RecordFilter({
       ...message,
-      key: bufferOf(key),
+      keys: keys?.map((key) => Buffer.from(key)),
       headers: headers.map(({ name, value }) => ({
         name: Buffer.from(name),
         value: bufferOf(value),
@@ -76,9 +77,14 @@ export class RecordFilter {
   without(decoded: { readonly key: boolean; readonly value: boolean }): RecordFilter | undefined {
     return RecordFilter.from({
       ...this.#options,
-      ...(decoded.key && { key: undefined, keyPattern: undefined }),
+      ...(decoded.key && { keys: undefined, keyPattern: undefined }),
       ...(decoded.value && { valuePattern: undefined, conditions: [] }),
     })
+  }
+
+  /** Whether it selects only values that are JSON. */
+  get needsJson(): boolean {
+    return this.#options.conditions.length > 0
   }
 
   /** Whether a batch can hold such records, by its header. */
@@ -90,10 +96,10 @@ export class RecordFilter {
 
   /** Whether the record at a cursor can be selected: false for most records, without decoding them. */
   mayAccept(cursor: RecordCursor): boolean {
-    const { key, keyPattern, valuePattern, headers, tombstones, conditions } = this.#options
+    const { keys, keyPattern, valuePattern, headers, tombstones, conditions } = this.#options
     if (tombstones && cursor.valueLength >= 0) return false
     if (headers.length > 0 && cursor.headersCount === 0) return false
-    if (key !== undefined && !cursor.hasKey(key)) return false
+    if (keys?.some((key) => cursor.hasKey(key)) === false) return false
     if (keyPattern !== undefined && !matches(cursor.key(), keyPattern)) return false
     if (valuePattern !== undefined && !matches(cursor.value(), valuePattern)) return false
     if (conditions.length === 0) return true
@@ -103,9 +109,9 @@ export class RecordFilter {
 
   /** Whether a record is selected, if its batch is. */
   accepts(record: LogRecord): boolean {
-    const { key, keyPattern, valuePattern, headers, tombstones, conditions } = this.#options
+    const { keys, keyPattern, valuePattern, headers, tombstones, conditions } = this.#options
     if (tombstones && record.value !== null) return false
-    if (key !== undefined && record.key?.equals(key) !== true) return false
+    if (keys?.some((key) => record.key?.equals(key)) === false) return false
     if (!headers.every((header) => hasHeader(record, header))) return false
     if (keyPattern !== undefined && !matches(record.key, keyPattern)) return false
     if (valuePattern !== undefined && !matches(record.value, valuePattern)) return false

@@ -28,6 +28,8 @@ export interface SourceSelection extends Omit<Selection, 'startOffset'> {
   readonly startAt?: bigint | 'earliest' | 'latest' | undefined
   /** A search from the log start has found `startAt`, and would have taken earlier records too. */
   readonly wantsEarlier?: boolean | undefined
+  /** In a directory, the records below the log start offset are read too, as far as they are still there. */
+  readonly includesDeleted?: boolean | undefined
 }
 
 /** A partition whose records can be read, in a directory or on a cluster. */
@@ -75,8 +77,19 @@ export function sourcesOf(
   only: TopicChoice = {},
   threads?: SearchThreads,
 ): RecordSource[] {
-  const { topic, partition } = only
-  const found = paths.flatMap((path) => sourcesOfPath(path, threads))
+  return chosenPartitions(
+    paths.flatMap((path) => sourcesOfPath(path, threads)),
+    only,
+    paths,
+  )
+}
+
+/** Those of the partitions of `paths` that are chosen. Throws InvalidArgumentError for a topic or a partition that is not among them. */
+export function chosenPartitions<P extends PartitionName>(
+  found: P[],
+  { topic, partition }: TopicChoice,
+  paths: readonly string[],
+): P[] {
   if (topic === undefined) return found
   const ofTopic = found.filter((source) => source.topic === topic)
   if (ofTopic.length === 0) {
@@ -125,10 +138,10 @@ function sourcesOfPath(path: string, threads?: SearchThreads): RecordSource[] {
 }
 
 /** @param segment base offset of the one segment to read */
-function folderSource(
+export function folderSource(
   partition: PartitionPath,
-  segment: bigint | undefined,
-  threads: SearchThreads | undefined,
+  segment?: bigint,
+  threads?: SearchThreads,
 ): RecordSource {
   const { dir, root } = partition
   return {
@@ -162,12 +175,12 @@ interface SourceFolder {
  */
 function openFolder(
   { partition, segment, threads }: SourceFolder,
-  { startAt, wantsEarlier, ...selection }: SourceSelection,
+  { startAt, wantsEarlier, includesDeleted, ...selection }: SourceSelection,
   continueAt?: bigint,
 ): OpenedPass {
   const state = rootStateOf(partition)
   const reader = new RecordReader(partition.dir, {
-    logStartOffset: state?.logStartOffset,
+    logStartOffset: includesDeleted === true ? undefined : state?.logStartOffset,
     highWatermark: state?.highWatermark,
     segment,
     corrects: selection.corrects === true && selection.follow !== true,

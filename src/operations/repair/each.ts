@@ -47,10 +47,10 @@ export function repairEach<O extends RepairOptions>(
 }
 
 /** Does some work on each partition. In a list, a failing one does not stop the others. */
-export async function eachPartition<R>(
+export async function eachPartition<T extends RepairTarget, R>(
   paths: readonly string[],
-  targets: readonly RepairTarget[],
-  work: (target: RepairTarget) => R | Promise<R>,
+  targets: readonly T[],
+  work: (target: T) => R | Promise<R>,
   { signal, between, onFailure }: EachObservers,
 ): Promise<OneOrList<R>> {
   const results: (R | PartitionError)[] = []
@@ -69,6 +69,15 @@ export async function eachPartition<R>(
   }
   await between?.(targets, results.length)
   return only === undefined || isList(paths, targets) ? results : only
+}
+
+/** The results of all targets, in the form that the paths ask for. */
+export function oneOrList<R>(
+  paths: readonly string[],
+  targets: readonly RepairTarget[],
+  results: readonly R[],
+): OneOrList<R> {
+  return isList(paths, targets) ? results : (results[0] ?? results)
 }
 
 /** Whether a list of partitions was named: several paths, or a log directory, however many partitions it holds. */

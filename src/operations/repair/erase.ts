@@ -1,36 +1,32 @@
-import { basename, join } from 'node:path'
+import { basename } from 'node:path'
 import { InvalidArgumentError } from '../../errors.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
-import { namesText } from '../../internal-topics/placement/notes.ts'
-import {
-  BACKUP_FOLDER_PREFIX,
-  type Erasure,
-  type FileSystem,
-  LOG_SUFFIX,
-  parseFileName,
-  parseLogConfig,
-  parsePartitionFolder,
-} from '../../storage/index.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
-import type { RecordFilter } from '../read/filter.ts'
+import { type Erasure, type FileSystem, segmentBases, SwapView } from '../../storage/index.ts'
 import { knownEpochs } from '../scan/header-check.ts'
 import { CleanedTally } from './cleaned-tally.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { type RepairOptions, type RepairOutcome, runRepair } from './run.ts'
 import { refuseTiered } from './tiered.ts'
 import { withWriter } from './writer-pass.ts'
-
-/** Both ends are included. */
-export interface OffsetRange {
-  readonly firstOffset: bigint
-  readonly lastOffset: bigint
-}
-
-/** The records to erase: those that lie in one of the ranges, if there are any, and pass the filter, if there is one. */
-export interface EraseSelection {
-  readonly offsets: readonly OffsetRange[]
-  readonly filter: RecordFilter | undefined
-}
+import { folderSource, type RecordSource } from '../read/record-source.ts'
+import { targetCompaction } from './compacted.ts'
+import {
+  emptyBatchNotes,
+  leftovers,
+  oldCopies,
+  remainingCopies,
+  revivedKeyNotes,
+} from './erase-notes.ts'
+import {
+  type EraseSelection,
+  findMatches,
+  type Matches,
+  requireSelection,
+  revivedKeys,
+} from './erase-search.ts'
+import { type OffsetRange, OffsetSet } from './offset-set.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
+import { topicSettings } from '../locate/topic-settings.ts'
 
 export interface EraseResult extends RepairResult {
   readonly recordsErased: number
@@ -38,6 +34,8 @@ export interface EraseResult extends RepairResult {
   readonly erasedOffsets: readonly OffsetRange[]
   /** How many runs follow those. */
   readonly moreRanges: number
+  /** Nothing matched a condition, because no value is JSON. */
+  readonly isUnparsed?: true
   /** Where the records may still be, and what follows from their absence, one sentence each. */
   readonly notes: readonly string[]
 }
@@ -48,7 +46,7 @@ export const MAX_LISTED_RANGES = 1000
 const NEVER_MS = 2n ** 62n
 
 /** Throws InvalidArgumentError for a partition from which no record may be erased. */
-export function refuseErasure(target: RepairTarget, options: RepairOptions): void {
+function refuseErasure(target: RepairTarget, options: RepairOptions): void {
   if (basename(target.dir) === METADATA_FOLDER) {
     throw new InvalidArgumentError(
       `${target.shown} is the metadata log, so nothing was changed: a broker needs every record of it`,
@@ -58,37 +56,91 @@ export function refuseErasure(target: RepairTarget, options: RepairOptions): voi
   refuseTiered(target, options, 'the records may be in remote storage too, where they would stay')
 }
 
+/** What is to be erased from one partition. */
+export interface PreparedErasure extends Matches {
+  readonly revivedKeys: readonly Buffer[]
+}
+
+/** A partition whose selected records are known. */
+export interface PartitionErasure extends RepairTarget {
+  readonly erase: (options: { readonly dryRun: boolean }) => EraseResult
+}
+
+interface Reading {
+  /** Gives the sources the decoders that the filter needs. */
+  readonly decoded: (sources: readonly RecordSource[]) => readonly RecordSource[]
+  readonly onNote: (text: string) => void
+}
+
 /**
- * Removes the selected records from all segments of a partition, also aborted ones and those below the log start. All other
- * records keep their offsets. If none is selected, nothing is changed.
+ * Finds the selected records of all partitions, and changes nothing.
  *
- * Throws InvalidArgumentError for an empty selection and as {@link refuseErasure}, and CorruptBatchError for a damaged segment.
+ * Throws InvalidArgumentError for an empty selection, the metadata log and a tiered partition.
+ */
+export async function prepareErasures(
+  targets: readonly PartitionPath[],
+  selection: EraseSelection,
+  given: RepairOptions,
+  reading: Reading,
+): Promise<readonly PartitionErasure[]> {
+  requireSelection(selection)
+  const settingsOf = topicSettings(given.fs)
+  const erasures: PartitionErasure[] = []
+  for (const target of targets) {
+    const options = { ...given, config: { ...settingsOf(target.dir), ...given.config } }
+    refuseErasure(target, options)
+    const prepared = await prepare(target, selection, options, reading)
+    erasures.push({
+      ...target,
+      erase: ({ dryRun }) => erasePartition(target, prepared, { ...options, dryRun }),
+    })
+  }
+  return erasures
+}
+
+async function prepare(
+  target: PartitionPath,
+  selection: EraseSelection,
+  options: RepairOptions,
+  reading: Reading,
+): Promise<PreparedErasure> {
+  const nothing = { offsets: new OffsetSet(), damage: [], isUnparsed: false, revivedKeys: [] }
+  if (segmentBases(SwapView.over(options.fs, target.dir), target.dir).length === 0) return nothing
+  const source = folderSource(target)
+  const [searched = source] = reading.decoded([source])
+  const matches = await findMatches(searched, selection, reading.onNote)
+  const mayRevive = matches.offsets.runCount > 0 && targetCompaction(target, options) !== undefined
+  return { ...matches, revivedKeys: mayRevive ? await revivedKeys(source, matches.offsets) : [] }
+}
+
+/**
+ * Removes records from all segments of a partition. All other records keep their offsets. If there is none, nothing is changed.
+ *
+ * Throws CorruptBatchError for a damaged segment.
  */
 export function erasePartition(
   target: RepairTarget,
-  selection: EraseSelection,
+  prepared: PreparedErasure,
   options: RepairOptions,
 ): EraseResult {
-  if (selection.offsets.length === 0 && selection.filter === undefined) {
-    throw new InvalidArgumentError('nothing was changed, because no records are selected', {
-      hint: 'select them with --offset, --key, --header or --where',
-    })
-  }
-  refuseErasure(target, options)
-  const erased = new ErasedOffsets()
+  const erased = new CountedErasure(prepared.offsets)
   const epochs = knownEpochs(options.fs, target.dir)
   const copies = oldCopies(options.fs, target)
-  const erase = (fs: FileSystem, tally: ErasedOffsets): RepairOutcome =>
+  const erase = (fs: FileSystem, erasure: Erasure): RepairOutcome =>
     withWriter(
       fs,
       target,
       options,
       ({ log }) => {
         const { logStartOffset, logEndOffset, loadFindings: loaded } = log
+        const unsearched = prepared.damage.find(
+          (error) => !loaded.some(({ file, isLoss }) => isLoss && file === error.file),
+        )
+        if (unsearched !== undefined) throw unsearched
         // Opening the log has dropped the epoch of a leader that wrote nothing.
         const last = epochs.at(-1)
         if (last?.startOffset === logEndOffset) log.assignEpochStartOffset(last.epoch, logEndOffset)
-        log.erase(erasureOf(selection, tally))
+        log.erase(erasure)
         const state = { logStartOffset, logEndOffset, segments: log.segments.length }
         return { logStartOffset, loaded, findings: [], state }
       },
@@ -103,102 +155,52 @@ export function erasePartition(
       return erased.records > 0 ? outcome : { logStartOffset: outcome.logStartOffset, findings: [] }
     },
     concerns: () => erased.records > 0,
-    act: (fs) => erase(fs, new ErasedOffsets()),
+    act: (fs) => erase(fs, new CountedErasure(prepared.offsets)),
   })
-  const notes = erased.records > 0 ? consequences(target, options) : leftovers(options.fs, target)
+  const notes =
+    erased.records === 0
+      ? leftovers(options.fs, target)
+      : [
+          ...remainingCopies(target, options),
+          ...revivedKeyNotes(prepared.revivedKeys),
+          ...emptyBatchNotes(target, erased.emptyBatches, result.logEndOffset),
+        ]
+  const erasedOffsets = erased.offsets.ranges(MAX_LISTED_RANGES)
   return {
     ...result,
     recordsErased: erased.records,
-    erasedOffsets: erased.ranges,
-    moreRanges: erased.moreRanges,
+    erasedOffsets,
+    moreRanges: erased.offsets.runCount - erasedOffsets.length,
+    ...(prepared.isUnparsed && { isUnparsed: true }),
     notes: [...notes, ...copies],
   }
 }
 
-function erasureOf({ offsets, filter }: EraseSelection, erased: ErasedOffsets): Erasure {
-  const reaches = (first: bigint, last: bigint): boolean =>
-    offsets.length === 0 ||
-    offsets.some(({ firstOffset, lastOffset }) => firstOffset <= last && first <= lastOffset)
-  return {
-    reaches,
-    takesWhole: (batch) =>
-      filter === undefined &&
-      offsets.some((it) => it.firstOffset <= batch.baseOffset && batch.lastOffset <= it.lastOffset),
-    takes: (batch, record) =>
-      reaches(record.offset, record.offset) &&
-      (filter === undefined || (filter.acceptsHeader(batch) && filter.accepts(record))),
-    onErased: (first, last, count) => erased.add(first, last, count),
-  }
-}
-
-/** Counts erased records, and keeps the first runs of their offsets. */
-class ErasedOffsets {
-  readonly ranges: OffsetRange[] = []
+/** Selects offsets, and keeps what the log reports of them. */
+class CountedErasure implements Erasure {
+  readonly offsets = new OffsetSet()
+  readonly emptyBatches: bigint[] = []
   records = 0
-  moreRanges = 0
-  #next = -1n
+  readonly #selected: OffsetSet
 
-  add(firstOffset: bigint, lastOffset: bigint, count: number): void {
-    this.records += count
-    const before = firstOffset === this.#next
-    this.#next = lastOffset + 1n
-    if (before) {
-      const run = this.moreRanges === 0 ? this.ranges.pop() : undefined
-      if (run !== undefined) this.ranges.push({ ...run, lastOffset })
-    } else if (this.ranges.length < MAX_LISTED_RANGES) this.ranges.push({ firstOffset, lastOffset })
-    else this.moreRanges++
+  constructor(selected: OffsetSet) {
+    this.#selected = selected
   }
-}
 
-function consequences({ dir, node }: RepairTarget, { backup, config }: RepairOptions): string[] {
-  const { topic = '', partition = 0 } = parsePartitionFolder(basename(dir)) ?? {}
-  const replicas = node?.topic(topic)?.partitions.get(partition)?.replicas
-  const others = replicas?.filter((id) => id !== node?.nodeId).map(String)
-  const known =
-    others === undefined
-      ? ''
-      : others.length === 0
-        ? ' (the metadata log has no other)'
-        : ` (also on ${others.length === 1 ? 'broker' : 'brokers'} ${namesText(others)})`
-  return [
-    ...(backup
-      ? [
-          'the backup still holds the records: delete it when they must be gone, or erase with --no-backup',
-        ]
-      : []),
-    `each replica of the partition needs the same command${known}, because brokers do not replicate an erasure`,
-    ...(parseLogConfig(config).compact
-      ? [
-          'the topic is compacted: if the newest record of a key is erased, an older record of that key becomes current again',
-        ]
-      : []),
-  ]
-}
+  reaches(first: bigint, last: bigint): boolean {
+    return this.#selected.reaches(first, last)
+  }
 
-/** Segments that an interrupted command has left beside the log. A run that changes anything removes them. */
-function leftovers(fs: FileSystem, { dir, shown }: RepairTarget): string[] {
-  const names = fs
-    .list(dir)
-    .filter((name) => parseFileName(name)?.kind === 'log' && !name.endsWith(LOG_SUFFIX))
-  if (names.length === 0) return []
-  return [
-    `such records may still be in ${namesText(names)}, which "kafkats recover ${shellQuoted(shown)} --no-backup" clears away`,
-  ]
-}
+  covers(first: bigint, last: bigint): boolean {
+    return this.#selected.covers(first, last)
+  }
 
-/** Backups of earlier commands, and directories of the same partition that a broker has set aside or is moving. */
-function oldCopies(fs: FileSystem, { dir, shown, node }: RepairTarget): string[] {
-  const backups = fs.list(dir).filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
-  const beside = node === undefined ? [] : fs.list(join(dir, '..'))
-  const paths = [
-    ...backups.map((name) => join(shown, name)),
-    ...beside
-      .filter(
-        (name) =>
-          name.startsWith(`${basename(dir)}.`) && parsePartitionFolder(name)?.suffix !== undefined,
-      )
-      .map((name) => join(shown, '..', name)),
-  ]
-  if (paths.length === 0) return []
-  return [`older copies of the partition's segments were not searched: ${namesText(paths)}`]
+  onErased(first: bigint, last: bigint, count: number): void {
+    this.records += count
+    this.offsets.add(first, last)
+  }
+
+  onEmptyBatch(last: bigint): void {
+    this.emptyBatches.push(last)
+  }
 }

@@ -30,6 +30,14 @@ export interface RepairFinding {
   readonly message: string
 }
 
+/** The offsets that a log loses at its start or at its end. Both are included. */
+export interface RemovedRecords {
+  readonly firstOffset: bigint
+  readonly lastOffset: bigint
+  /** Without transaction markers. Null if they were not counted, because they are damaged or fill more than a gibibyte. */
+  readonly records: number | null
+}
+
 /** The result of `recover`, `reindex` and `truncate` for one partition. */
 export interface RepairResult {
   /** The directory, as it was given. */
@@ -49,6 +57,8 @@ export interface RepairResult {
    * other commands than `recover`.
    */
   readonly uncheckedBelow?: bigint
+  /** What `truncate` or `retain` took from consumers; absent if nothing. */
+  readonly removed?: RemovedRecords
   readonly filesChanged: readonly ChangedFile[]
   /** The directory that keeps what was removed; null if nothing was removed, or nothing was to be kept. */
   readonly backup: string | null

@@ -100,6 +100,7 @@ export function retainPartition(target: RepairTarget, options: RepairOptions): R
       }
       return {
         logStartOffset: log.logStartOffset,
+        logStartOffsetBefore: before,
         loaded,
         findings: [
           ...spared,

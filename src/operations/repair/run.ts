@@ -49,6 +49,7 @@ import {
 } from './result.ts'
 import type { RoutineContext } from './routine.ts'
 import { hasRemoteOffsets } from './tiered.ts'
+import { removedRecords } from './removed-records.ts'
 
 /** Of the files of a log directory with an offset for each partition. */
 const CHECKPOINT_SUFFIX = '-checkpoint'
@@ -96,6 +97,8 @@ export function onDisk(
 /** What the work reports when it is done. */
 export interface RepairOutcome {
   readonly logStartOffset: bigint
+  /** Given by work that shortens the log, so that the result says which records go. */
+  readonly logStartOffsetBefore?: bigint
   /** What opening the log for writing found; absent if no log may change. */
   readonly loaded?: readonly LoadFinding[]
   /** What the work itself found. */
@@ -144,6 +147,7 @@ export function runRepair(
   const {
     loaded,
     logStartOffset,
+    logStartOffsetBefore,
     isWanted,
     isStillDamaged,
     findings: found,
@@ -173,6 +177,16 @@ export function runRepair(
       logStartOffset,
       isTiered: hasRemoteOffsets(target, options),
     })
+  const logEndOffsetBefore = before ?? after.logStartOffset
+  const removed =
+    logStartOffsetBefore === undefined
+      ? undefined
+      : removedRecords(
+          fs,
+          target.dir,
+          { logStartOffset: logStartOffsetBefore, logEndOffset: logEndOffsetBefore },
+          after,
+        )
   const context = { before: fs, after: overlay, ...after, now: options.now }
   const filesChanged = changes.map((change) => ({
     ...changedFile(target, change),
@@ -187,11 +201,12 @@ export function runRepair(
   return {
     partition: target.shown,
     logStartOffset: after.logStartOffset,
-    logEndOffsetBefore: before ?? after.logStartOffset,
+    logEndOffsetBefore,
     logEndOffset: after.logEndOffset,
     segments: after.segments,
     bytesRemoved: logBytesRemoved(changes),
     ...(recordsRemoved !== undefined && { recordsRemoved }),
+    ...(removed !== undefined && { removed }),
     filesChanged,
     backup: backup ?? null,
     findings,

@@ -10,7 +10,14 @@ import {
 } from '../../storage/index.ts'
 import type { RepairOptions } from './run.ts'
 import type { RepairTarget } from './result.ts'
-import { needLog, resolvePath, type FilePath, type PartitionPath } from '../locate/resolve-path.ts'
+import {
+  currentPartitions,
+  type FilePath,
+  needLog,
+  type PartitionPath,
+  resolvePath,
+} from '../locate/resolve-path.ts'
+import { chosenPartitions, type TopicChoice } from '../read/record-source.ts'
 
 /**
  * The partition directories that a path names: itself, or all in a log directory but those that a broker is about to remove. One that
@@ -21,7 +28,7 @@ import { needLog, resolvePath, type FilePath, type PartitionPath } from '../loca
 export function repairTargets(
   path: string,
   fs: FileSystem = diskFileSystem,
-): readonly RepairTarget[] {
+): readonly PartitionPath[] {
   const found = resolvePath(path, fs)
   if (found.kind !== 'data-root') return [partitionOf(fs, path, found)]
   return found.partitions.filter(
@@ -43,6 +50,31 @@ export function repairTarget(path: string, fs: FileSystem = diskFileSystem): Rep
 }
 
 /**
+ * The named partition directories, and those of one topic in the named log directories, each once.
+ *
+ * Throws InvalidArgumentError for a log directory without a topic, and as {@link repairTargets}.
+ */
+export function topicTargets(
+  paths: readonly string[],
+  only: TopicChoice,
+): readonly PartitionPath[] {
+  const all = paths.flatMap((path) => {
+    const found = resolvePath(path)
+    if (found.kind !== 'data-root') return partitionOf(diskFileSystem, path, found)
+    if (only.topic !== undefined)
+      return currentPartitions(found).filter((each) => canRepair(diskFileSystem, each))
+    throw new InvalidArgumentError(
+      `${path} is a log directory; this command works on one topic of it`,
+      {
+        file: path,
+        hint: 'name the topic with --topic, or name partition directories',
+      },
+    )
+  })
+  return chosenPartitions([...new Map(all.map((each) => [each.dir, each])).values()], only, paths)
+}
+
+/**
  * Throws PartitionLockedError if a broker runs in a log directory of the partitions, once and before anything is done, instead
  * of once for each of them.
  */
@@ -58,7 +90,7 @@ export function refuseRunningBrokers(
   }
 }
 
-function partitionOf(fs: FileSystem, path: string, found: PartitionPath | FilePath): RepairTarget {
+function partitionOf(fs: FileSystem, path: string, found: PartitionPath | FilePath): PartitionPath {
   if (found.kind === 'partition') return canRepair(fs, found) ? found : needLog(found)
   throw new InvalidArgumentError(`${path} is a file; this command works on a whole partition`, {
     file: path,

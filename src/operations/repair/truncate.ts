@@ -50,7 +50,7 @@ export function truncatePartition(
     const config = movesStart ? { ...options.config, ...NO_RETENTION } : options.config
     return withWriter(fs, target, { ...options, config }, (writer) => {
       const { log } = writer
-      const { loadFindings: loaded, logEndOffset } = log
+      const { loadFindings: loaded, logStartOffset: logStartOffsetBefore, logEndOffset } = log
       const openBefore = log.producerState.ongoingTransactions()
       const notes = movesStart
         ? moveStart(fs, log, target, goal.offset, writer.root)
@@ -65,7 +65,13 @@ export function truncatePartition(
         notes.push(...remoteConsequences(target, log, tiering, logEndOffset))
       if (writer.root !== undefined) adjustCheckpoints(fs, writer.root, log, tiering !== undefined)
       const isWanted = !movesStart && isBelow(goal, log, logEndOffset)
-      return { logStartOffset: log.logStartOffset, loaded, findings: notes, isWanted }
+      return {
+        logStartOffset: log.logStartOffset,
+        logStartOffsetBefore,
+        loaded,
+        findings: notes,
+        isWanted,
+      }
     })
   }
   return runRepair(target, options, { command: 'truncate', plan: truncate, act: truncate })

@@ -65,8 +65,8 @@ export class ProducerReplay {
   readonly #producers = new Map<bigint, Producer>()
   /** By producer, as long as its newest batch is a marker. */
   readonly #older = new Map<bigint, OlderState>()
-  /** Producers whose newest batch lost records to compaction. */
-  readonly #loweredTimestamps = new Set<bigint>()
+  /** Producers whose newest batch lost records to compaction or to `erase`. */
+  readonly #lostRecords = new Map<bigint, 'some' | 'all'>()
   /** First offsets of open transactions by producer, oldest first. */
   readonly #open = new Map<bigint, bigint>()
   readonly #history = new TransactionHistory()
@@ -212,8 +212,8 @@ export class ProducerReplay {
     producer.timestamp = batch.maxTimestamp
     // Compaction lowers the largest timestamp of a batch that loses records; older snapshots keep the first one.
     const isCompacted = batch.count !== Number(lastOffset - baseOffset) + 1
-    if (isCompacted) this.#loweredTimestamps.add(batch.producerId)
-    else this.#loweredTimestamps.delete(batch.producerId)
+    if (isCompacted) this.#lostRecords.set(batch.producerId, batch.count === 0 ? 'all' : 'some')
+    else this.#lostRecords.delete(batch.producerId)
     if (batch.isTransactional) this.#history.batch(batch.producerId, baseOffset)
     if (batch.isTransactional && open < 0n) {
       producer.currentTxnFirstOffset = baseOffset
@@ -388,10 +388,9 @@ export class ProducerReplay {
       : comparableFields(producer, entry, this.#gapEnd)
     const different = fields.filter((field) => {
       if (field !== 'timestamp') return producer[field] !== entry[field]
-      const mayBeNewer = this.#loweredTimestamps.has(entry.producerId)
-      return mayBeNewer
-        ? entry.timestamp < producer.timestamp
-        : entry.timestamp !== producer.timestamp
+      const loss = this.#lostRecords.get(entry.producerId)
+      if (loss === 'some') return entry.timestamp < producer.timestamp
+      return loss === undefined && entry.timestamp !== producer.timestamp
     })
     if (different.length === 0) return undefined
     return different

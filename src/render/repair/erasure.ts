@@ -2,18 +2,30 @@ import type { EraseResult } from '../../operations/repair/erase.ts'
 import { formatCount, plural, sentence } from '../format.ts'
 import { wrap } from '../wrap.ts'
 import { repairText, type TextLength } from './result.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
 
 const MAX_SHOWN_RANGES = 20
 
-/** Which records go, what changes on the disk, and where the records may still be. */
-export function erasureText(result: EraseResult, length: TextLength = {}): string {
+/** Which records go from each partition, and where they may still be. A note that several partitions have is printed once. */
+export function erasureText(results: readonly EraseResult[], length: TextLength = {}): string {
   const { width = 80 } = length
-  const notes = result.notes.map((note) => `${wrap(sentence(note), width)}\n`).join('')
-  if (result.recordsErased === 0) {
-    const text = `No record of ${result.partition} matches, so nothing was changed.`
-    return `${wrap(text, width)}\n${notes}`
-  }
-  return `${wrap(erasedText(result), width)}\n\n${repairText(result, length)}\n${notes}`
+  const line = (text: string): string => `${wrap(text, width)}\n`
+  const changed = results.filter(({ recordsErased }) => recordsErased > 0)
+  const unparsed = results.filter(({ isUnparsed }) => isUnparsed)
+  const unmatched = results.filter((each) => each.recordsErased === 0 && !each.isUnparsed)
+  const names = (some: readonly EraseResult[]): string =>
+    namesText(some.map(({ partition }) => partition))
+  const unchanged = `so nothing was changed${changed.length > 0 ? ' there' : ''}`
+  return [
+    ...changed.map((each) => `${line(erasedText(each))}${repairText(each, length)}\n`),
+    unmatched.length === 0 ? '' : line(`No record of ${names(unmatched)} matches, ${unchanged}.`),
+    unparsed.length === 0
+      ? ''
+      : line(
+          `--where could not be tried on ${names(unparsed)}, because no value is JSON, ${unchanged}. For Avro or Protobuf, give --value-decoder and the schema, as for "kafkats read".`,
+        ),
+    ...[...new Set(results.flatMap(({ notes }) => notes))].map((note) => line(sentence(note))),
+  ].join('')
 }
 
 function erasedText({ recordsErased, erasedOffsets, moreRanges, dryRun }: EraseResult): string {

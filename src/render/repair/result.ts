@@ -2,13 +2,15 @@ import { basename } from 'node:path'
 import {
   type ChangedFile,
   hasWork,
+  type RemovedRecords,
   type RepairFinding,
   type RepairResult,
 } from '../../operations/repair/result.ts'
-import { DELETED_SUFFIX } from '../../storage/index.ts'
-import { formatCount, formatLogOffsets, plural } from '../format.ts'
+import { DELETED_SUFFIX, parseFileName } from '../../storage/index.ts'
+import { formatCount, formatLogOffsets, formatOffsets, plural } from '../format.ts'
 import { wrap } from '../wrap.ts'
 import { escapeLine } from '../../text/escape.ts'
+import { groupBy } from '../../collections/group-by.ts'
 
 const CHANGES: Readonly<Record<ChangedFile['change'], string>> = {
   created: 'new',
@@ -20,8 +22,8 @@ const CHANGES: Readonly<Record<ChangedFile['change'], string>> = {
 
 /** How long a text may be. */
 export interface TextLength {
-  /** Of findings, and of files; the others are counted. */
-  readonly mostLines?: number
+  /** Lists all files and findings. */
+  readonly isVerbose?: boolean
   /** Of a line with a reason; 80 by default. */
   readonly width?: number
 }
@@ -29,7 +31,7 @@ export interface TextLength {
 /** The result of a command that repairs, cuts or removes. */
 export function repairText(
   result: RepairResult,
-  { mostLines, width = 80 }: TextLength = {},
+  { isVerbose = false, width = 80 }: TextLength = {},
 ): string {
   const { dryRun } = result
   const findings = withDeletedTogether(result.findings, (old) => ({
@@ -41,25 +43,54 @@ export function repairText(
     sizeAfter: sumOf(old.map(({ sizeAfter }) => sizeAfter)),
   }))
   const lines = [escapeLine(headLine(result))]
-  if (findings.length > 0) {
-    const texts = findings.map((finding) => findingText(finding, width))
-    lines.push('', ...shortened(texts, mostLines))
-  }
-  if (filesChanged.length > 0) {
+  if (result.removed !== undefined) lines.push(wrap(removedText(result.removed, dryRun), width))
+  lines.push(
+    ...(isVerbose
+      ? findings.map((each) => findingText(each, width))
+      : shortFindings(findings, width)),
+  )
+  if (isVerbose && filesChanged.length > 0) {
     lines.push('', dryRun === true ? 'Files that would change:' : 'Files changed:')
-    lines.push(...shortened(fileLines(filesChanged).map(escapeLine), mostLines))
+    lines.push(...fileLines(filesChanged).map(escapeLine), '')
+  } else if (filesChanged.length > 0) {
+    const files = plural(result.filesChanged.length, 'file')
+    lines.push(
+      `${files} ${dryRun === true ? 'would change' : 'changed'}; --verbose lists the files.`,
+    )
   }
   const closing = [...closingLines(result), ...uncheckedLines(result)]
-  if (closing.length > 0) lines.push('', ...closing.map(escapeLine))
-  return `${lines.join('\n')}\n`
+  return `${[...lines, ...closing.map(escapeLine)].join('\n').trimEnd()}\n`
 }
 
-function shortened(lines: readonly string[], most = Infinity): readonly string[] {
-  if (lines.length <= most) return lines
-  return [
-    ...lines.slice(0, most),
-    `  and ${formatCount(lines.length - most)} more: --dry-run lists all`,
-  ]
+function removedText({ firstOffset, lastOffset, records }: RemovedRecords, dryRun = false): string {
+  const count =
+    records === null
+      ? `Up to ${plural(lastOffset - firstOffset + 1n, 'record')}`
+      : plural(records, 'record')
+  const verb = dryRun ? 'would be' : records === 1 ? 'was' : 'were'
+  return `${count} ${verb} removed, at ${formatOffsets(firstOffset, lastOffset)}.`
+}
+
+/** Files with the same finding are counted. Of many segments the first and the last are shown, and all that concerns other files. */
+function shortFindings(findings: readonly RepairFinding[], width: number): string[] {
+  const merged = [...groupBy(findings, ({ message }) => message).values()].flatMap(
+    ([first, ...others]) => {
+      if (first === undefined) return []
+      const file =
+        others.length === 0
+          ? first.file
+          : `${first.file} and ${plural(others.length, 'other file')}`
+      const bytes = sumOf([first, ...others].map((each) => each.bytes ?? 0)) ?? 0
+      const isOfSegment = parseFileName(basename(first.file))?.baseOffset !== undefined
+      return { ...first, file, bytes, mayGo: isOfSegment && first.position === undefined }
+    },
+  )
+  const hidden = new Set(merged.filter(({ mayGo }) => mayGo).slice(2, -1))
+  const [firstHidden] = hidden
+  return merged.flatMap((finding) => {
+    if (hidden.size < 2 || !hidden.has(finding)) return findingText(finding, width)
+    return finding === firstHidden ? `  and ${formatCount(hidden.size)} more` : []
+  })
 }
 
 /**

@@ -188,9 +188,13 @@ class Flags {
 
 /**
  * The header alone, so that the producer's last sequence is not forgotten.
- * @param baseOffset the first of the batch's offsets that the header covers
+ * @param fields those that differ from the batch's own
  */
-export function emptyBatch(batch: Batch, baseOffset = batch.baseOffset): Buffer {
+export function emptyBatch(
+  batch: Batch,
+  fields: Pick<Batch, 'baseOffset' | 'maxTimestamp'> = batch,
+): Buffer {
+  const { baseOffset, maxTimestamp } = fields
   const header = Buffer.alloc(RECORD_BATCH_OVERHEAD)
   const { lastOffset } = batch
   writeRecordBatchHeader(header, {
@@ -205,7 +209,7 @@ export function emptyBatch(batch: Batch, baseOffset = batch.baseOffset): Buffer 
       hasDeleteHorizon: false,
     }),
     baseTimestamp: NO_TIMESTAMP,
-    maxTimestamp: batch.maxTimestamp,
+    maxTimestamp,
     producerId: batch.producerId,
     producerEpoch: batch.producerEpoch,
     baseSequence: batch.baseSequence,

@@ -1,106 +1,141 @@
 import { runToCompletion } from '../../concurrency/steps.ts'
 import { CorruptBatchError } from '../../errors.ts'
-import { type Batch, NO_TIMESTAMP } from '../../records/batch.ts'
-import { batchAt } from '../../records/batches.ts'
-import type { LogRecord } from '../../records/record.ts'
+import type { Batch } from '../../records/batch.ts'
+import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
+import { rebuildProducerState } from '../opening/producer-state-loader.ts'
+import type { ProducerState } from '../producers/state.ts'
 import { createCleanedSegment, replaceSegments, setSegmentModified } from '../segments/files.ts'
 import type { LocalLog } from '../segments/local-log.ts'
 import type { LogSegment } from '../segments/segment.ts'
-import { emptyBatch, filterBatch } from './batch-filter.ts'
+import { type BatchFate, ErasedBatches, type Erasure } from './erased-batches.ts'
 
-/** Which records to take out of a log. Transaction markers are never offered. */
-export interface Erasure {
-  /** Whether any offset from `first` to `last`, which is included, may be selected. Other segments and batches are not decoded. */
-  reaches(first: bigint, last: bigint): boolean
-  /** Whether all records of a batch are selected, whatever they hold. Such a batch goes even if its records cannot be decoded. */
-  takesWhole(batch: Batch): boolean
-  takes(batch: Batch, record: LogRecord): boolean
-  /** Called in the order of the log with the records that go: `count` of them lie from `first` to `last`. */
-  onErased(first: bigint, last: bigint, count: number): void
+interface ErasedLog {
+  readonly local: LocalLog
+  readonly producerState: ProducerState
+  readonly logStartOffset: bigint
+}
+
+/** A segment to be written, and the segments whose batches it gets. */
+interface NewSegment {
+  readonly baseOffset: bigint
+  readonly sources: LogSegment[]
 }
 
 /**
  * Rewrites each segment that holds selected records, the active one too, and swaps it in as the cleaner does. So a crash leaves
  * either the old or the new form of each segment.
  *
- * Every batch keeps its header, also one that loses all its records. Offsets, sequences, the first offsets of transactions and of
- * leader epochs, and the log end therefore stay as they are, for this replica and for one that copies it.
- *
  * @throws CorruptBatchError for a damaged batch in a segment that has to be read
  */
-export function eraseRecords(local: LocalLog, erasure: Erasure): void {
-  const segments = [...local.segments.all]
-  for (const [i, segment] of segments.entries()) {
-    const end = segments[i + 1]?.baseOffset ?? local.logEnd.offset
-    if (erasure.reaches(segment.baseOffset, end - 1n) && holdsSelected(segment, erasure)) {
-      rewrite(local, segment, erasure)
-    }
+export function eraseRecords(log: ErasedLog, erasure: Erasure): void {
+  const { local, producerState } = log
+  const batches = new ErasedBatches(erasure, producerState, local.logEnd.offset)
+  const swaps = planSwaps(local, erasure, batches)
+  // The snapshots come first, because a dry run cannot read the segments that it has written.
+  for (const { baseOffset } of swaps.flat()) {
+    if (local.segments.get(baseOffset) === undefined) takeSnapshotAt(log, baseOffset)
   }
+  for (const swap of swaps) rewrite(log, swap, batches)
 }
 
-function holdsSelected(segment: LogSegment, erasure: Erasure): boolean {
-  for (const batch of validBatches(segment)) if (hasSelected(batch, erasure)) return true
-  return false
+/**
+ * The new segments, in groups that are swapped in together. The segment after a changed one is rewritten too in two cases:
+ *
+ * - A segment that has no record left is merged with it. Kafka would date that segment by its file, and end lookups by time there.
+ * - If a segment loses its last batches, the next one begins where it now ends. A gap between them would look like a lost file.
+ */
+function planSwaps(local: LocalLog, erasure: Erasure, batches: ErasedBatches): NewSegment[][] {
+  const segments = local.segments.all
+  const logEndOffset = local.logEnd.offset
+  const swaps: NewSegment[][] = []
+  let continued: NewSegment | undefined
+  let keptEnd = 0n
+  for (const [i, segment] of segments.entries()) {
+    const end = segments[i + 1]?.baseOffset ?? logEndOffset
+    const holdsLogEnd = segment === local.activeSegment && segment.size === 0 && keptEnd < end
+    if (holdsLogEnd || end - (continued?.baseOffset ?? end) > MAX_OFFSET_DELTA)
+      continued = undefined
+    if (continued === undefined && !erasure.reaches(segment.baseOffset, end - 1n)) continue
+    const fate = fateOf(segment, batches)
+    if (continued === undefined && !fate.losesRecords) continue
+    if (continued === undefined) swaps.push([])
+    const target: NewSegment = continued ?? { baseOffset: segment.baseOffset, sources: [] }
+    if (target.sources.length === 0) swaps.at(-1)?.push(target)
+    target.sources.push(segment)
+    keptEnd = fate.endOffset ?? keptEnd
+    if (!fate.keepsRecords) continued = target
+    else continued = fate.losesEnd ? { baseOffset: keptEnd, sources: [] } : undefined
+  }
+  return swaps
 }
 
-function hasSelected(batch: Batch, erasure: Erasure): boolean {
-  if (batch.isControl || batch.count === 0) return false
-  if (!erasure.reaches(batch.baseOffset, batch.lastOffset)) return false
-  if (erasure.takesWhole(batch)) return true
-  for (const record of batch.records()) if (erasure.takes(batch, record)) return true
-  return false
+function fateOf(
+  segment: LogSegment,
+  batches: ErasedBatches,
+): BatchFate & { readonly losesEnd: boolean } {
+  let [losesRecords, keepsRecords, losesEnd] = [false, false, false]
+  let endOffset: bigint | undefined
+  for (const batch of validBatches(segment)) {
+    const fate = batches.fateOf(batch)
+    losesRecords ||= fate.losesRecords
+    keepsRecords ||= fate.keepsRecords
+    losesEnd = fate.endOffset !== batch.lastOffset + 1n
+    endOffset = fate.endOffset ?? endOffset
+  }
+  return { losesRecords, keepsRecords, losesEnd, endOffset }
 }
 
-function rewrite(local: LocalLog, segment: LogSegment, erasure: Erasure): void {
+/** Recovery and truncation replay a segment from the snapshot at its base offset. */
+function takeSnapshotAt(
+  { local, producerState, logStartOffset }: ErasedLog,
+  lastOffset: bigint,
+): void {
+  if (lastOffset <= logStartOffset) return
+  const draft = producerState.draft()
+  const range = { segments: local.segments, logStartOffset, lastOffset }
+  runToCompletion(
+    rebuildProducerState({ ...range, producerState: draft, reloadFromCleanShutdown: false }),
+  )
+  producerState.takeSnapshotOf(draft)
+}
+
+function rewrite(
+  { local, producerState }: ErasedLog,
+  swap: readonly NewSegment[],
+  batches: ErasedBatches,
+): void {
   const { context, segments, logEnd } = local
-  const isActive = segment === local.activeSegment
-  const cleaned = createCleanedSegment(context, segment.baseOffset)
+  const replaced = swap.flatMap(({ sources }) => sources)
+  const hasActive = replaced.includes(local.activeSegment)
+  const created: LogSegment[] = []
   try {
-    for (const batch of validBatches(segment)) {
-      const left = hasSelected(batch, erasure) ? without(batch, erasure) : [batch]
-      for (const each of left) runToCompletion(cleaned.appendInSteps(each))
+    for (const { baseOffset, sources } of swap) {
+      const cleaned = createCleanedSegment(context, baseOffset)
+      created.push(cleaned)
+      for (const source of sources) copyRemains(source, cleaned, batches)
+      cleaned.onBecomeInactiveSegment()
+      cleaned.flush()
+      // Retention goes by this time where records have none.
+      setSegmentModified(context, cleaned, sources.at(-1)?.modifiedMs ?? 0)
     }
-    for (const txn of segment.txnIndex.checkedTxns()) cleaned.txnIndex.append(txn)
-    cleaned.onBecomeInactiveSegment()
-    cleaned.flush()
-    // Retention goes by this time where records have none.
-    setSegmentModified(context, cleaned, segment.modifiedMs)
   } catch (error) {
-    cleaned.deleteFiles()
+    for (const cleaned of created) cleaned.deleteFiles()
     throw error
   }
-  replaceSegments(context, segments, [cleaned], [segment])
-  if (!isActive) return
-  cleaned.reserveIndexes()
+  for (const { baseOffset } of replaceSegments(context, segments, created, replaced)) {
+    if (baseOffset < logEnd.offset) producerState.removeSnapshotOf(baseOffset)
+  }
+  if (!hasActive) return
+  local.activeSegment.reserveIndexes()
   local.updateLogEndOffset(logEnd.offset)
 }
 
-/** The batches that take the place of one with selected records. They cover its offsets. */
-function without(batch: Batch, erasure: Erasure): readonly Batch[] {
-  const { baseOffset, lastOffset, count } = batch
-  if (count !== undefined && erasure.takesWhole(batch)) {
-    erasure.onErased(baseOffset, lastOffset, count)
-    return [batchAt(emptyBatch(batch))]
+function copyRemains(source: LogSegment, cleaned: LogSegment, batches: ErasedBatches): void {
+  for (const batch of validBatches(source)) {
+    for (const left of batches.remainsOf(batch, cleaned.maxTimestamp))
+      runToCompletion(cleaned.appendInSteps(left))
   }
-  const bytes = runToCompletion(
-    filterBatch(batch, {
-      checkBatch: () => ({ retention: 'delete-empty', containsMarkerForEmptyTxn: false }),
-      retainsRecord: (_, record) => {
-        const isTaken = erasure.takes(batch, record)
-        if (isTaken) erasure.onErased(record.offset, record.offset, 1)
-        return !isTaken
-      },
-      // This gives no delete horizon: the time for which a tombstone stays begins only when the cleaner sees it.
-      now: NO_TIMESTAMP,
-      deleteRetentionMs: 0n,
-    }),
-  )
-  if (bytes === undefined) return [batchAt(emptyBatch(batch))]
-  const rest = batchAt(bytes)
-  // What is left of a message of format 0 or 1 ends with its last record.
-  return rest.lastOffset < lastOffset
-    ? [rest, batchAt(emptyBatch(batch, rest.lastOffset + 1n))]
-    : [rest]
+  for (const txn of source.txnIndex.checkedTxns()) cleaned.txnIndex.append(txn)
 }
 
 /** Each batch is good until the next. A rewritten batch gets a new checksum, which must not cover damage. */

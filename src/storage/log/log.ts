@@ -56,8 +56,9 @@ import {
   type OffsetForTimestamp,
 } from '../segments/timestamp-lookup.ts'
 import { abortedTxnAt, type AbortedTxn } from '../segments/txn-index.ts'
-import { eraseRecords, type Erasure } from '../cleaner/eraser.ts'
+import { eraseRecords } from '../cleaner/eraser.ts'
 import { closeEndedTransactions } from './ended-transactions.ts'
+import type { Erasure } from '../cleaner/erased-batches.ts'
 
 /** What the caller decides of a pass of the cleaner. */
 export interface CleanRequest extends Omit<CleanParams, 'now' | 'highWatermark'> {
@@ -603,7 +604,7 @@ export class Log {
     const state = this.#state
     state.ensureWritable()
     state.endCleaning()
-    state.writing(() => eraseRecords(state.local, erasure))
+    state.writing(() => eraseRecords(state, erasure))
     // Its byte position has moved.
     state.updateHighWatermark(state.highWatermark)
   }

@@ -392,6 +392,17 @@ export class ProducerState {
     return new ProducerState({ ...this.#options, readOnly: true })
   }
 
+  /**
+   * Writes the snapshot of a {@link draft} that was replayed up to an earlier offset.
+   * @internal
+   */
+  takeSnapshotOf(draft: ProducerState): void {
+    const path = pathIn(this.#options.dir, snapshotFileName(draft.#mapEndOffset))
+    const pieces = new SnapshotDraft(draft.#producers).pieces()
+    writeSnapshotFile(this.#options.fs, path, pieces, { sync: true })
+    this.#snapshots.set(draft.#mapEndOffset, path)
+  }
+
   /** Takes the producers of a {@link draft}, which is of no use afterwards. */
   adopt(draft: ProducerState): void {
     this.#verifications.clear()

@@ -1,0 +1,90 @@
+import { basename, join } from 'node:path'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import {
+  BACKUP_FOLDER_PREFIX,
+  type FileSystem,
+  LOG_SUFFIX,
+  parseFileName,
+  parsePartitionFolder,
+} from '../../storage/index.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
+import type { RepairTarget } from './result.ts'
+import type { RepairOptions } from './run.ts'
+import { isUtf8 } from 'node:buffer'
+
+/** Where erased records still are. */
+export function remainingCopies({ dir, node }: RepairTarget, { backup }: RepairOptions): string[] {
+  const { topic = '', partition = 0 } = parsePartitionFolder(basename(dir)) ?? {}
+  const replicas = node?.topic(topic)?.partitions.get(partition)?.replicas
+  const others = replicas?.filter((id) => id !== node?.nodeId).map(String)
+  const known =
+    others === undefined
+      ? ''
+      : others.length === 0
+        ? ' (the metadata log has no other)'
+        : ` (also on ${others.length === 1 ? 'broker' : 'brokers'} ${namesText(others)})`
+  return [
+    ...(backup
+      ? [
+          'the backup still holds the records: delete it when they must be gone, or erase with --no-backup',
+        ]
+      : []),
+    `each replica of the partition needs the same command${known}, because brokers do not replicate an erasure`,
+  ]
+}
+
+/** Segments that an interrupted command has left beside the log. A run that changes anything removes them. */
+export function leftovers(fs: FileSystem, { dir, shown }: RepairTarget): string[] {
+  const names = fs
+    .list(dir)
+    .filter((name) => parseFileName(name)?.kind === 'log' && !name.endsWith(LOG_SUFFIX))
+  if (names.length === 0) return []
+  return [
+    `such records may still be in ${namesText(names)}, which "kafkats recover ${shellQuoted(shown)} --no-backup" clears away`,
+  ]
+}
+
+/** Backups of earlier commands, and directories of the same partition that a broker has set aside or is moving. */
+export function oldCopies(fs: FileSystem, { dir, shown, node }: RepairTarget): string[] {
+  const backups = fs.list(dir).filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
+  const beside = node === undefined ? [] : fs.list(join(dir, '..'))
+  const paths = [
+    ...backups.map((name) => join(shown, name)),
+    ...beside
+      .filter(
+        (name) =>
+          name.startsWith(`${basename(dir)}.`) && parsePartitionFolder(name)?.suffix !== undefined,
+      )
+      .map((name) => join(shown, '..', name)),
+  ]
+  if (paths.length === 0) return []
+  return [`older copies of the partition's segments were not searched: ${namesText(paths)}`]
+}
+
+const MAX_NAMED_KEYS = 20
+
+export function revivedKeyNotes(keys: readonly Buffer[]): string[] {
+  if (keys.length === 0) return []
+  const names = keys
+    .slice(0, MAX_NAMED_KEYS)
+    .map((key) => (isUtf8(key) ? JSON.stringify(key.toString()) : `0x${key.toString('hex')}`))
+  const more = keys.length > names.length ? ` and ${keys.length - names.length} more` : ''
+  return [
+    `the topic is compacted, and an older value becomes current again for the ${keys.length === 1 ? 'key' : 'keys'} ${names.join(', ')}${more}; --key alone erases all records of a key`,
+  ]
+}
+
+/** @param lastOffsets of the batches that stay without records */
+export function emptyBatchNotes(
+  { shown }: RepairTarget,
+  lastOffsets: readonly bigint[],
+  logEndOffset: bigint,
+): string[] {
+  const isAtEnd = lastOffsets.at(-1) === logEndOffset - 1n
+  return [
+    isAtEnd &&
+      `the last batch of ${shown} stays without records, because it holds the log end. Until another record is appended, a consumer that uses kafka-go may read the partition again, and kafkajs fetches without a pause`,
+    lastOffsets.length > 1 &&
+      `${lastOffsets.length} batches of ${shown} stay without records, because a sequence, an open transaction or the log end needs them. A consumer that uses kafka-go fails where two follow each other`,
+  ].filter((note) => note !== false)
+}

@@ -1,0 +1,150 @@
+import { InvalidArgumentError, type KafkatsError } from '../../errors.ts'
+import { isDamage } from '../read/damage.ts'
+import type { RecordFilter } from '../read/filter.ts'
+import type { SelectedBatch } from '../read/record-pass.ts'
+import { RecordReader } from '../read/record-reader.ts'
+import type { RecordSource, SourceSelection } from '../read/record-source.ts'
+import type { TimeRange } from '../read/time-range.ts'
+import { type OffsetRange, OffsetSet } from './offset-set.ts'
+
+/** The records to erase: those that meet all that is given. */
+export interface EraseSelection extends TimeRange {
+  readonly offsets: readonly OffsetRange[]
+  readonly filter: RecordFilter | undefined
+}
+
+/** What a search has found in one partition. */
+export interface Matches {
+  readonly offsets: OffsetSet
+  /** What could not be searched. That matters unless recovery removes it. */
+  readonly damage: readonly KafkatsError[]
+  /** There were values to try the conditions on, and none was JSON. */
+  readonly isUnparsed: boolean
+}
+
+/** Throws InvalidArgumentError for a selection that would take all records. */
+export function requireSelection({
+  offsets,
+  filter,
+  startTimestamp,
+  endTimestamp,
+}: EraseSelection): void {
+  if (offsets.length > 0 || (filter ?? startTimestamp ?? endTimestamp) !== undefined) return
+  throw new InvalidArgumentError('nothing was changed, because no records are selected', {
+    hint: 'select them with --offset, --key, --header, --where or --timestamp',
+  })
+}
+
+/** Searches a partition as `read` does, and also below its log start offset. Offsets alone need no search. */
+export async function findMatches(
+  source: RecordSource,
+  { offsets, ...content }: EraseSelection,
+  onNote: (text: string) => void,
+): Promise<Matches> {
+  const { filter, startTimestamp, endTimestamp } = content
+  const named = OffsetSet.of(offsets)
+  if ((filter ?? startTimestamp ?? endTimestamp) === undefined) {
+    return { offsets: named, damage: [], isUnparsed: false }
+  }
+  const selections = rangesIn(source, named).map((range) => ({
+    ...content,
+    ...range,
+    includesDeleted: true,
+  }))
+  const found = new OffsetSet()
+  const damage: KafkatsError[] = []
+  for await (const { records } of batchesOf(source, selections, { damage, onNote })) {
+    for (const { offset } of records()) found.add(offset, offset)
+  }
+  if (found.runCount > 0 || filter?.needsJson !== true)
+    return { offsets: found, damage, isUnparsed: false }
+  const others = filter.without({ key: false, value: true })
+  const tried = batchesOf(
+    source,
+    selections.map((each) => ({ ...each, filter: others })),
+  )
+  return { offsets: found, damage, isUnparsed: await hasNoJson(tried) }
+}
+
+function rangesIn({ dir = '' }: RecordSource, offsets: OffsetSet): SourceSelection[] {
+  if (offsets.runCount === 0) return [{}]
+  const reader = new RecordReader(dir)
+  return offsets.ranges().map(({ firstOffset, lastOffset }) => ({
+    startAt: reader.nearest(firstOffset),
+    endOffset: lastOffset + 1n,
+  }))
+}
+
+async function hasNoJson(batches: AsyncIterable<SelectedBatch>): Promise<boolean> {
+  let hasValues = false
+  for await (const { records } of batches) {
+    for (const { value } of records()) {
+      if (value === null) continue
+      try {
+        JSON.parse(value.toString())
+        return false
+      } catch {
+        hasValues = true
+      }
+    }
+  }
+  return hasValues
+}
+
+/** The keys whose newest committed record is among the erased ones, while an older value stays. */
+export async function revivedKeys(source: RecordSource, erased: OffsetSet): Promise<Buffer[]> {
+  const keys = new Map<string, { hasValue: boolean; isNewestErased: boolean }>()
+  for await (const batch of batchesOf(source, [{}])) {
+    if (!erased.reaches(batch.batch.baseOffset, batch.batch.lastOffset)) continue
+    for (const { key, offset } of committedRecords(batch)) {
+      if (erased.reaches(offset, offset)) keys.set(key, { hasValue: false, isNewestErased: false })
+    }
+  }
+  if (keys.size === 0) return []
+  for await (const batch of batchesOf(source, [{}])) {
+    for (const { key, offset, hasValue } of committedRecords(batch)) {
+      const state = keys.get(key)
+      if (state === undefined) continue
+      state.isNewestErased = erased.reaches(offset, offset)
+      if (!state.isNewestErased) state.hasValue = hasValue
+    }
+  }
+  return [...keys]
+    .filter(([, it]) => it.hasValue && it.isNewestErased)
+    .map(([key]) => Buffer.from(key, 'latin1'))
+}
+
+/** A batch whose records cannot be decoded gives none, because erasing it must still be possible. */
+function* committedRecords({
+  records,
+  isCommitted,
+}: SelectedBatch): Generator<{ key: string; offset: bigint; hasValue: boolean }, void> {
+  if (isCommitted?.() === false) return
+  try {
+    for (const { key, offset, value } of records()) {
+      if (key !== null) yield { key: key.toString('latin1'), offset, hasValue: value !== null }
+    }
+  } catch (error) {
+    if (!isDamage(error)) throw error
+  }
+}
+
+async function* batchesOf(
+  source: RecordSource,
+  selections: readonly SourceSelection[],
+  report?: { readonly damage: KafkatsError[]; readonly onNote: (text: string) => void },
+): AsyncGenerator<SelectedBatch, void> {
+  for (const selection of selections) {
+    const pass = await source.open(selection)
+    try {
+      for (let event = await pass.next(); event !== undefined; event = await pass.next()) {
+        if (event.kind === 'batch') yield event
+        if (event.kind === 'note') report?.onNote(event.text)
+        if (event.kind === 'damage' || event.kind === 'tail') report?.damage.push(event.error)
+        if (event.kind === 'tail') break
+      }
+    } finally {
+      pass.close()
+    }
+  }
+}

@@ -1,0 +1,61 @@
+import { join } from 'node:path'
+import { KafkatsError } from '../../errors.ts'
+import { type FileSystem, logFileName, segmentBases } from '../../storage/index.ts'
+import { RecordReader } from '../read/record-reader.ts'
+import type { RemovedRecords } from './result.ts'
+
+/** Removing segments takes no time, and an operator whose disk is full should not wait until they have been read. */
+const MAX_COUNTED_BYTES = 1024 ** 3
+
+export interface LogRange {
+  readonly logStartOffset: bigint
+  readonly logEndOffset: bigint
+}
+
+/** What a log that is still as `before` on the disk loses at its start, or else at its end. Undefined if nothing. */
+export function removedRecords(
+  fs: FileSystem,
+  dir: string,
+  before: LogRange,
+  after: LogRange,
+): RemovedRecords | undefined {
+  const losesEnd = after.logStartOffset <= before.logStartOffset
+  const start =
+    losesEnd && after.logEndOffset > before.logStartOffset
+      ? after.logEndOffset
+      : before.logStartOffset
+  const end = losesEnd ? before.logEndOffset : after.logStartOffset
+  if (end <= start) return undefined
+  return { firstOffset: start, lastOffset: end - 1n, records: countRecords(fs, dir, start, end) }
+}
+
+function countRecords(
+  fs: FileSystem,
+  dir: string,
+  startOffset: bigint,
+  endOffset: bigint,
+): number | null {
+  const bytes = segmentBases(fs, dir)
+    .filter((base) => base >= startOffset && base < endOffset)
+    .reduce((sum, base) => sum + (fs.stat(join(dir, logFileName(base)))?.size ?? 0), 0)
+  if (bytes > MAX_COUNTED_BYTES) return null
+  let pass: ReturnType<RecordReader['read']> | undefined
+  try {
+    pass = new RecordReader(dir, { fs }).read({ startOffset, endOffset })
+    let count = 0
+    for (
+      let event = pass.next();
+      event !== undefined && event.kind !== 'tail';
+      event = pass.next()
+    ) {
+      if (event.kind !== 'batch') return null
+      count += event.count ?? [...event.records()].length
+    }
+    return count
+  } catch (error) {
+    if (error instanceof KafkatsError) return null
+    throw error
+  } finally {
+    pass?.close()
+  }
+}

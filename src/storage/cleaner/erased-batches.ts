@@ -1,0 +1,110 @@
+import { runToCompletion } from '../../concurrency/steps.ts'
+import { type Batch, NO_TIMESTAMP } from '../../records/batch.ts'
+import { batchAt } from '../../records/batches.ts'
+import type { ProducerState } from '../producers/state.ts'
+import { emptyBatch, filterBatch } from './batch-filter.ts'
+
+/** The offsets whose records are to go. A range includes `last`. Transaction markers always stay. */
+export interface Erasure {
+  /** Whether any offset of the range is selected. Other segments and batches are not decoded. */
+  reaches(first: bigint, last: bigint): boolean
+  /** Whether all are. Such a batch goes even if its records cannot be decoded. */
+  covers(first: bigint, last: bigint): boolean
+  /** Called in the order of the log with the records that go: `count` of them lie in the range. */
+  onErased(first: bigint, last: bigint, count: number): void
+  /** Called for each batch that has to stay without records. */
+  onEmptyBatch(last: bigint): void
+}
+
+export interface BatchFate {
+  readonly losesRecords: boolean
+  readonly keepsRecords: boolean
+  /** The offset after what is left of the batch; undefined if nothing is. */
+  readonly endOffset: bigint | undefined
+}
+
+/** Decides what an erasure leaves of each batch. */
+export class ErasedBatches {
+  readonly #erasure: Erasure
+  readonly #producerState: ProducerState
+  readonly #logEndOffset: bigint
+
+  constructor(erasure: Erasure, producerState: ProducerState, logEndOffset: bigint) {
+    this.#erasure = erasure
+    this.#producerState = producerState
+    this.#logEndOffset = logEndOffset
+  }
+
+  fateOf(batch: Batch): BatchFate {
+    const erasure = this.#erasure
+    const { baseOffset, lastOffset, count } = batch
+    const end = lastOffset + 1n
+    if (batch.isControl || (count !== 0 && !erasure.reaches(baseOffset, lastOffset))) {
+      return { losesRecords: false, keepsRecords: count !== 0, endOffset: end }
+    }
+    let losesRecords = count !== 0 && erasure.covers(baseOffset, lastOffset)
+    let keptEnd: bigint | undefined
+    for (const { offset } of losesRecords ? [] : batch.records()) {
+      if (erasure.reaches(offset, offset)) losesRecords = true
+      // What is left of a message of format 0 or 1 ends with its last record.
+      else keptEnd = batch.magic < 2 ? offset + 1n : end
+    }
+    return {
+      losesRecords,
+      keepsRecords: keptEnd !== undefined,
+      endOffset: this.#isNeeded(batch) ? end : keptEnd,
+    }
+  }
+
+  /**
+   * The batches that take the place of one.
+   * @param maxTimestamp the largest in the new segment so far. An empty batch gets it in place of an erased one: that changes no
+   * lookup by time, and keeps its producer from expiring at once when the log is replayed.
+   */
+  *remainsOf(batch: Batch, maxTimestamp: bigint): Generator<Batch, void> {
+    const { losesRecords, keepsRecords } = this.fateOf(batch)
+    const rest = losesRecords
+      ? this.#withoutErased(batch)
+      : keepsRecords || batch.isControl
+        ? batch
+        : undefined
+    if (rest !== undefined) yield rest
+    const baseOffset = rest === undefined ? batch.baseOffset : rest.lastOffset + 1n
+    if (baseOffset > batch.lastOffset || !this.#isNeeded(batch)) return
+    this.#erasure.onEmptyBatch(batch.lastOffset)
+    yield batchAt(emptyBatch(batch, { baseOffset, maxTimestamp }))
+  }
+
+  /** Followers and consumers reach the log end only through a batch, and a replay learns sequences and open transactions from them. */
+  #isNeeded({ baseOffset, lastOffset, producerId }: Batch): boolean {
+    const producer = this.#producerState.producer(producerId)
+    return (
+      lastOffset + 1n === this.#logEndOffset ||
+      lastOffset === producer?.lastDataOffset ||
+      baseOffset === producer?.currentTxnFirstOffset
+    )
+  }
+
+  #withoutErased(batch: Batch): Batch | undefined {
+    const erasure = this.#erasure
+    const { baseOffset, lastOffset, count } = batch
+    if (count !== undefined && erasure.covers(baseOffset, lastOffset)) {
+      erasure.onErased(baseOffset, lastOffset, count)
+      return undefined
+    }
+    const bytes = runToCompletion(
+      filterBatch(batch, {
+        checkBatch: () => ({ retention: 'delete-empty', containsMarkerForEmptyTxn: false }),
+        retainsRecord: (_, { offset }) => {
+          const isTaken = erasure.reaches(offset, offset)
+          if (isTaken) erasure.onErased(offset, offset, 1)
+          return !isTaken
+        },
+        // This gives no delete horizon: the time for which a tombstone stays begins only when the cleaner sees it.
+        now: NO_TIMESTAMP,
+        deleteRetentionMs: 0n,
+      }),
+    )
+    return bytes && batchAt(bytes)
+  }
+}
