@@ -2,12 +2,14 @@ import { Args, Flags } from '@oclif/core'
 import { RootCommand } from '../cli/base/root-command.ts'
 import { connectionInsteadOf, summaryFlags } from '../cli/flags/cluster.ts'
 import { nowFlag, nowOf } from '../cli/flags/common.ts'
+import { Output } from '../cli/output.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { groups } from '../operations/library/groups.ts'
 import type { GroupSummary } from '../operations/summary/groups.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
 import { groupsText, groupText, resetText } from '../render/summary/groups.ts'
 import { resetFlags, resetRequestOf } from '../cli/flags/reset-offsets.ts'
+import { offsetsCsv } from '../operations/groups/offsets-file.ts'
 import { type OffsetReset, resetOffsets } from '../operations/groups/reset-offsets.ts'
 
 export default class Groups extends RootCommand<readonly GroupSummary[] | OffsetReset> {
@@ -25,7 +27,10 @@ points out offsets of deleted topics, offsets that are about to expire, and offs
 --reset-offsets moves a group's offsets while the broker is stopped, with the options of kafka-consumer-groups.sh. \
 It prints the plan, and writes only with --execute; otherwise the command is read-only. An offset outside a log is \
 replaced by the log's start or end. The reset is refused if the group's partition of __consumer_offsets has other \
-replicas, because the new offsets would be lost when another replica leads.`
+replicas, because the new offsets would be lost when another replica leads.
+
+--export prints the plan as CSV, and --from-file reads it back. The rows are topic,partition,offset for one --group, \
+and otherwise group,topic,partition,offset. Groups and rows that are left out get a note.`
   static override examples = [
     {
       description: 'List the groups and their lag.',
@@ -39,6 +44,11 @@ replicas, because the new offsets would be lost when another replica leads.`
       description: 'Plan to read a topic again; add --execute to do it.',
       command:
         '<%= config.bin %> groups data --group billing --reset-offsets --topic payments --to-earliest',
+    },
+    {
+      description: 'Print the offsets of all groups as CSV, which --from-file restores.',
+      command:
+        '<%= config.bin %> groups data --reset-offsets --all-groups --all-topics --to-current --export',
     },
   ]
   static override enableJsonFlag = true
@@ -70,8 +80,10 @@ replicas, because the new offsets would be lost when another replica leads.`
       }
       const request = resetRequestOf(flags, nowOf(flags.now))
       const reset = resetOffsets(this.nodeAt(argv as string[]), request)
-      this.print(resetText(reset, { width: this.width, color: this.color }))
-      for (const text of reset.notes) this.note(text)
+      if (flags.export) await this.#export(reset, flags.group?.length !== 1)
+      else this.print(resetText(reset, { width: this.width, color: this.color }))
+      // Groups that read the same partition get the same note about it.
+      for (const text of new Set(reset.notes)) this.note(text)
       return reset
     }
     const { width, color } = this
@@ -91,6 +103,14 @@ replicas, because the new offsets would be lost when another replica leads.`
           ? groupsText(shown, { width, color })
           : shown.map((group) => groupText(group, { width, color })).join('\n'),
     )
+  }
+
+  async #export({ offsets, executed }: OffsetReset, hasGroups: boolean): Promise<void> {
+    const output = new Output('data')
+    await output.write(offsetsCsv(offsets, { hasGroups }))
+    await output.end()
+    if (offsets.length === 0) this.note('there are no offsets to reset')
+    else if (executed) this.note('the new offsets are committed')
   }
 }
 

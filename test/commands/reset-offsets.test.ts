@@ -1,13 +1,18 @@
-import { rmSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import Groups from '../../src/commands/groups.ts'
 import Verify from '../../src/commands/verify.ts'
 import { coordinatorPartition } from '../../src/internal-topics/coordinator-partition.ts'
+import { GroupReplay } from '../../src/internal-topics/groups/replay.ts'
+import { commitOffsets } from '../../src/operations/groups/commit.ts'
+import { offsetsCsv, readOffsetsFile } from '../../src/operations/groups/offsets-file.ts'
 import { resetOffsets } from '../../src/operations/groups/reset-offsets.ts'
-import { nodeAt } from '../../src/operations/locate/nodes.ts'
+import { livePartitions, nodeAt } from '../../src/operations/locate/nodes.ts'
+import { Log, PartitionWriter } from '../../src/storage/index.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { folderState } from '../support/folders/state.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
 import { jbodNode, unpackedFixture } from '../support/folders/unpacked.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
@@ -19,7 +24,8 @@ interface Committed {
 }
 
 function reset(dirs: readonly string[], ...flags: string[]): Promise<CommandRun> {
-  const group = flags.includes('--group') ? [] : ['--group', 'billing']
+  const group =
+    flags.includes('--group') || flags.includes('--all-groups') ? [] : ['--group', 'billing']
   return runCommand(Groups, [...dirs, ...group, '--reset-offsets', ...flags])
 }
 
@@ -42,6 +48,14 @@ async function committed(dirs: readonly string[], group: string): Promise<Record
   return byName((JSON.parse(stdout) as { offsets: Committed[] }[])[0]?.offsets ?? [])
 }
 
+function fileWith(content: string | Buffer): string {
+  const path = join(temporaryFolder(), 'offsets.csv')
+  writeFileSync(path, content)
+  return path
+}
+
+const groupFlags = (ids: readonly string[]): string[] => ids.flatMap((id) => ['--group', id])
+
 describe('the plan', () => {
   const root = copyFixture('broker-4.1.0')
   const before = folderState(root)
@@ -50,6 +64,7 @@ describe('the plan', () => {
   it.each<readonly [readonly string[], number]>([
     [['--to-earliest'], 137],
     [['--to-latest'], 400],
+    [['--to-current'], 400],
     [['--to-offset', '200'], 200],
     [['--to-offset', '5'], 137],
     [['--to-offset', '9999', '--dry-run'], 400],
@@ -66,6 +81,19 @@ describe('the plan', () => {
     expect(await planned([root], ...flags)).toEqual({ 'orders-none-0': 41 })
   })
 
+  it.each([
+    ['P1D', 40],
+    ['PT24H', 40],
+    ['pt23h59m59,5s', 42],
+    ['P1DT5S', 20],
+    ['P99999D', 0],
+  ])('goes back by %s to offset %i', async (duration, offset) => {
+    const flags = ['--by-duration', duration, '--now', '2026-01-02T00:00:10Z']
+    expect(await planned([root], '--topic', 'orders-none', ...flags)).toEqual({
+      'orders-none-0': offset,
+    })
+  })
+
   it('is a table, and says what it has moved into the log', async () => {
     const { stdout, stderr } = await reset([root], '--topic', 'trimmed', '--to-offset', '5')
     expect(stdout).toMatch(/billing +trimmed +0 +none +137\n\nNothing was changed\. --execute/)
@@ -76,6 +104,12 @@ describe('the plan', () => {
     [['--to-latest'], 'with --topic or --all-topics'],
     [['--topic', 'keyed'], 'give one of'],
     [['--topic', 'keyed', '--to-latest', '--to-earliest'], 'give one of'],
+    [['--from-file', 'a.csv', '--to-current'], 'give one of'],
+    [['--from-file', 'a.csv', '--topic', 'keyed'], 'takes the partitions from the file'],
+    [['--all-topics', '--by-duration', 'P1M'], 'is not a duration'],
+    [['--all-topics', '--by-duration', 'PT-1H'], 'is not a duration'],
+    [['--all-groups', '--group', 'a', '--all-topics', '--to-latest'], 'cannot also be provided'],
+    [['--all-groups', '--topic', 'keyed', '--shift-by', '-1'], 'shifted for billing-kip848'],
     [['--topic', 'nothing', '--to-latest'], 'there is no topic nothing'],
     [['--topic', 'keyed:4', '--to-latest'], 'has no partition 4'],
     [['--topic', 'keyed:', '--to-latest'], 'names no partitions'],
@@ -175,4 +209,221 @@ describe('--execute', () => {
     expect(stdout).toContain('KAFKATS_PARTITION_LOCKED')
     expect(exitStatus).toBe(1)
   })
+})
+
+const SAVE_ALL = ['--all-groups', '--all-topics', '--to-current', '--export']
+
+describe('--all-groups', () => {
+  const request = {
+    groupIds: 'all',
+    scope: 'committed',
+    goal: { kind: 'earliest' },
+    execute: true,
+    brokerIsStopped: false,
+    now: 0n,
+  } as const
+
+  it('leaves out a share group, and needs no log for --to-current', async () => {
+    const { stdout, stderr } = await reset([copyFixture('share-groups')], ...SAVE_ALL)
+    expect(stdout).toMatchInlineSnapshot(`
+      "g-848,t-none,0,400
+      g-848-open,t-gzip,0,400
+      g-848-re2j,t-gzip,0,400
+      g-848-re2j,t-lz4,0,400
+      g-classic,t-none,0,400
+      g-classic2,t-txn,0,118
+      g-classic2,t-txn,1,122
+      g-simple,t-gzip,0,123
+      g-txn,t-none,0,77
+      "
+    `)
+    expect(stderr).toContain('the share group g-share is left out')
+  })
+
+  it('leaves out deleted partitions, and a group that has no others', () => {
+    const named = nodeAt([copyFixture('broker-4.1.0')])
+    named.node.topic('payments')?.partitions.clear()
+    const { offsets, notes } = resetOffsets(named, request)
+    expect(new Set(offsets.map(({ topic }) => topic))).toEqual(new Set(['keyed', 'orders-none']))
+    expect(notes).toEqual([
+      'the offsets of the group billing in partitions that no longer exist are left out: payments-0',
+      'the group txgroup has no committed offsets to reset, and is left out',
+    ])
+  })
+
+  it('leaves out the groups of other brokers', () => {
+    const { first, second } = jbodNode()
+    rmSync(join(second, '__consumer_offsets-1'), { recursive: true })
+    const named = nodeAt([first, second])
+    Object.assign(named.node.topic('__consumer_offsets')?.partitions.get(1) ?? {}, {
+      replicas: [7],
+    })
+    const { offsets, notes } = resetOffsets(named, request)
+    expect([...new Set(offsets.map(({ groupId }) => groupId))]).toEqual(['b', 'shipping'])
+    expect(notes[0]).toContain(
+      '__consumer_offsets-1 is on other brokers; the groups kept there are left out',
+    )
+  })
+
+  it('is refused if a disk was not named, or a partition has other replicas', () => {
+    const { top, first, second } = jbodNode()
+    const before = folderState(top)
+    expect(() => resetOffsets(nodeAt([first]), request)).toThrow('another log directory')
+    const named = nodeAt([first, second])
+    Object.assign(named.node.topic('__consumer_offsets')?.partitions.get(1) ?? {}, {
+      replicas: [1, 2],
+    })
+    expect(() => resetOffsets(named, request)).toThrow('has replicas on brokers 1 and 2')
+    expect(folderState(top)).toEqual(before)
+  })
+
+  it('opens and replays no more logs for more groups', async () => {
+    const root = copyFixture('broker-4.1.0')
+    const spies = [
+      vi.spyOn(Log, 'open'),
+      vi.spyOn(PartitionWriter, 'open'),
+      vi.spyOn(GroupReplay.prototype, 'groups'),
+    ]
+    onTestFinished(() => spies.forEach((spy) => spy.mockRestore()))
+    const callsFor = async (length: number): Promise<number[]> => {
+      for (const spy of spies) spy.mockClear()
+      const groups = groupFlags(Array.from({ length }, (_, i) => `g${i}`))
+      await reset([root], ...groups, '--topic', 'trimmed', '--to-latest', '--execute')
+      await reset([root], '--all-groups', '--all-topics', '--to-earliest', '--execute')
+      return spies.map(({ mock }) => mock.calls.length)
+    }
+    expect(await callsFor(20)).toEqual(await callsFor(200))
+    expect(await committed([root], 'g199')).toEqual({ 'trimmed-0': 137 })
+  })
+})
+
+describe('--export', () => {
+  it('prints only the rows, without the group if one is named', async () => {
+    const root = copyFixture('broker-4.1.0')
+    const flags = ['--topic', 'trimmed', '--to-offset', '5', '--export']
+    expect((await reset([root], ...flags, '--execute')).stdout).toBe('trimmed,0,137\n')
+    expect((await reset([root], ...groupFlags(['a', 'b,"c"']), ...flags)).stdout).toBe(
+      'a,trimmed,0,137\n"b,""c""",trimmed,0,137\n',
+    )
+    expect((await reset([root], ...flags, '--json')).exitStatus).toBe(2)
+  })
+
+  it('saves what --from-file restores, whatever the groups are called', async () => {
+    const root = copyFixture('broker-4.1.0')
+    const names = [
+      'a',
+      ' a ',
+      'a,b',
+      '"a"',
+      'a;b;c;d',
+      'größe-組',
+      'a\nb',
+      'a\r',
+      'a\\"',
+      '\u001b[1m',
+    ]
+    for (const [i, name] of names.entries())
+      await reset(
+        [root],
+        '--group',
+        name,
+        '--topic',
+        'trimmed',
+        '--to-offset',
+        `${200 + i}`,
+        '--execute',
+      )
+    const saved = (await reset([root], ...SAVE_ALL)).stdout
+    await reset([root], '--all-groups', '--all-topics', '--to-earliest', '--execute')
+    expect(await committed([root], 'a,b')).toEqual({ 'trimmed-0': 137 })
+    await reset([root], '--all-groups', '--from-file', fileWith(saved), '--execute')
+    for (const [i, name] of names.entries())
+      expect(await committed([root], name)).toEqual({ 'trimmed-0': 200 + i })
+    expect((await reset([root], ...SAVE_ALL)).stdout).toBe(saved)
+  })
+
+  it('keeps all digits of an offset', () => {
+    const text = 'a,t,0,9223372036854775807\na,t,1,9007199254740993\n'
+    const file = readOffsetsFile(fileWith(text))
+    expect(offsetsCsv(file.rows, file)).toBe(text)
+  })
+})
+
+describe('--from-file', () => {
+  const root = copyFixture('broker-4.1.0')
+  const before = folderState(root)
+
+  it.each<readonly [string, string | Buffer]>([
+    ['no last line end', 'keyed,1,7\ntrimmed,0,5'],
+    ['a byte order mark and CRLF', '\ufeffkeyed,1,7\r\ntrimmed,0,5\r\n'],
+    ['UTF-16', Buffer.from('\ufeffkeyed\t1\t7\r\ntrimmed\t0\t5\r\n', 'utf16le')],
+    ['blanks', '\n billing , keyed , 1 , 7 \n  \n,,,\n"billing", "trimmed" ,"0","5",\n'],
+    ['semicolons', 'sep=;\nTopic;Partition;Offset\nkeyed;1;7\ntrimmed;0;5\n'],
+    [
+      'another order',
+      'NEW-OFFSET,partition,topic,groupId\n7,1,keyed,billing\n5,0,trimmed,billing\n',
+    ],
+    ['a repeated row', 'keyed,1,7\ntrimmed,0,5\nkeyed,1,7\n'],
+    ['commas in a name', 'a,b,c,d;keyed;0;1\nbilling;keyed;1;7\nbilling;trimmed;0;5\n'],
+  ])('reads a file with %s', async (_, content) => {
+    expect(await planned([root], '--from-file', fileWith(content))).toEqual({
+      'keyed-1': 7,
+      'trimmed-0': 137,
+    })
+  })
+
+  it.each([
+    ['\n', 'has no offsets'],
+    ['keyed,0,1\n\nkeyed,1', 'line 3: it has 2 fields, but topic,partition,offset are expected'],
+    ['keyed,0,1.2E+15', 'line 1: the offset "1.2E+15" is not a whole number'],
+    ['keyed,0,-1', 'line 1: the offset "-1"'],
+    ['keyed,0,9223372036854775808', 'line 1: the offset "9223372036854775808"'],
+    ['keyed,0,1\nkeyed,0,2', 'line 2: keyed-0 gets offset 2, but offset 1 in line 1'],
+    ['keyed,0,1\nkeyed,4,1', 'line 2: the topic keyed has no partition 4'],
+    ['keyed,0,1\nnothing,0,1', 'line 2: there is no topic nothing'],
+    ['keyed,0,1\n"keyed,1,1', 'line 2: a field begins with a quote that is never closed'],
+    ['topic,partition,lag\nkeyed,0,1', 'line 1: the header names the columns'],
+    ['other,keyed,0,1', 'only has rows of groups that --group does not name: "other"'],
+  ])('refuses %j', async (content, words) => {
+    const { stderr, exitStatus } = await reset(
+      [root],
+      '--from-file',
+      fileWith(content),
+      '--execute',
+    )
+    expect(stderr).toContain(words)
+    expect(exitStatus).toBe(2)
+    expect(folderState(root)).toEqual(before)
+  })
+
+  it('needs a group in each row for several groups', async () => {
+    const { stderr } = await reset([root], '--all-groups', '--from-file', fileWith('keyed,0,1'))
+    expect(stderr).toContain('name no group')
+  })
+
+  it('notes the rows and the groups that it leaves out', async () => {
+    const path = fileWith('billing,keyed,0,1\ngone,keyed,0,2\n')
+    const { stdout, stderr } = await reset([root], '--all-groups', '--from-file', path, '--export')
+    expect(stdout).toBe('billing,keyed,0,1\n')
+    expect(stderr).toContain('--all-groups does not find here are left out: "gone"')
+    expect(stderr).toContain(`the group txgroup has no row in ${path}`)
+  })
+})
+
+it('commits no group if the batch of a later one is too large', () => {
+  const root = copyFixture('broker-4.1.0')
+  const before = folderState(root)
+  const homes = livePartitions(nodeAt([root])).filter(({ topic }) => topic === '__consumer_offsets')
+  const offsets = Array.from({ length: 30_000 }, (_, partition) => ({
+    groupId: partition === 0 ? 'small' : 'large',
+    topic: 'keyed',
+    partition,
+    offsetBefore: null,
+    offset: 0n,
+  }))
+  const byHome = new Map(homes.map((each) => [each, offsets]))
+  expect(() => commitOffsets(byHome, undefined, { now: 0n, brokerIsStopped: false })).toThrow(
+    'the offsets of the group large take',
+  )
+  expect(folderState(root)).toEqual(before)
 })

@@ -1,7 +1,9 @@
 import { Flags, type Interfaces } from '@oclif/core'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { ResetGoal } from '../../operations/groups/new-offset.ts'
-import type { ResetRequest, TopicScope } from '../../operations/groups/reset-offsets.ts'
+import { readOffsetsFile } from '../../operations/groups/offsets-file.ts'
+import type { TopicScope } from '../../operations/groups/plan.ts'
+import type { ResetRequest } from '../../operations/groups/reset-offsets.ts'
 import { offsetFlag, timeFlag } from './common.ts'
 import { parseOffset } from './parse.ts'
 import { repairFlags } from './repair.ts'
@@ -11,8 +13,13 @@ const OF_RESET = { helpGroup: 'RESET', dependsOn: ['reset-offsets'] }
 /** The options of `kafka-consumer-groups.sh --reset-offsets`, under its names. */
 export const resetFlags = {
   'reset-offsets': Flags.boolean({
-    summary: 'Plan new offsets for the groups of --group.',
+    summary: 'Plan new offsets for the groups of --group or --all-groups.',
     helpGroup: 'RESET',
+  }),
+  'all-groups': Flags.boolean({
+    summary: 'Reset every consumer group that this node keeps.',
+    exclusive: ['group'],
+    ...OF_RESET,
   }),
   topic: Flags.string({
     summary: 'Reset these partitions of a topic, or all of them; repeatable.',
@@ -22,7 +29,7 @@ export const resetFlags = {
     ...OF_RESET,
   }),
   'all-topics': Flags.boolean({
-    summary: 'Reset every partition for which the group has an offset.',
+    summary: 'Reset every partition for which the group, or the file, has an offset.',
     exclusive: ['topic'],
     ...OF_RESET,
   }),
@@ -33,6 +40,17 @@ export const resetFlags = {
     summary: 'Go to the first record at or after TIME, which is in UTC unless it has a zone.',
     ...OF_RESET,
   }),
+  'by-duration': Flags.custom<bigint>({
+    summary: 'Go to the first record of the last DURATION, such as PT30M or P1DT12H.',
+    helpValue: 'DURATION',
+    noCacheDefault: true,
+    parse: (text) => Promise.resolve(parseDurationMs(text)),
+    ...OF_RESET,
+  })(),
+  'to-current': Flags.boolean({
+    summary: 'Stay at the committed offset; without one, go to the end of the log.',
+    ...OF_RESET,
+  }),
   'shift-by': Flags.custom<bigint>({
     summary: 'Go N offsets forward, or back if N is negative.',
     helpValue: 'N',
@@ -40,6 +58,16 @@ export const resetFlags = {
     parse: (text) => Promise.resolve(parseShift(text)),
     ...OF_RESET,
   })(),
+  'from-file': Flags.string({
+    summary: 'Go to the offsets in a CSV file, as --export prints it.',
+    helpValue: 'FILE',
+    ...OF_RESET,
+  }),
+  export: Flags.boolean({
+    summary: 'Print the plan as CSV.',
+    exclusive: ['json'],
+    ...OF_RESET,
+  }),
   execute: Flags.boolean({ summary: 'Write the planned offsets.', ...OF_RESET }),
   'dry-run': Flags.boolean({
     summary: 'Only print the plan, as without --execute.',
@@ -52,45 +80,81 @@ export const resetFlags = {
   }),
 }
 
-/** What the flags ask for. Throws InvalidArgumentError unless they name groups, partitions and one goal. */
-export function resetRequestOf(
-  flags: Omit<Interfaces.InferredFlags<typeof resetFlags>, 'json'> & {
-    readonly group: readonly string[] | undefined
-  },
-  now: bigint,
-): ResetRequest {
-  const { group: groupIds = [], topic, 'to-offset': offset, 'shift-by': by } = flags
-  const { 'to-datetime': timestamp } = flags
-  if (groupIds.length === 0) throw new InvalidArgumentError('name the group to reset with --group')
+type ResetFlags = Omit<Interfaces.InferredFlags<typeof resetFlags>, 'json'> & {
+  readonly group: readonly string[] | undefined
+}
+
+/** What the flags and the file of `--from-file` ask for. Throws InvalidArgumentError unless they name groups, partitions and one goal. */
+export function resetRequestOf(flags: ResetFlags, now: bigint): ResetRequest {
+  const { topic } = flags
+  const groupIds = flags['all-groups'] ? ('all' as const) : flags.group
+  if (groupIds === undefined)
+    throw new InvalidArgumentError('name the group to reset with --group, or give --all-groups')
+  const common = {
+    groupIds,
+    now,
+    execute: flags.execute === true,
+    brokerIsStopped: flags['broker-is-stopped'],
+  }
+  const goal = goalOf(flags, now)
+  if (goal.kind === 'file') {
+    if (topic === undefined) return { ...common, file: readOffsetsFile(goal.path) }
+    // Kafka's tool ignores --topic here, and so resets partitions that the user has not named.
+    throw new InvalidArgumentError('--from-file takes the partitions from the file', {
+      hint: 'leave out --topic, and remove the rows that you do not want',
+    })
+  }
   if (topic === undefined && !flags['all-topics']) {
     throw new InvalidArgumentError('name the partitions to reset with --topic or --all-topics')
   }
+  return { ...common, scope: topic?.map(parseScope) ?? 'committed', goal }
+}
+
+type Goal = ResetGoal | { readonly kind: 'file'; readonly path: string }
+
+function goalOf(flags: ResetFlags, now: bigint): Goal {
+  const { 'to-offset': offset, 'shift-by': by, 'from-file': path } = flags
+  const { 'to-datetime': timestamp, 'by-duration': durationMs } = flags
   // Kafka gives negative times other meanings.
   if (timestamp !== undefined && timestamp < 0n) {
     throw new InvalidArgumentError('--to-datetime is before 1970')
   }
-  const goals: readonly (ResetGoal | false)[] = [
+  const goals: readonly (Goal | false)[] = [
     flags['to-earliest'] && { kind: 'earliest' },
     flags['to-latest'] && { kind: 'latest' },
     offset !== undefined && { kind: 'offset', offset },
     timestamp !== undefined && { kind: 'time', timestamp },
     by !== undefined && { kind: 'shift', by },
+    durationMs !== undefined && {
+      kind: 'time',
+      timestamp: durationMs < now ? now - durationMs : 0n,
+    },
+    flags['to-current'] && { kind: 'current' },
+    path !== undefined && { kind: 'file', path },
   ]
   const [goal, other] = goals.filter((each) => typeof each === 'object')
   if (goal === undefined || other !== undefined) {
     throw new InvalidArgumentError(
-      'give one of --to-earliest, --to-latest, --to-offset, --to-datetime and --shift-by',
+      'give one of --to-earliest, --to-latest, --to-current, --to-offset, --to-datetime, --by-duration, --shift-by and --from-file',
     )
   }
-  const scope = topic?.map(parseScope) ?? 'committed'
-  return {
-    groupIds,
-    scope,
-    goal,
-    now,
-    execute: flags.execute === true,
-    brokerIsStopped: flags['broker-is-stopped'],
+  return goal
+}
+
+/** ISO 8601 as java.time.Duration takes it, but without a minus: that would mean the future, and skip all records. */
+const DURATION =
+  /^\+?P(?=.)(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)(?:[.,](\d{0,9}))?S)?)?$/i
+
+function parseDurationMs(text: string): bigint {
+  const match = DURATION.exec(text.trim())
+  if (match === null) {
+    throw new InvalidArgumentError(
+      `"${text}" is not a duration: give days, hours, minutes and seconds in ISO 8601 and without a sign, such as P7D, PT30M or P1DT2H30M15S`,
+    )
   }
+  const [, days = 0, hours = 0, minutes = 0, seconds = 0, fraction = ''] = match
+  const allMinutes = (BigInt(days) * 24n + BigInt(hours)) * 60n + BigInt(minutes)
+  return (allMinutes * 60n + BigInt(seconds)) * 1000n + BigInt(fraction.padEnd(3, '0').slice(0, 3))
 }
 
 function parseShift(text: string): bigint {

@@ -78,6 +78,7 @@ export function groupText(group: GroupSummary, options: TextOptions = {}): strin
 
 /** A row for each offset that a reset moves, and whether they were written. */
 export function resetText({ offsets, executed }: OffsetReset, options: TextOptions = {}): string {
+  if (offsets.length === 0) return 'There are no offsets to reset.\n'
   const table = renderTable({
     head: ['group', 'topic', 'partition', 'committed', 'new offset'],
     align: ['left', 'left', 'right', 'right', 'right'],

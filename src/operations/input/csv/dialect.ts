@@ -29,7 +29,7 @@ export interface CsvDialect {
   readonly start: { readonly position: number; readonly line: number }
 }
 
-const DELIMITERS = [',', ';', '\t', '|']
+export const DELIMITERS = [',', ';', '\t', '|']
 const DELIMITER_NAMES: Readonly<Record<string, string>> = {
   ...{ ',': 'comma', ';': 'semicolon', '\t': 'tab', '|': 'bar', ' ': 'blank' },
 }

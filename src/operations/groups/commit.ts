@@ -1,0 +1,105 @@
+import { ZERO_UUID } from '../../bytes/uuid.ts'
+import { groupBy } from '../../collections/group-by.ts'
+import { InvalidArgumentError } from '../../errors.ts'
+import { offsetRecord } from '../../internal-topics/groups/offset-record.ts'
+import { BatchBuilder } from '../../records/batch-builder.ts'
+import {
+  type ConfigProperties,
+  diskFileSystem,
+  parseLogConfig,
+  PartitionWriter,
+  REPLICATION_OFFSET_CHECKPOINT_NAME,
+} from '../../storage/index.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
+import { topicSettings } from '../locate/topic-settings.ts'
+import { writeCheckpointedOffset } from '../repair/writer-pass.ts'
+import { knownEpochs } from '../scan/header-check.ts'
+import type { ResetOffset } from './plan.ts'
+
+export interface CommitOptions {
+  readonly brokerIsStopped: boolean
+  /** Milliseconds since 1970: the time of the commit. */
+  readonly now: bigint
+}
+
+/**
+ * Appends what a coordinator appends for the OffsetCommit request of an admin client: one batch for each group.
+ *
+ * Throws InvalidArgumentError, before anything is written, if a batch is too large for its log.
+ *
+ * @param byHome the offsets for each partition of `__consumer_offsets`
+ * @param level of `metadata.version`
+ */
+export function commitOffsets(
+  byHome: ReadonlyMap<PartitionPath, readonly ResetOffset[]>,
+  level: number | undefined,
+  options: CommitOptions,
+): void {
+  const settingsOf = topicSettings(diskFileSystem)
+  const appends = Array.from(byHome, ([home, offsets]): Append => {
+    const config = settingsOf(home.dir)
+    const { maxMessageBytes, segmentBytes } = parseLogConfig(config)
+    const maxBytes = Math.min(maxMessageBytes, segmentBytes)
+    const batches = [...groupBy(offsets, ({ groupId }) => groupId)].flatMap(([groupId, own]) => {
+      const bytes = batchOf(own, level, options.now)
+      if (bytes === undefined) return []
+      if (bytes.length <= maxBytes) return [bytes]
+      throw new InvalidArgumentError(
+        `nothing was changed, because the offsets of the group ${groupId} take ${bytes.length} bytes, and a batch of ${home.topic} may have ${maxBytes}`,
+        { hint: 'reset fewer partitions at a time' },
+      )
+    })
+    return { home, config, batches }
+  })
+  for (const each of appends) append(each, options)
+}
+
+interface Append {
+  readonly home: PartitionPath
+  readonly config: ConfigProperties
+  readonly batches: readonly Buffer[]
+}
+
+function batchOf(
+  offsets: readonly ResetOffset[],
+  level: number | undefined,
+  now: bigint,
+): Buffer | undefined {
+  const builder = new BatchBuilder({ baseSequence: 0 })
+  for (const { groupId, topic, partition, offset } of offsets) {
+    const committed = {
+      ...{ offset, leaderEpoch: -1, metadata: '', topicId: ZERO_UUID },
+      ...{ commitTimestamp: now, expireTimestamp: -1n, recordOffset: -1n },
+    }
+    builder.append(now, offsetRecord({ group: groupId, topic, partition }, committed, level))
+  }
+  return builder.build()
+}
+
+function append({ home, config, batches }: Append, { now, brokerIsStopped }: CommitOptions): void {
+  // It is read first, because opening the log drops the epoch of a leader that wrote nothing.
+  const leaderEpoch = knownEpochs(diskFileSystem, home.dir).at(-1)?.epoch ?? 0
+  const writer = PartitionWriter.open(home.dir, {
+    config,
+    now: () => now,
+    create: false,
+    brokerIsStopped,
+    keepCutsFor: 'groups',
+  })
+  try {
+    for (const bytes of batches)
+      writer.log.appendAsLeader(bytes, { leaderEpoch, origin: 'coordinator' })
+    writer.log.flush()
+    const { logEndOffset } = writer.log
+    writeCheckpointedOffset(
+      diskFileSystem,
+      writer,
+      REPLICATION_OFFSET_CHECKPOINT_NAME,
+      logEndOffset,
+    )
+  } catch (error) {
+    writer.abandon()
+    throw error
+  }
+  writer.close({ flush: true })
+}

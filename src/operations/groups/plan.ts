@@ -1,0 +1,200 @@
+import { InvalidArgumentError } from '../../errors.ts'
+import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import type { TopicPartition } from '../../storage/index.ts'
+import {
+  type LogLookup,
+  nameOf,
+  newOffsetOf,
+  type ResetGoal,
+  type ResetTarget,
+} from './new-offset.ts'
+import { atLineOf, type OffsetsFile, rowsByGroup } from './offsets-file.ts'
+
+/**
+ * Plans a reset in two steps, which neither read nor write: `selectTargets` says which logs matter, and `planOffsets` takes their
+ * offsets. So the facts may come from a disk or from a cluster.
+ */
+
+/** The partitions of a topic; all of them if none is named. */
+export interface TopicScope {
+  readonly topic: string
+  readonly partitions: readonly number[] | undefined
+}
+
+interface ScopedGoal {
+  /** `committed`: every partition for which the group has an offset. */
+  readonly scope: readonly TopicScope[] | 'committed'
+  readonly goal: ResetGoal
+}
+
+/** Which offsets are to move, and where to. */
+export type ResetChoice = { readonly groupIds: readonly string[] | 'all' } & (
+  ScopedGoal | { readonly file: OffsetsFile }
+)
+
+export interface GroupToReset {
+  readonly groupId: string
+  /** By topic and partition. */
+  readonly committed: ReadonlyMap<string, ReadonlyMap<number, { readonly offset: bigint }>>
+  /** What the operator should know if the group gets new offsets. */
+  readonly notes: readonly string[]
+}
+
+export interface FoundGroups {
+  readonly groups: readonly GroupToReset[]
+  /** Which groups are left out. */
+  readonly notes: readonly string[]
+}
+
+/** The numbers of a topic's partitions; undefined if there is no such topic. */
+export type TopicLookup = (
+  topic: string,
+) => Pick<ReadonlySet<number>, 'has' | 'keys' | 'size'> | undefined
+
+/** The targets of one group. What is left out has only notes. */
+export interface Selection {
+  readonly targets: readonly ResetTarget[]
+  readonly notes: readonly string[]
+}
+
+export interface ResetOffset extends TopicPartition {
+  readonly groupId: string
+  /** Null if the group had committed none. */
+  readonly offsetBefore: bigint | null
+  readonly offset: bigint
+}
+
+/** Throws InvalidArgumentError for a partition that does not exist, and if a named group or a file gives nothing to reset. */
+export function selectTargets(
+  choice: ResetChoice,
+  { groups, notes }: FoundGroups,
+  topics: TopicLookup,
+): readonly Selection[] {
+  const isNamed = choice.groupIds !== 'all'
+  const selections =
+    'file' in choice
+      ? selectByFile(groups, choice.file, { topics, isNamed })
+      : groups.map((group) => selectByScope(group, choice, { topics, isNamed }))
+  return [{ targets: [], notes }, ...selections]
+}
+
+/** The new offset of each target. Throws what {@link newOffsetOf} throws. */
+export function planOffsets(
+  selections: readonly Selection[],
+  logOf: LogLookup,
+): { readonly offsets: readonly ResetOffset[]; readonly notes: readonly string[] } {
+  const offsets: ResetOffset[] = []
+  const notes: string[] = []
+  for (const selection of selections) {
+    for (const note of selection.notes) notes.push(note)
+    for (const target of selection.targets) {
+      const { groupId, topic, partition, offsetBefore } = target
+      const { offset, note } = newOffsetOf(target, logOf)
+      offsets.push({ groupId, topic, partition, offsetBefore, offset })
+      if (note !== undefined) notes.push(note)
+    }
+  }
+  return { offsets, notes }
+}
+
+interface Context {
+  readonly topics: TopicLookup
+  /** The user has named each group. */
+  readonly isNamed: boolean
+}
+
+function selectByScope(
+  group: GroupToReset,
+  { scope, goal }: ScopedGoal,
+  { topics, isNamed }: Context,
+): Selection {
+  const { groupId, committed } = group
+  const places =
+    scope === 'committed'
+      ? [...committed].flatMap(([topic, own]) =>
+          [...own.keys()].map((partition) => ({ topic, partition })),
+        )
+      : scope.flatMap((each) => partitionsIn(each, topics))
+  const exists = ({ topic, partition }: TopicPartition): boolean =>
+    topics(topic)?.has(partition) === true
+  const targets = targetsOf(
+    group,
+    places.filter(exists).map((place) => ({ ...place, goal })),
+  )
+  if (targets.length === 0) {
+    const reason = `the group ${groupId} has no committed offsets to reset`
+    if (isNamed) throw new InvalidArgumentError(reason, { hint: 'name the topics with --topic' })
+    return { targets, notes: [`${reason}, and is left out`] }
+  }
+  const deleted = places.filter((place) => !exists(place)).map(nameOf)
+  if (deleted.length === 0) return { targets, notes: group.notes }
+  const note = `the offsets of the group ${groupId} in partitions that no longer exist are left out: ${namesText(deleted)}`
+  return { targets, notes: [...group.notes, note] }
+}
+
+function selectByFile(
+  groups: readonly GroupToReset[],
+  file: OffsetsFile,
+  { topics, isNamed }: Context,
+): Selection[] {
+  const { path } = file
+  if (!file.hasGroups && (!isNamed || groups.length > 1)) {
+    throw new InvalidArgumentError(`the rows of ${path} name no group`, {
+      hint: 'give one --group, or write the rows as group,topic,partition,offset',
+    })
+  }
+  const { chosen, others } = rowsByGroup(
+    file,
+    groups.map(({ groupId }) => groupId),
+  )
+  const unchosen = `groups that ${isNamed ? '--group does not name' : '--all-groups does not find here'}`
+  const names = namesText(others.map((groupId) => JSON.stringify(groupId)))
+  if (chosen.size === 0) {
+    throw new InvalidArgumentError(`${path} only has rows of ${unchosen}: ${names}`, {
+      hint: 'name them with --group, which also creates a group',
+    })
+  }
+  const selections = groups.map((group): Selection => {
+    const { groupId, notes } = group
+    const rows = chosen.get(groupId)
+    if (rows === undefined) {
+      return { targets: [], notes: [`the group ${groupId} has no row in ${path}, and is left out`] }
+    }
+    const places = rows.map(({ line, topic, partition, offset }) => {
+      atLineOf(path, line, () => partitionsIn({ topic, partitions: [partition] }, topics))
+      return { topic, partition, goal: { kind: 'offset', offset } as const }
+    })
+    return { targets: targetsOf(group, places), notes }
+  })
+  const leftOut = others.length === 0 ? [] : [`the rows of ${unchosen} are left out: ${names}`]
+  return [{ targets: [], notes: [...file.notes, ...leftOut] }, ...selections]
+}
+
+function targetsOf(
+  { groupId, committed }: GroupToReset,
+  places: readonly (TopicPartition & { readonly goal: ResetGoal })[],
+): ResetTarget[] {
+  return [...new Map(places.map((each) => [nameOf(each), each])).values()]
+    .sort(byTopicAndNumber)
+    .map(({ topic, partition, goal }) => {
+      const offsetBefore = committed.get(topic)?.get(partition)?.offset ?? null
+      return { groupId, topic, partition, offsetBefore, goal }
+    })
+}
+
+function partitionsIn({ topic, partitions }: TopicScope, topics: TopicLookup): TopicPartition[] {
+  const known = topics(topic)
+  if (known === undefined) {
+    throw new InvalidArgumentError(`there is no topic ${topic}`, {
+      hint: '"kafkats topics" lists the topics',
+    })
+  }
+  const unknown = partitions?.find((partition) => !known.has(partition))
+  if (unknown !== undefined) {
+    throw new InvalidArgumentError(`the topic ${topic} has no partition ${unknown}`, {
+      hint: `its partitions are 0 to ${known.size - 1}`,
+    })
+  }
+  return (partitions ?? [...known.keys()]).map((partition) => ({ topic, partition }))
+}

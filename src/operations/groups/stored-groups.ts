@@ -1,0 +1,154 @@
+import { InvalidArgumentError, type KafkatsError } from '../../errors.ts'
+import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
+import { GroupReplay, type ReplayedGroup } from '../../internal-topics/groups/replay.ts'
+import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { absenceNotes, namesText, whereaboutsText } from '../../internal-topics/placement/notes.ts'
+import { naturalOrder } from '../../text/natural-order.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
+import { intactBatches, OFFSETS_RETENTION_MS } from '../summary/groups.ts'
+import { nameOf } from './new-offset.ts'
+import type { FoundGroups, GroupToReset } from './plan.ts'
+import type { StoppedNode } from './stored-logs.ts'
+
+/** The hint for what cannot be done on a stopped node. */
+export const RUNNING_CLUSTER = 'start the cluster, and use kafka-consumer-groups.sh --reset-offsets'
+
+/**
+ * The groups with these names, which need not exist yet. Each partition of `__consumer_offsets` is replayed once.
+ *
+ * Throws InvalidArgumentError for a share group, what {@link homeOf} throws, and the first damage in a group's partition.
+ */
+export function readNamedGroups(
+  groupIds: readonly string[],
+  stopped: StoppedNode,
+  now: bigint,
+): FoundGroups {
+  const replayed = new Map<PartitionPath, ReadonlyMap<string, StoredGroup>>()
+  const groups = [...new Set(groupIds)].map((groupId): GroupToReset => {
+    const home = homeOf(groupId, stopped)
+    const stored = replayed.get(home) ?? replayGroups(home, now)
+    replayed.set(home, stored)
+    const group = stored.get(groupId)
+    if (group?.type === 'Share') {
+      throw new InvalidArgumentError(`${groupId} is a share group, which commits no offsets`, {
+        hint: 'start the broker, and use kafka-share-groups.sh --reset-offsets',
+      })
+    }
+    if (group !== undefined) return group
+    const notes = [`there is no group ${groupId} yet; these offsets create it`]
+    return { groupId, committed: new Map(), notes }
+  })
+  return { groups, notes: [] }
+}
+
+/**
+ * The consumer groups that the node keeps, in the order of their names.
+ *
+ * Throws InvalidArgumentError if some may be in a log directory that was not named, and the first damage in `__consumer_offsets`.
+ */
+export function readAllGroups(stopped: StoppedNode, now: bigint): FoundGroups {
+  const { node, logs } = stopped
+  const places = Array.from({ length: offsetsPartitionCount(stopped) }, (_, partition) => ({
+    topic: OFFSETS_TOPIC,
+    partition,
+  }))
+  const absent = places.flatMap((place) => node.absenceOf(place) ?? [])
+  const unnamed = absent.find(({ whereabouts }) => whereabouts.kind === 'other-directory')
+  if (unnamed !== undefined) {
+    throw new InvalidArgumentError(
+      `nothing was changed, because the groups of ${unnamed.name} are ${whereaboutsText(unnamed.whereabouts)}`,
+      { hint: 'name all log directories of the node' },
+    )
+  }
+  const all = places
+    .flatMap((place) => logs.get(nameOf(place)) ?? [])
+    .flatMap((home) => [...replayGroups(home, now).values()])
+    .sort((a, b) => naturalOrder(a.groupId, b.groupId))
+  return {
+    groups: all.filter(isConsumerGroup),
+    notes: [
+      ...absenceNotes(absent).map((text) => `${text}; the groups kept there are left out`),
+      ...all
+        .filter((group) => !isConsumerGroup(group))
+        .map(
+          ({ groupId, protocolType }) =>
+            `the ${protocolType} group ${groupId} is left out, because it is not a consumer group`,
+        ),
+    ],
+  }
+}
+
+/** Kafka: clients/admin/ListGroupsOptions.java, forConsumerGroups */
+function isConsumerGroup({ protocolType }: ReplayedGroup): boolean {
+  return protocolType === null || protocolType === 'consumer'
+}
+
+type StoredGroup = ReplayedGroup & GroupToReset
+
+function replayGroups(home: PartitionPath, now: bigint): ReadonlyMap<string, StoredGroup> {
+  const replay = new GroupReplay()
+  const damage: KafkatsError[] = []
+  for (const batch of intactBatches(home, damage)) replay.add(home.partition, batch)
+  if (damage[0] !== undefined) throw damage[0]
+  return new Map(
+    replay.groups().map((group) => {
+      const committed = replay.offsets.ofGroup(group.groupId)
+      return [group.groupId, { ...group, committed, notes: [...groupNotes(group, now)] }]
+    }),
+  )
+}
+
+function offsetsPartitionCount({ node }: StoppedNode): number {
+  const partitions = node.topic(OFFSETS_TOPIC)?.partitions
+  if (partitions === undefined) {
+    throw new InvalidArgumentError(
+      `there is no topic ${OFFSETS_TOPIC}: no group was ever used here`,
+      {
+        hint: RUNNING_CLUSTER,
+      },
+    )
+  }
+  return partitions.size
+}
+
+/** The partition of `__consumer_offsets` that holds a group. Throws InvalidArgumentError unless its only replica is in the named directories. */
+export function homeOf(groupId: string, stopped: StoppedNode): PartitionPath {
+  const { node, logs } = stopped
+  const place = {
+    topic: OFFSETS_TOPIC,
+    partition: coordinatorPartition(groupId, offsetsPartitionCount(stopped)),
+  }
+  const kept = `the group ${groupId} is kept in ${nameOf(place)}`
+  const replicas = node.topic(OFFSETS_TOPIC)?.partitions.get(place.partition)?.replicas ?? []
+  if (replicas.length > 1) {
+    throw new InvalidArgumentError(
+      `nothing was changed, because ${kept}, which has replicas on brokers ${namesText(replicas.map(String))}: offsets that are written to one replica are truncated or ignored as soon as another one leads`,
+      { hint: RUNNING_CLUSTER },
+    )
+  }
+  const home = logs.get(nameOf(place))
+  if (home !== undefined) return home
+  const { whereabouts } = node.absenceOf(place) ?? {}
+  throw new InvalidArgumentError(
+    `nothing was changed, because ${kept}, which ${whereabouts === undefined ? 'has no log' : `is ${whereaboutsText(whereabouts)}`}`,
+    {
+      hint:
+        whereabouts?.kind === 'other-brokers'
+          ? `run the command on broker ${replicas.join()}`
+          : 'name all log directories of the node',
+    },
+  )
+}
+
+function* groupNotes(group: ReplayedGroup, now: bigint): Generator<string, void> {
+  const { groupId } = group
+  if (group.members.length > 0) {
+    yield `the group ${groupId} had members when the broker stopped. Stop them before it starts: a consumer that still runs keeps its position, and commits it over the new offset`
+  } else if (
+    group.protocolType !== null &&
+    group.stateTimestamp !== -1n &&
+    now - group.stateTimestamp >= OFFSETS_RETENTION_MS
+  ) {
+    yield `the group ${groupId} has been empty for more than 7 days, the default of offsets.retention.minutes. A broker removes its offsets, the new ones too, unless a consumer joins within 10 minutes of the start`
+  }
+}

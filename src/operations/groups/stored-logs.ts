@@ -1,0 +1,75 @@
+import { InvalidArgumentError } from '../../errors.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import type { Log } from '../../storage/index.ts'
+import { inspectLog } from '../locate/partition-log.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
+import { offsetsOf } from '../summary/offsets.ts'
+import { type LogLookup, nameOf } from './new-offset.ts'
+
+/** A node whose broker is stopped. */
+export interface StoppedNode {
+  readonly node: NodeLayout
+  /** The partitions in the named log directories, by their names. */
+  readonly logs: ReadonlyMap<string, PartitionPath>
+}
+
+/**
+ * Looks up offsets in the logs of a stopped node. Each log is opened once, however many groups read it.
+ *
+ * The lookup throws InvalidArgumentError if the time lies among records that are only in remote storage.
+ */
+export function storedLogLookup(
+  { node, logs }: StoppedNode,
+  timestamp: bigint | undefined,
+): LogLookup {
+  const read: LogLookup = (place) => {
+    const name = nameOf(place)
+    const path = logs.get(name)
+    if (path === undefined) return { whereabouts: node.absenceOf(place)?.whereabouts }
+    const isOnlyReplica =
+      node.topic(place.topic)?.partitions.get(place.partition)?.replicas.length === 1
+    return inspectLog(path, (log) => {
+      // After a crash the checkpoint is behind, and the only replica moves its high watermark to the log end at once.
+      if (isOnlyReplica) log.updateHighWatermark(log.logEndOffset)
+      return {
+        logStartOffset: log.logStartOffset,
+        highWatermark: log.highWatermark,
+        offsetAtTime: timestamp === undefined ? undefined : findOffsetAtTime(name, timestamp, log),
+      }
+    })
+  }
+  const known = new Map<string, ReturnType<LogLookup>>()
+  return (place) => {
+    const offsets = known.get(nameOf(place)) ?? read(place)
+    known.set(nameOf(place), offsets)
+    return offsets
+  }
+}
+
+function findOffsetAtTime(name: string, timestamp: bigint, log: Log): bigint | undefined {
+  const { found, needsRemote, highWatermark } = offsetsOf(log, timestamp)
+  if (needsRemote) {
+    throw new InvalidArgumentError(
+      `the time cannot be looked up in ${name}, because its older records are only in remote storage`,
+      { hint: 'name that storage with --remote LOCATION, or give --to-offset' },
+    )
+  }
+  const offset = found?.offset ?? behindLogStart(log, timestamp) ?? highWatermark
+  return offset < highWatermark ? offset : undefined
+}
+
+/**
+ * Kafka looks only in the first segment that reaches a time, and finds nothing if those records lie below the log start. The group
+ * would then skip all records, so the later segments are searched, as a broker does once retention has removed the first.
+ */
+function behindLogStart(log: Log, timestamp: bigint): bigint | undefined {
+  const { segments, logStartOffset } = log
+  if (segments.every(({ largestTimestamp }) => largestTimestamp < timestamp)) return undefined
+  for (const batch of log.batches()) {
+    if (batch.maxTimestamp < timestamp) continue
+    for (const record of batch.records()) {
+      if (record.offset >= logStartOffset && record.timestamp >= timestamp) return record.offset
+    }
+  }
+  return undefined
+}
