@@ -383,6 +383,7 @@ describe('--from-file', () => {
     ['keyed,0,1\nnothing,0,1', 'line 2: there is no topic nothing'],
     ['keyed,0,1\n"keyed,1,1', 'line 2: a field begins with a quote that is never closed'],
     ['topic,partition,lag\nkeyed,0,1', 'line 1: the header names the columns'],
+    ['billing,keyed,0,1\n,keyed,1,1', 'line 2: the group is empty'],
     ['other,keyed,0,1', 'only has rows of groups that --group does not name: "other"'],
   ])('refuses %j', async (content, words) => {
     const { stderr, exitStatus } = await reset(
@@ -406,7 +407,7 @@ describe('--from-file', () => {
     const { stdout, stderr } = await reset([root], '--all-groups', '--from-file', path, '--export')
     expect(stdout).toBe('billing,keyed,0,1\n')
     expect(stderr).toContain('--all-groups does not find here are left out: "gone"')
-    expect(stderr).toContain(`the group txgroup has no row in ${path}`)
+    expect(stderr).toContain(`without a row in ${path} are left out: billing-kip848 and txgroup`)
   })
 })
 

@@ -69,7 +69,7 @@ export function readOffsetsFile(path: string): OffsetsFile {
   const text = readTextFile(path, (note) => notes.push(note))
   const rows = new Map<string, OffsetRow>()
   let columns: readonly string[] | undefined
-  for (const { line, cells } of filledRows(Buffer.from(text), path)) {
+  for (const { line, cells, written } of filledRows(Buffer.from(text), path)) {
     atLineOf(path, line, () => {
       if (columns === undefined) {
         columns = findColumnNames(cells)
@@ -77,6 +77,12 @@ export function readOffsetsFile(path: string): OffsetsFile {
         columns = cells.length < COLUMNS.length ? COLUMNS_OF_ONE_GROUP : COLUMNS
       }
       const row = { line, ...offsetOf(cells, columns) }
+      // Old clients had a group with an empty name, which is written in quotes.
+      if (columns.includes('group') && row.groupId === '' && !written.includes('""')) {
+        throw new InvalidArgumentError('the group is empty', {
+          hint: 'name the group in every row',
+        })
+      }
       const key = `${nameOf(row)} ${row.groupId}`
       const earlier = rows.get(key)
       if (earlier === undefined) rows.set(key, row)
@@ -146,7 +152,10 @@ export function atLineOf<T>(path: string, line: number, work: () => T, hint?: st
 function* filledRows(
   bytes: Buffer,
   path: string,
-): Generator<{ readonly line: number; readonly cells: readonly string[] }, void> {
+): Generator<
+  { readonly line: number; readonly cells: readonly string[]; readonly written: string },
+  void
+> {
   const dialect = findDialect(bytes)
   if (dialect === undefined) return
   const fields = new CsvFields({ ...dialect.syntax, skipsBlanks: true }, new RowBuffer())
@@ -163,7 +172,7 @@ function* filledRows(
         : cell.replace(/^[ \t]+|(?<![ \t])[ \t]+$/g, '')
     })
     const extent = cells.findLastIndex((cell) => cell.trim() !== '') + 1
-    if (extent > 0) yield { line, cells: cells.slice(0, extent) }
+    if (extent > 0) yield { line, cells: cells.slice(0, extent), written }
     position = next
   }
 }

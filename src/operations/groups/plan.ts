@@ -144,10 +144,8 @@ function selectByFile(
       hint: 'give one --group, or write the rows as group,topic,partition,offset',
     })
   }
-  const { chosen, others } = rowsByGroup(
-    file,
-    groups.map(({ groupId }) => groupId),
-  )
+  const groupIds = groups.map(({ groupId }) => groupId)
+  const { chosen, others } = rowsByGroup(file, groupIds)
   const unchosen = `groups that ${isNamed ? '--group does not name' : '--all-groups does not find here'}`
   const names = namesText(others.map((groupId) => JSON.stringify(groupId)))
   if (chosen.size === 0) {
@@ -155,20 +153,21 @@ function selectByFile(
       hint: 'name them with --group, which also creates a group',
     })
   }
-  const selections = groups.map((group): Selection => {
-    const { groupId, notes } = group
-    const rows = chosen.get(groupId)
-    if (rows === undefined) {
-      return { targets: [], notes: [`the group ${groupId} has no row in ${path}, and is left out`] }
-    }
+  const selections = groups.flatMap((group): Selection[] => {
+    const rows = chosen.get(group.groupId)
+    if (rows === undefined) return []
     const places = rows.map(({ line, topic, partition, offset }) => {
       atLineOf(path, line, () => partitionsIn({ topic, partitions: [partition] }, topics))
       return { topic, partition, goal: { kind: 'offset', offset } as const }
     })
-    return { targets: targetsOf(group, places), notes }
+    return [{ targets: targetsOf(group, places), notes: group.notes }]
   })
-  const leftOut = others.length === 0 ? [] : [`the rows of ${unchosen} are left out: ${names}`]
-  return [{ targets: [], notes: [...file.notes, ...leftOut] }, ...selections]
+  const notes = [...file.notes]
+  if (others.length > 0) notes.push(`the rows of ${unchosen} are left out: ${names}`)
+  const withoutRows = groupIds.filter((groupId) => !chosen.has(groupId))
+  if (withoutRows.length > 0)
+    notes.push(`groups without a row in ${path} are left out: ${namesText(withoutRows)}`)
+  return [{ targets: [], notes }, ...selections]
 }
 
 function targetsOf(
