@@ -69,6 +69,9 @@ and otherwise group,topic,partition,offset. Groups and rows that are left out ge
   override async run(): Promise<readonly GroupSummary[] | OffsetReset> {
     const { argv, flags } = await this.parse(Groups)
     const connection = connectionInsteadOf(argv, flags)
+    if (flags['all-groups'] && flags.group !== undefined) {
+      this.note('--group overrides --all-groups, so the other groups are left out')
+    }
     if (flags['reset-offsets']) {
       if (connection !== undefined) {
         throw new InvalidArgumentError(

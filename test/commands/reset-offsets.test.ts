@@ -108,7 +108,6 @@ describe('the plan', () => {
     [['--from-file', 'a.csv', '--topic', 'keyed'], 'takes the partitions from the file'],
     [['--all-topics', '--by-duration', 'P1M'], 'is not a duration'],
     [['--all-topics', '--by-duration', 'PT-1H'], 'is not a duration'],
-    [['--all-groups', '--group', 'a', '--all-topics', '--to-latest'], 'cannot also be provided'],
     [['--all-groups', '--topic', 'keyed', '--shift-by', '-1'], 'shifted for billing-kip848'],
     [['--topic', 'nothing', '--to-latest'], 'there is no topic nothing'],
     [['--topic', 'keyed:4', '--to-latest'], 'has no partition 4'],
@@ -238,6 +237,17 @@ describe('--all-groups', () => {
       "
     `)
     expect(stderr).toContain('the share group g-share is left out')
+  })
+
+  it('gives way to --group, and says so', async () => {
+    const { stdout, stderr } = await reset(
+      [copyFixture('share-groups')],
+      ...SAVE_ALL,
+      '--group',
+      'g-txn',
+    )
+    expect(stdout).toBe('t-none,0,77\n')
+    expect(stderr).toContain('--group overrides --all-groups')
   })
 
   it('leaves out deleted partitions, and a group that has no others', () => {

@@ -16,10 +16,10 @@ export const resetFlags = {
     summary: 'Plan new offsets for the groups of --group or --all-groups.',
     helpGroup: 'RESET',
   }),
+  // It needs no --reset-offsets, because people list groups with Kafka's --describe --all-groups.
   'all-groups': Flags.boolean({
     summary: 'Reset every consumer group that this node keeps.',
-    exclusive: ['group'],
-    ...OF_RESET,
+    helpGroup: 'RESET',
   }),
   topic: Flags.string({
     summary: 'Reset these partitions of a topic, or all of them; repeatable.',
@@ -87,7 +87,7 @@ type ResetFlags = Omit<Interfaces.InferredFlags<typeof resetFlags>, 'json'> & {
 /** What the flags and the file of `--from-file` ask for. Throws InvalidArgumentError unless they name groups, partitions and one goal. */
 export function resetRequestOf(flags: ResetFlags, now: bigint): ResetRequest {
   const { topic } = flags
-  const groupIds = flags['all-groups'] ? ('all' as const) : flags.group
+  const groupIds = flags.group ?? (flags['all-groups'] ? ('all' as const) : undefined)
   if (groupIds === undefined)
     throw new InvalidArgumentError('name the group to reset with --group, or give --all-groups')
   const common = {
