@@ -47,6 +47,7 @@ export type ErrorCode =
   | 'KAFKATS_BROKER_REFUSED'
   | 'KAFKATS_BROKER_UNREACHABLE'
   | 'KAFKATS_SCHEMA_REGISTRY'
+  | 'KAFKATS_INTERRUPTED'
 
 /** The name of a constant of Kafka's `Errors`, such as `OFFSET_OUT_OF_RANGE`. */
 export type KafkaErrorName = ErrorName | BrokerErrorName

@@ -2,6 +2,9 @@ import { isRefusal } from '../operations/loading/refusal.ts'
 import { notLoaded } from '../operations/loading/not-loaded.ts'
 import { EXIT, exitStatusFor, type ExitStatus } from './errors.ts'
 import type { Adoption, AdoptOptions } from '../server/index.ts'
+import { pendingSignals } from '../concurrency/yield-every.ts'
+import { expiringOffsetNotes } from '../operations/groups/expiring-offsets.ts'
+import type { Interruption } from './signals.ts'
 
 /** A partition that was not adopted, and why. */
 export interface RefusedPartition {
@@ -15,10 +18,11 @@ export async function adoptEach(
   dirs: readonly string[],
   root: string,
   options: Omit<AdoptOptions, 'onRefused'>,
+  interruption: Interruption,
 ): Promise<{ readonly adoption: Adoption; readonly refused: readonly RefusedPartition[] }> {
-  const { adopt } = await import('../server/index.ts')
+  const { adoptInSteps } = await import('../server/adopt/adopt.ts')
   const refused: RefusedPartition[] = []
-  const adoption = adopt(dirs, root, {
+  const steps = adoptInSteps(dirs, root, {
     ...options,
     onRefused: ({ name: partition, dir }, reason) => {
       refused.push(
@@ -28,5 +32,13 @@ export async function adoptEach(
       )
     },
   })
+  let step = steps.next()
+  const signal = interruption.hold()
+  while (step.done !== true) {
+    await pendingSignals()
+    step = signal.aborted ? steps.throw(signal.reason) : steps.next()
+  }
+  const adoption = step.value
+  for (const text of await expiringOffsetNotes(adoption)) options.onNote?.(text)
   return { adoption, refused }
 }

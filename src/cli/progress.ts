@@ -116,20 +116,3 @@ export function runWalk<T>(
 ): Promise<T> {
   return walkToEnd(walk, { onProgress: ({ doneBytes }) => progress.update(before + doneBytes) })
 }
-
-/** Runs `work` with a signal that SIGINT and SIGTERM abort, instead of ending the process. */
-export async function withSignal<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-  const stop = new AbortController()
-  const onSignal = (): void => {
-    stop.abort()
-    // The next one ends the process. Not this one: the spinner's listener would do so if it found itself alone.
-    process.nextTick(release)
-  }
-  const release = (): void => void process.off('SIGINT', onSignal).off('SIGTERM', onSignal)
-  process.on('SIGINT', onSignal).on('SIGTERM', onSignal)
-  try {
-    return await work(stop.signal)
-  } finally {
-    release()
-  }
-}

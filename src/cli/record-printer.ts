@@ -7,9 +7,10 @@ import type { PartitionName, SelectedBatch, SourcePass } from '../operations/rea
 import type { RecordSource, SourceSelection } from '../operations/read/record-source.ts'
 import type { RecordFormat } from '../render/record-format.ts'
 import { Output, type OutputContent } from './output.ts'
-import { yieldToEventLoop, withSignal } from './progress.ts'
+import { yieldToEventLoop } from './progress.ts'
 import { isReaderGone } from './reader-gone.ts'
 import { escapeLine } from '../text/escape.ts'
+import { withSignal } from './signals.ts'
 
 const POLL_MS = 100
 

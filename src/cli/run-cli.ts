@@ -9,6 +9,7 @@ import { renderError } from './errors.ts'
 import { nearestCommand } from './nearest-command.ts'
 import { guardStandardStreams, wantsColor } from './output.ts'
 import { printText } from './terminal.ts'
+import { endBySignal } from './signals.ts'
 
 type LoadOptions = NonNullable<Parameters<typeof run>[1]>
 
@@ -64,6 +65,8 @@ export async function runCli(
   }
   try {
     await run(argv, loadOptions({ ...options, argv }))
+    // The status of serve may be that of the program which it ran.
+    if (argv[0] !== 'serve') endBySignal()
   } catch (error) {
     if (!(error instanceof Error)) throw error
     if (!/^command .* not found\.?$/i.test(error.message)) {

@@ -85,13 +85,18 @@ adopted unless you give --accept-loss. A partition that a broker could not load 
       flags['accept-loss'],
       'Adopt the partitions without these records?',
       (acceptLoss) =>
-        adoptEach(dirs, flags.into, {
-          config: parseConfig(flags.config ?? []),
-          link: flags.link,
-          releaseVersion: flags['release-version'],
-          acceptLoss,
-          onNote: (text) => this.note(text),
-        }),
+        adoptEach(
+          dirs,
+          flags.into,
+          {
+            config: parseConfig(flags.config ?? []),
+            link: flags.link,
+            releaseVersion: flags['release-version'],
+            acceptLoss,
+            onNote: (text) => this.note(text),
+          },
+          this.interruption,
+        ),
     )
     const { adoption, refused } = run
     if (adoption.partitions.length > 0) {

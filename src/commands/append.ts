@@ -34,8 +34,9 @@ ndjson". --input batches accepts encoded batches, as in a .log file.
 
 If a batch is rejected, none of it reaches the log. Earlier batches are kept and reported, and the exit status is \
 1. A transaction marker counts as a record. The command never writes to the log directory of a running broker. It \
-removes .kafka_cleanshutdown while it works, so that a broker recovers the log if the command is interrupted, and \
-in a log directory it always flushes at the end.
+removes .kafka_cleanshutdown while it works, so that a broker recovers the log if the command is killed, and \
+in a log directory it always flushes at the end. Ctrl-C and SIGTERM close the log with the records read so far, and \
+leave a transaction open.
 
 With --topic, DIR is a log directory, and the records are spread over the topic's partitions as by Kafka's \
 producer. With --bootstrap-server and --topic, they are sent to a running cluster with acks=all, and FILE is the \
@@ -109,6 +110,7 @@ only argument.`
             })
       const lines = recordFeed(groups, {
         headers,
+        signal: this.interruption.signal,
         now: () => flags.timestamp ?? nowOf(flags.now),
         lingerMs: input.sizeInBytes === undefined ? flags['linger-ms'] : undefined,
         onProgress: () => onProgress(input.doneBytes),
@@ -125,7 +127,12 @@ only argument.`
       }
       const as = flags.as ?? 'leader'
       const allowLowerEpoch = flags['allow-lower-epoch']
-      const batches = batchFeed(input, { as, allowLowerEpoch, onProgress })
+      const batches = batchFeed(input, {
+        as,
+        allowLowerEpoch,
+        onProgress,
+        signal: this.interruption.hold(),
+      })
       return appendToFolder(target.dir, { ...folderOptions, onNote }, batches)
     }).finally(() => input.close())
     return this.report(outcome)

@@ -12,10 +12,11 @@ import { yieldToEventLoop, withProgress } from '../cli/progress.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
 import { recordsOf } from '../operations/copy/feed.ts'
-import { copyFolders, copyPartition, type CopiedPartition } from '../operations/copy/partition.ts'
+import { copyPartition, type CopiedPartition } from '../operations/copy/partition.ts'
 import { type RecordSource, sizeOfSources, sourcesOf } from '../operations/read/record-source.ts'
 import { COMPRESSION_TYPES } from '../records/compression.ts'
 import { copyText } from '../render/copy-text.ts'
+import { copyEach } from '../operations/copy/each.ts'
 
 export default class Copy extends AppendCommand<AppendResult | readonly CopiedPartition[]> {
   static override baseFlags = ReadingCommand.baseFlags
@@ -24,7 +25,8 @@ export default class Copy extends AppendCommand<AppendResult | readonly CopiedPa
   static override description = `Copies partitions to a new directory. Offsets, leader epochs, timestamps, producers \
 and transaction markers are kept. --compression changes the codec, and --config segment.bytes=SIZE changes the size \
 of the segments. SOURCE is a partition directory, a .log file or a log directory. DESTINATION is a partition \
-directory, or a directory that receives all the partitions.
+directory, or a directory that receives all the partitions. Records below the log start offset are left out, and a copy that \
+fails or is interrupted is removed.
 
 With --topic, the committed records are instead produced to that topic, in the log directory DESTINATION or in the \
 cluster of --bootstrap-server. They are partitioned by key, as by Kafka's producer, and get new offsets. Use this \
@@ -81,6 +83,7 @@ to change a topic's number of partitions. If SOURCE holds several topics, only t
     this.noteAbsent(paths, { topic: flags.topic === undefined ? undefined : sources[0]?.topic })
     const reading = {
       skipDamaged: flags['skip-damaged'],
+      signal: this.interruption.signal,
       yieldToEventLoop,
       onNote: (text: string, isDamage: boolean): void => {
         if (isDamage) this.setExitStatus(EXIT.corrupt)
@@ -104,22 +107,25 @@ to change a topic's number of partitions. If SOURCE holds several topics, only t
       })
       return this.report(outcome)
     }
-    const folders = copyFolders(sources, destination ?? '')
-    const copies: CopiedPartition[] = []
-    await withProgress(progress, async (onProgress) => {
-      let before = 0
-      for (const [index, source] of sources.entries()) {
-        const copied = await copyPartition(source, folders[index] ?? '', {
-          ...reading,
-          config: parseConfig(flags.config ?? []),
-          compressionType: flags.compression,
-          now: () => nowOf(flags.now),
-          onProgress: (doneBytes) => onProgress(before + doneBytes),
-        })
-        before += copied.bytesBefore
-        copies.push(copied)
-      }
-    })
+    let before = 0
+    const copies = await withProgress(progress, (onProgress) =>
+      copyEach(
+        sources,
+        { path: destination ?? '' },
+        this.interruption.hold(),
+        async (source, to) => {
+          const copied = await copyPartition(source, to, {
+            ...reading,
+            config: parseConfig(flags.config ?? []),
+            compressionType: flags.compression,
+            now: () => nowOf(flags.now),
+            onProgress: (doneBytes) => onProgress(before + doneBytes),
+          })
+          before += copied.bytesBefore
+          return copied
+        },
+      ),
+    )
     this.print(copyText(copies))
     return copies
   }

@@ -5,7 +5,11 @@ import { filterFlags, filterOf } from '../cli/flags/filter.ts'
 import { parseOffset } from '../cli/flags/parse.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import { InvalidArgumentError } from '../errors.ts'
-import { type EraseResult, prepareErasures } from '../operations/repair/erase.ts'
+import {
+  type EraseResult,
+  type PartitionErasure,
+  prepareErasures,
+} from '../operations/repair/erase.ts'
 import { erasureText } from '../render/repair/erasure.ts'
 import { clusterFlags } from '../cli/flags/cluster.ts'
 import { decoderFlags, decodingOf } from '../cli/flags/value-decoder.ts'
@@ -102,12 +106,19 @@ each replica needs the same command. A topic with tiered storage is refused.`
       if (asks && isAny && !(await this.confirms(erasureText(plans, layout))))
         return oneOrList(paths, targets, plans)
     }
-    const results = await this.printFailures((onFailure) =>
-      eachPartition(paths, erasures, ({ erase }) => erase(options), { onFailure }),
-    )
-    const done = [results].flat().filter((each) => 'recordsErased' in each)
-    if (done.length > 0) this.print(erasureText(done, layout))
-    return results
+    const done: EraseResult[] = []
+    const erase = (erasure: PartitionErasure): EraseResult => {
+      const result = erasure.erase(options)
+      done.push(result)
+      return result
+    }
+    try {
+      return await this.printFailures((observers) =>
+        eachPartition(paths, erasures, erase, observers),
+      )
+    } finally {
+      if (done.length > 0) this.print(erasureText(done, layout))
+    }
   }
 }
 

@@ -10,7 +10,7 @@ import { encodingFlags, encodingsOf } from '../cli/flags/common.ts'
 import { decoderFlags, decodingOf } from '../cli/flags/value-decoder.ts'
 import { filterFlags, filterOf, recordArgs } from '../cli/flags/filter.ts'
 import { Output } from '../cli/output.ts'
-import { yieldToEventLoop, withProgress, withSignal } from '../cli/progress.ts'
+import { yieldToEventLoop, withProgress } from '../cli/progress.ts'
 import { emptyRangeNote, isWholeRange, rangeFlags, selectionOf } from '../cli/flags/range.ts'
 import { InvalidArgumentError, NotAPartitionError } from '../errors.ts'
 import {
@@ -24,6 +24,7 @@ import { withFolderSources } from '../operations/read/folder-sources.ts'
 import { namesList, type RecordSource, sizeOfSources } from '../operations/read/record-source.ts'
 import { exportText, uncommittedNote } from '../render/export-text.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
+import { withSignal } from '../cli/signals.ts'
 
 const STDOUT = 1
 

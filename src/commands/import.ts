@@ -85,6 +85,7 @@ batch is rejected, earlier batches are kept and reported, and the exit status is
     const options = { text: 'Importing', totalBytes: input.sizeInBytes }
     const outcome = await withProgress(options, async (onProgress) => {
       const feed = recordFeed(input.groups, {
+        signal: this.interruption.signal,
         now: () => nowOf(flags.now),
         onProgress: () => onProgress(input.doneBytes()),
         onNote,

@@ -2,10 +2,11 @@ import { Args, Flags } from '@oclif/core'
 import { BaseCommand } from '../cli/base/base-command.ts'
 import { connectionFlags, connectionOf } from '../cli/flags/cluster.ts'
 import { sizeFlag } from '../cli/flags/common.ts'
-import { withProgress, withSignal } from '../cli/progress.ts'
+import { withProgress } from '../cli/progress.ts'
 import type { MirrorResult } from '../mirror/mirror.ts'
 import { requireDataRoot } from '../operations/locate/data-root.ts'
 import { mirrorText } from '../render/mirror-text.ts'
+import { withSignal } from '../cli/signals.ts'
 
 export default class Mirror extends BaseCommand<MirrorResult> {
   static override enableJsonFlag = true

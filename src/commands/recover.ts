@@ -4,13 +4,8 @@ import { EXIT } from '../cli/base/base-command.ts'
 import { offsetFlag } from '../cli/flags/common.ts'
 import { PartitionsRepairCommand } from '../cli/base/repair-command.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
-import type { RepairResult, RepairTarget } from '../operations/repair/result.ts'
-import {
-  requireEmpty,
-  salvagedName,
-  salvagePartition,
-  type SalvageResult,
-} from '../operations/repair/salvage.ts'
+import type { RepairResult } from '../operations/repair/result.ts'
+import { salvagedName, salvagePartition, type SalvageResult } from '../operations/repair/salvage.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
 import { repairTargets } from '../operations/repair/target.ts'
 import { isDamagedPartition } from '../operations/verify/run.ts'
@@ -18,6 +13,8 @@ import { salvageText } from '../render/repair/salvage.ts'
 import type { PartitionError } from '../operations/error-json.ts'
 import { eachPartition } from '../operations/repair/each.ts'
 import { recover } from '../operations/library/recover.ts'
+import { requireEmpty } from '../operations/locate/new-partitions.ts'
+import { type PartitionPath, rootStateOf } from '../operations/locate/resolve-path.ts'
 
 type Result = RepairResult | SalvageResult
 
@@ -104,13 +101,19 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
       this.setExitStatus(EXIT.failed)
     } else if (intact > 0) this.note(`intact partitions, not copied: ${intact}`)
     const isOne = paths.length === 1 && targets[0] !== undefined && named.has(targets[0].dir)
-    const salvage = (target: RepairTarget): SalvageResult => {
+    const salvage = (target: PartitionPath): SalvageResult => {
       const to = isOne ? folder : join(folder, salvagedName(target))
       const result = salvagePartition(target, to, options)
       this.print(salvageText(result))
+      const start = rootStateOf(target)?.logStartOffset ?? 0n
+      if (start > result.logStartOffset && result.batches > 0) {
+        this.note(
+          `${result.salvaged} also has the deleted records below the log start offset ${start}, which only a log directory hides`,
+        )
+      }
       if (result.batches === 0 && result.lostBytes.length > 0) this.setExitStatus(EXIT.corrupt)
       return result
     }
-    return this.printFailures((onFailure) => eachPartition(paths, targets, salvage, { onFailure }))
+    return this.printFailures((observers) => eachPartition(paths, targets, salvage, observers))
   }
 }

@@ -1,11 +1,12 @@
 import { Args, Flags } from '@oclif/core'
 import { randomBytes } from 'node:crypto'
 import { BaseCommand } from '../cli/base/base-command.ts'
-import { copyFolders } from '../operations/copy/partition.ts'
 import { redactPartition, type RedactedPartition } from '../operations/copy/redact.ts'
 import { Redaction } from '../operations/copy/redaction.ts'
 import { sourcesOf } from '../operations/read/record-source.ts'
 import { redactText } from '../render/copy-text.ts'
+import { copyEach } from '../operations/copy/each.ts'
+import { walkToEnd } from '../operations/library/operation.ts'
 
 export default class Redact extends BaseCommand<readonly RedactedPartition[]> {
   static override enableJsonFlag = true
@@ -50,9 +51,13 @@ each run. Give the same --secret to keep the copies of two replicas comparable.`
     const redaction = new Redaction(flags.secret ?? randomBytes(32).toString('hex'))
     const sources = sourcesOf(argv as string[])
     this.noteLeftOut(argv as string[])
-    const folders = copyFolders(sources, flags.output)
-    const copies = sources.map(({ name, dir = '' }, index) =>
-      redactPartition({ name, dir }, folders[index] ?? '', redaction),
+    const signal = this.interruption.hold()
+    const copies = await copyEach(
+      sources,
+      { path: flags.output, flag: '--output' },
+      signal,
+      ({ name, dir = '' }, to) =>
+        walkToEnd(redactPartition({ name, dir }, to, redaction), { signal }),
     )
     this.print(redactText(copies))
     return copies

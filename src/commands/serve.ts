@@ -168,11 +168,18 @@ The users file has one name:password or name:verifier on each line.`
     this.noteLeftOut([from])
     const { adoptEach } = await import('../cli/adopt.ts')
     const onNote = (text: string): void => this.note(text)
-    const { adoption, refused } = await adoptEach(partitionsIn(from), to, {
-      releaseVersion: flags['release-version'],
-      acceptLoss: flags['accept-loss'],
-      onNote,
-    })
+    const { adoption, refused } = await adoptEach(
+      partitionsIn(from),
+      to,
+      {
+        releaseVersion: flags['release-version'],
+        acceptLoss: flags['accept-loss'],
+        onNote,
+      },
+      this.interruption,
+    )
+    await this.interruption.release()
+    this.interruption.signal.throwIfAborted()
     const [first] = refused
     if (first !== undefined && adoption.partitions.length === 0) {
       this.setExitStatus(first.status)

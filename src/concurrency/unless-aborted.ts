@@ -1,3 +1,5 @@
+import { pendingSignals, yieldEvery } from './yield-every.ts'
+
 /**
  * The result of `work`, or undefined as soon as the signal is aborted. The work itself goes on, and how it ends is then ignored.
  */
@@ -15,4 +17,26 @@ export async function unlessAborted<T>(
   } finally {
     signal.removeEventListener('abort', onAbort)
   }
+}
+
+/** The same items, until the signal is aborted. Then it rejects with the reason, without waiting for the next item. */
+export async function* untilAborted<T>(
+  items: AsyncIterable<T>,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<T, void, void> {
+  const iterator = items[Symbol.asyncIterator]()
+  const pause = yieldEvery(50)
+  try {
+    for (;;) {
+      const next = await unlessAborted(iterator.next(), signal)
+      if (next === undefined || next.done === true) break
+      yield next.value
+      await pause()
+    }
+  } finally {
+    if (signal?.aborted !== true) await iterator.return?.()
+  }
+  // Ctrl-C also ends the program that fills a pipe, which must not count as the end of the input.
+  await pendingSignals()
+  signal?.throwIfAborted()
 }

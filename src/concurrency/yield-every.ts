@@ -13,3 +13,9 @@ export function yieldEvery(intervalMs: number): () => Promise<void> | undefined 
     })
   }
 }
+
+/** Resolves when the signals that the process has received have reached their listeners. One iteration of the event loop may not poll for them. */
+export async function pendingSignals(): Promise<void> {
+  await nextTurn()
+  await nextTurn()
+}

@@ -119,7 +119,7 @@ export {
   withoutBlocking,
   WouldBlock,
 } from './files/mounts.ts'
-export { removeTree } from './files/remove-tree.ts'
+export { tryRemoveTree, removeTree } from './files/remove-tree.ts'
 export { segmentBases } from './files/segment-bases.ts'
 export { isZero, isZeroBytes, usedSlots } from './files/zeros.ts'
 export { type FileChange, OverlayFileSystem } from './files/overlay-file-system.ts'
@@ -257,3 +257,5 @@ export { RootSession } from './writer/root-session.ts'
 export type { LossOptions, RecoveryLoss } from './opening/loss-report.ts'
 export type { Erasure } from './cleaner/erased-batches.ts'
 export { traceTransactions } from './producers/transaction-traces.ts'
+export { takesData } from './files/space-probe.ts'
+export { batchFrom } from './cleaner/batch-filter.ts'

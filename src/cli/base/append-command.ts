@@ -10,6 +10,7 @@ import { BaseCommand, EXIT, exitStatusFor } from './base-command.ts'
 import type { Destination } from '../flags/append.ts'
 import { errorToJson } from '../errors.ts'
 import type { ErrorJson } from '../../operations/error-json.ts'
+import { InterruptedError } from '../signals.ts'
 
 /** Totals, and the error that ended the append early if there was one. */
 export type AppendResult =
@@ -25,6 +26,7 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
     options: Omit<FolderAppendOptions, 'onNote'>,
     feed: RecordFeed,
   ): Promise<AppendOutcome<AppendedTotals>> {
+    this.interruption.hold()
     const prefix = options.fs === undefined ? '' : 'without --dry-run: '
     const all = { ...options, onNote: (text: string) => this.note(prefix + text) }
     if (target.kind === 'folder') {
@@ -59,6 +61,8 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
     const isInput = status === EXIT.corrupt && !(failure instanceof LossNotAcceptedError)
     const ending = isInput ? EXIT.failed : status
     if (this.jsonEnabled()) this.setExitStatus(ending)
+    // Ctrl-C is the usual way to end an input that is typed.
+    else if (failure instanceof InterruptedError) this.note(failure.message)
     else this.reportError(failure, ending)
     return errorToJson(failure)
   }

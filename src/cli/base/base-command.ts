@@ -21,6 +21,7 @@ import { type CommandLine, mountPaths, type Reading, refuseStores } from './path
 import { printText } from '../terminal.ts'
 import { foreignFlagHint } from '../flags/foreign.ts'
 import { parserWords } from '../flags/typed-words.ts'
+import { InterruptedError, Interruption } from '../signals.ts'
 
 export { EXIT, exitStatusFor, type ExitStatus } from '../errors.ts'
 
@@ -39,6 +40,9 @@ export abstract class BaseCommand<T = void> extends Command {
 
   /** The buckets and archives behind the paths, from `parse` on; undefined if all paths are on the disk. */
   protected mounted: MountedPaths | undefined
+
+  /** A command holds it from its first write on. It is released when the command ends, which then has the signal's exit status. */
+  protected readonly interruption = new Interruption()
 
   /** A server reports a failed read to the client that it concerns, and still ends well. */
   protected readonly outlivesFailures: boolean = false
@@ -138,12 +142,15 @@ export abstract class BaseCommand<T = void> extends Command {
     return parsed
   }
 
-  protected override finally(error: Error | undefined): Promise<unknown> {
+  protected override async finally(error: Error | undefined): Promise<unknown> {
     // Readers do without a side file that they cannot read, but here the file may be intact and its content matter.
     const failure = this.mounted?.failure
     if (failure !== undefined && this.#worst === EXIT.ok && !this.outlivesFailures)
       this.reportError(failure)
     this.mounted?.close()
+    await this.interruption.release()
+    const reason: unknown = this.interruption.signal.reason
+    if (reason instanceof InterruptedError) process.exitCode = reason.exitStatus
     return super.finally(error) as Promise<unknown>
   }
 

@@ -38,6 +38,8 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
       brokerIsStopped: flags['broker-is-stopped'],
       acceptLoss: isLossAccepted(flags),
       followLinks: flags['follow-links'],
+      // While a repair is planned, a signal may end the process at once. After that the partition is finished first.
+      beforeChange: () => this.interruption.hold(),
       threads: availableParallelism(),
     })
   }
@@ -58,17 +60,21 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
     return false
   }
 
-  /** Prints the errors of the partitions of a list. What is wrong with a file of their log directory is printed once. */
-  protected async printFailures<T>(
-    work: (onFailure: EachObservers['onFailure']) => Promise<T>,
-  ): Promise<T> {
+  /** Prints the errors of the partitions of a list, and ends it at a signal. What is wrong with a file of their log directory is printed once. */
+  protected async printFailures<T>(work: (observers: EachObservers) => Promise<T>): Promise<T> {
     const inRoot = new Map<string, number>()
-    const results = await work((error, target) => {
+    const onFailure: EachObservers['onFailure'] = (error, target) => {
       const file = (error instanceof KafkatsError && error.file) || ''
       const before = inRoot.get(file) ?? 0
       if (dirname(file) === dirname(target.dir)) inRoot.set(file, before + 1)
       if (!this.jsonEnabled() && before === 0) this.reportError(error)
       this.setExitStatus(this.exitStatusOf(error))
+    }
+    const { interruption } = this
+    const results = await work({
+      onFailure,
+      signal: interruption.signal,
+      between: () => interruption.release(),
     })
     for (const [file, count] of inRoot) {
       if (count > 1 && !this.jsonEnabled())
@@ -163,8 +169,8 @@ export abstract class PartitionsRepairCommand<
       return result
     }
     const onNote = (text: string): void => this.note(text)
-    const results = await this.printFailures((onFailure) =>
-      repairAll({ onFailure, onNote, around }),
+    const results = await this.printFailures((observers) =>
+      repairAll({ ...observers, onNote, around }),
     )
     if ('length' in results) {
       this.print(`\n${wrap(repairSummary(done, results.length - done.length), this.width)}\n`)

@@ -5,6 +5,7 @@ import type { Log } from '../../storage/index.ts'
 import type { Input } from '../input/input.ts'
 import { BatchSplitter } from './batches.ts'
 import type { FolderFeed } from './folder.ts'
+import { untilAborted } from '../../concurrency/unless-aborted.ts'
 
 /** Appends the batches of an input as they are, each as one append. */
 export function batchFeed(
@@ -12,6 +13,7 @@ export function batchFeed(
   options: {
     readonly as: 'leader' | 'coordinator' | 'follower'
     readonly allowLowerEpoch: boolean
+    readonly signal?: AbortSignal | undefined
     /** Called with the bytes of input that were read so far. */
     readonly onProgress?: ((doneBytes: number) => void) | undefined
   },
@@ -21,7 +23,7 @@ export function batchFeed(
     const { segmentBytes, maxMessageBytes } = log.config
     const splitter = new BatchSplitter(input.name, Math.max(segmentBytes, maxMessageBytes))
     try {
-      for await (const chunk of input.chunks()) {
+      for await (const chunk of untilAborted(input.chunks(), options.signal)) {
         for (const bytes of splitter.push(chunk)) {
           if (as === 'follower' && !allowLowerEpoch) refuseLowerEpoch(log, bytes)
           appender.appendBatch(bytes, as)

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Headers, RecordGroups } from '../input/record.ts'
 import { likelyUnit, timestampText } from '../scan/segment-age.ts'
 import type { RecordFeed, RecordSink } from './sink.ts'
+import { untilAborted } from '../../concurrency/unless-aborted.ts'
 
 /** Without a time to linger, input that stays away this long counts as paused. */
 const PAUSE_MS = 5
@@ -15,13 +16,16 @@ export interface FeedOptions {
   readonly headers?: Headers | undefined
   /** How long a record waits for its batch to become full. 0: until the input pauses. By default until the input ends. */
   readonly lingerMs?: number | undefined
+  /** Ends the input, even while it waits. The records that were read are appended, and then the feed rejects with the reason. */
+  readonly signal?: AbortSignal | undefined
   /** Called after each group. */
   readonly onProgress: () => void
   readonly onNote: (text: string) => void
 }
 
 /** Adds the records of an input as they arrive. The records before an invalid one are appended. */
-export function recordFeed(groups: RecordGroups, options: FeedOptions): RecordFeed {
+export function recordFeed(input: RecordGroups, options: FeedOptions): RecordFeed {
+  const groups = untilAborted(input, options.signal)
   const { headers = [], lingerMs } = options
   let isUnitNoted = false
   // A log refuses timestamps in larger units itself.

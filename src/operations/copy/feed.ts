@@ -31,6 +31,7 @@ export function recordsOf(
               return true
             },
           })
+          options.signal?.throwIfAborted()
         } finally {
           pass.close()
         }

@@ -1,25 +1,25 @@
-import { join, resolve } from 'node:path'
-import { InvalidArgumentError } from '../../errors.ts'
+import { join } from 'node:path'
 import type { Batch } from '../../records/batch.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import { rewriteBatch } from '../../records/rewrite.ts'
 import {
+  batchFrom,
   type ConfigProperties,
-  dataRootOf,
   diskFileSystem,
   Log,
-  LOG_SUFFIX,
+  logFileName,
   offsetOfFileName,
   parseLogConfig,
   PARTITION_METADATA_NAME,
+  segmentBases,
 } from '../../storage/index.ts'
-import { refuseNewStranger } from '../locate/foreign-folder.ts'
-import { isPartitionName } from '../locate/destination.ts'
 import { consume } from '../read/consume.ts'
-import type { SourcePass } from '../read/record-pass.ts'
+import type { SelectedBatch } from '../read/record-pass.ts'
 import type { RecordSource } from '../read/record-source.ts'
 import { knownEpochs } from '../scan/header-check.ts'
+import { MAX_INT64 } from '../../bytes/limits.ts'
+import type { CopyPlace } from './each.ts'
 
 export interface CopyOptions {
   /** Topic settings of the copy; without a setting of segments it has those of the source. */
@@ -27,6 +27,7 @@ export interface CopyOptions {
   /** As in the source by default. */
   readonly compressionType?: CompressionType | undefined
   readonly now: () => bigint
+  readonly signal?: AbortSignal | undefined
   readonly skipDamaged: boolean
   readonly onNote: (text: string, isDamage: boolean) => void
   /** Called with the bytes of the source that are done. */
@@ -48,23 +49,21 @@ export interface CopiedPartition {
 
 /**
  * Copies a partition batch by batch as a follower does: offsets, leader epochs, timestamps, producers and transaction markers
- * stay. What is copied before damage stays too.
+ * stay. The copy has no checkpoint for its log start offset, so its first segment and its first batch begin there.
  *
- * Throws InvalidArgumentError for a directory that is not empty or in a log directory, and the first damage unless it is to be skipped.
- *
- * @param dir absent or empty, named topic-partition
+ * Throws the first damage unless it is to be skipped.
  */
 export async function copyPartition(
   source: RecordSource,
-  dir: string,
+  { dir, shown }: CopyPlace,
   options: CopyOptions,
 ): Promise<CopiedPartition> {
-  const { config, compressionType, now } = options
-  refuseDestination(dir)
+  const { config, compressionType, now, signal } = options
   const pass = await source.open({ control: true, corrects: options.skipDamaged })
-  const first = firstOffset(source)
-  const log = Log.open(resolve(dir), {
-    config: parseLogConfig(config),
+  const { first, end } = boundsOf(source)
+  const keepsSegments = !Object.keys(config).some((name) => name.includes('segment'))
+  const log = Log.open(dir, {
+    config: parseLogConfig(keepsSegments ? { ...config, 'segment.ms': String(MAX_INT64) } : config),
     now,
     highWatermark: 'logEndOffset',
   })
@@ -76,11 +75,11 @@ export async function copyPartition(
       epochs.shift()
     }
   }
-  const keepsSegments = !Object.keys(config).some((name) => name.includes('segment'))
   let segment: string | undefined
   let bytesBefore = 0
   let batches = 0
-  const take = ({ batch, segment: name }: { batch: Batch; segment: string }): boolean => {
+  const take = ({ batch: whole, segment: name }: SelectedBatch): boolean => {
+    const batch = batches === 0 && whole.baseOffset < first ? batchFrom(whole, first) : whole
     const bytes = Buffer.from(recompressed(batch, compressionType))
     if (segment !== undefined && segment !== name && keepsSegments) {
       const base = offsetOfFileName(name) ?? 0n
@@ -90,22 +89,25 @@ export async function copyPartition(
     assignEpochs(batch.baseOffset)
     log.appendAsFollower(bytes)
     batches++
-    options.onProgress?.((bytesBefore += batch.sizeInBytes))
+    options.onProgress?.((bytesBefore += whole.sizeInBytes))
     return true
   }
   try {
     if (first > 0n) log.truncateFullyAndStartAt(first)
-    await readAll(pass, source, options, take)
+    await consume(pass, source, { ...options, take })
+    signal?.throwIfAborted()
+    if (end > log.logEndOffset) log.roll(end)
     assignEpochs(log.logEndOffset)
-  } finally {
-    pass.close()
     log.flush()
     log.close()
+  } finally {
+    pass.close()
+    log.abandon()
   }
-  if (source.dir !== undefined) copyTopicId(source.dir, resolve(dir))
+  if (source.dir !== undefined) copyTopicId(source.dir, dir)
   return {
     partition: source.name,
-    copy: dir,
+    copy: shown,
     logStartOffset: log.logStartOffset,
     logEndOffset: log.logEndOffset,
     batches,
@@ -115,19 +117,16 @@ export async function copyPartition(
   }
 }
 
-async function readAll(
-  pass: SourcePass,
-  source: RecordSource,
-  { skipDamaged, onNote, yieldToEventLoop }: CopyOptions,
-  take: (selected: { readonly batch: Batch; readonly segment: string }) => boolean,
-): Promise<void> {
-  await consume(pass, source, { skipDamaged, onNote, yieldToEventLoop, take })
-}
-
-function firstOffset({ dir, segment }: RecordSource): bigint {
-  if (segment !== undefined) return segment
-  const name = diskFileSystem.list(dir ?? '.').find((each) => each.endsWith(LOG_SUFFIX))
-  return offsetOfFileName(name ?? '') ?? 0n
+/** The log start offset, and the base offset of an empty last segment, which may lie beyond the last batch. */
+function boundsOf({ dir = '.', segment, logStartOffset = 0n }: RecordSource): {
+  first: bigint
+  end: bigint
+} {
+  const bases = segment === undefined ? segmentBases(diskFileSystem, dir) : [segment]
+  const [base = 0n] = bases
+  const last = bases.at(-1) ?? 0n
+  const isEmpty = diskFileSystem.stat(join(dir, logFileName(last)))?.size === 0
+  return { first: logStartOffset > base ? logStartOffset : base, end: isEmpty ? last : 0n }
 }
 
 function recompressed(batch: Batch, type: CompressionType | undefined): Buffer {
@@ -136,42 +135,8 @@ function recompressed(batch: Batch, type: CompressionType | undefined): Buffer {
   return rewriteBatch(batch, batch.payload(), type)
 }
 
-function refuseDestination(dir: string): void {
-  const fs = diskFileSystem
-  const path = resolve(dir)
-  if (fs.exists(path) && fs.list(path).length > 0) {
-    throw new InvalidArgumentError(`${dir} is not empty`, {
-      file: dir,
-      hint: 'name a directory that does not exist yet, so that nothing is overwritten',
-    })
-  }
-  const root = dataRootOf(fs, path)
-  if (root === undefined) {
-    refuseNewStranger(fs, dir)
-    return
-  }
-  throw new InvalidArgumentError(`${dir} would be in the log directory ${root}`, {
-    file: dir,
-    hint: 'copy to a directory elsewhere, and move it there when the broker is stopped',
-  })
-}
-
 /** So that a broker takes the directory for its own. */
 function copyTopicId(from: string, to: string): void {
   const path = join(from, PARTITION_METADATA_NAME)
   if (diskFileSystem.exists(path)) diskFileSystem.copy(path, join(to, PARTITION_METADATA_NAME))
-}
-
-/**
- * The directory of each copy: the destination itself for one partition if it is named like one, else a directory in it.
- *
- * Throws InvalidArgumentError for several partitions and a destination that is named like one.
- */
-export function copyFolders(sources: readonly RecordSource[], destination: string): string[] {
-  if (!isPartitionName(destination)) return sources.map(({ name }) => join(destination, name))
-  if (sources.length === 1) return [destination]
-  throw new InvalidArgumentError(
-    `${destination} is the name of one partition, and there are ${sources.length} to copy`,
-    { file: destination, hint: 'name a directory for them' },
-  )
 }

@@ -1,5 +1,4 @@
-import { basename, join, resolve } from 'node:path'
-import { InvalidArgumentError } from '../../errors.ts'
+import { basename, join } from 'node:path'
 import {
   MAGIC_POSITION,
   MAGIC_VALUE_V2,
@@ -7,7 +6,6 @@ import {
   RECORD_BATCH_OVERHEAD,
 } from '../../records/layout.ts'
 import {
-  dataRootOf,
   diskFileSystem,
   LOG_SUFFIX,
   OFFSET_INDEX_ENTRY_BYTES,
@@ -16,10 +14,10 @@ import {
   type OpenFile,
   parseFileName,
 } from '../../storage/index.ts'
-import { refuseNewStranger } from '../locate/foreign-folder.ts'
 import { isDamage } from '../read/damage.ts'
 import { LogWalk } from '../scan/log-walk.ts'
 import type { Redaction } from './redaction.ts'
+import type { CopyPlace } from './each.ts'
 
 const MAX_SMALL_BYTES = 64 * 1024 * 1024
 /** Names of files with records, also of those that are doomed or not in their place yet. */
@@ -42,25 +40,14 @@ export interface RedactedPartition {
  * Copies the files of a partition directory with their damage, but without keys, values and headers. Uncompressed logs keep every
  * byte position; offset indexes follow those of compressed ones.
  *
- * Throws InvalidArgumentError for a directory that is not empty or in a log directory.
+ * Yields the bytes that it has written, after each mebibyte.
  */
-export function redactPartition(
+export function* redactPartition(
   source: { readonly name: string; readonly dir: string },
-  to: string,
+  { dir: target, shown }: CopyPlace,
   redaction: Redaction,
-): RedactedPartition {
+): Generator<number, RedactedPartition, void> {
   const fs = diskFileSystem
-  const target = resolve(to)
-  const root = dataRootOf(fs, target)
-  if (root !== undefined || (fs.exists(target) && fs.list(target).length > 0)) {
-    const what = root === undefined ? 'is not empty' : `would be in the log directory ${root}`
-    throw new InvalidArgumentError(`${to} ${what}`, {
-      file: to,
-      hint: 'name a directory that does not exist yet',
-    })
-  }
-  refuseNewStranger(fs, to, '--output')
-  fs.makeDirectory(target)
   /** By the names of the logs. */
   const moves = new Map<string, ReadonlyMap<number, number>>()
   const totals = { batches: 0, bytes: 0, damaged: 0 }
@@ -70,7 +57,7 @@ export function redactPartition(
     .list(source.dir)
     .filter((name) => fs.stat(join(source.dir, name))?.isFile === true)
   for (const name of names.filter((each) => OF_RECORDS.test(each))) {
-    moves.set(name, redactLog(join(source.dir, name), join(target, name), redaction, totals))
+    moves.set(name, yield* redactLog(join(source.dir, name), join(target, name), redaction, totals))
   }
   for (const name of names) {
     if (OF_RECORDS.test(name) || name.startsWith('.lock')) continue
@@ -81,16 +68,16 @@ export function redactPartition(
     else if (kind !== 'offset-index') fs.copy(from, to)
     else copyIndex(from, to, moves.get(name.replace(OFFSET_INDEX_SUFFIX, LOG_SUFFIX)))
   }
-  return { partition: source.name, copy: to, ...totals, leftOut }
+  return { partition: source.name, copy: shown, ...totals, leftOut }
 }
 
 /** @returns where each batch that moved is now, by where it was */
-function redactLog(
+function* redactLog(
   from: string,
   to: string,
   redaction: Redaction,
   totals: { batches: number; bytes: number; damaged: number },
-): ReadonlyMap<number, number> {
+): Generator<number, ReadonlyMap<number, number>, void> {
   const source = diskFileSystem.open(from, 'read')
   const target = diskFileSystem.open(to, 'create-new')
   const base = offsetOfFileName(basename(from)) ?? 0n
@@ -101,8 +88,10 @@ function redactLog(
   })
   const moved = new Map<number, number>()
   let at = 0
+  let yieldedAt = 0
   try {
     for (let event = walk.next(); event !== undefined; event = walk.next()) {
+      if (at - yieldedAt >= PIECE_BYTES) yield totals.bytes + (yieldedAt = at)
       const { position } = event
       if (at !== position) moved.set(position, at)
       if (event.kind === 'batch') {

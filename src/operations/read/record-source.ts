@@ -44,6 +44,8 @@ export interface RecordSource extends PartitionName {
   readonly selectsLast?: boolean | undefined
   /** The directory, if it is one. */
   readonly dir?: string | undefined
+  /** What the log directory or the remote storage records; the first segment may begin later. */
+  readonly logStartOffset?: bigint | undefined
   /** Base offset of the one segment that is read; undefined for all. */
   readonly segment?: bigint | undefined
 }
@@ -158,6 +160,11 @@ export function folderSource(
     isBeingWritten: () => hasLiveWriter(diskFileSystem, dir, root),
     dir,
     segment,
+    get logStartOffset() {
+      return (
+        rootStateOf(partition)?.logStartOffset ?? currentMounts()?.remotePartOf(dir)?.logStartOffset
+      )
+    },
     get sizeInBytes() {
       return logBytes(dir, segment)
     },

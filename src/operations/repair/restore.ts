@@ -70,6 +70,7 @@ export function restoreBackup(path: string, options: RepairOptions): RepairResul
     ...files.map((file) => changeOf(fs, target, file)),
   ]
   if (!dryRun) {
+    options.beforeChange?.()
     const lock = PartitionLock.acquire(fs, dir)
     try {
       refuseIfWritten(fs, { dir, backupDir }, manifest)

@@ -73,6 +73,8 @@ export interface RepairOptions {
   /** Work on a partition that is a symbolic link out of its log directory. */
   readonly followLinks?: boolean | undefined
   readonly lockProbe?: LockProbe | undefined
+  /** Called when the plan is complete, before the first file changes. */
+  readonly beforeChange?: (() => void) | undefined
   /** Threads that may compute checksums; 1 by default. */
   readonly threads?: number | undefined
 }
@@ -195,6 +197,7 @@ export function runRepair(
   let backup: string | undefined
   if (dryRun && fs instanceof OverlayFileSystem) carryRootChanges(target, all, overlay, fs)
   if (!dryRun && changes.length > 0) {
+    options.beforeChange?.()
     const why = reasons(target, findings, work.command)
     backup = act(target, options, work, { changes, why, planned })
   }

@@ -1,10 +1,9 @@
 import { basename, join, resolve } from 'node:path'
-import { InvalidArgumentError, KafkatsError, StorageIoError } from '../../errors.ts'
+import { KafkatsError, StorageIoError } from '../../errors.ts'
 import { refuseStrangerInDataRoot } from '../locate/foreign-folder.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAX_OFFSET_DELTA, PARTITION_LEADER_EPOCH_POSITION } from '../../records/layout.ts'
 import {
-  dataRootOf,
   type FileSystem,
   Log,
   LOG_SUFFIX,
@@ -27,6 +26,7 @@ import { withOffset, withRightSize } from '../scan/header-correction.ts'
 import { countUnproven } from '../scan/unproven-batches.ts'
 import { shownPath, type RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
+import { NewPartitions, requireEmpty } from '../locate/new-partitions.ts'
 
 /** Bytes of the source that are not in the new partition. */
 export interface LostBytes {
@@ -82,33 +82,44 @@ export function salvagePartition(
   folder: string,
   options: RepairOptions,
 ): SalvageResult {
-  const { fs, dryRun } = options
+  const { fs } = options
   const isPartition = parsePartitionFolder(basename(resolve(folder))) !== undefined
   const salvaged = isPartition ? folder : join(folder, salvagedName(target))
   refuseStrangerInDataRoot(fs, folder, '--salvage')
-  const root = dataRootOf(fs, resolve(salvaged))
-  if (root !== undefined) {
-    throw new InvalidArgumentError(
-      `${salvaged} would be in the log directory ${root}, on which a broker may be running`,
-      {
-        file: salvaged,
-        hint: 'salvage to a directory elsewhere, and move it there when the broker is stopped',
-      },
-    )
-  }
+  const created = new NewPartitions(fs, [salvaged], '--salvage')
   requireEmpty(fs, folder)
+  if (options.dryRun) return { ...salvageInto(undefined, target, salvaged, options), dryRun: true }
+  try {
+    const result = salvageInto(created.begin(salvaged), target, salvaged, options)
+    options.beforeChange?.()
+    created.finish()
+    return result
+  } finally {
+    created.close()
+  }
+}
+
+/** @param dir undefined for a dry run */
+function salvageInto(
+  dir: string | undefined,
+  target: RepairTarget,
+  salvaged: string,
+  options: RepairOptions,
+): SalvageResult {
+  const { fs } = options
   const source = withRightNames(SwapView.over(fs, target.dir), target.dir)
   const bases = segmentBases(source, target.dir)
   const config = parseLogConfig(options.config)
-  const log = dryRun
-    ? undefined
-    : Log.open(resolve(salvaged), {
-        fs,
-        config,
-        now: () => options.now,
-        highWatermark: 'logEndOffset',
-        maxDecompressedBytes: undefined,
-      })
+  const log =
+    dir === undefined
+      ? undefined
+      : Log.open(dir, {
+          fs,
+          config,
+          now: () => options.now,
+          highWatermark: 'logEndOffset',
+          maxDecompressedBytes: undefined,
+        })
   const salvage = new Salvage(target, source, log)
   try {
     for (const baseOffset of bases) salvage.segment(baseOffset)
@@ -116,8 +127,8 @@ export function salvagePartition(
     const result = salvage.result(salvaged)
     log?.flush()
     log?.close()
-    if (!dryRun) copySideFiles(fs, target.dir, resolve(salvaged))
-    return dryRun ? { ...result, dryRun: true } : result
+    if (dir !== undefined) copySideFiles(fs, target.dir, dir)
+    return result
   } catch (error) {
     salvage.close()
     log?.abandon()
@@ -130,20 +141,6 @@ export function salvagedName({ dir }: RepairTarget): string {
   const name = basename(dir)
   if (parsePartitionFolder(name) !== undefined) return name
   return /^[\w.-]+-\d+(?=\D)/.exec(name)?.[0] ?? `${name.replace(/[^\w.-]/g, '_')}-0`
-}
-
-/** Throws InvalidArgumentError unless the directory is absent or empty. */
-export function requireEmpty(fs: FileSystem, folder: string): void {
-  const stat = fs.stat(folder)
-  if (stat === undefined) return
-  if (stat.isDirectory && fs.list(folder).length === 0) return
-  throw new InvalidArgumentError(
-    `${folder} is ${stat.isDirectory ? 'not empty' : 'no directory'}`,
-    {
-      file: folder,
-      hint: 'name a directory that does not exist yet, so that nothing is overwritten',
-    },
-  )
 }
 
 /** Base offsets in order; those of which only the index is left, too. */

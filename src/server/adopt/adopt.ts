@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { randomUuid } from '../../bytes/uuid.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError, PartitionLockedError } from '../../errors.ts'
 import { rightFolderName } from '../../internal-topics/folder-name.ts'
 import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { readMetadataImage } from '../../internal-topics/metadata/read-metadata-image.ts'
@@ -15,21 +15,22 @@ import {
   LogManager,
   parseLogConfig,
   readRootCheckpoint,
-  removeTree,
   replaceFile,
+  tryRemoveTree,
   writeOffsetCheckpoint,
 } from '../../storage/index.ts'
 import { partitionCountOf } from '../metadata/coordinator-topics.ts'
 import { carefulConfig, producerIdAbove } from '../metadata/folder-image.ts'
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
 import { planMetadata } from '../metadata/plan.ts'
-import { copyPartition } from './copy-partition.ts'
 import { CHECKPOINTS, type Source, sourcesOf } from './source.ts'
 import { type OnRefused, tryLogs } from './trial.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { ensureWholeNode } from '../start/whole-node.ts'
 import { compactionOf } from '../../internal-topics/placement/compaction.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { StagedCopies } from './staged-copies.ts'
 
 export interface AdoptOptions {
   /** Settings of all adopted topics, before what is known of them. */
@@ -91,6 +92,15 @@ interface PlannedTopic extends AdoptedTopic {
  * one of the partitions; nothing is changed
  */
 export function adopt(dirs: readonly string[], root: string, options: AdoptOptions = {}): Adoption {
+  return runToCompletion(adoptInSteps(dirs, root, options))
+}
+
+/** {@link adopt} with a step for each file that it copies. Nothing is written before the first step ends, and an error thrown into the steps undoes all. */
+export function* adoptInSteps(
+  dirs: readonly string[],
+  root: string,
+  options: AdoptOptions,
+): Steps<Adoption> {
   const { link = false, releaseVersion } = options
   const level = releaseVersion === undefined ? undefined : levelOfRelease(releaseVersion)
   const named = sourcesOf(dirs, options.onNote)
@@ -112,26 +122,26 @@ export function adopt(dirs: readonly string[], root: string, options: AdoptOptio
     .map((topic) => ({ ...topic, sources: topic.sources.filter(isWhole) }))
     .filter((topic) => topic.sources.length > 0)
   if (sources.length === 0) return { root, topics, partitions: [] }
-  const isNew = !existsSync(root)
-  const placed: string[] = []
+  yield
+  const namesBefore = existsSync(root) ? new Set(readdirSync(root)) : undefined
+  const copies = new StagedCopies(
+    root,
+    topics.flatMap(({ topicId, sources: of }) => of.map((source) => ({ ...source, topicId }))),
+  )
   let restoreCheckpoints = (): void => undefined
   let logs: LogManager | undefined
   let store: KraftMetadataStore | undefined
   try {
+    yield* copies.write(link)
     logs = LogManager.open(root, {
       acceptLoss: true,
       alwaysRebuilds: true,
       configOf,
       onLocked: () => {
-        restoreCheckpoints = mergeCheckpoints(root, sources)
-        for (const { topicId, sources: of } of topics) {
-          for (const { dir, name } of of) {
-            const to = join(root, name)
-            if (existsSync(to)) removeTree(diskFileSystem, to)
-            copyPartition(dir, to, { topicId, link })
-            placed.push(to)
-          }
-        }
+        ensureRoom(root, image !== undefined, sources)
+        restoreCheckpoints = keepCheckpoints(root)
+        mergeCheckpoints(root, sources)
+        copies.place()
         // The copies of logs that were not closed need recovery, and the marker is for all logs of the root.
         if (sources.some(({ from }) => !from.wasClosed)) {
           diskFileSystem.remove(join(root, CLEAN_SHUTDOWN_NAME))
@@ -152,10 +162,20 @@ export function adopt(dirs: readonly string[], root: string, options: AdoptOptio
   } catch (error) {
     store?.abandon()
     logs?.abandon()
-    for (const dir of placed) removeTree(diskFileSystem, dir)
+    copies.remove()
     restoreCheckpoints()
-    if (isNew) removeTree(diskFileSystem, root)
+    // If another process has taken the directory meanwhile, its files must stay.
+    if (image === undefined && !(error instanceof PartitionLockedError))
+      removeNew(root, namesBefore)
     throw error
+  }
+}
+
+/** @param namesBefore undefined if the directory itself is new */
+function removeNew(root: string, namesBefore: ReadonlySet<string> | undefined): void {
+  if (namesBefore === undefined) return tryRemoveTree(diskFileSystem, root)
+  for (const name of readdirSync(root)) {
+    if (!namesBefore.has(name)) tryRemoveTree(diskFileSystem, join(root, name))
   }
 }
 
@@ -314,11 +334,20 @@ function ensureRoom(root: string, hasMetadata: boolean, sources: readonly Source
 }
 
 /** @returns what brings back the checkpoints that were there */
-function mergeCheckpoints(root: string, sources: readonly Source[]): () => void {
+function keepCheckpoints(root: string): () => void {
   const before = CHECKPOINTS.map((name) => {
     const path = join(root, name)
     return { path, bytes: existsSync(path) ? readFileSync(path) : undefined }
   })
+  return () => {
+    for (const { path, bytes } of before) {
+      if (bytes === undefined) diskFileSystem.remove(path)
+      else replaceFile(diskFileSystem, path, bytes)
+    }
+  }
+}
+
+function mergeCheckpoints(root: string, sources: readonly Source[]): void {
   for (const checkpoint of CHECKPOINTS) {
     const merged = readRootCheckpoint(diskFileSystem, root, checkpoint)
     for (const { name, from } of sources) {
@@ -327,12 +356,6 @@ function mergeCheckpoints(root: string, sources: readonly Source[]): () => void 
       else merged.set(name, offset)
     }
     writeOffsetCheckpoint(diskFileSystem, join(root, checkpoint), merged)
-  }
-  return () => {
-    for (const { path, bytes } of before) {
-      if (bytes === undefined) diskFileSystem.remove(path)
-      else replaceFile(diskFileSystem, path, bytes)
-    }
   }
 }
 

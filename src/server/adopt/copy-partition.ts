@@ -1,4 +1,4 @@
-import { linkSync, readdirSync, renameSync, statSync } from 'node:fs'
+import { linkSync, readdirSync, statSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { randomUuid } from '../../bytes/uuid.ts'
 import {
@@ -12,6 +12,7 @@ import {
   STRAY_FOLDER_SUFFIX,
   writePartitionMetadata,
 } from '../../storage/index.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 
 interface CopyOptions {
   readonly topicId: string
@@ -21,18 +22,16 @@ interface CopyOptions {
   readonly fromSegment?: bigint
 }
 
-/**
- * Copies the files of a partition, durably and with their times, and gives the copy a topic id. Until it is whole its directory
- * has the name of a stray one, which every broker leaves alone.
- */
-export function copyPartition(from: string, to: string, options: CopyOptions): void {
-  renameSync(copyAside(from, to, options), to)
-}
-
 /** Copies a partition into a directory beside `to` that every broker leaves alone. @returns its path */
 export function copyAside(from: string, to: string, options: CopyOptions): string {
-  const { fromSegment = 0n } = options
   const aside = join(dirname(to), asideName(basename(to), randomUuid(), STRAY_FOLDER_SUFFIX))
+  runToCompletion(copyFiles(from, aside, options))
+  return aside
+}
+
+/** Copies the files of a partition, durably and with their times, and gives the copy a topic id. Each file is a step. */
+export function* copyFiles(from: string, aside: string, options: CopyOptions): Steps<void> {
+  const { fromSegment = 0n } = options
   diskFileSystem.makeDirectory(aside)
   const names = readdirSync(from).filter(
     (name) => isPartOfLog(name) && (offsetOfFileName(name) ?? fromSegment) >= fromSegment,
@@ -42,6 +41,7 @@ export function copyAside(from: string, to: string, options: CopyOptions): strin
     .sort()
     .at(-1)
   for (const name of names) {
+    yield
     const isClosed = name.endsWith(LOG_SUFFIX) && name !== active
     if (options.link && isClosed && tryLink(join(from, name), join(aside, name))) continue
     copyFile(join(from, name), join(aside, name))
@@ -51,7 +51,6 @@ export function copyAside(from: string, to: string, options: CopyOptions): strin
     topicId: options.topicId,
   })
   diskFileSystem.syncDirectory(aside)
-  return aside
 }
 
 /** What an opening would remove stays behind, and so do locks and what kafkats keeps. */

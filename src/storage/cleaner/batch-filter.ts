@@ -1,7 +1,11 @@
 import { InvalidRecordError } from '../../errors.ts'
 import { NO_TIMESTAMP, type Batch, type ReadRecordsOptions } from '../../records/batch.ts'
-import { BatchBuilder, writeRecordBatchHeader } from '../../records/batch-builder.ts'
-import { encodeAttributes } from '../../records/record-batch.ts'
+import {
+  BatchBuilder,
+  type BatchBuilderOptions,
+  writeRecordBatchHeader,
+} from '../../records/batch-builder.ts'
+import { encodeAttributes, incrementSequence } from '../../records/record-batch.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { sizeOfRecordBody, type LogRecord } from '../../records/record.ts'
 import { awaitInSteps, BYTES_PER_STEP, type Steps } from '../../concurrency/steps.ts'
@@ -12,6 +16,7 @@ import {
   withUnpacked,
   type BatchCodecs,
 } from '../segments/unpacking.ts'
+import { batchAt } from '../../records/batches.ts'
 
 /** The fate of a batch: it is removed whole, it is removed if no record is left, or its header stays in any case. */
 export type BatchRetention = 'delete' | 'delete-empty' | 'retain-empty'
@@ -126,15 +131,7 @@ function* rebuild(
     if (isPauseDue(record) || index === 0) yield
     if (!stays.at(index++)) continue
     builder ??= new BatchBuilder({
-      compressionType: batch.compressionType,
-      baseOffset: isV2 ? batch.baseOffset : record.offset,
-      logAppendTime: batch.timestampType === 'LogAppendTime' ? batch.maxTimestamp : undefined,
-      producerId: batch.producerId,
-      producerEpoch: batch.producerEpoch,
-      baseSequence: batch.baseSequence,
-      isTransactional: batch.isTransactional,
-      isControl: batch.isControl,
-      partitionLeaderEpoch: batch.partitionLeaderEpoch,
+      ...headerOf(batch, isV2 ? batch.baseOffset : record.offset),
       deleteHorizonMs,
       memory,
     })
@@ -161,6 +158,44 @@ function* rebuild(
   free(compressed)
   yield
   return built
+}
+
+/** The part of a batch from an offset on, as a batch that begins there and ends with the same offset and sequence. */
+export function batchFrom(batch: Batch, baseOffset: bigint): Batch {
+  const builder = new BatchBuilder({
+    ...headerOf(batch, baseOffset),
+    deleteHorizonMs: batch.deleteHorizonMs,
+  })
+  for (const record of batch.records()) {
+    if (record.offset >= baseOffset)
+      builder.appendWithOffset(record.offset, record.timestamp, record)
+  }
+  return batchAt(
+    builder.build(batch.lastOffset) ??
+      emptyBatch(batch, { baseOffset, maxTimestamp: NO_TIMESTAMP }),
+  )
+}
+
+/** The header of a batch that is built again from `baseOffset` on. */
+function headerOf(batch: Batch, baseOffset: bigint): BatchBuilderOptions {
+  return {
+    compressionType: batch.compressionType,
+    baseOffset,
+    logAppendTime: batch.timestampType === 'LogAppendTime' ? batch.maxTimestamp : undefined,
+    producerId: batch.producerId,
+    producerEpoch: batch.producerEpoch,
+    baseSequence: sequenceAt(batch, baseOffset),
+    isTransactional: batch.isTransactional,
+    isControl: batch.isControl,
+    partitionLeaderEpoch: batch.partitionLeaderEpoch,
+  }
+}
+
+function sequenceAt(batch: Batch, offset: bigint): number {
+  const { baseSequence } = batch
+  return baseSequence < 0
+    ? baseSequence
+    : incrementSequence(baseSequence, Number(offset - batch.baseOffset))
 }
 
 /** Before much is copied there in one step. Most of that time would go to the system, which gives memory when it is first written to. */
@@ -212,7 +247,7 @@ export function emptyBatch(
     maxTimestamp,
     producerId: batch.producerId,
     producerEpoch: batch.producerEpoch,
-    baseSequence: batch.baseSequence,
+    baseSequence: sequenceAt(batch, baseOffset),
     recordsCount: 0,
   })
   return header

@@ -1,0 +1,51 @@
+import { join } from 'node:path'
+import { pendingSignals } from '../../concurrency/yield-every.ts'
+import { InvalidArgumentError } from '../../errors.ts'
+import { diskFileSystem } from '../../storage/index.ts'
+import { isPartitionName } from '../locate/destination.ts'
+import { NewPartitions } from '../locate/new-partitions.ts'
+import type { RecordSource } from '../read/record-source.ts'
+
+/** Where a copy is written, and the name that it gets. */
+export interface CopyPlace {
+  readonly dir: string
+  readonly shown: string
+}
+
+/** Makes a new partition of each source. After a failure or a signal none of them is left, so the same command can run again. */
+export async function copyEach<T>(
+  sources: readonly RecordSource[],
+  destination: { readonly path: string; readonly flag?: string },
+  signal: AbortSignal,
+  copy: (source: RecordSource, to: CopyPlace) => Promise<T>,
+): Promise<readonly T[]> {
+  const dirs = copyFolders(sources, destination.path)
+  const created = new NewPartitions(diskFileSystem, dirs, destination.flag)
+  try {
+    const copies: T[] = []
+    for (const [i, source] of sources.entries()) {
+      const shown = dirs[i] ?? ''
+      copies.push(await copy(source, { dir: created.begin(shown), shown }))
+      await pendingSignals()
+      signal.throwIfAborted()
+    }
+    created.finish()
+    return copies
+  } finally {
+    created.close()
+  }
+}
+
+/**
+ * The directory of each copy: the destination itself for one partition if it is named like one, else a directory in it.
+ *
+ * Throws InvalidArgumentError for several partitions and a destination that is named like one.
+ */
+function copyFolders(sources: readonly RecordSource[], destination: string): string[] {
+  if (!isPartitionName(destination)) return sources.map(({ name }) => join(destination, name))
+  if (sources.length === 1) return [destination]
+  throw new InvalidArgumentError(
+    `${destination} is the name of one partition, and there are ${sources.length} to copy`,
+    { file: destination, hint: 'name a directory for them' },
+  )
+}

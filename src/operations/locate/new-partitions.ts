@@ -1,0 +1,107 @@
+import { strict as assert } from 'node:assert'
+import { basename, dirname, join, resolve } from 'node:path'
+import { InvalidArgumentError, PartitionLockedError, StorageIoError } from '../../errors.ts'
+import {
+  dataRootOf,
+  type FileSystem,
+  hasLiveWriter,
+  isFolder,
+  removeTree,
+  tryRemoveTree,
+} from '../../storage/index.ts'
+import { refuseNewStranger } from './foreign-folder.ts'
+
+/** The directory in which partitions are written until they are complete. A process that is killed leaves it. */
+const UNFINISHED_NAME = 'kafkats-unfinished'
+
+/** Throws InvalidArgumentError unless the directory is absent or empty. What a killed command has left does not count. */
+export function requireEmpty(fs: FileSystem, dir: string): void {
+  if (!fs.exists(dir)) return
+  const isDirectory = isFolder(fs, dir)
+  if (isDirectory && fs.list(dir).every((name) => name === UNFINISHED_NAME)) return
+  throw new InvalidArgumentError(`${dir} is ${isDirectory ? 'not empty' : 'no directory'}`, {
+    file: dir,
+    hint: 'name a directory that does not exist yet, so that nothing is overwritten',
+  })
+}
+
+/** The partition directories that one command creates. They get their names together, once all are complete. */
+export class NewPartitions {
+  readonly #fs: FileSystem
+  /** Where each is written, by its absolute path. */
+  readonly #staged = new Map<string, string>()
+  /** Directories that go again if they are empty, the deepest first. */
+  readonly #created = new Set<string>()
+
+  /**
+   * Changes nothing yet. Throws InvalidArgumentError for a directory that is not empty, is named twice, or is in a log directory.
+   * @param option the flag that named them, for the hint
+   */
+  constructor(fs: FileSystem, dirs: readonly string[], option?: string) {
+    this.#fs = fs
+    for (const dir of dirs) {
+      const path = resolve(dir)
+      refuseDestination(fs, dir, option)
+      if (this.#staged.has(path)) {
+        throw new InvalidArgumentError(`two partitions would be copied to ${dir}`, {
+          file: dir,
+          hint: 'copy each to a directory of its own',
+        })
+      }
+      // A directory that exists may be a mount point, or the only one that the user may write to.
+      const holder = join(fs.exists(path) ? path : dirname(path), UNFINISHED_NAME)
+      const staged = join(holder, basename(path))
+      if (hasLiveWriter(fs, staged, undefined)) {
+        throw new PartitionLockedError(`another command is writing ${dir}`, { file: staged })
+      }
+      this.#staged.set(path, staged)
+      this.#created.add(holder)
+      for (let up = dirname(holder); !fs.exists(up); up = dirname(up)) this.#created.add(up)
+    }
+  }
+
+  /** An empty directory in which to write one of them. */
+  begin(dir: string): string {
+    const staged = this.#staged.get(resolve(dir))
+    assert(staged !== undefined, `${dir} was not named`)
+    removeTree(this.#fs, staged)
+    this.#fs.makeDirectory(staged)
+    return staged
+  }
+
+  finish(): void {
+    const fs = this.#fs
+    for (const [path, staged] of this.#staged) {
+      const exists = fs.exists(path)
+      if (!exists) fs.rename(staged, path)
+      else for (const name of fs.list(staged)) fs.rename(join(staged, name), join(path, name))
+      fs.syncDirectory(exists ? path : dirname(path))
+    }
+  }
+
+  /** Removes whatever was not finished. Call it in any case. */
+  close(): void {
+    const fs = this.#fs
+    for (const staged of this.#staged.values()) tryRemoveTree(fs, staged)
+    try {
+      for (const dir of this.#created)
+        if (fs.exists(dir) && fs.list(dir).length === 0) fs.removeDirectory(dir)
+    } catch (error) {
+      // Another command may have begun to use it.
+      if (!(error instanceof StorageIoError)) throw error
+    }
+  }
+}
+
+function refuseDestination(fs: FileSystem, dir: string, option: string | undefined): void {
+  requireEmpty(fs, dir)
+  const root = dataRootOf(fs, resolve(dir))
+  if (root === undefined) return refuseNewStranger(fs, dir, option)
+  throw new InvalidArgumentError(
+    `${dir} would be in the log directory ${root}, on which a broker may be running`,
+    {
+      file: dir,
+      hint: 'name a directory elsewhere, and move the partition there when the broker is stopped',
+    },
+  )
+}

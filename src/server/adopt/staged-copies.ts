@@ -1,0 +1,67 @@
+import { createHash } from 'node:crypto'
+import { join } from 'node:path'
+import type { Steps } from '../../concurrency/steps.ts'
+import {
+  asideName,
+  diskFileSystem,
+  lockDataRoot,
+  removeTree,
+  STRAY_FOLDER_SUFFIX,
+  tryRemoveTree,
+} from '../../storage/index.ts'
+import { copyFiles } from './copy-partition.ts'
+
+interface Copy {
+  readonly dir: string
+  /** `topic-partition` */
+  readonly name: string
+  readonly topicId: string
+}
+
+/** The copies of an adoption. Until all are whole they have the names of stray partitions, which every broker leaves alone. */
+export class StagedCopies {
+  readonly #root: string
+  readonly #copies: readonly Copy[]
+  /** The directories that this adoption has made, under either name. */
+  readonly #made: string[] = []
+
+  constructor(root: string, copies: readonly Copy[]) {
+    this.#root = root
+    this.#copies = copies
+  }
+
+  *write(link: boolean): Steps<void> {
+    diskFileSystem.makeDirectory(this.#root)
+    const lock = lockDataRoot(diskFileSystem, this.#root, {})
+    try {
+      for (const { dir, name, topicId } of this.#copies) {
+        const staged = this.#stagedPath(name)
+        removeTree(diskFileSystem, staged)
+        this.#made.push(staged)
+        yield* copyFiles(dir, staged, { topicId, link })
+      }
+    } finally {
+      lock.release()
+    }
+  }
+
+  /** Gives them their names. The caller holds the lock of the log directory. */
+  place(): void {
+    for (const { name } of this.#copies) {
+      const to = join(this.#root, name)
+      removeTree(diskFileSystem, to)
+      diskFileSystem.rename(this.#stagedPath(name), to)
+      this.#made.push(to)
+    }
+  }
+
+  remove(): void {
+    for (const dir of this.#made) tryRemoveTree(diskFileSystem, dir)
+  }
+
+  /** It is the same in each run, so that a run replaces what a killed one has left. */
+  #stagedPath(name: string): string {
+    const id = createHash('sha256').update(name).digest().toString('base64url', 0, 16)
+    return join(this.#root, asideName(name, id, STRAY_FOLDER_SUFFIX))
+  }
+}
