@@ -5,12 +5,14 @@ import {
   deletableByLogStart,
   deletableBySize,
   type FileSystem,
+  isDiskFull,
   type Log,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   logFileName,
   type LogSegment,
   parseLogConfig,
   parsePartitionFolder,
+  type PartitionWriter,
 } from '../../storage/index.ts'
 import { newestRecord, timestampText } from '../scan/segment-age.ts'
 import type { RepairFinding, RepairResult, RepairTarget } from './result.ts'
@@ -20,6 +22,7 @@ import { refuseTiered } from './tiered.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import type { Compaction } from '../../internal-topics/placement/compaction.ts'
 import { targetCompaction } from './compacted.ts'
+import { removeSegmentsFirst } from './full-disk.ts'
 
 const LIMITS = ['cleanup.policy', 'retention.ms', 'retention.bytes'] as const
 
@@ -113,8 +116,43 @@ export function retainPartition(target: RepairTarget, options: RepairOptions): R
         ],
       }
     })
-  const result = runRepair(target, options, { command: 'retain', plan: retain, act: retain })
+  let logStartOffset = 0n
+  let isFull = false
+  const result = runRepair(target, options, {
+    command: 'retain',
+    plan: (overlay) => {
+      const outcome = retain(overlay)
+      logStartOffset = outcome.logStartOffset
+      isFull = !options.dryRun && overlay.changes().length > 0 && isDiskFull(options.fs, target.dir)
+      return isFull && segmentsRemoved === 0
+        ? { logStartOffset, findings: outcome.findings }
+        : outcome
+    },
+    // What opening the log would tidy is no reason to fail, in a loop over all partitions of a full disk.
+    concerns: () => !isFull || segmentsRemoved > 0,
+    act: (fs, changes) => {
+      if (isFull && removeSegmentsFirst(fs, target, { changes, logStartOffset }, options)) {
+        moveStart(fs, target, { ...options, config }, logStartOffset)
+      } else retain(fs)
+    },
+  })
   return { ...result, settings, segmentsRemoved }
+}
+
+/** The rest of a pass whose segments are gone already. */
+function moveStart(
+  fs: FileSystem,
+  target: RepairTarget,
+  options: RepairOptions,
+  offset: bigint,
+): void {
+  const move = (writer: PartitionWriter): void => {
+    writer.log.updateHighWatermark(offset)
+    if (writer.log.incrementLogStartOffset(offset))
+      writeCheckpointedOffset(fs, writer, LOG_START_OFFSET_CHECKPOINT_NAME, offset)
+  }
+  // Like a tiered log it still starts below its first segment, and needs the producer snapshot there.
+  withWriter(fs, target, options, move, { isTiered: true })
 }
 
 interface Reason {

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import type { FileSystem } from './file-system.ts'
+import { isOutOfSpace } from './io-errors.ts'
 
 const PROBE_NAME = '.space.tmp'
 /** More than what the recovery of a log writes. */
@@ -7,6 +8,15 @@ const PROBE_BYTES = 256 * 1024
 
 /** Whether a file in the directory can be written, and has space: writes one and removes it. */
 export function takesData(fs: FileSystem, dir: string): boolean {
+  return failureOfProbe(fs, dir) === undefined
+}
+
+/** Whether that fails for lack of space. */
+export function isDiskFull(fs: FileSystem, dir: string): boolean {
+  return isOutOfSpace(failureOfProbe(fs, dir))
+}
+
+function failureOfProbe(fs: FileSystem, dir: string): unknown {
   const path = join(dir, PROBE_NAME)
   try {
     try {
@@ -19,8 +29,8 @@ export function takesData(fs: FileSystem, dir: string): boolean {
     } finally {
       fs.remove(path)
     }
-    return true
-  } catch {
-    return false
+    return undefined
+  } catch (error) {
+    return error
   }
 }
