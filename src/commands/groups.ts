@@ -82,7 +82,8 @@ and otherwise group,topic,partition,offset. Groups and rows that are left out ge
         )
       }
       const request = resetRequestOf(flags, nowOf(flags.now))
-      const reset = resetOffsets(this.nodeAt(argv as string[]), request)
+      const beforeChange = (): void => void this.interruption.hold()
+      const reset = resetOffsets(this.nodeAt(argv as string[]), { ...request, beforeChange })
       if (flags.export) await this.#export(reset, flags.group?.length !== 1)
       else this.print(resetText(reset, { width: this.width, color: this.color }))
       // Groups that read the same partition get the same note about it.

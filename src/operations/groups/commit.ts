@@ -8,11 +8,9 @@ import {
   diskFileSystem,
   parseLogConfig,
   PartitionWriter,
-  REPLICATION_OFFSET_CHECKPOINT_NAME,
 } from '../../storage/index.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import { topicSettings } from '../locate/topic-settings.ts'
-import { writeCheckpointedOffset } from '../repair/writer-pass.ts'
 import { knownEpochs } from '../scan/header-check.ts'
 import type { ResetOffset } from './plan.ts'
 
@@ -20,6 +18,8 @@ export interface CommitOptions {
   readonly brokerIsStopped: boolean
   /** Milliseconds since 1970: the time of the commit. */
   readonly now: bigint
+  /** Called when all is checked, before the first write. */
+  readonly beforeChange?: (() => void) | undefined
 }
 
 /**
@@ -51,6 +51,7 @@ export function commitOffsets(
     })
     return { home, config, batches }
   })
+  options.beforeChange?.()
   for (const each of appends) append(each, options)
 }
 
@@ -83,23 +84,16 @@ function append({ home, config, batches }: Append, { now, brokerIsStopped }: Com
     config,
     now: () => now,
     create: false,
+    alwaysRebuilds: true,
     brokerIsStopped,
     keepCutsFor: 'groups',
   })
   try {
     for (const bytes of batches)
       writer.log.appendAsLeader(bytes, { leaderEpoch, origin: 'coordinator' })
-    writer.log.flush()
-    const { logEndOffset } = writer.log
-    writeCheckpointedOffset(
-      diskFileSystem,
-      writer,
-      REPLICATION_OFFSET_CHECKPOINT_NAME,
-      logEndOffset,
-    )
   } catch (error) {
     writer.abandon()
     throw error
   }
-  writer.close({ flush: true })
+  writer.close({ flush: true, isOnlyReplica: true })
 }
