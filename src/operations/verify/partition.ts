@@ -283,7 +283,8 @@ class PartitionVerification {
     }
     this.#hasDamage = false
     this.#expected = nextOffset
-    this.#epochs.batch(sound, file)
+    // A broker forgets the epochs below the log start offset.
+    if (nextOffset > (this.#task.root?.logStartOffset ?? 0n)) this.#epochs.batch(sound, file)
     return this.#replay.apply(sound, file)
   }
 

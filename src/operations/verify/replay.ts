@@ -48,6 +48,10 @@ export interface PassedMarker {
   readonly lastCommitted: bigint
   /** The last stable offset right after it. */
   readonly lastStableOffset: bigint
+  /** Batches below it are missing. Files that were written before they went, and those written since, differ about them. */
+  readonly gapEnd: bigint
+  /** The first batch of its transaction that is still in the log. */
+  readonly firstBatch: bigint | undefined
   /** Nothing that could bear on this was missing in the log. */
   readonly isExact: boolean
 }
@@ -192,7 +196,8 @@ export class ProducerReplay {
       producer.lastSequence >= 0 &&
       producer.lastOffset >= this.#gapEnd &&
       baseSequence !== (producer.lastSequence === MAX_SEQUENCE ? 0 : producer.lastSequence + 1) &&
-      // A broker takes any sequence from a producer that has expired.
+      // A broker takes any sequence from a producer that has expired, and an emptied batch does not show when it came.
+      batch.count !== 0 &&
       batch.maxTimestamp - producer.timestamp < DEFAULT_PRODUCER_ID_EXPIRATION_MS
     ) {
       say('L16-sequence-gap', `has sequence ${baseSequence} after ${producer.lastSequence}`)
@@ -214,7 +219,8 @@ export class ProducerReplay {
     const isCompacted = batch.count !== Number(lastOffset - baseOffset) + 1
     if (isCompacted) this.#lostRecords.set(batch.producerId, batch.count === 0 ? 'all' : 'some')
     else this.#lostRecords.delete(batch.producerId)
-    if (batch.isTransactional) this.#history.batch(batch.producerId, baseOffset)
+    if (batch.isTransactional && lastOffset >= this.#logStartOffset)
+      this.#history.batch(batch.producerId, baseOffset)
     if (batch.isTransactional && open < 0n) {
       producer.currentTxnFirstOffset = baseOffset
       this.#open.set(batch.producerId, baseOffset)
@@ -233,7 +239,11 @@ export class ProducerReplay {
       this.#gap(offset + 1n)
     }
     const read = readMarker(batch)
-    this.#history.marker(batch.producerId, offset, read?.marker.type === 'COMMIT')
+    const firstBatch = this.#history.marker(
+      batch.producerId,
+      offset,
+      read?.marker.type === 'COMMIT',
+    )
     if (read === undefined) return undefined
     const { marker, timestamp } = read
     const producer = this.#producer(batch.producerId, batch.place.file ?? '')
@@ -274,6 +284,8 @@ export class ProducerReplay {
       firstOffset: open < 0n ? undefined : open,
       lastCommitted: this.#history.lastCommitted(batch.producerId),
       lastStableOffset: oldest ?? offset + 1n,
+      gapEnd: this.#gapEnd,
+      firstBatch,
       isExact: this.#isExact,
     }
   }
@@ -288,8 +300,8 @@ export class ProducerReplay {
     const before = this.#snapshot
     this.#snapshot = entries
     const isNotReplayed = this.#isExact && this.#isNotReplayed(entries, before)
-    // In these two cases the snapshot is taken over without a comparison of all its fields.
-    if (isNotReplayed || !this.#isExact) {
+    // In these two cases not all fields of the snapshot are compared.
+    if (isNotReplayed || this.#gapEnd > 0n) {
       const contradiction = this.#history.contradiction(entries, this.#gapEnd)
       if (contradiction !== undefined) say('S3-transaction-state', contradiction)
     }
@@ -372,19 +384,36 @@ export class ProducerReplay {
     ].some((state) => this.#difference(entry, state) === undefined)
   }
 
+  #mayBeGone(offset: bigint): boolean {
+    return this.#gapEnd > 0n && offset < this.#gapEnd
+  }
+
+  /** A snapshot that was rebuilt after batches went does not know them, while its older neighbours do. Both are right. */
+  #dependsOnGap(field: keyof Producer, producer: Producer, entry: ProducerSnapshotEntry): boolean {
+    const both = [producer, entry]
+    if (field === 'currentTxnFirstOffset')
+      return both.some((it) => it[field] >= 0n && this.#mayBeGone(it[field]))
+    if (field === 'coordinatorEpoch') return this.#gapEnd > 0n && producer[field] === -1
+    return both.every(({ lastOffset }) => this.#mayBeGone(lastOffset))
+  }
+
   /** How a snapshot's entry differs from the log, if that is known. */
   #difference(
     entry: ProducerSnapshotEntry,
     producer = this.#producers.get(entry.producerId),
   ): string | undefined {
     if (producer === undefined) {
-      return this.#isExact ? 'the log has no batch of this producer below the snapshot' : undefined
+      return this.#isExact && !this.#mayBeGone(entry.lastOffset)
+        ? 'the log has no batch of this producer below the snapshot'
+        : undefined
     }
     // A producer that expired when an earlier snapshot was loaded starts again with its next batch, and the epoch of the
     // coordinator that ended its older transactions is forgotten.
     if (entry.coordinatorEpoch === -1) producer.coordinatorEpoch = -1
     const fields = this.#isExact
-      ? (Object.keys(producer) as (keyof Producer)[])
+      ? (Object.keys(producer) as (keyof Producer)[]).filter(
+          (field) => !this.#dependsOnGap(field, producer, entry),
+        )
       : comparableFields(producer, entry, this.#gapEnd)
     const different = fields.filter((field) => {
       if (field !== 'timestamp') return producer[field] !== entry[field]

@@ -8,22 +8,26 @@ const MAX_PRODUCERS = 500_000
  * gaps too, where a replay has to start from one. The cleaner removes a marker only after all batches of its transaction.
  */
 export class TransactionHistory {
-  /** By producer: the offset of its newest batch, if no marker has followed. */
-  readonly #undecided = new Map<bigint, bigint>()
+  /** By producer: the offsets of its first and its newest batch that no marker has followed. */
+  readonly #undecided = new Map<bigint, { readonly first: bigint; last: bigint }>()
   /** By producer: the offsets of its newest marker and of its newest committed batch, which is -1 without one. */
   readonly #decided = new Map<bigint, { readonly marker: bigint; readonly committed: bigint }>()
 
   batch(producerId: bigint, offset: bigint): void {
     if (this.#undecided.size >= MAX_PRODUCERS) this.#undecided.clear()
-    this.#undecided.set(producerId, offset)
+    const batches = this.#undecided.get(producerId)
+    if (batches === undefined) this.#undecided.set(producerId, { first: offset, last: offset })
+    else batches.last = offset
   }
 
-  marker(producerId: bigint, offset: bigint, isCommit: boolean): void {
-    const committed =
-      (isCommit ? this.#undecided.get(producerId) : undefined) ?? this.lastCommitted(producerId)
+  /** @returns the offset of the first batch that it decides */
+  marker(producerId: bigint, offset: bigint, isCommit: boolean): bigint | undefined {
+    const batches = this.#undecided.get(producerId)
+    const committed = (isCommit ? batches?.last : undefined) ?? this.lastCommitted(producerId)
     if (this.#decided.size >= MAX_PRODUCERS) this.#decided.clear()
     this.#decided.set(producerId, { marker: offset, committed })
     this.#undecided.delete(producerId)
+    return batches?.first
   }
 
   /** A marker may be among what could not be read. */
@@ -49,7 +53,7 @@ export class TransactionHistory {
       if (marker < first) continue
       return `producer ${producerId} has a transaction open since offset ${first}, although the log has its marker at ${marker}, so read_committed consumers can stop there`
     }
-    for (const [producerId, offset] of this.#undecided) {
+    for (const [producerId, { last: offset }] of this.#undecided) {
       if (offset < from || open.has(producerId)) continue
       return `producer ${producerId} has no open transaction, although its batch at offset ${offset} has no marker, so read_committed consumers can get those records`
     }

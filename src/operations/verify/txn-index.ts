@@ -103,6 +103,7 @@ export class TxnIndexCheck {
     const entry = this.#next
     if (entry?.lastOffset !== marker.offset) {
       if (marker.firstOffset === undefined || !marker.isExact) return
+      if (marker.firstBatch === undefined && marker.firstOffset < marker.gapEnd) return
       this.#say(
         'X5-missing-entry',
         undefined,
@@ -139,13 +140,18 @@ export class TxnIndexCheck {
       return
     }
     if (!marker.isExact) return
+    const { gapEnd, firstBatch = marker.offset, firstOffset = marker.offset } = marker
+    // Where the first batches of a transaction are gone, an entry is right if it covers those that are left.
+    const coversRest =
+      (firstOffset < gapEnd || entry.firstOffset < gapEnd) && entry.firstOffset <= firstBatch
     if (marker.firstOffset === undefined && entry.firstOffset === marker.offset) {
       const message = `entry ${entry.n} records an abort without a transaction, as brokers up to 2.7 did`
       this.#say('X4-older-writer', at, message, marker.offset)
-    } else if (entry.firstOffset !== marker.firstOffset) {
+    } else if (entry.firstOffset !== marker.firstOffset && !coversRest) {
       say('X4-first-offset', 'first offset', entry.firstOffset, marker.firstOffset)
     }
     if (entry.lastStableOffset === marker.lastStableOffset) return
+    if (entry.lastStableOffset < gapEnd || marker.lastStableOffset < gapEnd) return
     const isAlone = marker.lastStableOffset === marker.offset + 1n
     if (isAlone && entry.lastStableOffset > marker.lastStableOffset) {
       this.#awaited.push({ entry, marker })

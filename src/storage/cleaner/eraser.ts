@@ -66,7 +66,21 @@ function planSwaps(local: LocalLog, erasure: Erasure, batches: ErasedBatches): N
     if (!fate.keepsRecords) continued = target
     else continued = fate.losesEnd ? { baseOffset: keptEnd, sources: [] } : undefined
   }
+  if (continued?.sources.includes(local.activeSegment) === true) mergeBack(local, swaps, continued)
   return swaps
+}
+
+/** The last segment has no next one, so the one before it takes its empty batches. */
+function mergeBack({ segments, logEnd }: LocalLog, swaps: NewSegment[][], last: NewSegment): void {
+  const source = segments.lower(last.baseOffset)
+  if (source === undefined) return
+  const planned = swaps.flat().find(({ sources }) => sources.includes(source))
+  const before = planned ?? { baseOffset: source.baseOffset, sources: [source] }
+  if (logEnd.offset - before.baseOffset > MAX_OFFSET_DELTA) return
+  before.sources.push(...last.sources)
+  const rest = swaps.pop()?.slice(0, -1) ?? []
+  if (planned === undefined) rest.push(before)
+  if (rest.length > 0) swaps.push(rest)
 }
 
 function fateOf(
