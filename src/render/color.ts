@@ -39,3 +39,10 @@ export function forTerminal(text: string, color = false): string {
     color ? `\u001b[${mark.charCodeAt(0) - FIRST_MARK}m` : '',
   )
 }
+
+/** Turns the sequences that {@link forTerminal} wrote back into marks. No other control character is left in its result. */
+export function fromTerminal(text: string): string {
+  return text.replace(/(?!\n)\p{Cc}\[(\d+)m/gu, (_, code: string) =>
+    String.fromCharCode(FIRST_MARK + Number(code)),
+  )
+}

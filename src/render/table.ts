@@ -1,6 +1,7 @@
+import Table from 'cli-table3'
+import stringWidth from 'string-width'
 import { escapeLines } from '../text/escape.ts'
-import { paint, withoutStyles } from './color.ts'
-import { characterWidth, lineWidth } from './text-width.ts'
+import { forTerminal, fromTerminal, paint, withoutStyles } from './color.ts'
 import { wrap } from './wrap.ts'
 
 export {
@@ -28,33 +29,81 @@ export interface TableInput {
 
 const GAP = '  '
 const NARROWEST = 8
+/** cli-table3 compares each row with all others of its table, so a long table is drawn as several with the same columns. */
+const LINES_AT_ONCE = 32
+
+/** There is no frame, only a rule under the head. */
+const CHARS: Readonly<Record<Table.CharName, string>> = {
+  top: '',
+  'top-mid': '',
+  'top-left': '',
+  'top-right': '',
+  bottom: '',
+  'bottom-mid': '',
+  'bottom-left': '',
+  'bottom-right': '',
+  left: '',
+  'left-mid': '',
+  right: '',
+  'right-mid': '',
+  mid: '─',
+  'mid-mid': GAP,
+  middle: GAP,
+}
 
 /** Rows as text with a line under the head. If they do not fit, the widest texts take several lines; nothing is cut off. */
 export function renderTable(input: TableInput): string {
   const { head, rows, align = [], width = 80, color = false } = input
-  const aligns = head.map((_, column) => align[column] ?? 'left')
-  const texts = [head, ...rows].map((row) => head.map((_, at) => escapeLines(row[at] ?? '')))
-  const columns = head.map((_, column) => texts.map((row) => row[column] ?? ''))
-  const widths = fit(columns, aligns, width - GAP.length * (head.length - 1))
-  const linesOf = (row: readonly string[], isBold: boolean): string[] => {
-    const cells = row.map((text, column) => {
-      const room = widths[column] ?? 0
-      return widthOf(text) > room ? breakText(text, room) : text.split('\n')
-    })
-    return Array.from({ length: largestOf(cells.map(({ length }) => length)) }, (_, line) => {
-      const padded = cells.map((cell, column) => {
-        const text = cell[line] ?? ''
-        const blanks = ' '.repeat(Math.max(0, (widths[column] ?? 0) - widthOf(text)))
-        const shown = paint('bold', text, isBold && text !== '')
-        return aligns[column] === 'left' ? shown + blanks : blanks + shown
-      })
-      return padded.join(GAP).trimEnd()
-    })
+  const all = [head, ...rows]
+  // cli-table3 would draw a piece of the rule for a column with nothing in it.
+  const used = [...head.keys()].filter((at) =>
+    all.some((row) => widthOf(escapeLines(row[at] ?? '')) > 0),
+  )
+  const aligns = used.map((at) => align[at] ?? 'left')
+  const texts = all.map((row) => used.map((at) => escapeLines(row[at] ?? '')))
+  const columns = used.map((_, column) => texts.map((row) => row[column] ?? ''))
+  const widths = fit(columns, aligns, width - GAP.length * (used.length - 1))
+  const [titleLines = [], ...body] = texts.map((row) =>
+    row.map((text, column) => cellLines(text, widths[column] ?? 0)),
+  )
+  const titles = titleLines.map((lines) =>
+    lines.map((line) => paint('bold', line, color && line !== '')).join('\n'),
+  )
+  const lines = body.flatMap(rowLines)
+  const pieces: string[] = []
+  for (let at = 0; at === 0 || at < lines.length; at += LINES_AT_ONCE) {
+    pieces.push(draw(at === 0 ? titles : [], lines.slice(at, at + LINES_AT_ONCE), widths, aligns))
   }
-  const [titles = [], ...body] = texts
-  const rule = body.length === 0 ? [] : [widths.map((each) => '─'.repeat(each)).join(GAP)]
-  const lines = [...linesOf(titles, color), ...rule, ...body.flatMap((row) => linesOf(row, false))]
-  return lines.map((line) => line.trimEnd()).join('\n')
+  return pieces.join('\n')
+}
+
+/** Each line of a row becomes a row of its own, because cli-table3 measures a whole cell again for each of its lines. */
+function rowLines(cells: readonly (readonly string[])[]): string[][] {
+  const length = largestOf(cells.map((lines) => lines.length))
+  return Array.from({ length }, (_, at) => cells.map((lines) => lines[at] ?? ''))
+}
+
+function draw(
+  head: readonly string[],
+  rows: TableInput['rows'],
+  widths: readonly number[],
+  aligns: readonly Align[],
+): string {
+  // cli-table3 knows that a terminal's escape sequences take no room, but would count our style marks.
+  const styled = (cells: readonly string[]): string[] =>
+    cells.map((text) => forTerminal(text, true))
+  const table = new Table({
+    head: styled(head),
+    colWidths: [...widths],
+    colAligns: [...aligns],
+    chars: CHARS,
+    style: { head: [], border: [], 'padding-left': 0, 'padding-right': 0, compact: true },
+  })
+  table.push(...rows.map(styled))
+  return fromTerminal(table.toString())
+    .split('\n')
+    .map((line) => line.trimEnd())
+    .join('\n')
 }
 
 /**
@@ -105,25 +154,32 @@ function widestWord(text: string): number {
   return largestOf(text.split(/\s+/).map(widthOf))
 }
 
-/** Lines of at most `width`, broken at blanks, and inside a word that is longer. Colours are dropped. */
-function breakText(text: string, width: number): string[] {
+/** Lines of at most `width`. A wider text is broken at blanks, and inside a word that is longer, and loses its colours. */
+function cellLines(text: string, width: number): string[] {
+  if (widthOf(text) <= width) return text.split('\n')
   return withoutStyles(text)
     .split('\n')
     .flatMap((line) => wrap(line, width).split('\n'))
     .flatMap((line) => {
+      if (widthOf(line) <= width) return line
       const pieces = ['']
       for (const character of line) {
-        const piece = pieces.at(-1) ?? ''
-        if (lineWidth(piece) + characterWidth(character) > width) pieces.push(character)
-        else pieces[pieces.length - 1] = piece + character
+        const longer = `${pieces.at(-1) ?? ''}${character}`
+        if (widthOf(longer) > width) pieces.push(character)
+        else pieces[pieces.length - 1] = longer
       }
       return pieces
     })
 }
 
+/** It measures with the package that cli-table3 uses, which cuts off a cell that it finds wider than its column. */
 function widthOf(text: string): number {
-  const plain = withoutStyles(text)
-  return largestOf(plain.split('\n').map(lineWidth))
+  if (/^[ -~]*$/.test(text)) return text.length
+  return largestOf(
+    withoutStyles(text)
+      .split('\n')
+      .map((line) => stringWidth(line)),
+  )
 }
 
 /** Of a long table they are more than `Math.max` takes. */

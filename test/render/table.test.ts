@@ -1,4 +1,5 @@
-import { describe, expect, test } from 'vitest'
+import Table from 'cli-table3'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { bar } from '../../src/render/bars.ts'
 import {
   formatBytes,
@@ -101,6 +102,46 @@ describe('renderTable', () => {
       '──────────  ───',
       ...rows.map(([name = '', n = '']) => `${name.padEnd(10)}  ${n.padStart(3)}`),
     ])
+  })
+
+  test('gives cli-table3 no more at once for more rows or a longer cell', () => {
+    const drawn = vi.spyOn(Table.prototype as Table.Table, 'toString')
+    onTestFinished(() => drawn.mockRestore())
+    const largestPiece = (rows: string[][]): number => {
+      drawn.mockClear()
+      renderTable({ head: ['a'], rows })
+      return Math.max(...drawn.mock.results.map(({ value }) => String(value).split('\n').length))
+    }
+    const rowsOf = (length: number): string[][] => Array.from({ length }, () => ['x'])
+    const tables = [rowsOf(100), rowsOf(1000), [['x'.repeat(8000)]]]
+    expect(tables.map(largestPiece)).toEqual([34, 34, 34])
+  })
+
+  test.each(['❤️', '1️⃣', '🇩🇪', '👍🏽', '☝', '🫠', '©', 'ｱ', '한', 'กำ', '𠀀'])(
+    'loses no %s, whether the cell fits or not',
+    (character) => {
+      const name = character.repeat(9)
+      for (const width of [8, 9, 80]) {
+        const lines = renderTable({ head: ['a'], rows: [[name]], width }).split('\n')
+        expect(lines.slice(2).join('')).toBe(name)
+      }
+    },
+  )
+
+  test('takes no escape sequence in a name for a style', () => {
+    const rows = [
+      ['\u001b[31mx', paint('dim', '1', true)],
+      ['[31m', '2'],
+    ]
+    expect(
+      forTerminal(renderTable({ head: ['a', 'b'], rows }), true)
+        .split('\n')
+        .slice(2),
+    ).toEqual(['\\x1b[31mx  \u001b[2m1\u001b[22m', '[31m       2'])
+  })
+
+  test('leaves out a column with nothing in it, and keeps an empty row', () => {
+    expect(renderTable({ head: ['a', ''], rows: [['1', ''], [], ['2']] })).toBe('a\n─\n1\n\n2')
   })
 
   test('never breaks a number', () => {
