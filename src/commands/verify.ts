@@ -21,8 +21,9 @@ directory's checkpoints against it. It continues after damage, so that it can re
 read-only.
 
 A fatal finding keeps a broker from starting. An error means that records are lost or contradict each other. A \
-warning is something that recovery would rebuild or truncate, and an info is harmless. The exit status is 3 if a \
-finding is at least as severe as --fail-on. docs/verify.md lists all findings.`
+warning is something that recovery would rebuild or truncate. An info is a note on a valid state, which can still \
+matter, such as records that retention is about to delete. The exit status is 3 if a finding is at least as severe as \
+--fail-on, and otherwise 1 if a file cannot be read. docs/verify.md lists all findings.`
   static override examples = [
     {
       description: 'Check one partition.',
@@ -58,6 +59,12 @@ finding is at least as severe as --fail-on. docs/verify.md lists all findings.`
       options: ['fatal', 'error', 'warning', 'info'] as const,
       default: 'info' as const,
     })(),
+    verbose: Flags.boolean({ summary: 'Print each note in full, with its file and hint.' }),
+    quiet: Flags.boolean({
+      char: 'q',
+      summary: 'Print no findings and no verdict; the exit status tells the result.',
+      exclusive: ['json', 'format', 'verbose'],
+    }),
     format: Flags.option({
       summary: 'Print text, or one JSON finding per line.',
       options: ['text', 'ndjson'] as const,
@@ -83,7 +90,7 @@ finding is at least as severe as --fail-on. docs/verify.md lists all findings.`
     const findings: Finding[] = []
     const output = new Output('data')
     const lines = flags.format === 'ndjson'
-    const { deep, threads, 'fail-on': failOn, 'min-severity': least } = flags
+    const { deep, threads, verbose, quiet, 'fail-on': failOn, 'min-severity': least } = flags
     const readerGone = new AbortController()
     const takeFinding = (finding: Finding): Promise<void> | undefined => {
       // What cannot be read is not known to be damaged.
@@ -93,9 +100,9 @@ finding is at least as severe as --fail-on. docs/verify.md lists all findings.`
       else if (isAtLeast(finding.severity, least)) return output.write(`${stringify(finding)}\n`)
       return undefined
     }
-    const progress = await startProgress({ text: 'Verifying' })
+    const progress = quiet ? undefined : await startProgress({ text: 'Verifying' })
     const onProgress = ({ doneBytes, totalBytes }: Progress): void => {
-      progress.update(doneBytes, totalBytes)
+      progress?.update(doneBytes, totalBytes)
       if (output.closed) readerGone.abort()
     }
     let result: VerifyResult
@@ -116,13 +123,17 @@ finding is at least as severe as --fail-on. docs/verify.md lists all findings.`
       if (!readerGone.signal.aborted) throw error
       result = NOTHING
     } finally {
-      progress.stop()
+      progress?.stop()
       await output.end()
     }
     const { color, width } = this
-    if (!lines) {
+    if (!lines && !quiet) {
+      const base = paths.length === 1 ? paths[0] : undefined
       this.print(
-        findingsText({ ...result, findings }, { color, width, least, root: rootOf(paths) }),
+        findingsText(
+          { ...result, findings },
+          { color, width, least, verbose, base, root: rootOf(paths) },
+        ),
       )
     }
     return { ...result, findings: findings.filter(({ severity }) => isAtLeast(severity, least)) }

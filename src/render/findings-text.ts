@@ -1,23 +1,11 @@
-import { formatBytes, formatCount, formatDuration, plural, sentence } from './format.ts'
+import { formatBytes, formatCount, formatDuration, plural } from './format.ts'
 import { paint, type Style } from './color.ts'
-import { isAtLeast } from '../operations/finding.ts'
+import { isAtLeast, type Finding, type Severity } from '../operations/finding.ts'
+import { caveatsText, notesText } from './notes-text.ts'
 import { wrap, wrapHint } from './wrap.ts'
 import { basename } from 'node:path'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import { escapeLine } from '../text/escape.ts'
-
-/** A finding as far as it is printed. */
-export interface PrintedFinding {
-  readonly code: string
-  readonly severity: 'fatal' | 'error' | 'warning' | 'info'
-  readonly file: string
-  readonly position?: number
-  readonly offset?: bigint
-  readonly message: string
-  readonly hint?: string
-  /** It stands for so many others. */
-  readonly repeated?: number
-}
 
 export interface PrintedVerification {
   readonly partitions: number
@@ -26,11 +14,11 @@ export interface PrintedVerification {
   readonly batches: number
   readonly records: number
   readonly seconds: number
-  readonly findings: readonly PrintedFinding[]
+  readonly findings: readonly Finding[]
 }
 
 /** From the worst. */
-const STYLES: Readonly<Record<PrintedFinding['severity'], Style>> = {
+const STYLES: Readonly<Record<Severity, Style>> = {
   fatal: 'red',
   error: 'red',
   warning: 'yellow',
@@ -41,7 +29,7 @@ const STYLES: Readonly<Record<PrintedFinding['severity'], Style>> = {
 const MAX_OF_KIND = 5
 
 /**
- * Findings grouped by file, those with the worst first; notes of one kind folded into one; the verdict of each partition, if there
+ * Findings grouped by file, those with the worst first; the notes in short; the verdict of each partition, if there
  * are several; what was checked, and the verdict over all.
  */
 export function findingsText(
@@ -50,17 +38,21 @@ export function findingsText(
     readonly color?: boolean
     readonly width?: number
     /** The lowest severity to list; verdicts are about all. */
-    readonly least?: PrintedFinding['severity']
+    readonly least?: Severity
+    /** Lists notes like the other findings, each with its file and hint. */
+    readonly verbose?: boolean
+    /** The path that was checked, if it is only one. */
+    readonly base?: string | undefined
     /** A whole log directory was checked: say whether a broker starts on it, which needs the metadata log too. */
     readonly root?: { readonly hasMetadata: boolean } | undefined
   } = {},
 ): string {
-  const { color = false, width = 80, least = 'info' } = options
+  const { color = false, width = 80, least = 'info', verbose = false, base } = options
   const listed = result.findings.filter(({ severity }) => isAtLeast(severity, least))
-  const repeated = repeatedNotes(listed)
-  const byFile = new Map<string, PrintedFinding[]>()
+  const isShort = ({ severity }: Finding): boolean => severity === 'info' && !verbose
+  const byFile = new Map<string, Finding[]>()
   for (const finding of listed) {
-    if (finding.severity === 'info' && repeated.has(finding.code)) continue
+    if (isShort(finding)) continue
     const group = byFile.get(finding.file)
     if (group === undefined) byFile.set(finding.file, [finding])
     else group.push(finding)
@@ -68,20 +60,22 @@ export function findingsText(
   let text = ''
   for (const [file, findings] of worstFirst(byFile))
     text += `${fileText(file, findings, color, width)}\n`
-  for (const [code, notes] of repeated) text += noteText(code, notes, color, width)
-  if (repeated.size > 0) text += '\n'
+  text +=
+    least === 'info'
+      ? notesText(listed.filter(isShort), { color, width, base })
+      : caveatsText(result.findings, width)
   const partitions = result.partitions > 1 ? partitionVerdicts(result, color) : ''
   const start = options.root === undefined ? '' : startVerdict(result.findings, options.root)
-  const after = [start, ...caveats(result.findings)].filter((each) => each !== '')
+  const after = [start, lostPartitions(result.findings)].filter((each) => each !== '')
   return `${text}${partitions}${summaryLine(result, width)}\n${verdict(result.findings, color)}\n${after.map((each) => `${wrap(each, width)}\n`).join('')}`
 }
 
 /** Otherwise in the order they came. */
 function worstFirst(
-  byFile: ReadonlyMap<string, readonly PrintedFinding[]>,
-): readonly (readonly [string, readonly PrintedFinding[]])[] {
+  byFile: ReadonlyMap<string, readonly Finding[]>,
+): readonly (readonly [string, readonly Finding[]])[] {
   const severities = Object.keys(STYLES)
-  const rank = (findings: readonly PrintedFinding[]): number =>
+  const rank = (findings: readonly Finding[]): number =>
     severities.findIndex((each) => findings.some(({ severity }) => severity === each))
   return [...byFile]
     .map((entry) => ({ entry, rank: rank(entry[1]) }))
@@ -89,35 +83,9 @@ function worstFirst(
     .map(({ entry }) => entry)
 }
 
-/** Notes of a kind that there are several of, by code. */
-function repeatedNotes(
-  findings: readonly PrintedFinding[],
-): ReadonlyMap<string, readonly PrintedFinding[]> {
-  const byCode = new Map<string, PrintedFinding[]>()
-  for (const finding of findings) {
-    if (finding.severity !== 'info') continue
-    const group = byCode.get(finding.code)
-    if (group === undefined) byCode.set(finding.code, [finding])
-    else group.push(finding)
-  }
-  return new Map([...byCode].filter(([, notes]) => notes.length > 1))
-}
-
-function noteText(
-  code: string,
-  notes: readonly PrintedFinding[],
-  color: boolean,
-  width: number,
-): string {
-  const [first] = notes
-  if (first === undefined) return ''
-  const head = `${paint(STYLES.info, 'info', color)} ${code}, ${formatCount(notes.length)} times\n`
-  return head + indent(wrap(`${first.message}, first in ${first.file}`, width - 4))
-}
-
 /** A line for each partition with errors or warnings, and one for the others. */
 function partitionVerdicts(result: PrintedVerification, color: boolean): string {
-  const byFolder = new Map<string, PrintedFinding[]>()
+  const byFolder = new Map<string, Finding[]>()
   for (const finding of result.findings) {
     if (finding.severity === 'info') continue
     const folder = folderOf(finding)
@@ -138,7 +106,7 @@ function partitionVerdicts(result: PrintedVerification, color: boolean): string 
 const OF_PARTITION = /^P[2346]-/
 
 /** The directory of a file; findings about a partition directory name it themselves. */
-function folderOf({ file: path, code }: PrintedFinding): string {
+function folderOf({ file: path, code }: Finding): string {
   const [, folder = '', name = ''] = /^(.*)[/\\]([^/\\]+)$/.exec(path) ?? []
   return folder === '' || OF_PARTITION.test(code) || /-(\d+|delete|stray|future)$/.test(name)
     ? path
@@ -147,7 +115,7 @@ function folderOf({ file: path, code }: PrintedFinding): string {
 
 function fileText(
   file: string,
-  findings: readonly PrintedFinding[],
+  findings: readonly Finding[],
   color: boolean,
   width: number,
 ): string {
@@ -196,7 +164,7 @@ function summaryLine(result: PrintedVerification, width: number): string {
 
 /** Empty if the verdict says it already, or if something could not be read. */
 function startVerdict(
-  findings: readonly PrintedFinding[],
+  findings: readonly Finding[],
   { hasMetadata }: { readonly hasMetadata: boolean },
 ): string {
   if (findings.some(({ severity, code }) => severity === 'fatal' || code === UNREADABLE)) {
@@ -209,35 +177,18 @@ function startVerdict(
     : 'A broker can start on this log directory if its metadata log is in another one.'
 }
 
-/** What the verdict does not cover, and what a broker does that is no matter of damage, one sentence each. */
-function caveats(findings: readonly PrintedFinding[]): readonly string[] {
-  const withCode = (code: string): readonly PrintedFinding[] =>
-    findings.filter((finding) => finding.code === code)
-  const named = (code: string, text: (names: string) => string): string => {
-    const names = withCode(code).map(({ file }) => basename(file))
-    return names.length === 0 ? '' : text(namesText(names))
-  }
-  return [
-    named('K26-partition-lost', (names) => `All records of ${names} are lost here.`),
-    named(
-      'K25-partition-not-there',
-      (names) => `There is no directory for ${names}; a broker creates what is missing.`,
-    ),
-    named(
-      'K29-remote-not-checked',
-      (names) => `The offsets of ${names} that are only in remote storage were not checked.`,
-    ),
-    withCode('K30-other-directory').length === 0
-      ? ''
-      : 'The node has partitions in other log directories, which were not checked.',
-    ...withCode('K28-expired').map(({ message }) => sentence(message)),
-  ]
+/** Empty if no partition is lost. */
+function lostPartitions(findings: readonly Finding[]): string {
+  const names = findings
+    .filter(({ code }) => code === 'K26-partition-lost')
+    .map(({ file }) => basename(file))
+  return names.length === 0 ? '' : `All records of ${namesText(names)} are lost here.`
 }
 
 /** What findings amount to, by how many there are of each severity. */
-export function verdictOf(counts: Readonly<Record<PrintedFinding['severity'], number>>): {
+export function verdictOf(counts: Readonly<Record<Severity, number>>): {
   readonly words: string
-  readonly severity: PrintedFinding['severity']
+  readonly severity: Severity
   /** Such as `2 errors, 1 note`; empty without a finding. */
   readonly counted: string
 } {
@@ -260,8 +211,8 @@ export function verdictOf(counts: Readonly<Record<PrintedFinding['severity'], nu
 /** What cannot be read is not known to be damaged. */
 const UNREADABLE = 'N5-unreadable'
 
-function verdict(findings: readonly PrintedFinding[], color: boolean): string {
-  const of = (severity: PrintedFinding['severity']): number =>
+function verdict(findings: readonly Finding[], color: boolean): string {
+  const of = (severity: Severity): number =>
     findings
       .filter((finding) => finding.severity === severity)
       .reduce((sum, { repeated = 1 }) => sum + repeated, 0)

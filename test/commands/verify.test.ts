@@ -1,6 +1,6 @@
 import { appendFileSync, chmodSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import Verify from '../../src/commands/verify.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -19,6 +19,64 @@ const relative = (text: string): string =>
     )
     .replaceAll(`${FIXTURES}/`, '')
     .replace(/ in [\d.]+ \w+$/m, ' in a moment')
+
+describe('notes', () => {
+  const root = join(FIXTURES, 'broker-4.1.0')
+  const printed = async (...argv: string[]): Promise<string> =>
+    relative((await runCommand(Verify, argv, { columns: 80 })).output)
+  beforeEach(() => void vi.setSystemTime('2027-01-01T00:00:00Z'))
+  afterEach(() => void vi.useRealTimers())
+
+  it('of an intact log directory are named once each, before the verdict', async () => {
+    expect(await printed(root)).toMatchInlineSnapshot(`
+      "info S2-stray-snapshot (3), E2-start-at-end (14), N2-offset-gap
+      info K28-expired: about 30 seconds after its start, a broker deletes all records
+           of appendtime-0, disorder-0, keyed-0, keyed-1, keyed-2, keyed-3,
+           orders-gzip-0, orders-lz4-0 and 5 more: they are older than retention.ms,
+           by the topic's configs or Kafka's default
+      --verbose shows the notes in full.
+
+      17 partitions, 87 segments, 2,596 batches, 15,433 records, 1.5 MiB in a moment
+      Intact (19 notes)
+      A broker can start on this log directory.
+      "
+    `)
+  })
+
+  it('are all listed with --verbose, with their hints', async () => {
+    const text = await printed(root, '--verbose')
+    expect(text.match(/^ {2}info /gm)).toHaveLength(19)
+    expect(text.match(/a broker deletes all records/g)).toHaveLength(1)
+    expect(text).toContain('log.initial.task.delay.ms')
+    expect(text).not.toContain('--verbose')
+  })
+
+  it('are left out with --min-severity, which still tells what a broker would delete', async () => {
+    const text = await printed(root, '--min-severity', 'warning')
+    expect(text).not.toContain('info ')
+    expect(text).toContain('a broker deletes all records of appendtime-0')
+  })
+})
+
+describe('--quiet', () => {
+  it.each([
+    ['an intact log', [SOUND], 0],
+    ['a damaged log', [FLIPPED], 3],
+    ['a warning that counts', [TORN, '--fail-on', 'warning'], 3],
+  ])('prints nothing for %s', async (_, argv, exitStatus) => {
+    expect(await runCommand(Verify, [...argv, '-q'])).toMatchObject({ output: '', exitStatus })
+  })
+
+  it('still says why nothing was checked', async () => {
+    const run = await runCommand(Verify, [join(SOUND, 'absent'), '-q'])
+    expect(run).toMatchObject({ stdout: '', exitStatus: 1 })
+    expect(run.stderr).toMatch(/^Error: /)
+  })
+
+  it.each(['--json', '--verbose', '--format=ndjson'])('contradicts %s', async (flag) => {
+    expect((await runCommand(Verify, [SOUND, '-q', flag])).exitStatus).toBe(2)
+  })
+})
 
 describe('several partitions', () => {
   const argv = ['no-indexes', 'flip-mid-segment'].map((name) =>
@@ -80,8 +138,8 @@ describe('verify', () => {
           "kafkats recover", and a broker after a crash, would end the log at offset 175 and remove 148 offsets, among them 135 valid records
           Hint: restore the segment from a replica or a backup, or copy all that can be read with "kafkats recover damaged/flip-mid-segment/before/ledger-0 --salvage DIR"
 
-      info I3-preallocated, 2 times
-          128 unused entries end the file, which is being written, or was when its writer died, first in damaged/flip-mid-segment/before/ledger-0/00000000000000000318.index
+      info I3-preallocated (2), the first in 00000000000000000318.index: 128 unused entries end the file, which is being written, or was when its writer died
+      --verbose shows the notes in full.
 
       1 partition, 3 segments, 78 batches, 300 records, 15.9 KiB in a moment
       Damaged (2 errors, 2 notes)
@@ -99,9 +157,7 @@ describe('verify', () => {
 
   it('says of a log directory whether a broker starts on it', async () => {
     const { stdout, exitStatus } = await runCommand(Verify, [join(FIXTURES, 'broker-4.1.0')])
-    expect(stdout).toMatch(
-      /\nIntact \(\d+ notes\)\nA broker can start on this log directory\.\nAbout 30 seconds after its start, a broker deletes all records of .*\.\n$/,
-    )
+    expect(stdout).toMatch(/\nIntact \(\d+ notes\)\nA broker can start on this log directory\.\n$/)
     expect(exitStatus).toBe(0)
     // A directory of copied partitions has no meta.properties, without which none starts.
     const copies = await runCommand(Verify, [join(FIXTURES, 'cleaner-mid')])

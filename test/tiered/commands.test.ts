@@ -151,6 +151,12 @@ it("cuts the segments of Pinterest's uploader where they overlap", async () => {
   expect((await readRecords(dir)).records).toEqual(cluster.truth('overlap-0'))
 })
 
+it('verify --quiet leaves out the notes about a bucket', async () => {
+  const argv = [set.bucket, ...set.keyFlags]
+  expect((await runCommand(Verify, argv)).stderr).toMatch(/^Note: /)
+  expect(await runCommand(Verify, [...argv, '-q'])).toMatchObject({ output: '', exitStatus: 0 })
+})
+
 it('names the objects that nothing needs', async () => {
   const cluster = new TieredSet('aiven-cluster')
   new MadeBucket(cluster.bucket, { valueBytes: 1 }).upload({ baseOffset: 0, batchCount: 1 })

@@ -9,6 +9,7 @@ import {
   refuseStore,
 } from '../../operations/mount/store-paths.ts'
 import { InvalidArgumentError } from '../../errors.ts'
+import { walkToEnd } from '../../operations/library/operation.ts'
 import { checkS3Endpoint, keyFilesOf } from '../flags/remote.ts'
 import { runWalk, startProgress } from '../progress.ts'
 
@@ -37,6 +38,7 @@ interface RemoteFlags {
   readonly 'remote-key'?: string[]
   readonly 's3-endpoint'?: string
   readonly follow?: boolean
+  readonly quiet?: boolean
   /** It makes a command write that otherwise only reads. */
   readonly execute?: boolean
 }
@@ -105,9 +107,9 @@ export async function mountPaths(
       topic: reading.topic,
       readsLittle: reading.readsLittle === true,
     },
-    onNote: observers.onNote,
+    onNote: flags.quiet === true ? () => undefined : observers.onNote,
     onDamage: reading.skipsDamage ? observers.onDamage : undefined,
-    runWalk: withArchiveProgress,
+    runWalk: flags.quiet === true ? (walk) => walkToEnd(walk, {}) : withArchiveProgress,
   })
   if (mounted === undefined) return undefined
   if (flags.follow === true) {
