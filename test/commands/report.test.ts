@@ -142,3 +142,12 @@ function run<T>(walk: Generator<number, T, void>): T {
     if (step.done === true) return step.value
   }
 }
+
+it.each([
+  ['flip-mid-segment/before/ledger-0', /^<p><b>0+160\.log<\/b>: crc differs.*175 to 179 are lost/],
+  ['flip-mid-segment/before', /^<p><b>ledger-0\/0+160\.log<\/b>: crc differs/],
+  ['no-indexes/before/ledger-0', /^(<p><b>\d+\.\w*index<\/b>.*\n){3}.*… and \d+ more/],
+])('the headline of %s names the damage right under the verdict', async (path, damage) => {
+  const { page } = await pageOf(join(FIXTURES, 'damaged', path))
+  expect(/class="verdict.*\n([^]*)<nav/.exec(page)?.[1]).toMatch(damage)
+})

@@ -1,8 +1,10 @@
+import { basename } from 'node:path'
 import type { Report } from '../../operations/report/collect.ts'
 import type { PartitionPicture } from '../../operations/report/partition.ts'
 import type { Finding } from '../../operations/finding.ts'
 import { verdictOf } from '../findings-text.ts'
 import { formatBytes, formatCount, formatTime, plural, sentence } from '../format.ts'
+import { shortPath } from '../notes-text.ts'
 import { factRows } from '../summary/info.ts'
 import { rateChart, segmentsChart } from './charts.ts'
 import { Html, markup } from './html.ts'
@@ -60,7 +62,7 @@ export function reportPage(report: Report, program: string): string {
 <p class="soft">${kind}</p>
 <h1>${info.path}</h1>
 <p class="verdict ${TONES[severity]}">${words}${counted === '' ? '' : ` (${counted})`}</p>
-${info.problems.map((problem) => markup`<p>${problem}</p>\n`)}${info.notes.map((note) => markup`<p class="warn">${sentence(note)}</p>\n`)}
+${headline(report)}${info.notes.map((note) => markup`<p class="warn">${sentence(note)}</p>\n`)}
 <nav aria-label="Sections"><ul>${links.map(([id, name]) => markup`<li><a href="#${id}">${name}</a></li>`)}</ul></nav>
 ${factList([...sums, ...known])}
 </header>
@@ -71,6 +73,30 @@ ${findingsSection(report)}${topics}${groups}${partitionsSection(report)}${nextSe
 </html>
 `
   return page.text
+}
+
+/** So many findings are named under the verdict. */
+const HEADLINE_FINDINGS = 3
+
+/** The findings that decide the verdict. What a glance at the files shows comes after them, since it need not be the cause. */
+function headline({ info, found }: Report): Html {
+  const { severity } = verdictOf(found.counts)
+  const count = severity === 'info' ? 0 : found.counts[severity]
+  const named = found.findings
+    .filter((each) => each.severity === severity)
+    .slice(0, Math.min(count, HEADLINE_FINDINGS))
+  const damage = named.map(
+    ({ file, message }) =>
+      markup`<p><b>${shortPath(file, info.path) || basename(file)}</b>: ${message}</p>\n`,
+  )
+  const more =
+    count > named.length
+      ? markup`<p><a href="#findings">… and ${formatCount(count - named.length)} more</a></p>\n`
+      : undefined
+  const others = info.problems
+    .filter((problem) => !named.some(({ message }) => message === problem))
+    .map((problem) => markup`<p>${count > 0 ? 'Also: ' : ''}${problem}</p>\n`)
+  return markup`${damage}${more}${others}`
 }
 
 /** Longer values take two columns. */
