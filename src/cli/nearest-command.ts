@@ -7,11 +7,26 @@ export interface NearestCommand {
   readonly rest: readonly string[]
 }
 
+/** What other tools call our commands. */
+const OTHER_NAMES: Readonly<Record<string, readonly string[]>> = {
+  read: ['consume', 'cat', 'tail'],
+  append: ['produce', 'write'],
+  bench: ['benchmark', 'perf'],
+  verify: ['check', 'fsck', 'validate'],
+  recover: ['repair'],
+}
+
 /** Undefined if no name is near. `ids` have `:` between topic and command. */
 export function nearestCommand(
   argv: readonly string[],
   ids: readonly string[],
 ): NearestCommand | undefined {
+  const meant = ids.find((id) => OTHER_NAMES[id]?.includes(argv[0] ?? ''))
+  if (meant !== undefined) {
+    const rest = argv.slice(1)
+    // `bench` alone measures nothing.
+    return { id: meant === 'bench' && !/^\w/.test(rest[0] ?? '') ? 'bench:write' : meant, rest }
+  }
   let nearest: (NearestCommand & { readonly distance: number }) | undefined
   for (const id of ids) {
     const words = id.split(':').length

@@ -2,7 +2,17 @@ import { describe, expect, test } from 'vitest'
 import { nearestCommand, nearestFlag } from '../../src/cli/nearest-command.ts'
 import { runBin } from '../support/run-command.ts'
 
-const IDS = ['append', 'bench', 'bench:write', 'bench:read', 'dump', 'dump-index', 'read', 'verify']
+const IDS = [
+  'append',
+  'bench',
+  'bench:write',
+  'bench:read',
+  'dump',
+  'dump-index',
+  'producers',
+  'read',
+  'verify',
+]
 
 test.each([
   [['veryfi', 'orders-0', '--deep'], 'verify', ['orders-0', '--deep']],
@@ -10,11 +20,16 @@ test.each([
   [['bench', 'wirte', '--size', '1'], 'bench:write', ['--size', '1']],
   [['dumpindex', 'x'], 'dump-index', ['x']],
   [['raed'], 'read', []],
+  [['consume', 'orders-0'], 'read', ['orders-0']],
+  [['produce', 'orders-0'], 'append', ['orders-0']],
+  [['producer'], 'producers', []],
+  [['benchmark'], 'bench:write', []],
+  [['benchmark', 'read'], 'bench', ['read']],
 ])('%j means %s', (argv, id, rest) => {
   expect(nearestCommand(argv, IDS)).toEqual({ id, rest })
 })
 
-test.each([[['xyzzy']], [['consume', 'orders-0']], [[]]])('%j is near to nothing', (argv) => {
+test.each([[['xyzzy']], [['frobnicate', 'orders-0']], [[]]])('%j is near to nothing', (argv) => {
   expect(nearestCommand(argv, IDS)).toBeUndefined()
 })
 

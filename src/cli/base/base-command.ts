@@ -10,7 +10,6 @@ import {
 import { damageNotes } from '../../operations/locate/damage-notes.ts'
 import { stringify } from '../../render/json.ts'
 import { addressHint } from '../address-hint.ts'
-import { nearestFlag } from '../nearest-command.ts'
 import { printNote } from '../note.ts'
 import { guardStandardStreams, wantsColor } from '../output.ts'
 import { absentPartitionNotes, remoteOffsetNotes } from '../../operations/locate/left-out.ts'
@@ -19,7 +18,7 @@ import type { CorruptObjectError } from '../../errors.ts'
 import type { MountedPaths } from '../../operations/mount/mounted-paths.ts'
 import { type CommandLine, mountPaths, type Reading, refuseStores } from './path-mounts.ts'
 import { printText } from '../terminal.ts'
-import { foreignFlagHint } from '../flags/foreign.ts'
+import { usageHint } from '../flags/usage-hint.ts'
 import { parserWords } from '../flags/typed-words.ts'
 import { InterruptedError, Interruption } from '../signals.ts'
 
@@ -191,17 +190,9 @@ export abstract class BaseCommand<T = void> extends Command {
   #addUsageHint(error: Error & { hint?: string }): void {
     const id = this.id?.replaceAll(':', this.config.topicSeparator) ?? ''
     const help = `"${this.config.bin} ${id} --help"`
-    error.hint ??= this.#unknownFlagHint(error, help) ?? `see ${help}`
-  }
-
-  /** Undefined for another error, and for a flag that is like none. */
-  #unknownFlagHint(error: Error & { flags?: unknown }, help: string): string | undefined {
-    const [typed] = Array.isArray(error.flags) ? (error.flags as string[]) : []
-    if (typed === undefined) return undefined
-    const names = Object.keys({ ...this.ctor.baseFlags, ...this.ctor.flags })
-    const nearest = nearestFlag(typed, names)
-    const guess = nearest && `did you mean --${nearest}? ${help} lists the flags`
-    return foreignFlagHint(typed, names) ?? guess
+    const flags = Object.keys({ ...this.ctor.baseFlags, ...this.ctor.flags })
+    if (this.ctor.enableJsonFlag) flags.push('json')
+    error.hint ??= usageHint(error, { flags, help })
   }
 
   #printError(error: unknown): void {

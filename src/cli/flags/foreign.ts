@@ -129,7 +129,7 @@ const HINTS: readonly (readonly [names: string, needs: string | undefined, hint:
   ['--include --whitelist', 'topic', '--topic NAME chooses a topic'],
   ['-k', 'key-separator', '-K TEXT splits each line into key and value'],
   [
-    '-c --max-messages',
+    '-c --max-messages --limit',
     'max-bytes',
     '--max-bytes SIZE limits what is read; "kafkats read --max-messages N" counts records',
   ],
@@ -160,6 +160,50 @@ const HINTS: readonly (readonly [names: string, needs: string | undefined, hint:
     '--group ID shows the state, members and offsets of a group',
   ],
   ['--files', undefined, 'give the paths as arguments, without a flag'],
+  // These are no flags of Kafka's tools, but what people try who know other command lines.
+  [
+    '--limit --num --head --tail',
+    'max-records',
+    '--max-records N, or -n N, takes the first N records, and --last N the last',
+  ],
+  [
+    '--since --from --start --after',
+    'until-timestamp',
+    '--timestamp TIME begins at a time, such as 2026-01-31T12:00 or "1h ago", and --offset N at an offset',
+  ],
+  [
+    '--until --to --end --before',
+    'until-timestamp',
+    '--until-timestamp TIME ends at a time, and --until-offset N at an offset',
+  ],
+  ['--since', 'to-datetime', '--reset-offsets --to-datetime TIME moves a group to a time'],
+  [
+    '--since',
+    undefined,
+    '"kafkats read --timestamp TIME" begins at a time, and "kafkats offsets --timestamp TIME" finds its offset',
+  ],
+  ['--limit', undefined, '"kafkats read --max-records N" prints the first N records'],
+  [
+    '--epoch --leader-epoch',
+    'to-epoch',
+    '--to-epoch N keeps the records up to the end of leader epoch N',
+  ],
+  [
+    '--epoch',
+    'leader-epoch',
+    '--leader-epoch N sets the epoch of the leader, and --producer-epoch N that of the producer',
+  ],
+  [
+    '--epoch --leader-epoch',
+    undefined,
+    '"kafkats epochs DIR" shows the offsets of each leader epoch',
+  ],
+  [
+    '--format',
+    'input',
+    '--input names the format of the records, such as ndjson, and --json prints the result as JSON',
+  ],
+  ['--format', 'json', '--json prints the result as JSON'],
 ]
 
 /** What to use in place of a flag of another tool; undefined for a flag that is none of theirs. */

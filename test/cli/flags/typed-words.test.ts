@@ -8,6 +8,8 @@ import Export from '../../../src/commands/export.ts'
 import Groups from '../../../src/commands/groups.ts'
 import Mirror from '../../../src/commands/mirror.ts'
 import Read from '../../../src/commands/read.ts'
+import Truncate from '../../../src/commands/truncate.ts'
+import Verify from '../../../src/commands/verify.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { runCommand, shellWords } from '../../support/run-command.ts'
 import { served } from '../../support/server/served.ts'
@@ -91,6 +93,21 @@ test.each([
   [Dump, 'LOG -b ADDRESS', 'kafkats mirror'],
   [Dump, '--bootstrap-server=ADDRESS', 'kafkats mirror'],
   [Dump, 'LOG --index-sanity-check', 'dump-index --check'],
+  [Read, 'KEYED --limit 3', '--max-records N'],
+  [Export, 'KEYED --limit=3', '--max-records N'],
+  [Dump, 'LOG --limit 3', '--max-bytes'],
+  [Read, 'KEYED --since 1h', '--timestamp TIME'],
+  [Read, 'KEYED --until 1h', '--until-timestamp TIME'],
+  [Truncate, 'absent-0 --epoch 2', '--to-epoch N'],
+  [Append, 'KEYED --epoch 2', '--leader-epoch N'],
+  [Read, 'KEYED --epoch 2', 'kafkats epochs'],
+  [Read, 'KEYED --format json', '--format ndjson'],
+  [Dump, 'LOG --format=JSONL', '--format ndjson'],
+  [Verify, 'KEYED --format json', '--json prints'],
+  [Groups, 'ROOT --format json', '--json prints'],
+  [BenchWrite, '--format json', '--json prints'],
+  [Append, 'KEYED --format json', '--input names'],
+  [Verify, 'KEYED --jsno', 'did you mean --json?'],
 ])('%#: a flag that has no equal here gets a hint that names ours', async (command, line, hint) => {
   const { stderr, exitStatus } = await runCommand(command, argvOf(line))
   expect(stderr.split('Hint: ')[1]).toContain(hint)
