@@ -71,6 +71,8 @@ function storeBackups(): void {
   kafkats(`recover repaired/recover-0 ${SMALL}`)
   fs.cpSync('plain/none-0', 'repaired/truncate-0', { recursive: true })
   kafkats(`truncate repaired/truncate-0 --to-offset 20 ${SMALL}`)
+  fs.cpSync('plain/none-0', 'repaired/erase-0', { recursive: true })
+  kafkats(`erase repaired/erase-0 --offset 7 --yes ${SMALL}`)
 }
 
 /** Fills a topic in a transaction, and commits offsets of a group. */
@@ -152,6 +154,8 @@ try {
   await storeUsers()
   await storeLogDirectory('stopped')
   await storeLogDirectory('killed')
+  fs.cpSync('stopped', 'reset', { recursive: true })
+  kafkats('groups reset --group in-txn --reset-offsets --topic orders --to-offset 2 --execute')
   execFileSync('tar', ['-czf', archive, '.'])
   console.log(`wrote ${archive}`)
 } finally {

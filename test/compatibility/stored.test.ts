@@ -20,6 +20,8 @@ import { runCommand } from '../support/run-command.ts'
 
 const STORED = join(FIXTURES, 'stored')
 const FIRST_LOG = `${'0'.repeat(20)}.log`
+/** These releases could neither erase records nor reset offsets. */
+const BEFORE_ERASE = ['77d0761.tar.gz', '605c7d6.tar.gz']
 /** Above the highest process id that Linux gives. */
 const DEAD_PID = 2 ** 22 + 1
 
@@ -51,6 +53,7 @@ function moveLocksHere(dir: string): void {
 }
 
 describe.each(readdirSync(STORED))('what the release in %s stored', (archive) => {
+  const hasErase = !BEFORE_ERASE.includes(archive)
   const folder = temporaryFolder()
   const at = (...path: string[]): string => join(folder, ...path)
   const backupIn = (dir: string): string =>
@@ -93,21 +96,27 @@ describe.each(readdirSync(STORED))('what the release in %s stored', (archive) =>
   test.each([
     ['recover', 30],
     ['truncate', 0],
-  ])('the backup of %s is restored, unless records were appended', async (command, tornBytes) => {
-    const dir = at('repaired', `${command}-0`)
-    for (const flags of [[], ['--config', 'segment.ms=1']]) {
-      const written = join(temporaryFolder(), `${command}-0`)
-      cpSync(dir, written, { recursive: true })
-      await stdoutOf(Append, [written, ...flags, ...NOW], { stdin: 'new\n' })
-      const before = folderBytes(written)
-      const refused = await runCommand(Restore, [backupIn(written)])
-      expect([refused.exitStatus, folderBytes(written)]).toEqual([1, before])
-      expect(refused.stderr).toContain('was written to after')
-    }
-    await stdoutOf(Restore, [backupIn(dir)])
-    const whole = readFileSync(at('plain/none-0', FIRST_LOG))
-    expect(readFileSync(join(dir, FIRST_LOG))).toEqual(whole.subarray(0, whole.length - tornBytes))
-  })
+    ...(hasErase ? [['erase', 0] as const] : []),
+  ] as const)(
+    'the backup of %s is restored, unless records were appended',
+    async (command, tornBytes) => {
+      const dir = at('repaired', `${command}-0`)
+      for (const flags of [[], ['--config', 'segment.ms=1']]) {
+        const written = join(temporaryFolder(), `${command}-0`)
+        cpSync(dir, written, { recursive: true })
+        await stdoutOf(Append, [written, ...flags, ...NOW], { stdin: 'new\n' })
+        const before = folderBytes(written)
+        const refused = await runCommand(Restore, [backupIn(written)])
+        expect([refused.exitStatus, folderBytes(written)]).toEqual([1, before])
+        expect(refused.stderr).toContain('was written to after')
+      }
+      await stdoutOf(Restore, [backupIn(dir)])
+      const whole = readFileSync(at('plain/none-0', FIRST_LOG))
+      expect(readFileSync(join(dir, FIRST_LOG))).toEqual(
+        whole.subarray(0, whole.length - tornBytes),
+      )
+    },
+  )
 
   test('results of bench can be compared', async () => {
     const file = at('bench.json')
@@ -115,8 +124,11 @@ describe.each(readdirSync(STORED))('what the release in %s stored', (archive) =>
   })
 
   test('log directories are intact, and served to the stored user', async () => {
-    const dirs = readdirSync(folder).filter((name) => /^(stopped|killed|mirror|rich)$/.test(name))
+    const dirs = readdirSync(folder).filter((name) =>
+      /^(stopped|killed|mirror|rich|reset)$/.test(name),
+    )
     expect(dirs).toEqual(expect.arrayContaining(['killed', 'stopped']))
+    expect(dirs.includes('reset')).toBe(hasErase)
     for (const name of dirs) {
       await stdoutOf(Verify, [at(name), '--deep'])
       const broker = await startBroker({
@@ -139,6 +151,8 @@ describe.each(readdirSync(STORED))('what the release in %s stored', (archive) =>
           (await admin.fetchOffsets({ groupId }))[0]?.partitions.toSorted(
             (a, b) => a.partition - b.partition,
           )
+        if (name === 'reset')
+          expect(await offsetsOf('in-txn')).toMatchObject(Array(3).fill({ offset: '2' }))
         if (name === 'rich') {
           // It has transactions, and a group of the consumer protocol.
           expect(await offsetsOf('in-txn')).toMatchObject([{ offset: '3' }])
