@@ -12,6 +12,7 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, dirname, join, relative, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { writeSbom } from './bundle-sbom.ts'
 import { WORKERS } from './bundled-workers.ts'
 
 const require = createRequire(import.meta.url)
@@ -301,6 +302,8 @@ async function writeManifest(folder: string): Promise<void> {
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   const [, , folder = ROOT] = process.argv
-  await bundle(folder)
+  const metafile = await bundle(folder)
   await writeManifest(folder)
+  // The bundle of bin/dev.js is not shipped, and somebody is waiting for it.
+  if (folder === ROOT) writeSbom(folder, metafile)
 }

@@ -11,6 +11,7 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { SBOM } from './bundle-sbom.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const MAX_INSTALLED_BYTES = 40e6
@@ -133,6 +134,7 @@ function checkFiles(modules: string): void {
   const bytes = files.reduce((sum, file) => sum + fs.lstatSync(file).size, 0)
   assert(bytes < MAX_INSTALLED_BYTES, `the installed packages have ${bytes} bytes`)
   const own = join(modules, 'kafkats/')
+  assert.match(fs.readFileSync(join(own, SBOM), 'utf8'), /pkg:npm\/node-forge@/)
   const pages = files.filter(
     (file) =>
       file.startsWith(own) && file.endsWith('.md') && !file.startsWith(`${own}node_modules`),

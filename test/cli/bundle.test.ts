@@ -6,6 +6,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { compileFunction } from 'node:vm'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { bundle, bundledCommand, loadingOnFirstUse } from '../../scripts/bundle.ts'
+import { SBOM, writeSbom } from '../../scripts/bundle-sbom.ts'
 import DumpIndex from '../../src/commands/dump-index.ts'
 import Segments from '../../src/commands/segments.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -184,6 +185,31 @@ describe('the bundle', () => {
       expect(notices).toMatch(new RegExp(`^${name} \\d+\\.`, 'm'))
     }
     expect(notices).toContain('Permission is hereby granted')
+  })
+
+  test('has a CycloneDX list of the same packages, without a trace of where it was built', () => {
+    writeSbom(folder, metafile)
+    const text = readFileSync(join(folder, SBOM), 'utf8')
+    const { components } = JSON.parse(text) as { components: { purl: string }[] }
+    const listed = components.map(({ purl }) =>
+      decodeURIComponent(purl.replace(/^pkg:npm\/|\?.*/g, '')),
+    )
+    const notices = readFileSync(join(folder, 'dist/bundle/THIRD-PARTY-NOTICES.txt'), 'utf8')
+    const noticed = [...notices.matchAll(/^(\S+) (\d\S*) \(.*\)$/gm)].map(
+      ([, name, version]) => `${name}@${version}`,
+    )
+    expect(new Set(listed)).toEqual(new Set(noticed))
+    expect(listed.map((each) => each.replace(/@\d.*/, ''))).toEqual(
+      expect.arrayContaining([
+        '@aws-sdk/client-s3',
+        '@oclif/core',
+        'cli-table3',
+        'node-forge',
+        'semver',
+        'tar',
+      ]),
+    )
+    expect(text).not.toMatch(/node_modules\/|download_url|"timestamp"/)
   })
 
   test('has a file for every command', () => {
