@@ -4,6 +4,10 @@ on:
   push:
     branches: [main]
   pull_request:
+  # These two make the full run.
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -11,7 +15,7 @@ permissions:
 jobs:
   check:
     runs-on: ubuntu-latest
-    timeout-minutes: 40
+    timeout-minutes: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 240 || 40 }}
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
@@ -27,7 +31,7 @@ jobs:
           path: ~/.cache/kafkats-oracle
           key: kafka-oracle-${{ hashFiles('test/interop/oracle/**') }}
       - uses: mamba-org/setup-micromamba@v2
-      - run: .ci/run
+      - run: .ci/run ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 'full' || '' }}
 
   # Most tests need the tools of Linux. These need only Node, and run the commands that write on the real file system.
   other-systems:
