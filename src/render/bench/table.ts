@@ -17,7 +17,7 @@ export function renderBenches(runs: readonly BenchResult[], options: TableOption
   const tables = runs.every((run) => run.bench === 'open')
     ? [openingTable(named, options)]
     : [throughputTable(named, options), latencyTable(named, options)]
-  return `${[headline(runs, same, options.color), ...tables].join('\n\n')}\n`
+  return `${[headline(runs, same, options), ...tables].join('\n\n')}\n`
 }
 
 type NamedRun = BenchResult & { readonly name: string }
@@ -91,7 +91,11 @@ function openingTable(runs: readonly NamedRun[], options: TableOptions): string 
   })
 }
 
-function headline(runs: readonly BenchResult[], same: readonly string[], color: boolean): string {
+function headline(
+  runs: readonly BenchResult[],
+  same: readonly string[],
+  { color, width }: TableOptions,
+): string {
   const [run] = runs
   if (run === undefined) return ''
   const facts = [
@@ -107,7 +111,9 @@ function headline(runs: readonly BenchResult[], same: readonly string[], color: 
       : []),
     `Node ${run.node}, ${run.cpus} cpus`,
   ]
-  return paint('dim', `${facts.join(' · ')}\n${machine.join(' · ')}`, color)
+  const line = facts.join(' · ')
+  const fitted = line.length > width ? line.replace(' · ', '\n') : line
+  return paint('dim', `${fitted}\n${machine.join(' · ')}`, color)
 }
 
 /** The slowest and the fastest round; undefined if there were not two. */
