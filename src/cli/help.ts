@@ -24,7 +24,7 @@ export class KafkatsHelp extends Help {
       `${this.render(String(this.config.pjson['description']))}.`,
       this.section('USAGE', `$ ${bin} COMMAND [FLAGS]`),
       ...sections,
-      `"${bin} COMMAND --help" describes a command and its flags.\nIn its examples, "data" is a log directory.\nPages such as docs/verify.md come with the package, and\n"${bin} --version --verbose" prints where they are.`,
+      `"${bin} COMMAND --help" describes a command and its flags.\nIn its examples, "data" is a log directory; docs/cookbook.md says how to get it.\nPages such as docs/verify.md come with the package, and\n"${bin} --version --verbose" prints where they are.`,
     ]
     this.log(`${paragraphs.join('\n\n')}\n`)
     return Promise.resolve()

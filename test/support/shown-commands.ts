@@ -1,7 +1,6 @@
 import type { Command } from '@oclif/core'
 import { spawnSync } from 'node:child_process'
 import {
-  cpSync,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -12,11 +11,10 @@ import {
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { runCommand, shellWords } from './run-command.ts'
-import { copyTopicInMetadata } from './folders/metadata-topic.ts'
+import { EXAMPLE_DIRECTORIES, writeExampleDirectory } from './folders/example-data.ts'
 import { temporaryFolder } from './folders/temporary.ts'
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-const ORDERS_ID = 'AAAAAAAAQACAAAAAAAAAAQ'
 const SHELL_CHARACTERS = /["'\\|<>;&$*?`(){}]/
 const QUOTED_WORD = /(?<=\s)'[^']*'(?=\s|$)/g
 const TIMES = / in \d+(\.\d+)? m?s$/gm
@@ -155,14 +153,6 @@ export function difference(shown: string, printed: string): string | undefined {
   return expected.length === 1 && found !== expected[0]?.trim() ? `printed:\n${printed}` : undefined
 }
 
-/** A checkpoint in which `orders` has what `orders-none` has. */
-function withOrders(checkpoint: string): string {
-  const [version, , ...lines] = checkpoint.trimEnd().split('\n')
-  const copied = lines.filter((line) => line.startsWith('orders-none '))
-  const all = [...lines, ...copied.map((line) => line.replace('orders-none', 'orders'))]
-  return `${[version, all.length, ...all].join('\n')}\n`
-}
-
 /**
  * A directory like that of somebody who tries the examples: a log directory, a backup of it, and that of an older Kafka.
  *
@@ -170,26 +160,9 @@ function withOrders(checkpoint: string): string {
  */
 export function exampleFolder(command?: string): PageFolder {
   const page = new PageFolder()
-  const copy = (from: string, to: string): void => {
-    cpSync(join(ROOT, 'fixtures', from), join(page.folder, to), { recursive: true })
+  for (const name of EXAMPLE_DIRECTORIES) {
+    if (command?.includes(name) !== false) writeExampleDirectory(page.folder, name)
   }
-  const isNamed = (name: string): boolean => command?.includes(name) !== false
-  for (const name of ['data', 'backup'].filter(isNamed)) {
-    copy('broker-4.1.0', name)
-    copy('broker-4.1.0/orders-none-0', `${name}/orders-0`)
-    const metadata = join(page.folder, name, 'orders-0/partition.metadata')
-    writeFileSync(metadata, `version: 0\ntopic_id: ${ORDERS_ID}`)
-    copyTopicInMetadata(join(page.folder, name), 'orders-none', {
-      name: 'orders',
-      topicId: ORDERS_ID,
-    })
-    writeFileSync(join(page.folder, name, '.kafka_cleanshutdown'), '{"version":0,"brokerEpoch":5}')
-    for (const checkpoint of ['recovery-point', 'replication', 'log-start']) {
-      const path = join(page.folder, name, `${checkpoint}-offset-checkpoint`)
-      writeFileSync(path, withOrders(readFileSync(path, 'utf8')))
-    }
-  }
-  if (isNamed('old')) copy('releases/1.1.1', 'old')
   return page
 }
 
