@@ -27,8 +27,8 @@ export interface CommandResults {
   readonly results: Readonly<Record<string, RowResult>>
 }
 
-/** The table of medians. */
-export function cellsOf({ results }: CommandResults): Cells {
+/** The table of medians. The targets are for whoever runs the benchmark, so the page leaves them out. */
+export function cellsOf({ results }: CommandResults, { withTargets = false } = {}): Cells {
   const rows = COMMAND_ROWS.flatMap(({ id, work, peer }) => {
     const result = results[id]
     if (result === undefined) return []
@@ -38,14 +38,22 @@ export function cellsOf({ results }: CommandResults): Cells {
     return [
       [
         ...[work, peer?.name ?? '–', by, result.rows.toLocaleString('en-US')],
-        ...[own, other, own / other].map(threeDigits),
-        String(peer?.atMost ?? '–'),
-        reached(peer && own / other <= peer.atMost),
+        ...[own, other, other / own].map(threeDigits),
+        ...(withTargets
+          ? [peer ? threeDigits(1 / peer.atMost) : '–', reached(peer && own / other <= peer.atMost)]
+          : []),
         threeDigits(figure(result.kafkats, 'megabytes')),
       ],
     ]
   })
-  const figures = ['rows', 'kafkats, s', 'peer, s', 'times as long', 'target', 'reached', 'MB']
+  const figures = [
+    'rows',
+    'kafkats, s',
+    'peer, s',
+    'times as fast',
+    ...(withTargets ? ['target', 'reached'] : []),
+    'MB',
+  ]
   return { head: ['work', 'peer', 'time', ...figures], texts: 3, rows }
 }
 

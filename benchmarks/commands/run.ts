@@ -151,7 +151,9 @@ if (values.help) {
   await writePage(results)
 } else {
   const measured = await measure(values.only?.split(',').map(rowNamed) ?? COMMAND_ROWS)
-  console.log(text(cellsOf(measured), Math.max(140, process.stdout.columns || 0)))
+  console.log(
+    text(cellsOf(measured, { withTargets: true }), Math.max(140, process.stdout.columns || 0)),
+  )
   if (values.record) {
     const all = { ...measured, results: { ...recorded()?.results, ...measured.results } }
     await writeJson(RECORDED, all)

@@ -25,6 +25,8 @@ export interface Sweep {
   readonly axis: string
   readonly steps: readonly Step[]
   readonly panels: readonly Panel[]
+  /** By work, the label of a step that another table of the page has too. The page states each figure once. */
+  readonly listedElsewhere?: Readonly<Record<string, string>>
 }
 
 const RECORD_STEPS: readonly Step[] = [
@@ -63,6 +65,7 @@ export const SWEEPS = [
     id: 'engine-partition',
     title: 'One partition, by its size',
     axis: 'log of the partition',
+    listedElsewhere: { verify: '1 GiB', recover: '1 GiB' },
     steps: [
       { label: '1 GiB', value: 1 },
       { label: '10 GiB', value: 10 },
@@ -86,6 +89,7 @@ export const SWEEPS = [
     title: 'Producers, by the size of records',
     axis: 'value of each record',
     steps: RECORD_STEPS,
+    listedElsewhere: { produce: '1 KB' },
     panels: BYTES,
   },
   {
@@ -101,6 +105,7 @@ export const SWEEPS = [
     id: 'partitions',
     title: 'Producers, by the number of partitions',
     axis: 'partitions',
+    listedElsewhere: { produce: '10' },
     steps: [...counts(1, 10, 100, 1000), { label: '10,000', value: 10_000, isLong: true }],
     panels: REQUESTS,
   },

@@ -5,8 +5,8 @@ import { compareSweep, measuredSweeps, type ScaleResults } from './results.ts'
 import { SWEEPS, type Sweep } from './sweeps.ts'
 
 const MARK = 'bench:scale'
-const NOT_MEASURED = 'Not measured yet.'
-const HOW = '`npm run build && npm run bench:scale -- --record` measures what is missing.'
+const NOT_MEASURED =
+  'Not measured yet. `npm run build && npm run bench:scale -- --record` measures it.'
 
 function times(ratio: number | undefined): string {
   return ratio === undefined ? '–' : threeDigits(ratio)
@@ -29,7 +29,10 @@ function cellsOf(results: ScaleResults, sweep: Sweep): Cells {
 
 /** The page has medians, and leaves the percentiles to the plots. */
 function pageCellsOf(results: ScaleResults, sweep: Sweep): Cells {
-  const rows = compareSweep(results, sweep).filter(({ panel }) => panel.figure !== 'p99')
+  const rows = compareSweep(results, sweep).filter(
+    ({ panel, step }) =>
+      panel.figure !== 'p99' && sweep.listedElsewhere?.[panel.work] !== step.label,
+  )
   const hasSeveralWorks = new Set(rows.map(({ panel }) => panel.work)).size > 1
   return {
     head: [sweep.axis, 'kafkats', 'times as fast', 'by CPU'],
@@ -50,27 +53,16 @@ export function renderScaleText(results: ScaleResults, width: number): string {
     .join('\n\n')
 }
 
-/** Names the machine, and any other on which a sweep was measured. */
-function origins(results: ScaleResults): string {
-  const others = SWEEPS.flatMap(({ id, title }) => {
-    const machine = results.groups[id]?.machine
-    return machine === undefined
-      ? []
-      : [`"${title}" is from another machine (${machine.processor}).`]
-  })
-  return [origin(results), ...others].join('\n')
-}
-
 /** A page between whose marks are the plot and the table of each sweep. @param results undefined before the first recording */
 export function renderScalePage(page: string, results: ScaleResults | undefined): Promise<string> {
   const shown = SWEEPS.map((sweep): [string, string] => {
     if (results?.groups[sweep.id] === undefined) return [sweep.id, NOT_MEASURED]
     const plot = `![${sweep.title}](scale/${sweep.id}.svg)`
-    return [sweep.id, `${plot}\n\n${markdown(pageCellsOf(results, sweep))}`]
+    const machine = results.groups[sweep.id]?.machine ?? results.machine
+    return [
+      sweep.id,
+      [plot, markdown(pageCellsOf(results, sweep)), origin({ machine })].join('\n\n'),
+    ]
   })
-  const sections = {
-    ...Object.fromEntries(shown),
-    origin: results ? origins(results) : HOW,
-  }
-  return fillPage(page, MARK, sections)
+  return fillPage(page, MARK, Object.fromEntries(shown))
 }
