@@ -17,8 +17,8 @@ export default class Epochs extends PartitionsCommand<Result, NamedEpochs> {
 the next one, as in a response to OffsetsForLeaderEpoch, and the latest epoch ends with the log. Like a broker, the \
 command ignores entries for offsets outside the log. It is read-only.
 
-With --json, a partition directory prints [{epoch, startOffset, endOffset}]. A log directory or several paths print \
-[{partition, epochs}].`
+With --json, the result is a list of {epoch, startOffset, endOffset}. For a log directory or several paths, it is a \
+list with one {partition, epochs} for each partition.`
   static override examples = [
     {
       description: 'List the epochs of a partition.',

@@ -21,8 +21,8 @@ producer.id.expiration.ms, but this command lists all of them. It is read-only.
 
 For a log directory or several paths, it prints a line for each partition that has producers.
 
-With --json, a partition directory prints a list of producers, and a log directory or several paths print \
-[{partition, producers}]. The value -1 means that there is no sequence or no open transaction.`
+With --json, the result is a list of producers. For a log directory or several paths, it is a list with one \
+{partition, producers} for each partition. The value -1 means that there is no sequence or no open transaction.`
   static override examples = [
     {
       description: 'List the producers of a partition.',

@@ -22,8 +22,8 @@ read-only.
 
 For a log directory or several paths, it prints a line for each partition that is not empty.
 
-With --json, a partition directory or a file prints a list of segments, and a log directory or several paths print \
-[{partition, segments}].`
+With --json, the result is a list of segments. For a log directory or several paths, it is a list with one \
+{partition, segments} for each partition.`
   static override examples = [
     {
       description: 'List the segments of a partition.',

@@ -1,7 +1,8 @@
 import { spawnSync } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it, test } from 'vitest'
+import { COMMAND_GROUPS } from '../../src/cli/help-groups.ts'
 import {
   blocksOf,
   commandNames,
@@ -13,26 +14,45 @@ import {
 } from '../support/shown-commands.ts'
 import { bundledScript } from '../support/folders/bundled-script.ts'
 
+const WITH_EXAMPLE_DATA = ['README.md', 'docs/cookbook.md', 'docs/reading-output.md']
 /** Pages whose `console` blocks run here, each as a whole in its own directory. */
 const PAGES = [
+  ...WITH_EXAMPLE_DATA,
   'docs/troubleshooting.md',
   'docs/compatibility.md',
-  'docs/cookbook.md',
   'docs/finding-records.md',
   'docs/report.md',
 ]
 
+const SETUP = `alias kafkats="node '$PWD/bin/dev.js'"\nnpm run --silent example-data\n`
+/** Recipes with programs that the tests do not install. `blocks.test.ts` parses their lines of kafkats. */
+const OTHER_PROGRAMS = /^ *(duckdb|kaskade) /m
+
 const WRITES = process.env['WRITE_DOCS'] === '1'
+
+/** The name of a backup depends on the clock, and the figures of a benchmark and their widths on the machine. */
+function withoutChance(command: string, output: string): string {
+  if (command.startsWith('kafkats bench '))
+    return output
+      .replaceAll(/\b\d[\d.,]*/g, 'N')
+      .replaceAll(/([ ─█])\1+/g, '$1')
+      .replaceAll(/Node \S+/g, 'Node')
+  return command.includes('--now') ? output : output.replaceAll(/\d{8}T\d{6}Z/g, 'TIME')
+}
 
 /** With WRITE_DOCS=1 outputs that differ are written to the page, except those that are shortened with `…`. */
 test.each(PAGES)('%s: every command prints what the page shows', async (page) => {
   const commands = shownCommands(page)
   expect(commands.length).toBeGreaterThan(0)
-  const folder = page === 'docs/cookbook.md' ? exampleFolder() : new PageFolder()
+  const folder = WITH_EXAMPLE_DATA.includes(page) ? exampleFolder() : new PageFolder()
   let text = readFileSync(join(ROOT, page), 'utf8')
   for (const { command, output, source } of commands) {
     const printed = await folder.run(command)
-    const problem = difference(output, printed)
+    const problem = difference(withoutChance(command, output), withoutChance(command, printed))
+    if (page === 'README.md') {
+      expect(folder.exitStatus, command).toBe(0)
+      expect.soft(`${source}${printed}`.split('\n').filter((line) => line.length > 80)).toEqual([])
+    }
     const writes = WRITES && !output.includes('…')
     if (!writes) expect.soft(problem, `$ ${command}`).toBeUndefined()
     else if (problem !== undefined)
@@ -44,13 +64,15 @@ test.each(PAGES)('%s: every command prints what the page shows', async (page) =>
   if (WRITES) writeFileSync(join(ROOT, page), text)
 })
 
-test.each([...PAGES, 'README.md', 'docs/library.md'])(
+test.each([...PAGES, 'docs/library.md'])(
   '%s: other blocks are those that other tests run',
   (page) => {
     const shell = [
       // .ci/run runs these.
       'npm ci && node bin/dev.js verify fixtures/broker-4.1.0\nnpm ci && npm test\n',
       'npm install --global "./$(npm pack --silent)"\n',
+      // A test below runs these.
+      SETUP,
       // The same commands run on fixtures further down the page.
       'kafkats verify /data/orders-0              # what is wrong\nkafkats recover /data/orders-0 --dry-run   # what a broker would do about it\n',
     ]
@@ -61,7 +83,8 @@ test.each([...PAGES, 'README.md', 'docs/library.md'])(
         .replace("'../../src/index.ts'", "'kafkats'"),
     )
     for (const { language, text } of blocksOf(page)) {
-      if (language === 'ts') expect(examples).toContain(text)
+      if (page === 'docs/cookbook.md' && language === 'sh') expect(text).toMatch(OTHER_PROGRAMS)
+      else if (language === 'ts') expect(examples).toContain(text)
       else if (language === 'sh') expect(shell).toContain(text)
       else expect(language).toBe('console')
     }
@@ -100,6 +123,23 @@ it('the picture shows what the commands print now', async () => {
   const argv = [await bundledScript('scripts/picture.ts'), '--check']
   const { stderr, status } = spawnSync(process.execPath, argv, { encoding: 'utf8' })
   expect({ stderr, status }).toEqual({ stderr: '', status: 0 })
+})
+
+it('the README sets up the command and its data, and a second time overwrites nothing', async () => {
+  const clone = new PageFolder()
+  for (const name of ['bin', 'node_modules', 'package.json', 'scripts'])
+    symlinkSync(join(ROOT, name), join(clone.folder, name))
+  const lines = `${SETUP}echo mine | kafkats append data/orders-0\n${SETUP}kafkats read data/orders-0 --last 1`
+  const printed = await clone.run(`rm .bin/kafkats; shopt -s expand_aliases\n${lines}`)
+  expect(printed).toMatch(/^made the log directory data\n[^]*\ndata exists[^]*\n2000 .* mine$/)
+})
+
+it('the README groups the commands as the help does', () => {
+  const lines = readFileSync(join(ROOT, 'README.md'), 'utf8').split('\n')
+  for (const [title, ids] of COMMAND_GROUPS) {
+    const row = lines.find((line) => line.toUpperCase().startsWith(`| ${title} `))
+    for (const id of ids) expect(row).toContain(`\`${id.replace(':', ' ')}`)
+  }
 })
 
 it('the README names every command and every page', () => {
