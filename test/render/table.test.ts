@@ -105,7 +105,7 @@ describe('renderTable', () => {
   })
 
   test('gives cli-table3 no more at once for more rows or a longer cell', () => {
-    const drawn = vi.spyOn(Table.prototype as Table.Table, 'toString')
+    const drawn = vi.spyOn(Table.prototype, 'toString')
     onTestFinished(() => drawn.mockRestore())
     const largestPiece = (rows: string[][]): number => {
       drawn.mockClear()

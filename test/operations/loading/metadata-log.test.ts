@@ -211,7 +211,7 @@ describe('a partition directory that the metadata log', () => {
     }
     const { stdout } = await runCommand(Verify, [root])
     expect(stdout).toMatch(
-      /\nThere is no directory for \S+-\d; a broker creates what is missing\.\n/,
+      /\ninfo K25-partition-not-there in (\S+-\d): there is no directory \1: a broker creates it empty\n/,
     )
   })
 
