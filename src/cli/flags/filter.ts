@@ -24,12 +24,12 @@ export const filterFlags = {
     helpGroup: 'FILTER',
   }),
   'key-regex': Flags.string({
-    summary: 'Select only records whose key matches this regular expression.',
+    summary: 'Select only records whose key matches this regular expression of JavaScript.',
     helpValue: 'REGEX',
     helpGroup: 'FILTER',
   }),
   'value-regex': Flags.string({
-    summary: 'Select only records whose value matches this regular expression.',
+    summary: 'Select only records whose value matches this regular expression of JavaScript.',
     helpValue: 'REGEX',
     helpGroup: 'FILTER',
   }),

@@ -117,21 +117,21 @@ export function retainPartition(target: RepairTarget, options: RepairOptions): R
       }
     })
   let logStartOffset = 0n
-  let isFull = false
+  let hasWork = false
+  let wasFull: boolean | undefined
+  const isFull = (): boolean => (wasFull ??= !options.dryRun && isDiskFull(options.fs, target.dir))
   const result = runRepair(target, options, {
     command: 'retain',
     plan: (overlay) => {
       const outcome = retain(overlay)
       logStartOffset = outcome.logStartOffset
-      isFull = !options.dryRun && overlay.changes().length > 0 && isDiskFull(options.fs, target.dir)
-      return isFull && segmentsRemoved === 0
-        ? { logStartOffset, findings: outcome.findings }
-        : outcome
+      hasWork = segmentsRemoved > 0 || (outcome.loaded?.length ?? 0) > 0
+      return outcome
     },
     // What opening the log would tidy is no reason to fail, in a loop over all partitions of a full disk.
-    concerns: () => !isFull || segmentsRemoved > 0,
+    concerns: () => hasWork || !isFull(),
     act: (fs, changes) => {
-      if (isFull && removeSegmentsFirst(fs, target, { changes, logStartOffset }, options)) {
+      if (isFull() && removeSegmentsFirst(fs, target, { changes, logStartOffset }, options)) {
         moveStart(fs, target, { ...options, config }, logStartOffset)
       } else retain(fs)
     },

@@ -73,6 +73,8 @@ export class ProducerReplay {
   readonly #lostRecords = new Map<bigint, 'some' | 'all'>()
   /** First offsets of open transactions by producer, oldest first. */
   readonly #open = new Map<bigint, bigint>()
+  /** Producers that a snapshot has left out. One that `reindex` has written later may have them again. */
+  readonly #expired = new Set<bigint>()
   readonly #history = new TransactionHistory()
   readonly #logStartOffset: bigint
   /** All of the log's past is known: from offset 0, or from a snapshot. */
@@ -337,6 +339,7 @@ export class ProducerReplay {
         )
       } else {
         // Expired, as far as the log shows.
+        if (this.#expired.size < MAX_PRODUCERS) this.#expired.add(producerId)
         this.#producers.delete(producerId)
         this.#open.delete(producerId)
       }
@@ -402,20 +405,23 @@ export class ProducerReplay {
     entry: ProducerSnapshotEntry,
     producer = this.#producers.get(entry.producerId),
   ): string | undefined {
+    const hasExpired = this.#expired.has(entry.producerId)
     if (producer === undefined) {
-      return this.#isExact && !this.#mayBeGone(entry.lastOffset)
+      return this.#isExact && !hasExpired && !this.#mayBeGone(entry.lastOffset)
         ? 'the log has no batch of this producer below the snapshot'
         : undefined
     }
     // A producer that expired when an earlier snapshot was loaded starts again with its next batch, and the epoch of the
     // coordinator that ended its older transactions is forgotten.
-    if (entry.coordinatorEpoch === -1) producer.coordinatorEpoch = -1
+    const isEpochForgotten =
+      entry.coordinatorEpoch === -1 || (hasExpired && producer.coordinatorEpoch === -1)
     const fields = this.#isExact
       ? (Object.keys(producer) as (keyof Producer)[]).filter(
           (field) => !this.#dependsOnGap(field, producer, entry),
         )
       : comparableFields(producer, entry, this.#gapEnd)
     const different = fields.filter((field) => {
+      if (field === 'coordinatorEpoch' && isEpochForgotten) return false
       if (field !== 'timestamp') return producer[field] !== entry[field]
       const loss = this.#lostRecords.get(entry.producerId)
       if (loss === 'some') return entry.timestamp < producer.timestamp
