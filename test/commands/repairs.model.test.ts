@@ -1,0 +1,14 @@
+import { it } from 'vitest'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { runs, SEED } from '../support/part.ts'
+import { Sequence } from '../support/repair-model/sequence.ts'
+
+/** RUNS=2000 makes a campaign of it, and SEED=n RUNS=1 repeats the sequence n. */
+const RUNS = Number(process.env['RUNS'] ?? runs(12))
+
+it.each(Array.from({ length: RUNS }, (_, i) => SEED + i))(
+  'consumers see the model after each command of sequence %i',
+  async (seed) => {
+    await Sequence.run(temporaryFolder(), seed)
+  },
+)
