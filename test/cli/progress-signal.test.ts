@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
-import { withSignal } from '../../src/cli/progress.ts'
+import { withSignal } from '../../src/cli/signals.ts'
 
 test.each(['SIGINT', 'SIGTERM'] as const)('%s aborts the signal and ends nothing', async (name) => {
   const before = process.listenerCount(name)
@@ -23,7 +23,6 @@ test('a later listener does not find itself alone; the next signal is not caught
     process.on('SIGINT', later).emit('SIGINT')
     process.off('SIGINT', later)
     expect(seen).toBe(before + 2)
-    await new Promise((done) => setImmediate(done))
-    expect(process.listenerCount('SIGINT')).toBe(before)
+    await expect.poll(() => process.listenerCount('SIGINT')).toBe(before)
   })
 })

@@ -108,12 +108,12 @@ describe('a cut that was asked for', () => {
     const refused = await runCommand(command, args, { terminal: true, stdin: 'n\n' })
     expect(refused).toMatchObject({ exitStatus: 1 })
     expect(refused.stderr).toMatch(
-      /Files that would change:[^]*Do it\? \[y\/N\] [^]*nothing was changed/,
+      /(\d+ records would be removed, at offsets|Records: +\d+ -> )[^]*Do it\? \[y\/N\] [^]*nothing was changed/,
     )
     expect(folderState(root)).toEqual(before)
     const agreed = await runCommand(command, args, { terminal: true, stdin: 'y\n' })
     expect(agreed).toMatchObject({ exitStatus: 0 })
-    expect(agreed.stdout).toContain('Files changed:')
+    expect(agreed.stdout).toMatch(/\d+ files changed; --verbose lists/)
   })
 
   it('is asked about on the screen that shows what goes, however many files there are', async () => {
@@ -121,10 +121,10 @@ describe('a cut that was asked for', () => {
     const args = [dir, '--to-offset', '10']
     const run = await runCommand(Truncate, args, { terminal: true, stdin: 'n\n' })
     const lines = run.stderr.slice(0, run.stderr.indexOf('Do it?')).split('\n')
-    expect(lines.length).toBeLessThan(24)
+    expect(lines.length).toBeLessThan(10)
     expect(lines[0]).toContain('(last was 2641), 1 segment')
-    expect(run.stderr).toMatch(/ {2}and \d+ more: --dry-run lists all\n/)
-    const plan = await runCommand(Truncate, [...args, '--dry-run'])
+    expect(lines[1]).toMatch(/^2,39\d records would be removed, at offsets \d+ to 2641/)
+    const plan = await runCommand(Truncate, [...args, '--dry-run', '--verbose'])
     expect(plan.stdout.split('\n').length).toBeGreaterThan(100)
   })
 

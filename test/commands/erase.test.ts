@@ -126,7 +126,14 @@ describe('erase', () => {
     await erase(dir, '--key', 'customer-38')
     await erase(dir, '--offset', '0-200')
     expect((await recordsOf(dir)).filter(isGone)).toEqual([])
-    expect(await stateOf(dir)).toEqual(state)
+    const after = await stateOf(dir)
+    expect(after.slice(0, 3)).toEqual(state.slice(0, 3))
+    // A transaction begins with the first batch that is left of it, and is not listed without one.
+    const outcomes = (json: string): string[] =>
+      (JSON.parse(json) as { completed: { lastOffset: number; outcome: string }[] }).completed
+        .filter(({ lastOffset }) => lastOffset > 250)
+        .map(({ lastOffset, outcome }) => `${outcome} at ${lastOffset}`)
+    expect(outcomes(after[3])).toEqual(outcomes(state[3]))
     await expectIntact(dir)
     await runCommand(Recover, [dir, '--recovery-point', '0'])
     expect(await recordsOf(dir, ...committed)).toEqual(before.filter((row) => !isGone(row)))

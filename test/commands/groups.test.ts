@@ -160,12 +160,12 @@ it('an open transaction before the log end is named', async () => {
   const append = await runCommand(Append, [join(root, 'payments-0'), ...txn], { stdin: 'a\n' })
   expect(append).toMatchObject({ exitStatus: 0 })
   const held = 'txgroup: 1 offset at or before an open transaction'
-  expect((await runCommand(Groups, [root, ...NOW])).stdout).not.toContain(held)
-  const path = join(root, 'replication-offset-checkpoint')
-  writeFileSync(path, readFileSync(path, 'utf8').replace('payments 0 2642', 'payments 0 2643'))
   expect((await runCommand(Groups, [root, ...NOW])).stdout).toContain(held)
   const [group] = await groupsOf([root, '--group', 'txgroup', ...NOW])
   expect(group?.offsets).toMatchObject([{ logEndOffset: 2643, lastStableOffset: 2642 }])
+  const path = join(root, 'replication-offset-checkpoint')
+  writeFileSync(path, readFileSync(path, 'utf8').replace('payments 0 2643', 'payments 0 2642'))
+  expect((await runCommand(Groups, [root, ...NOW])).stdout).not.toContain(held)
 })
 
 it('a lag without a committed record is explained', async () => {

@@ -53,11 +53,10 @@ function flip(path: string, position: number): void {
 describe('recover', () => {
   it('describes in words what a dry run found', async () => {
     const dir = damaged('torn-tail')
-    const run = await runCommand(Recover, [dir, '--dry-run', ...LEDGER, ...NOW])
+    const run = await runCommand(Recover, [dir, '--dry-run', '--verbose', ...LEDGER, ...NOW])
     expect(run.exitStatus).toBe(3)
     expect(run.stdout.replaceAll(dir, 'ledger-0')).toMatchInlineSnapshot(`
       "ledger-0: offsets 0 to 317, 3 segments
-
         00000000000000000318.log: truncated at byte 0: the last batch is not complete (454 bytes)
 
       Files that would change:
@@ -148,7 +147,7 @@ describe('recover', () => {
     for (const name of ['orders-none-0', 'payments-0', 'recovery-point-offset-checkpoint']) {
       cpSync(join(FIXTURES, 'broker-4.1.0', name), join(root, name), { recursive: true })
     }
-    const flags = ['--dry-run', '--config', 'index.interval.bytes=1024', ...NOW]
+    const flags = ['--dry-run', '--verbose', '--config', 'index.interval.bytes=1024', ...NOW]
     const kept = await runCommand(Recover, [root, ...flags])
     expect(kept.stdout).toContain('leader-epoch-checkpoint  rewritten  15 -> 8 bytes')
     expect(kept.stdout).toContain('This is not damage. A broker does the same at every startup.')
@@ -167,7 +166,7 @@ describe('recover', () => {
     for (const suffix of ['log', 'index', 'timeindex']) {
       writeFileSync(join(dir, `00000000000000000000.${suffix}.deleted`), 'four')
     }
-    const run = await runCommand(Recover, [dir, '--dry-run', ...NOW])
+    const run = await runCommand(Recover, [dir, '--dry-run', '--verbose', ...NOW])
     expect(run.stdout).toContain(
       '  3 files *.deleted: they were already deleted from the log (12 bytes)',
     )

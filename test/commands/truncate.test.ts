@@ -55,7 +55,7 @@ describe('--to-offset', () => {
       logEndOffsetBefore: 2642,
       logEndOffset: 1000,
       backup: join(dir, 'kafkats-cut-20260101T000000Z'),
-      findings: [],
+      findings: [{ message: expect.stringMatching(/without a marker.* offset 992/) as string }],
     })
     expect(result.bytesRemoved).toBeGreaterThan(100_000)
     expect(restored(dir, result.backup ?? '')).toEqual(before)
@@ -188,10 +188,17 @@ describe('usage', () => {
 
   it('foretells in words what it would do', async () => {
     const folder = join(FIXTURES, 'broker-4.1.0/trimmed-0')
-    const run = await runCommand(Truncate, [folder, '--to-offset', '399', '--dry-run', ...NOW])
+    const run = await runCommand(Truncate, [
+      folder,
+      '--to-offset',
+      '399',
+      '--dry-run',
+      '--verbose',
+      ...NOW,
+    ])
     expect(run.stdout.replaceAll(folder, 'trimmed-0')).toMatchInlineSnapshot(`
       "trimmed-0: offsets 137 to 395 (last was 399), 7 segments
-
+      4 records would be removed, at offsets 396 to 399.
         trimmed-0: the log ends at 396, because the batch that contains offset 399 is removed as a whole
 
       Files that would change:

@@ -22,8 +22,8 @@ const NOTHING: FilterOptions = {
   conditions: [],
 }
 const FILTERS: readonly Partial<FilterOptions>[] = [
-  { key: Buffer.from('customer-3') },
-  { key: Buffer.from('user-7') },
+  { keys: [Buffer.from('customer-3')] },
+  { keys: [Buffer.from('user-7')] },
   { keyPattern: /9$/ },
   { valuePattern: /nowhere/ },
   { valuePattern: /1/, tombstones: false },
@@ -106,7 +106,7 @@ test('a thread finds the ranges that hold no selected record', async () => {
     deep: false,
     chunkBytes: 16_384,
   })
-  const filter = new RecordFilter({ ...NOTHING, key: Buffer.from('nobody') }).message
+  const filter = new RecordFilter({ ...NOTHING, keys: [Buffer.from('nobody')] }).message
   const criteria: SearchCriteria = {
     filter,
     control: false,

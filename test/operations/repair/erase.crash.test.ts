@@ -4,6 +4,7 @@ import { erasePartition } from '../../../src/operations/repair/erase.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { Log, PartitionWriter, replaceFile } from '../../../src/storage/index.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
+import { OffsetSet } from '../../../src/operations/repair/offset-set.ts'
 
 const DIR = '/data/events-0'
 const NOW = 1_767_225_600_000n
@@ -40,7 +41,7 @@ function erase(fs: FaultFileSystem, backup: boolean): void {
   const offsets = ERASED.map((offset) => ({ firstOffset: offset, lastOffset: offset }))
   erasePartition(
     { dir: DIR, shown: DIR },
-    { offsets, filter: undefined },
+    { offsets: OffsetSet.of(offsets), damage: [], isUnparsed: false, revivedKeys: [] },
     { fs, config: CONFIG, now: NOW, dryRun: false, backup, brokerIsStopped: true },
   )
 }

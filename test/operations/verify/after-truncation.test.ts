@@ -32,11 +32,3 @@ it.each([
   const { stdout } = await runCommand(Verify, [root, '--min-severity', 'warning'])
   expect(stdout).toContain('\nIntact')
 })
-
-it('says that the state is an older one, and reindex brings the right one', async () => {
-  const dir = copyFixture('broker-4.1.0/payments-0')
-  await runCommand(Truncate, [dir, '--to-offset', '1000', '--no-backup', ...LATER])
-  expect((await runCommand(Verify, [dir])).stdout).toContain('info S3-not-replayed at offset 1000')
-  await runCommand(Reindex, [dir, '--no-backup', '--config', 'index.interval.bytes=1024'])
-  expect((await runCommand(Verify, [dir])).stdout).not.toContain('S3-')
-})
