@@ -21,11 +21,11 @@ const SCHEMAS = join(ROOT, 'schemas')
  * Flags with which a command has another type of result. That gets `schemas/COMMAND--FLAG.json`, so that the schema which a
  * release has promised for the command stays as narrow as it was.
  */
-const MODES: Readonly<Record<string, { readonly flag: string; readonly type: string }>> = {
-  erase: { flag: '--topic', type: 'readonly (EraseResult | PartitionError)[]' },
-  groups: { flag: '--reset-offsets', type: 'OffsetReset' },
-  metadata: { flag: '--bootstrap-server', type: 'MetadataSummary<null>' },
-  topics: { flag: '--bootstrap-server', type: 'readonly ListedTopic[]' },
+const MODES: Readonly<Record<string, { readonly flag: string; readonly type: RegExp }>> = {
+  erase: { flag: '--topic', type: /\[\]$/ },
+  groups: { flag: '--reset-offsets', type: /^OffsetReset$/ },
+  metadata: { flag: '--bootstrap-server', type: /^MetadataSummary<null>$/ },
+  topics: { flag: '--bootstrap-server', type: /^readonly ListedTopic\[\]$/ },
 }
 
 type Schema = Readonly<Record<string, unknown>>
@@ -156,7 +156,7 @@ for (const name of files) {
     continue
   }
   for (const part of type.isUnion() ? type.types : [type]) {
-    if (checker.typeToString(part) !== mode.type) await write(id, title, writer.of(part))
+    if (!mode.type.test(checker.typeToString(part))) await write(id, title, writer.of(part))
     else
       await write(id + mode.flag, title.replace('--json', `${mode.flag} --json`), writer.of(part))
   }
