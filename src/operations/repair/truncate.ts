@@ -60,6 +60,14 @@ export function truncatePartition(
             goal.kind === 'to-offset' ? goal.offset : endOfEpoch(log, epochs, goal.epoch),
             tiering,
           )
+      const last = epochs.at(-1)
+      if (
+        goal.kind === 'to-epoch' &&
+        last?.epoch === goal.epoch &&
+        last.startOffset === logEndOffset
+      ) {
+        log.assignEpochStartOffset(last.epoch, logEndOffset)
+      }
       notes.push(...reopened(target, log, openBefore))
       if (tiering !== undefined)
         notes.push(...remoteConsequences(target, log, tiering, logEndOffset))

@@ -70,7 +70,7 @@ export class ProducerReplay {
   /** By producer, as long as its newest batch is a marker. */
   readonly #older = new Map<bigint, OlderState>()
   /** Producers whose newest batch lost records to compaction or to `erase`. */
-  readonly #lostRecords = new Map<bigint, 'some' | 'all'>()
+  readonly #lostRecords = new Set<bigint>()
   /** First offsets of open transactions by producer, oldest first. */
   readonly #open = new Map<bigint, bigint>()
   /** Producers that a snapshot has left out. One that `reindex` has written later may have them again. */
@@ -217,9 +217,9 @@ export class ProducerReplay {
     producer.lastOffset = lastOffset
     producer.offsetDelta = Number(BigInt.asIntN(32, lastOffset - baseOffset))
     producer.timestamp = batch.maxTimestamp
-    // Compaction lowers the largest timestamp of a batch that loses records; older snapshots keep the first one.
+    // A batch that loses records gets another largest timestamp; older snapshots keep the first one.
     const isCompacted = batch.count !== Number(lastOffset - baseOffset) + 1
-    if (isCompacted) this.#lostRecords.set(batch.producerId, batch.count === 0 ? 'all' : 'some')
+    if (isCompacted) this.#lostRecords.add(batch.producerId)
     else this.#lostRecords.delete(batch.producerId)
     if (batch.isTransactional && lastOffset >= this.#logStartOffset)
       this.#history.batch(batch.producerId, baseOffset)
@@ -422,10 +422,8 @@ export class ProducerReplay {
       : comparableFields(producer, entry, this.#gapEnd)
     const different = fields.filter((field) => {
       if (field === 'coordinatorEpoch' && isEpochForgotten) return false
-      if (field !== 'timestamp') return producer[field] !== entry[field]
-      const loss = this.#lostRecords.get(entry.producerId)
-      if (loss === 'some') return entry.timestamp < producer.timestamp
-      return loss === undefined && entry.timestamp !== producer.timestamp
+      if (field === 'timestamp' && this.#lostRecords.has(entry.producerId)) return false
+      return producer[field] !== entry[field]
     })
     if (different.length === 0) return undefined
     return different

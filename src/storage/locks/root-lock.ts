@@ -16,8 +16,11 @@ export class RootLock {
   /** Removes the lock file. */
   readonly #remove: () => void
   readonly #file: OpenFile | undefined
+  /** Why the file could not name its writer: the disk is full. */
+  readonly spaceError: Error | undefined
 
-  private constructor(remove: () => void, file: OpenFile | undefined) {
+  private constructor(remove: () => void, file: OpenFile | undefined, spaceError?: Error) {
+    this.spaceError = spaceError
     this.#remove = remove
     this.#file = file
   }
@@ -32,7 +35,7 @@ export class RootLock {
       const remove = (): void => {
         if (file.inode === undefined || fs.stat(path)?.inode === file.inode) fs.remove(path)
       }
-      return new RootLock(remove, file)
+      return new RootLock(remove, file, error as Error)
     }
   }
 

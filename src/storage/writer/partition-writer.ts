@@ -90,6 +90,12 @@ export class PartitionWriter {
     const session = options.rootSession ?? RootSession.begin(fs, root, options)
     const ownsRoot = options.rootSession === undefined
     session.lock()
+    const { spaceError } = session
+    // An append cannot succeed then, and the clean marker could not be put back. A repair may still free space.
+    if (spaceError !== undefined && options.keepCutsFor !== undefined) {
+      if (ownsRoot) session.end()
+      throw spaceError
+    }
     const noted = state?.recoveryPoint ?? 0n
     const { recoveryPoint = noted } = options
     // If the recovery is interrupted, nobody may trust the indexes that it has emptied.

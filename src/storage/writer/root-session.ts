@@ -99,6 +99,14 @@ export class RootSession {
     return this.#marker !== undefined
   }
 
+  /**
+   * Set if the disk was too full even for the lock.
+   * @internal
+   */
+  get spaceError(): Error | undefined {
+    return this.#lock?.spaceError
+  }
+
   /** Before anything is written. */
   removeMarker(): void {
     if (!this.#fs.exists(this.#markerPath)) return
