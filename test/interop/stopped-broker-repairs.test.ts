@@ -12,6 +12,7 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 import { KafkaCluster } from '../support/kafka/cluster.ts'
 import { KafkaOracle } from '../support/kafka/oracle.ts'
 import { runCommand } from '../support/run-command.ts'
+import { succeeds } from '../support/succeeds.ts'
 
 /** Kafka writes records and offsets, and is stopped. `erase` and `groups --reset-offsets` work on its directory, and it starts again. */
 
@@ -99,15 +100,6 @@ async function joinGroup(group: string, protocol: string): Promise<void> {
 
 async function valuesOf(name: string): Promise<unknown> {
   return (await consumers.ask({ cmd: 'state', name }))['values']
-}
-
-async function succeeds(
-  command: Parameters<typeof runCommand>[0],
-  ...args: string[]
-): Promise<string> {
-  const { exitStatus, output } = await runCommand(command, args)
-  expect(exitStatus, output).toBe(0)
-  return output
 }
 
 /** Batches of several records with the secret among them, which the Java client of the tests does not make. */

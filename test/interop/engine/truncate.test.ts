@@ -11,6 +11,7 @@ import { partitionFixture, PARTITIONS, RECOVERY_NOW } from '../../support/fixtur
 import { folderBytes, restored } from '../../support/folders/repaired.ts'
 import { int64, KafkaOracle } from '../../support/kafka/oracle.ts'
 import { KAFKA_VERSION } from './differential/engine.ts'
+import { knownEpochs } from '../../../src/operations/scan/header-check.ts'
 
 /** RUNS=300 for a campaign; SEED repeats one. */
 const runs = Number(process.env['RUNS'] ?? 60)
@@ -94,7 +95,12 @@ async function compare(
   const foretold = truncate(true)
   expect(folderBytes(ours), 'a dry run touches nothing').toEqual(before)
   let isKnown = true
+  // A broker that has run for a while has read its time indexes, and has begun its epoch even without a record.
+  if (kind !== 'before-offset') await oracle.ask({ cmd: 'offsetForTimestamp', timestamp: -3n })
+  const unused = knownEpochs(diskFileSystem, ours).find(({ startOffset }) => startOffset === end)
+  const beginEpoch = () => oracle.ask({ cmd: 'assignEpoch', epoch: unused?.epoch, offset: end })
   if (kind === 'to-epoch') {
+    if (unused !== undefined) await beginEpoch()
     const answer = await oracle.ask({ cmd: 'endOffsetForEpoch', epoch })
     isKnown = answer['endOffset'] !== undefined && int64(answer['endOffset']) >= 0n
     if (isKnown) offset = int64(answer['endOffset'])
@@ -112,6 +118,7 @@ async function compare(
     // Inside a batch that is only an end in name, which the next start corrects. The command does so at once.
     const kept = foretold?.logEndOffset ?? offset
     if (kept < offset) await oracle.ask({ cmd: 'truncateTo', offset: kept })
+    if (kind === 'to-epoch' && epoch === unused?.epoch) await beginEpoch()
   }
   await oracle.ask({ cmd: 'close' })
   const done = truncate(false)

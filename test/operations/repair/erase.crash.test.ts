@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { StorageIoError } from '../../../src/errors.ts'
 import { erasePartition } from '../../../src/operations/repair/erase.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
-import { Log, PartitionWriter, replaceFile } from '../../../src/storage/index.ts'
+import { Log, PartitionWriter, replaceFile, segmentBases } from '../../../src/storage/index.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { OffsetSet } from '../../../src/operations/repair/offset-set.ts'
 
@@ -14,8 +14,10 @@ const CONFIG = {
   'segment.index.bytes': '120',
 }
 const PRODUCER = { producerId: 7n, producerEpoch: 0 }
-/** A part of a batch, a whole aborted batch, a whole committed one, and the end of the active segment. */
-const ERASED = [1n, 3n, 4n, 12n, 13n, 22n]
+/**
+ * A part of a batch, a whole aborted batch, the end of a segment, a whole committed batch, and the end of the active segment.
+ */
+const ERASED = [1n, 3n, 4n, 9n, 10n, 12n, 13n, 22n]
 
 /** A log directory that was closed cleanly, with transactions of two records that are committed and aborted in turn. The last one is open. */
 function filledDisk(): FaultFileSystem {
@@ -96,6 +98,7 @@ test.each([false, true])(
     }
     erase(fs, backup)
     fs.onOperation = undefined
+    expect(segmentBases(fs, DIR)).not.toEqual(segmentBases(filledDisk(), DIR))
     expect([...seen]).toEqual(expect.arrayContaining(['write', 'sync', 'rename', 'remove']))
     expect(started(fs.powerLoss({ data: 'none', names: 'none', seed: 0 }))).toEqual({
       ...BEFORE,

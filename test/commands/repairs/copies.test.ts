@@ -1,0 +1,108 @@
+import { cpSync, mkdirSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it, vi } from 'vitest'
+import Adopt from '../../../src/commands/adopt.ts'
+import Copy from '../../../src/commands/copy.ts'
+import Groups from '../../../src/commands/groups.ts'
+import Read from '../../../src/commands/read.ts'
+import Recover from '../../../src/commands/recover.ts'
+import Redact from '../../../src/commands/redact.ts'
+import Verify from '../../../src/commands/verify.ts'
+import { diskFileSystem, storageIoError } from '../../../src/storage/index.ts'
+import { atEndOfTest } from '../../support/cleanup.ts'
+import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { runCommand } from '../../support/run-command.ts'
+import { succeeds } from '../../support/succeeds.ts'
+
+/** Calls `disturb` when a command begins to copy its second partition. */
+function duringCopy(disturb: () => void): () => void {
+  const { makeDirectory } = { ...diskFileSystem }
+  let count = 0
+  const spy = vi.spyOn(diskFileSystem, 'makeDirectory').mockImplementation((dir) => {
+    makeDirectory(dir)
+    if (/unfinished|-stray/.test(dir) && ++count === 2) disturb()
+  })
+  atEndOfTest(() => spy.mockRestore())
+  return () => spy.mockRestore()
+}
+
+const SOURCES = ['keyed-0', 'keyed-1', 'keyed-2'].map((name) =>
+  join(FIXTURES, 'broker-4.1.0', name),
+)
+const fillDisk = (): never => {
+  throw storageIoError('write to', 'copy', { code: 'ENOSPC' })
+}
+
+describe.each([
+  ['copy', Copy, []],
+  ['redact', Redact, ['--output']],
+  ['adopt', Adopt, ['--into']],
+] as const)('an unfinished %s', (_, command, flag) => {
+  it.each([
+    ['SIGINT', () => void process.emit('SIGINT', 'SIGINT'), 130],
+    ['SIGTERM', () => void process.emit('SIGTERM', 'SIGTERM'), 143],
+    ['the disk is full', fillDisk, 1],
+  ])('leaves nothing after %s, and can be repeated', async (cause, disturb, exitStatus) => {
+    for (const name of ['new', '.']) {
+      const folder = temporaryFolder()
+      const argv = [...SOURCES, ...flag, join(folder, name)]
+      const stop = duringCopy(disturb)
+      const run = await runCommand(command, argv)
+      stop()
+      expect(run).toMatchObject({ exitStatus, stdout: '' })
+      expect(run.stderr).toContain(cause)
+      expect(readdirSync(folder)).toEqual([])
+      await succeeds(command, ...argv)
+    }
+  })
+
+  it('that was killed has no partition yet, and is replaced', async () => {
+    const [folder, killed] = [temporaryFolder(), temporaryFolder()]
+    const filter = (path: string) => !path.endsWith('.lock')
+    const stop = duringCopy(() => cpSync(folder, killed, { recursive: true, filter }))
+    await succeeds(command, ...SOURCES, ...flag, folder)
+    stop()
+    expect(readdirSync(killed).filter((name) => !/unfinished$|-stray$/.test(name))).toEqual([])
+    await succeeds(command, ...SOURCES, ...flag, killed)
+    expect(readdirSync(killed)).toEqual(readdirSync(folder))
+  })
+})
+
+it('a copy begins at the log start offset, inside a batch too', async () => {
+  const [source, copy] = [
+    join(FIXTURES, 'broker-4.1.0/trimmed-0'),
+    join(temporaryFolder(), 'trimmed-0'),
+  ]
+  mkdirSync(copy)
+  expect(await succeeds(Copy, source, copy)).toContain('offsets 137 to 399')
+  expect(await succeeds(Read, copy)).toBe(await succeeds(Read, source))
+  await succeeds(Verify, copy, '--deep', '--fail-on=warning')
+  expect(await succeeds(Recover, source, '--salvage', temporaryFolder())).toContain(
+    'below the log start offset 137',
+  )
+})
+
+it('adopt names the groups whose offsets will expire', async () => {
+  const root = copyFixture('broker-4.1.0')
+  for (const [group, now] of [
+    ['ancient', '2001-01-01'],
+    ['active', '2999-01-01'],
+  ]) {
+    await succeeds(
+      Groups,
+      root,
+      '--group',
+      group,
+      '--reset-offsets',
+      '--topic=keyed',
+      '--to-latest',
+      '--execute',
+      '--now',
+      now,
+    )
+  }
+  const text = await succeeds(Adopt, root, '--into', temporaryFolder())
+  expect(text).toMatch(/offsets of the groups? ancient.*offsets\.retention\.minutes/)
+  expect(text).not.toContain('active')
+})

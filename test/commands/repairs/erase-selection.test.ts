@@ -1,0 +1,83 @@
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import Append from '../../../src/commands/append.ts'
+import Erase from '../../../src/commands/erase.ts'
+import Read from '../../../src/commands/read.ts'
+import { copyFixture } from '../../support/fixtures.ts'
+import { folderState } from '../../support/folders/state.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { runCommand } from '../../support/run-command.ts'
+import { succeeds } from '../../support/succeeds.ts'
+
+async function partitionOf(stdin: string): Promise<string> {
+  const dir = join(temporaryFolder(), 't-0')
+  await runCommand(Append, [dir, '-K', '|'], { stdin })
+  return dir
+}
+
+const KEYS = ['--key=user-7', '--key=user-1', '--key=user-2']
+
+it.each([
+  ['a topic', (root: string) => [root, '--topic=keyed']],
+  ['several partitions', (root: string) => [0, 1, 2, 3].map((n) => join(root, `keyed-${n}`))],
+])('erases several keys from %s, after one question', async (_, pathsIn) => {
+  const paths = pathsIn(copyFixture('broker-4.1.0'))
+  const count = async (...flags: string[]) =>
+    Number(await succeeds(Read, ...paths, '--count', ...flags))
+  const [all, selected] = [await count(), await count(...KEYS)]
+  expect(selected).toBeGreaterThan(await count(KEYS[0]))
+  const run = await runCommand(Erase, [...paths, ...KEYS, '--json'], {
+    terminal: true,
+    stdin: 'y\n',
+  })
+  expect(JSON.parse(run.stdout)).toHaveLength(4)
+  expect([await count(), await count(...KEYS)]).toEqual([all - selected, 0])
+})
+
+it('changes no partition if another one cannot be searched', async () => {
+  const root = copyFixture('broker-4.1.0')
+  const file = join(root, 'keyed-2/00000000000000000000.log')
+  writeFileSync(file, readFileSync(file).fill(0xff, 80, 84))
+  const before = folderState(root)
+  expect(await runCommand(Erase, [root, '--topic=keyed', ...KEYS])).toMatchObject({ exitStatus: 3 })
+  expect(folderState(root)).toEqual(before)
+})
+
+it('searches a log whose torn end recovery removes', async () => {
+  const dir = await partitionOf('a|1\nb|2\n')
+  appendFileSync(join(dir, '00000000000000000000.log'), 'torn')
+  await succeeds(Erase, dir, '--key=a')
+  expect(await succeeds(Read, dir, '--template=%k')).toBe('b')
+})
+
+it('says that no value is JSON, and finds the records with a decoder', async () => {
+  const dir = await partitionOf('a|\x06ada\nb|\x06bob\n')
+  const schema = join(temporaryFolder(), 'person.avsc')
+  writeFileSync(schema, '{"type":"record","name":"P","fields":[{"name":"name","type":"string"}]}')
+  expect(await succeeds(Erase, dir, '--where=name = ada')).toMatch(
+    /^--where could not be tried.*no value is JSON/,
+  )
+  const decoder = ['--value-decoder=avro', '--value-schema', schema]
+  expect(await succeeds(Erase, dir, '--where=name = eve', ...decoder)).toMatch(/^No record/)
+  await succeeds(Erase, dir, '--where=name = ada', ...decoder)
+  expect(await succeeds(Read, dir, '--template=%k%s')).toBe('b\x06bob')
+})
+
+it.each([
+  ['n > 10', ['50', ' 11', '1e3', '10.01'], ['5', '9.50', '-20', 'n/a', '5 EUR', '']],
+  ['n < 10', ['5', '-20', '.5', '0'], ['100', '10.0', '', '0x1']],
+  ['n = 9.5', ['9.50', '+9.5'], ['95', '-9.5']],
+  ['n >= -1.5', ['-1.50', '-1.25', '-0'], ['-1.75', '-10']],
+  ['n = 12345678901234567890', ['12345678901234567890'], ['12345678901234567891']],
+  ["n > '10'", ['5', 'n/a'], ['09']],
+  ['n >= 2026', ['2026-01-31'], ['2025-12-31']],
+])('%s selects the strings %j, and not %j', async (condition, selected, others) => {
+  const dir = await partitionOf(
+    [...selected, ...others].map((n) => `<${n}>|{"n":"${n}"}\n`).join(''),
+  )
+  const keys = (texts: string[]) => texts.map((n) => `<${n}>`).join('')
+  expect(await succeeds(Read, dir, '--where', condition, '--template=%k')).toBe(keys(selected))
+  await succeeds(Erase, dir, '--where', condition)
+  expect(await succeeds(Read, dir, '--template=%k')).toBe(keys(others))
+})

@@ -1,0 +1,54 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it, vi } from 'vitest'
+import Erase from '../../../src/commands/erase.ts'
+import Read from '../../../src/commands/read.ts'
+import Verify from '../../../src/commands/verify.ts'
+import { diskFileSystem } from '../../../src/storage/index.ts'
+import { atEndOfTest } from '../../support/cleanup.ts'
+import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
+import { folderState } from '../../support/folders/state.ts'
+import { runCommand } from '../../support/run-command.ts'
+import { succeeds } from '../../support/succeeds.ts'
+
+it.each(['SIGINT', 'SIGTERM'] as const)(
+  'append closes its log at %s, and commits nothing',
+  async (signal) => {
+    const root = copyFixture('broker-4.1.0')
+    const dir = join(root, 'keyed-0')
+    const argv = ['append', dir, '--transactional', '--producer-id=77', '--commit']
+    const child = spawn(process.execPath, [join(FIXTURES, '../bin/dev.js'), ...argv])
+    atEndOfTest(() => void child.kill('SIGKILL'))
+    const stdout = child.stdout.toArray()
+    const last = async () =>
+      (await runCommand(Read, [dir, '--last=1', '--control', '--template=%s'])).stdout
+    child.stdin.write('typed\nhalf a li')
+    await expect.poll(last).toBe('typed')
+    child.kill(signal)
+    expect(await once(child, 'close')).toEqual([null, signal])
+    expect((await stdout).join('')).toContain('1 record in 1 batch')
+    expect(await last()).toBe('typed')
+    expect(readdirSync(root).filter((name) => name.startsWith('.'))).toEqual([
+      '.kafka_cleanshutdown',
+    ])
+    await succeeds(Verify, root, '--fail-on=warning')
+  },
+)
+
+it('a repair finishes the partition that it has begun, and leaves the others', async () => {
+  const root = copyFixture('broker-4.1.0')
+  const before = folderState(join(root, 'keyed-1'))
+  const { rename } = { ...diskFileSystem }
+  const spy = vi.spyOn(diskFileSystem, 'rename').mockImplementationOnce((from, to) => {
+    process.emit('SIGTERM', 'SIGTERM')
+    rename(from, to)
+  })
+  atEndOfTest(() => spy.mockRestore())
+  const run = await runCommand(Erase, [root, '--topic=keyed', '--offset=1'])
+  expect(run.exitStatus).toBe(143)
+  expect(run.output).toMatch(/1 record was erased[^]*keyed-0[^]*interrupted by SIGTERM/)
+  expect(folderState(join(root, 'keyed-1'))).toEqual(before)
+  expect(existsSync(join(root, '.kafka_cleanshutdown'))).toBe(true)
+})
