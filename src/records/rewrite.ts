@@ -55,4 +55,15 @@ export function rewriteWrapper(wrapper: LegacyBatch, messages: Buffer): Buffer {
   return bytes
 }
 
+/** A compressed message of magic 0 or 1 without its messages below an offset. The others count from the last, and so keep theirs. */
+export function wrapperFrom(wrapper: LegacyBatch, offset: bigint): Buffer {
+  const messages = wrapper.payload()
+  let position = 0
+  for (const record of wrapper.records()) {
+    if (record.offset >= offset) break
+    position += LOG_OVERHEAD_BYTES + messages.readInt32BE(position + SIZE_POSITION)
+  }
+  return rewriteWrapper(wrapper, messages.subarray(position))
+}
+
 const INT32_BYTES = 4

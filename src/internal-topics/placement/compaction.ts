@@ -1,5 +1,13 @@
-import { type ConfigProperties, parsePartitionFolder } from '../../storage/index.ts'
+import { join } from 'node:path'
+import {
+  CLEANER_OFFSET_CHECKPOINT_NAME,
+  type ConfigProperties,
+  type FileSystem,
+} from '../../storage/index.ts'
 import type { ConfigValues } from '../metadata/image.ts'
+import { ifReadable } from './directories.ts'
+
+const MAX_CHECKPOINT_BYTES = 256 * 1024 * 1024
 
 /** What is known about the cleanup policy of a topic. */
 export interface CleanupFacts {
@@ -51,7 +59,9 @@ export function compactionOf(topic: string, facts: CleanupFacts): Compaction | u
   return known && { policy: 'compact', ...known[1] }
 }
 
-/** The topics of the entries of `cleaner-offset-checkpoint`. */
-export function cleanedTopics(checkpoint: ReadonlyMap<string, bigint>): ReadonlySet<string> {
-  return new Set([...checkpoint.keys()].flatMap((name) => parsePartitionFolder(name)?.topic ?? []))
+/** The topics in the `cleaner-offset-checkpoint` of a log directory. The intact lines of a damaged file count too. */
+export function cleanedTopics(fs: FileSystem, root: string): ReadonlySet<string> {
+  const path = join(root, CLEANER_OFFSET_CHECKPOINT_NAME)
+  const text = ifReadable(() => fs.readFile(path, MAX_CHECKPOINT_BYTES).toString()) ?? ''
+  return new Set(text.match(/^\S+(?=[ \t]+\d+[ \t]+\d)/gm))
 }

@@ -20,6 +20,7 @@ import type { RecordSource } from '../read/record-source.ts'
 import { knownEpochs } from '../scan/header-check.ts'
 import { MAX_INT64 } from '../../bytes/limits.ts'
 import type { CopyPlace } from './each.ts'
+import { PARTITION_LEADER_EPOCH_POSITION } from '../../records/layout.ts'
 
 export interface CopyOptions {
   /** Topic settings of the copy; without a setting of segments it has those of the source. */
@@ -87,6 +88,9 @@ export async function copyPartition(
     }
     segment = name
     assignEpochs(batch.baseOffset)
+    // A batch that was rebuilt from a message of format 0 or 1 has no leader epoch, and a follower needs one.
+    if (batch.magic >= 2 && batch.partitionLeaderEpoch < 0)
+      bytes.writeInt32BE(log.leaderEpochs.latestEpoch ?? 0, PARTITION_LEADER_EPOCH_POSITION)
     log.appendAsFollower(bytes)
     batches++
     options.onProgress?.((bytesBefore += whole.sizeInBytes))

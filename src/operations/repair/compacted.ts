@@ -4,12 +4,7 @@ import {
   type Compaction,
   compactionOf,
 } from '../../internal-topics/placement/compaction.ts'
-import {
-  CLEANER_OFFSET_CHECKPOINT_NAME,
-  dataRootOf,
-  parsePartitionFolder,
-  readRootCheckpoint,
-} from '../../storage/index.ts'
+import { dataRootOf, parsePartitionFolder } from '../../storage/index.ts'
 import { nodeAround } from '../locate/resolve-path.ts'
 import type { RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
@@ -26,8 +21,6 @@ export function targetCompaction(
     given: config,
     configs: node?.configsOf(topic),
     clusterConfigs: node?.clusterConfigs,
-    wasCleaned: roots.some((root) =>
-      cleanedTopics(readRootCheckpoint(fs, root, CLEANER_OFFSET_CHECKPOINT_NAME)).has(topic),
-    ),
+    wasCleaned: roots.some((root) => cleanedTopics(fs, root).has(topic)),
   })
 }

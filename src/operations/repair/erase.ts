@@ -7,7 +7,7 @@ import { CleanedTally } from './cleaned-tally.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { type RepairOptions, type RepairOutcome, runRepair } from './run.ts'
 import { refuseTiered } from './tiered.ts'
-import { withWriter } from './writer-pass.ts'
+import { lowerCleanerCheckpoint, withWriter } from './writer-pass.ts'
 import { folderSource, type RecordSource } from '../read/record-source.ts'
 import { targetCompaction } from './compacted.ts'
 import {
@@ -27,6 +27,8 @@ import {
 import { type OffsetRange, OffsetSet } from './offset-set.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import { topicSettings } from '../locate/topic-settings.ts'
+import type { LogRecord } from '../../records/record.ts'
+import type { Batch } from '../../records/batch.ts'
 
 export interface EraseResult extends RepairResult {
   readonly recordsErased: number
@@ -131,7 +133,7 @@ export function erasePartition(
       fs,
       target,
       options,
-      ({ log }) => {
+      ({ log, root }) => {
         const { logStartOffset, logEndOffset, loadFindings: loaded } = log
         const unsearched = prepared.damage.find(
           (error) => !loaded.some(({ file, isLoss }) => isLoss && file === error.file),
@@ -140,7 +142,10 @@ export function erasePartition(
         // Opening the log has dropped the epoch of a leader that wrote nothing.
         const last = epochs.at(-1)
         if (last?.startOffset === logEndOffset) log.assignEpochStartOffset(last.epoch, logEndOffset)
+        const active = log.segments.at(-1)?.baseOffset
         log.erase(erasure)
+        if (root !== undefined && log.segments.at(-1)?.baseOffset !== active)
+          lowerCleanerCheckpoint(fs, root, log)
         const state = { logStartOffset, logEndOffset, segments: log.segments.length }
         return { logStartOffset, loaded, findings: [], state }
       },
@@ -191,8 +196,12 @@ class CountedErasure implements Erasure {
     return this.#selected.reaches(first, last)
   }
 
-  covers(first: bigint, last: bigint): boolean {
-    return this.#selected.covers(first, last)
+  takesWhole({ baseOffset, lastOffset }: Batch): boolean {
+    return this.#selected.covers(baseOffset, lastOffset)
+  }
+
+  takes(_: Batch, { offset }: LogRecord): boolean {
+    return this.#selected.covers(offset, offset)
   }
 
   onErased(first: bigint, last: bigint, count: number): void {

@@ -2,7 +2,6 @@ import { basename, join } from 'node:path'
 import { InvalidArgumentError, OffsetOutOfRangeError } from '../../errors.ts'
 import {
   checkpointedName,
-  CLEANER_OFFSET_CHECKPOINT_NAME,
   type ConfigProperties,
   type EpochEntry,
   type FileSystem,
@@ -14,7 +13,7 @@ import {
 } from '../../storage/index.ts'
 import type { RepairFinding, RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
-import { updateCheckpoint, withWriter } from './writer-pass.ts'
+import { lowerCleanerCheckpoint, updateCheckpoint, withWriter } from './writer-pass.ts'
 import { targetTiering } from './tiered.ts'
 import type { Tiering } from '../../internal-topics/placement/tiering.ts'
 import { knownEpochs } from '../scan/header-check.ts'
@@ -114,6 +113,9 @@ function cutEnd(
       { file: target.shown, message: `the log ends at ${end}, so there is nothing to truncate` },
     ]
   }
+  const next = log.segments
+    .findLast(({ baseOffset }) => baseOffset <= offset)
+    ?.translateOffsetAsKafka(offset)
   log.truncateTo(offset)
   const last = log.segments.at(-1)
   const kept = last?.readNextOffset() ?? offset
@@ -125,10 +127,14 @@ function cutEnd(
   }
   // Kafka's truncateTo ends the log at the offset it was given, until the next start finds this one.
   log.truncateTo(kept)
+  const why =
+    next !== undefined && next.baseOffset < offset
+      ? `the batch that contains offset ${offset} is removed as a whole`
+      : `compaction or an erasure has left no record between there and ${offset}`
   return [
     {
       file: target.shown,
-      message: `the log ends at ${kept}, because the batch that contains offset ${offset} is removed as a whole`,
+      message: `the log ends at ${kept}, because ${why}`,
     },
   ]
 }
@@ -219,7 +225,6 @@ function adjustCheckpoints(fs: FileSystem, root: string, log: Log, isTiered: boo
   if (!isCheckpointedFolder(basename(log.dir))) return
   const name = checkpointedName(basename(log.dir))
   const first = log.segments.at(0)?.baseOffset ?? 0n
-  const active = log.segments.at(-1)?.baseOffset ?? 0n
   // Like a broker: an entry only if the log is tiered or starts above its first file's name. One above the log end would make a broker delete the log.
   updateCheckpoint(fs, join(root, LOG_START_OFFSET_CHECKPOINT_NAME), name, () =>
     isTiered || log.logStartOffset > first ? log.logStartOffset : undefined,
@@ -227,7 +232,5 @@ function adjustCheckpoints(fs: FileSystem, root: string, log: Log, isTiered: boo
   updateCheckpoint(fs, join(root, REPLICATION_OFFSET_CHECKPOINT_NAME), name, (before) =>
     before !== undefined && before > log.logEndOffset ? log.logEndOffset : before,
   )
-  updateCheckpoint(fs, join(root, CLEANER_OFFSET_CHECKPOINT_NAME), name, (before) =>
-    before !== undefined && before > active ? active : before,
-  )
+  lowerCleanerCheckpoint(fs, root, log)
 }

@@ -1,7 +1,8 @@
 import { basename, join } from 'node:path'
 import {
-  type FileSystem,
   checkpointedName,
+  CLEANER_OFFSET_CHECKPOINT_NAME,
+  type FileSystem,
   isCheckpointedFolder,
   type Log,
   PartitionWriter,
@@ -96,4 +97,16 @@ export function updateCheckpoint(
   if (after === undefined) offsets.delete(name)
   else offsets.set(name, after)
   writeOffsetCheckpoint(fs, path, offsets)
+}
+
+/** The cleaner never works on the active segment, so its checkpoint must not lie inside it. */
+export function lowerCleanerCheckpoint(fs: FileSystem, root: string, { dir, segments }: Log): void {
+  if (!isCheckpointedFolder(basename(dir))) return
+  const active = segments.at(-1)?.baseOffset ?? 0n
+  updateCheckpoint(
+    fs,
+    join(root, CLEANER_OFFSET_CHECKPOINT_NAME),
+    checkpointedName(basename(dir)),
+    (before) => (before !== undefined && before > active ? active : before),
+  )
 }

@@ -136,9 +136,7 @@ function sourceRoot(
     checkpoints: new Map(
       CHECKPOINTS.map((name) => [name, readRootCheckpoint(diskFileSystem, root, name)]),
     ),
-    cleaned: cleanedTopics(
-      readRootCheckpoint(diskFileSystem, root, CLEANER_OFFSET_CHECKPOINT_NAME),
-    ),
+    cleaned: cleanedTopics(diskFileSystem, root),
     partitionCounts: partitionCountsIn(root),
   }
 }

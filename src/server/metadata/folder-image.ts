@@ -3,7 +3,6 @@ import { CorruptCheckpointError, InvalidArgumentError } from '../../errors.ts'
 import { readTransactionRecord } from '../../protocol/coordinator-record.ts'
 import { randomUuid, ZERO_UUID } from '../../bytes/uuid.ts'
 import {
-  CLEANER_OFFSET_CHECKPOINT_NAME,
   damageOf,
   diskFileSystem,
   type FileSystem,
@@ -14,7 +13,6 @@ import {
   parsePartitionFolder,
   partitionFolderName,
   readPartitionMetadata,
-  readRootCheckpoint,
   writePartitionMetadata,
 } from '../../storage/index.ts'
 import { Copies, emptyImage, withTopic } from './apply-change.ts'
@@ -84,7 +82,7 @@ export function imageOfFolders(logs: LogManager, nodeId = 1): MetadataImage {
  */
 export function adoptFolders(logs: LogManager, fs: FileSystem = diskFileSystem): FolderTopics {
   const topics: FolderTopic[] = []
-  const cleaned = cleanedTopics(readRootCheckpoint(fs, logs.root, CLEANER_OFFSET_CHECKPOINT_NAME))
+  const cleaned = cleanedTopics(fs, logs.root)
   for (const { name, topicId = randomUuid(), leaderEpochs, withoutId } of topicsIn(logs).values()) {
     ensureTopicName(logs.root, name, leaderEpochs.length)
     for (const dir of withoutId) {

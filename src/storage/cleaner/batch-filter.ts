@@ -17,6 +17,8 @@ import {
   type BatchCodecs,
 } from '../segments/unpacking.ts'
 import { batchAt } from '../../records/batches.ts'
+import { LegacyBatch } from '../../records/legacy-message.ts'
+import { wrapperFrom } from '../../records/rewrite.ts'
 
 /** The fate of a batch: it is removed whole, it is removed if no record is left, or its header stays in any case. */
 export type BatchRetention = 'delete' | 'delete-empty' | 'retain-empty'
@@ -162,6 +164,7 @@ function* rebuild(
 
 /** The part of a batch from an offset on, as a batch that begins there and ends with the same offset and sequence. */
 export function batchFrom(batch: Batch, baseOffset: bigint): Batch {
+  if (batch instanceof LegacyBatch) return batchAt(wrapperFrom(batch, baseOffset))
   const builder = new BatchBuilder({
     ...headerOf(batch, baseOffset),
     deleteHorizonMs: batch.deleteHorizonMs,

@@ -3,17 +3,19 @@ import { type Batch, NO_TIMESTAMP } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import type { ProducerState } from '../producers/state.ts'
 import { emptyBatch, filterBatch } from './batch-filter.ts'
+import type { LogRecord } from '../../records/record.ts'
 
-/** The offsets whose records are to go. A range includes `last`. Transaction markers always stay. */
+/** Which records to take out of a log. A range includes `last`. Transaction markers always stay. */
 export interface Erasure {
-  /** Whether any offset of the range is selected. Other segments and batches are not decoded. */
+  /** Whether any offset of the range may be selected. Other segments and batches are not decoded. */
   reaches(first: bigint, last: bigint): boolean
-  /** Whether all are. Such a batch goes even if its records cannot be decoded. */
-  covers(first: bigint, last: bigint): boolean
+  /** Whether all records of a batch are selected, whatever they hold. Such a batch goes even if its records cannot be decoded. */
+  takesWhole(batch: Batch): boolean
+  takes(batch: Batch, record: LogRecord): boolean
   /** Called in the order of the log with the records that go: `count` of them lie in the range. */
   onErased(first: bigint, last: bigint, count: number): void
   /** Called for each batch that has to stay without records. */
-  onEmptyBatch(last: bigint): void
+  onEmptyBatch?(last: bigint): void
 }
 
 export interface BatchFate {
@@ -42,12 +44,12 @@ export class ErasedBatches {
     if (batch.isControl || (count !== 0 && !erasure.reaches(baseOffset, lastOffset))) {
       return { losesRecords: false, keepsRecords: count !== 0, endOffset: end }
     }
-    let losesRecords = count !== 0 && erasure.covers(baseOffset, lastOffset)
+    let losesRecords = count !== 0 && erasure.takesWhole(batch)
     let keptEnd: bigint | undefined
-    for (const { offset } of losesRecords ? [] : batch.records()) {
-      if (erasure.reaches(offset, offset)) losesRecords = true
+    for (const record of losesRecords ? [] : batch.records()) {
+      if (erasure.takes(batch, record)) losesRecords = true
       // What is left of a message of format 0 or 1 ends with its last record.
-      else keptEnd = batch.magic < 2 ? offset + 1n : end
+      else keptEnd = batch.magic < 2 ? record.offset + 1n : end
     }
     return {
       losesRecords,
@@ -71,7 +73,7 @@ export class ErasedBatches {
     if (rest !== undefined) yield rest
     const baseOffset = rest === undefined ? batch.baseOffset : rest.lastOffset + 1n
     if (baseOffset > batch.lastOffset || !this.#isNeeded(batch)) return
-    this.#erasure.onEmptyBatch(batch.lastOffset)
+    this.#erasure.onEmptyBatch?.(batch.lastOffset)
     yield batchAt(emptyBatch(batch, { baseOffset, maxTimestamp }))
   }
 
@@ -88,16 +90,16 @@ export class ErasedBatches {
   #withoutErased(batch: Batch): Batch | undefined {
     const erasure = this.#erasure
     const { baseOffset, lastOffset, count } = batch
-    if (count !== undefined && erasure.covers(baseOffset, lastOffset)) {
+    if (count !== undefined && erasure.takesWhole(batch)) {
       erasure.onErased(baseOffset, lastOffset, count)
       return undefined
     }
     const bytes = runToCompletion(
       filterBatch(batch, {
         checkBatch: () => ({ retention: 'delete-empty', containsMarkerForEmptyTxn: false }),
-        retainsRecord: (_, { offset }) => {
-          const isTaken = erasure.reaches(offset, offset)
-          if (isTaken) erasure.onErased(offset, offset, 1)
+        retainsRecord: (_, record) => {
+          const isTaken = erasure.takes(batch, record)
+          if (isTaken) erasure.onErased(record.offset, record.offset, 1)
           return !isTaken
         },
         // This gives no delete horizon: the time for which a tombstone stays begins only when the cleaner sees it.

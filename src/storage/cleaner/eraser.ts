@@ -55,7 +55,13 @@ function planSwaps(local: LocalLog, erasure: Erasure, batches: ErasedBatches): N
     const holdsLogEnd = segment === local.activeSegment && segment.size === 0 && keptEnd < end
     if (holdsLogEnd || end - (continued?.baseOffset ?? end) > MAX_OFFSET_DELTA)
       continued = undefined
-    if (continued === undefined && !erasure.reaches(segment.baseOffset, end - 1n)) continue
+    if (
+      !erasure.reaches(segment.baseOffset, end - 1n) &&
+      (continued === undefined || !isIntact(segment))
+    ) {
+      continued = undefined
+      continue
+    }
     const fate = fateOf(segment, batches)
     if (continued === undefined && !fate.losesRecords) continue
     if (continued === undefined) swaps.push([])
@@ -73,7 +79,7 @@ function planSwaps(local: LocalLog, erasure: Erasure, batches: ErasedBatches): N
 /** The last segment has no next one, so the one before it takes its empty batches. */
 function mergeBack({ segments, logEnd }: LocalLog, swaps: NewSegment[][], last: NewSegment): void {
   const source = segments.lower(last.baseOffset)
-  if (source === undefined) return
+  if (source === undefined || !isIntact(source)) return
   const planned = swaps.flat().find(({ sources }) => sources.includes(source))
   const before = planned ?? { baseOffset: source.baseOffset, sources: [source] }
   if (logEnd.offset - before.baseOffset > MAX_OFFSET_DELTA) return
@@ -150,6 +156,17 @@ function copyRemains(source: LogSegment, cleaned: LogSegment, batches: ErasedBat
       runToCompletion(cleaned.appendInSteps(left))
   }
   for (const txn of source.txnIndex.checkedTxns()) cleaned.txnIndex.append(txn)
+}
+
+/** A damaged neighbour is left alone, and does not stop the erasure. */
+function isIntact(segment: LogSegment): boolean {
+  try {
+    for (const batches = validBatches(segment); batches.next().done !== true;);
+    return true
+  } catch (error) {
+    if (error instanceof CorruptBatchError) return false
+    throw error
+  }
 }
 
 /** Each batch is good until the next. A rewritten batch gets a new checksum, which must not cover damage. */

@@ -1,4 +1,4 @@
-import { rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import Adopt from '../../../src/commands/adopt.ts'
@@ -72,4 +72,12 @@ it('erase names exactly the keys whose older value comes back', async () => {
     'current again for the key "ada";',
   )
   expect(await succeeds(Erase, dir, '--key=ada', '--dry-run')).not.toContain('current again')
+})
+
+it("retain believes the intact lines of a damaged cleaner's checkpoint", async () => {
+  const root = await withoutMetadata()
+  appendFileSync(join(root, 'cleaner-offset-checkpoint'), 'junk\n')
+  expect(await succeeds(Retain, join(root, 'compacted-0'), ...LIMIT)).toContain(
+    'is treated as compacted',
+  )
 })

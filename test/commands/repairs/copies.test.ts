@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, readdirSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import Adopt from '../../../src/commands/adopt.ts'
@@ -106,3 +106,15 @@ it('adopt names the groups whose offsets will expire', async () => {
   expect(text).toMatch(/offsets of the groups? ancient.*offsets\.retention\.minutes/)
   expect(text).not.toContain('active')
 })
+
+it.each(['v0-gzip', 'v1-gzip', 'v1-none'])(
+  'a copy of messages %s begins at the log start offset',
+  async (topic) => {
+    const source = copyFixture(`legacy/${topic}-0`)
+    writeFileSync(join(source, '../log-start-offset-checkpoint'), `0\n1\n${topic} 0 3\n`)
+    const copy = join(temporaryFolder(), 't-0')
+    await succeeds(Copy, source, copy)
+    expect(await succeeds(Read, copy)).toBe(await succeeds(Read, source))
+    await succeeds(Verify, copy, '--deep', '--fail-on=warning')
+  },
+)

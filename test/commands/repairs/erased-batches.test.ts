@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import Append from '../../../src/commands/append.ts'
@@ -6,6 +6,7 @@ import Erase from '../../../src/commands/erase.ts'
 import Recover from '../../../src/commands/recover.ts'
 import Restore from '../../../src/commands/restore.ts'
 import Retain from '../../../src/commands/retain.ts'
+import Truncate from '../../../src/commands/truncate.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { batchesOf } from '../../support/folders/log-difference.ts'
@@ -95,4 +96,20 @@ it('lets retention continue after a record of the future is erased', async () =>
   await succeeds(Erase, dir, '--timestamp=2098-01-01')
   await succeeds(Retain, dir, '--config=retention.ms=1000', '--now=2026-02-01')
   expect(layoutOf(dir)).toEqual({ segments: [13], empty: [] })
+})
+
+it('leaves a damaged neighbour alone', async () => {
+  const dir = await partition()
+  const file = join(dir, '00000000000000000004.log')
+  writeFileSync(file, readFileSync(file).fill(0xff, 66, 68))
+  await succeeds(Erase, dir, '--offset=3')
+  expect(layoutOf(dir).segments).toEqual([0, 4, 8])
+})
+
+it('truncate says why a log ends before an erased range', async () => {
+  const dir = await partition()
+  await succeeds(Erase, dir, '--offset=5-6')
+  expect(await succeeds(Truncate, dir, '--to-offset=7')).toContain(
+    'ends at 5, because compaction or an erasure',
+  )
 })
