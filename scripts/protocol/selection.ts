@@ -1,6 +1,25 @@
 import type { Schema } from './schema.ts'
 
-/** Kafka's messages in the order in which they are generated: every request and response, every record of an internal topic. */
+/** The APIs whose requests and responses nothing reads or writes. They appear in `api-keys.ts`, but get no codecs. */
+const UNUSED_APIS = [
+  'Vote',
+  'BeginQuorumEpoch',
+  'EndQuorumEpoch',
+  'AddRaftVoter',
+  'RemoveRaftVoter',
+  'UpdateRaftVoter',
+  'ControllerRegistration',
+  'UnregisterController',
+  'GetTelemetrySubscriptions',
+  'PushTelemetry',
+  'InitializeShareGroupState',
+  'ReadShareGroupState',
+  'WriteShareGroupState',
+  'DeleteShareGroupState',
+  'ReadShareGroupStateSummary',
+  'StreamsGroupHeartbeat',
+  'StreamsGroupTopologyDescriptionUpdate',
+]
 
 /** Records of `__consumer_offsets`, by the name in front of `Key` and `Value`. */
 export const GROUP_RECORDS = [
@@ -42,7 +61,7 @@ const isRemote = ({ name }: Schema): boolean => REMOTE_LOG_RECORDS.some((each) =
 export const metadataRecords = (all: Iterable<Schema>): Schema[] =>
   [...all].filter((schema) => schema.type === 'metadata' && !isRemote(schema)).sort(byKey)
 
-/** Every message that is neither a request, a response, a group record nor a metadata record. */
+/** Every message in use that is neither a request, a response, a group record nor a metadata record. */
 const OTHERS = [
   'RequestHeader',
   'ResponseHeader',
@@ -55,12 +74,8 @@ const OTHERS = [
   'ConsumerProtocolSubscription',
   'ConsumerProtocolAssignment',
   'LeaderChangeMessage',
-  'SnapshotHeaderRecord',
-  'SnapshotFooterRecord',
   'KRaftVersionRecord',
   'VotersRecord',
-  'EndTxnMarker',
-  'QuorumStateData',
   'DefaultPrincipalData',
 ] as const
 
@@ -79,8 +94,10 @@ export function selectMessages(all: ReadonlyMap<string, Schema>): readonly Schem
   }
   const ofType = (wanted: string): Schema[] =>
     [...all.values()].filter(({ type }) => type === wanted).sort(byKey)
+  const unused = new Set(UNUSED_APIS.map((api) => schemaOf(`${api}Request`)))
+  const requests = ofType('request').filter((request) => !unused.has(request))
   return [
-    ...ofType('request').flatMap((request) => [
+    ...requests.flatMap((request) => [
       request,
       schemaOf(request.name.replace(/Request$/, 'Response')),
     ]),

@@ -9,7 +9,8 @@ import type { LogRecord } from '../../records/record.ts'
 import { formatUuid, UUID_BYTES } from '../../bytes/uuid.ts'
 
 /**
- * What a control record holds, with Kafka's field names in Kafka's order.
+ * What a control record holds, with Kafka's field names in Kafka's order. Generated codecs do not read it, because a dump
+ * also shows a record of an unknown version, and reports a short one as an invalid record at its place in the file.
  *
  * Kafka: common/message/{LeaderChangeMessage,SnapshotHeaderRecord,SnapshotFooterRecord,KRaftVersionRecord,VotersRecord}.json
  */
