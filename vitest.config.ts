@@ -1,4 +1,3 @@
-import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
 import { LONG_TESTS } from './test/long-tests.ts'
 import { compiledSources } from './test/support/compiled-sources.ts'
@@ -6,14 +5,6 @@ import { compiledSources } from './test/support/compiled-sources.ts'
 // `npm test` is the mode quick, and `npm run test:long` the mode long. Without a mode all files run.
 export default defineConfig(({ mode }) => ({
   plugins: [compiledSources()],
-  resolve: {
-    alias: [
-      {
-        find: /^(?:\.\.\/)+platform\/worker-entry\.ts$/,
-        replacement: fileURLToPath(new URL('test/support/worker-entry.ts', import.meta.url)),
-      },
-    ],
-  },
   test: {
     include: mode === 'long' ? LONG_TESTS : ['test/**/*.test.ts'],
     exclude: [
@@ -25,7 +16,7 @@ export default defineConfig(({ mode }) => ({
     // Many tests damage a log on purpose.
     execArgv: ['--disable-warning=KAFKATS_RECORDS_LOST'],
     globalSetup: ['test/support/before-all.ts', 'scripts/dev-bundle.js'],
-    setupFiles: ['test/support/setup.ts'],
+    setupFiles: ['test/support/setup.ts', 'test/support/bundled-workers.ts'],
     // Tests end in seconds. The limits only end what hangs, on a machine with other work too.
     testTimeout: process.env['EXHAUSTIVE'] === '1' ? 1_200_000 : 180_000,
     hookTimeout: 180_000,

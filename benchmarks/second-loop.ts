@@ -9,7 +9,7 @@ import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
-import { workerEntry } from '../src/platform/worker-entry.ts'
+import { threadEntry } from '../src/platform/worker-entry.ts'
 import { median } from './peers/statistics.ts'
 
 const SELF = fileURLToPath(import.meta.url)
@@ -36,7 +36,7 @@ if (!isMainThread) {
 } else if (loops === 'one') {
   listen(Number(size), (_, socket) => socket.write(Buffer.alloc(ANSWER_BYTES)))
 } else {
-  const worker = new Worker(workerEntry(new URL(import.meta.url)), { workerData: size })
+  const worker = new Worker(threadEntry(new URL(import.meta.url)), { workerData: size })
   worker.on('message', ({ id }: Handed) => {
     worker.postMessage({ id, bytes: new Uint8Array(ANSWER_BYTES) })
   })

@@ -10,10 +10,10 @@ import { Plugin } from '@oclif/core'
 import { build, type Metafile, type Plugin as BuildPlugin } from 'esbuild'
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { basename, dirname, join, relative, sep } from 'node:path'
+import { basename, dirname, join, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { bundledWorker, WORKERS } from '../src/platform/worker-entry.ts'
 import { writeSbom } from './bundle-sbom.ts'
-import { WORKERS } from './bundled-workers.ts'
 
 const require = createRequire(import.meta.url)
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
@@ -63,7 +63,10 @@ export async function bundle(folder = ROOT): Promise<Metafile> {
       help: 'src/cli/help.ts',
       ...commandEntries(),
       ...Object.fromEntries(
-        Object.entries(WORKERS).map(([module, name]) => [name, join(SRC, `${module}.ts`)]),
+        Object.entries(WORKERS).map(([name, module]) => [
+          basename(bundledWorker(name), '.js'),
+          join(SRC, `${module}.ts`),
+        ]),
       ),
     },
     splitting: true,
@@ -118,25 +121,9 @@ const ownSources: BuildPlugin = {
     run.onLoad({ filter: /\.ts$/ }, ({ path }) => {
       if (!path.startsWith(SRC + sep)) return undefined
       const text = pastTheDoor(readFileSync(path, 'utf8'), dirname(path), door)
-      return { contents: keepingPlaces(text, relative(SRC, path)), loader: 'ts' }
+      return { contents: text, loader: 'ts' }
     })
   },
-}
-
-/**
- * A module that looks at `import.meta.url` finds its package, or the file of a worker thread, by where `tsc` put it. In the
- * bundle it gets that place instead of the chunk's; of a worker thread in {@link WORKERS} it gets the bundled file.
- */
-function keepingPlaces(text: string, module: string): string {
-  const path = module.split(sep).join('/')
-  let changed = text
-  for (const [worker, name] of Object.entries(WORKERS)) {
-    if (dirname(worker) !== dirname(path)) continue
-    const built = `new URL('./${basename(worker)}.js', import.meta.url)`
-    changed = changed.replace(built, `new URL('./${name}.js', bundleUrl())`)
-  }
-  const place = `new URL('../${path.replace(/\.ts$/, '.js')}', import.meta.url).href`
-  return changed.replaceAll('import.meta.url', place).replaceAll('bundleUrl()', 'import.meta.url')
 }
 
 /** What the engine's door exports, and the module that each name comes from. */

@@ -24,13 +24,7 @@ function fingerprint() {
   const sources = readdirSync(join(root, 'src'), { recursive: true }).filter((name) =>
     name.endsWith('.ts'),
   )
-  const files = [
-    'bin/run.js',
-    'package.json',
-    'package-lock.json',
-    'scripts/bundle.ts',
-    'scripts/bundled-workers.ts',
-  ]
+  const files = ['bin/run.js', 'package.json', 'package-lock.json', 'scripts/bundle.ts']
   const hash = createHash('sha256')
   for (const name of [...files, ...sources.sort().map((source) => join('src', source))]) {
     const text = readFileSync(join(root, name))
@@ -45,7 +39,9 @@ function build(folder) {
   mkdirSync(join(own, 'bin'), { recursive: true })
   cpSync(join(root, 'bin/run.js'), join(own, 'bin/run.js'))
   cpSync(join(root, 'package.json'), join(own, 'package.json'))
-  symlinkSync(join(root, 'packages'), join(own, 'packages'), 'junction')
+  // The compiled modules of the tests also have this folder as their root, and give oclif paths in src and test.
+  for (const name of ['packages', 'src', 'test'])
+    symlinkSync(join(root, name), join(own, name), 'junction')
   const argv = ['--import', 'tsx', 'scripts/bundle.ts', own]
   const { status } = spawnSync(process.execPath, argv, {
     cwd: root,

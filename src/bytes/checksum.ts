@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module'
 import crc32js from 'crc-32'
 import crc32cjs from 'crc-32/crc32c.js'
+import { packagedFile } from '../platform/packaged-files.ts'
 
 /**
  * CRC-32C (Castagnoli) of v2 batches and snapshots, and CRC-32 (IEEE) of magic 0 and 1.
@@ -24,7 +25,7 @@ const fromNodeRs = (name: 'crc32' | 'crc32c'): Crc =>
 const CRC32C = {
   'packages/crc32c': () => {
     const file = `${process.platform}-${process.arch}.node`
-    return require(`../../packages/crc32c/prebuilt/${file}`) as Crc
+    return require(packagedFile(`packages/crc32c/prebuilt/${file}`)) as Crc
   },
   '@node-rs/crc32': () => fromNodeRs('crc32c'),
   'crc-32': (): Crc => (bytes, initial) => crc32cjs.buf(bytes, initial) >>> 0,

@@ -1,8 +1,8 @@
 import { Config, Errors, run, settings } from '@oclif/core'
 import { existsSync, readFileSync } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { InvalidArgumentError } from '../errors.ts'
+import { packagedFile } from '../platform/packaged-files.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
 import { EXIT } from './base/base-command.ts'
 import { renderError } from './errors.ts'
@@ -13,7 +13,7 @@ import { endBySignal } from './signals.ts'
 
 type LoadOptions = NonNullable<Parameters<typeof run>[1]>
 
-const ROOT = fileURLToPath(new URL('../..', import.meta.url))
+const ROOT = packagedFile('./')
 
 interface LoadInput {
   /** Directory of commands, which are looked for there, instead of those of a build. */

@@ -1,4 +1,5 @@
 import { createRequire } from 'node:module'
+import { packagedFile } from './packaged-files.ts'
 
 /**
  * Calls of Linux that Node has no function for: the module `packages/linux`, for x64 and arm64. Each returns what the call
@@ -48,7 +49,7 @@ export function linuxCalls(): LinuxCalls | undefined {
 
 function load(): LinuxCalls | null {
   try {
-    return require(`../../packages/linux/prebuilt/linux-${process.arch}.node`) as LinuxCalls
+    return require(packagedFile(`packages/linux/prebuilt/linux-${process.arch}.node`)) as LinuxCalls
   } catch {
     return null
   }

@@ -58,7 +58,7 @@ export class S3Store implements Store {
   private constructor(bucket: string, endpoint: string | undefined) {
     const { port1, port2 } = new MessageChannel()
     const workerData: S3WorkerData = { bucket, endpoint, port: port2, signal: this.#signal }
-    const entry = workerEntry(new URL('./s3-worker.js', import.meta.url))
+    const entry = workerEntry('s3')
     this.#bucket = bucket
     this.#port = port1.on('message', (message: [number, S3Outcome]) => this.#settle(...message))
     this.#worker = new Worker(entry, { name: 's3', workerData, transferList: [port2] })

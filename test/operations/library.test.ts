@@ -2,7 +2,7 @@ import { build } from 'esbuild'
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
-import { WORKERS } from '../../scripts/bundled-workers.ts'
+import { WORKERS } from '../../src/platform/worker-entry.ts'
 import Export from '../../src/commands/export.ts'
 import Groups from '../../src/commands/groups.ts'
 import Info from '../../src/commands/info.ts'
@@ -269,7 +269,7 @@ test('it loads only files and packages that are installed with kafkats', async (
     files: string[]
     dependencies: Record<string, string>
   }
-  const workers = Object.keys(WORKERS).filter((path) => /^operations\/(verify|read)\//.test(path))
+  const workers = Object.values(WORKERS).filter((path) => /^operations\/(verify|read)\//.test(path))
   const { metafile } = await build({
     absWorkingDir: project,
     entryPoints: ['operations/index', ...workers].map((path) => `src/${path}.ts`),

@@ -1,11 +1,10 @@
 import { build, type Plugin as BuildPlugin } from 'esbuild'
-import { existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { Plugin } from 'vitest/config'
 import { devBundle } from '../../scripts/dev-bundle.js'
 
-const WORKER_ENTRY = fileURLToPath(new URL('worker-entry.ts', import.meta.url))
 const SRC = fileURLToPath(new URL('../../src', import.meta.url))
 
 /**
@@ -63,19 +62,10 @@ const oneFileEach: BuildPlugin = {
   setup(run) {
     run.onResolve({ filter: /./ }, ({ path, kind, resolveDir }) => {
       if (kind === 'entry-point') return undefined
-      if (path.endsWith('/platform/worker-entry.ts')) return { path: WORKER_ENTRY }
-      if (path.endsWith('/bundled-workers.ts')) return undefined
       const isOwn = path.endsWith('.ts')
       if (isOwn || !path.startsWith('.'))
         return { path: path.replace(/\.ts$/, '.js'), external: true }
       return { path: pathToFileURL(resolve(resolveDir, path)).href, external: true }
-    })
-    run.onLoad({ filter: /\.ts$/ }, ({ path }) => {
-      const source = readFileSync(path, 'utf8')
-      return {
-        contents: source.replaceAll('import.meta.url', JSON.stringify(pathToFileURL(path).href)),
-        loader: 'ts',
-      }
     })
   },
 }

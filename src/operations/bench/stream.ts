@@ -5,8 +5,8 @@ import { connect, createServer, type Server, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { InvalidArgumentError } from '../../errors.ts'
+import { workerArguments } from '../../platform/worker-entry.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { canSendfile, Log, type LogSlice, transfer } from '../../storage/index.ts'
 import { BenchFolder } from './folder.ts'
@@ -281,11 +281,7 @@ async function send({ method }: StreamMode, socket: Socket, slice: LogSlice): Pr
 }
 
 function startReader({ to, reader }: StreamMode, path: string): ChildProcess & { stdout: object } {
-  const isSource = import.meta.url.endsWith('.ts')
-  const built = new URL('./stream-reader.js', import.meta.url)
-  const entry = isSource ? built.href.replace(/\.js$/, '.ts') : built
-  const loader = isSource ? ['--import', import.meta.resolve('tsx')] : []
-  const argv = [...loader, fileURLToPath(entry), reader, ...(to === 'unix' ? [path] : [])]
+  const argv = [...workerArguments('stream-reader'), reader, ...(to === 'unix' ? [path] : [])]
   return spawn(process.execPath, argv, { stdio: ['pipe', 'pipe', 'inherit'] })
 }
 

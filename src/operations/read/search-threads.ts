@@ -66,8 +66,7 @@ export class SearchThreads {
   }
 
   #start(): Worker {
-    const entry =
-      this.#options.workerEntry ?? workerEntry(new URL('./search-worker.js', import.meta.url))
+    const entry = this.#options.workerEntry ?? workerEntry('search')
     return startOptionalWorker(entry, 'search', () => (this.#hasFailed = true))
   }
 

@@ -16,7 +16,7 @@ import {
 import type { VerifyUnit } from '../verify/ahead.ts'
 import { ChunkWorker, LogChunks } from '../parallel/chunk-walk.ts'
 import { CHUNK_BYTES, ChunkBoard, planChunks, THREADS_FROM_BYTES } from '../parallel/chunks.ts'
-import { verifyWorkerEntry } from '../verify/worker-entry.ts'
+import { workerEntry } from '../../platform/worker-entry.ts'
 
 /** After this long the walk no longer waits for a thread to finish a chunk. */
 const PATIENCE_MS = 10_000
@@ -71,7 +71,7 @@ export class RepairThreads {
     const boards = [logs.filter((log) => !log.hasIndex), logs.filter((log) => log.hasIndex)]
       .filter((each) => each.length > 0)
       .map((each) => new ChunkBoard(planChunks(each, { deep: false, chunkBytes })))
-    const entry = options.workerEntry ?? verifyWorkerEntry()
+    const entry = options.workerEntry ?? workerEntry('verify')
     const workers = Array.from({ length: threads - 1 }, () => startWorker(entry, boards))
     return new RepairThreads(boards, workers)
   }

@@ -25,7 +25,7 @@ export async function sumInThreads(
   },
 ): Promise<void> {
   const { threads, onLog, onProgress } = options
-  const entry = options.workerEntry ?? workerEntry(new URL('./stats-worker.js', import.meta.url))
+  const entry = options.workerEntry ?? workerEntry('stats')
   const waiting = [...paths].reverse()
   const done = new Map<string, number>()
   const workers: Worker[] = []

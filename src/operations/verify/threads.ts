@@ -13,7 +13,7 @@ import { ChunkWorker, LogChunks } from '../parallel/chunk-walk.ts'
 import { ChunkBoard } from '../parallel/chunks.ts'
 import type { BatchesAhead } from './log.ts'
 import { planUnits, type VerifyPlan } from './plan.ts'
-import { verifyWorkerEntry } from './worker-entry.ts'
+import { workerEntry } from '../../platform/worker-entry.ts'
 import { verify, type VerifyOptions, type VerifyTotals } from './run.ts'
 import { yieldEvery } from '../../concurrency/yield-every.ts'
 
@@ -46,7 +46,7 @@ export async function* verifyInThreads(
 ): AsyncGenerator<number, VerifyTotals, void> {
   const { deep, onFinding, threads, chunkBytes } = options
   const plan = planUnits(diskFileSystem, paths, { deep, threads, chunkBytes })
-  const pool = new VerifyPool(plan, threads, options.workerEntry ?? verifyWorkerEntry())
+  const pool = new VerifyPool(plan, threads, options.workerEntry ?? workerEntry('verify'))
   const walk = verify(paths, { fileSystem: diskFileSystem, deep, onFinding, ahead: pool })
   try {
     let doneBytes = 0

@@ -94,7 +94,7 @@ export class MetadataSnapshots {
     if (this.#isClosed) return
     const { root } = this.#options
     const workerData: SnapshotOrder = { root, offset }
-    const entry = workerEntry(new URL('./snapshot-worker.js', import.meta.url))
+    const entry = workerEntry('snapshot')
     this.#worker = new Worker(entry, { name: 'snapshot', workerData })
     try {
       await once(this.#worker, 'exit')

@@ -103,7 +103,7 @@ export class PreparationQueue {
   }
 
   #start(): Worker {
-    const worker = new Worker(workerEntry(new URL('./preparation-worker.js', import.meta.url)), {
+    const worker = new Worker(workerEntry('preparation'), {
       name: 'prepare',
     })
     worker.on('message', (answer: PreparationAnswer) => {

@@ -154,7 +154,7 @@ export class WriterThread implements Writer {
 
   #start(): { readonly worker: Worker; readonly memory: ring.WriterRing } {
     const memory = ring.writerRing(this.#slotCount, RING_BYTES)
-    const entry = workerEntry(new URL('./writer-worker.js', import.meta.url))
+    const entry = workerEntry('writer')
     const worker = new Worker(entry, { name: 'writer', workerData: memory })
     worker.on('message', () => {
       if (this.#running?.worker !== worker) return

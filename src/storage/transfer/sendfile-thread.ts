@@ -55,9 +55,7 @@ export class SendfileThread {
   }
 
   /** Undefined if the calls cannot be made in this process, or no thread starts. @param entry what the thread runs; for tests */
-  static start(
-    entry: URL = workerEntry(new URL('./sendfile-worker.js', import.meta.url)),
-  ): SendfileThread | undefined {
+  static start(entry: URL = workerEntry('sendfile')): SendfileThread | undefined {
     const native = Sendfile.load()
     const bell = native?.openBell()
     if (native === undefined || bell === undefined) return undefined

@@ -8,7 +8,7 @@ import type { CompressionType } from '../../../src/records/compression.ts'
 import { BatchWorkers } from '../../../src/storage/append/batch-workers.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
-import { entries } from '../../support/worker-entry.ts'
+import { workerFiles } from '../../../src/platform/worker-entry.ts'
 
 const NOW = 1_767_225_600_000n
 const thread = new BatchWorkers()
@@ -108,7 +108,7 @@ it('an ordinary batch does not wait for a queue of huge ones', async () => {
 
 it('a thread that cannot be started costs one batch', async () => {
   const [own, log] = [new BatchWorkers(), openLog()]
-  const entry = vi.spyOn(entries, 'workerEntry').mockImplementationOnce(() => {
+  const entry = vi.spyOn(workerFiles, 'locate').mockImplementationOnce(() => {
     throw new Error('EAGAIN')
   })
   const append = (): Promise<unknown> => log.appendPrepared(batch('gzip', ['a']), {}, own)
@@ -122,7 +122,7 @@ it('a thread that cannot be started costs one batch', async () => {
 /** Begins an append whose thread never answers. */
 async function stuck(own: BatchWorkers, log: Log) {
   const silent = new URL('data:text/javascript,setInterval(() => {}, 1000)')
-  const entry = vi.spyOn(entries, 'workerEntry').mockReturnValueOnce(silent)
+  const entry = vi.spyOn(workerFiles, 'locate').mockReturnValueOnce(silent)
   const end = log.appendPrepared(batch('zstd', ['a']), {}, own).catch(String)
   entry.mockRestore()
   const [worker] = (await once(process, 'worker')) as [Worker]

@@ -7,7 +7,7 @@ import type { Worker } from 'node:worker_threads'
 import fc from 'fast-check'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { WriterThread } from '../../../src/storage/files/writer-thread.ts'
-import { entries } from '../../support/worker-entry.ts'
+import { workerFiles } from '../../../src/platform/worker-entry.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const KIB = 1024
@@ -111,7 +111,7 @@ it('accepts a large batch while it starts, and gives it back if that is too earl
 
 it('leaves writes to the event loop if the system has no thread, and does not ask for each', () => {
   // The constructor of a worker throws then, as it does for this address.
-  const entry = vi.spyOn(entries, 'workerEntry').mockReturnValue(new URL('none:'))
+  const entry = vi.spyOn(workerFiles, 'locate').mockReturnValue(new URL('none:'))
   onTestFinished(() => entry.mockRestore())
   const thread = new WriterThread(4)
   thread.noteWrite(1000)

@@ -173,7 +173,7 @@ class PatternThread {
 
   #start(): Worker {
     this.#isReady = false
-    const entry = workerEntry(new URL('./pattern-worker.js', import.meta.url))
+    const entry = workerEntry('pattern')
     try {
       const worker = new Worker(entry, { name: 'topic patterns' })
       // An end is noticed by its exit.
