@@ -2,9 +2,6 @@ import { KafkatsError, RecordListTooLargeError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { nothingAppended, type AppendInfo } from '../append/info.ts'
 import type { AppendPlan } from '../append/plan.ts'
-import { movePlan } from '../append/prepared.ts'
-import type { LogFlusher } from '../flush/log-flusher.ts'
-import { ownTurn } from '../../concurrency/serial-queue.ts'
 import { flush, roll, shouldRoll } from './roll.ts'
 import type { LogState } from './state.ts'
 import { PendingProducers } from '../producers/pending-producers.ts'
@@ -22,10 +19,10 @@ interface AcceptedAppend {
 }
 
 /**
- * Carries out an append that was planned; without a plan there was no complete batch, and nothing happens.
+ * Appends the batches of a plan. Without a plan there was no complete batch, and nothing happens.
  *
  * Kafka: storage/internals/log/UnifiedLog.java, append
- * @param leavesFlush the caller sees to the flush that `flush.messages` asks for
+ * @param leavesFlush whether the caller performs the flush that `flush.messages` requires
  */
 export function append(
   state: LogState,
@@ -38,197 +35,8 @@ export function append(
   return info
 }
 
-/** Whether {@link append} would wait for the disk before it writes, or pass an append that does. */
-function hasToWait(state: LogState, plan: AppendPlan): boolean {
-  return (
-    state.waitingAppends.drained !== undefined ||
-    changesEpochs(state, plan.batches) ||
-    rolls(state, plan)
-  )
-}
-
-function rolls({ local }: LogState, { bytes, maxTimestamp, lastOffset }: AppendPlan): boolean {
-  return shouldRoll(local, { appendBytes: bytes.length, maxTimestamp, lastOffset })
-}
-
-/** {@link append}, with a promise if a flush is due. A duplicate waits, too: its original may not be durable yet. */
-function appendAndFlush(
-  state: LogState,
-  flusher: LogFlusher,
-  plan: AppendPlan | undefined,
-): AppendInfo | Promise<AppendInfo> {
-  const info = append(state, plan, true)
-  return state.isFlushDue ? afterFlush(flusher, info) : info
-}
-
-async function afterFlush(flusher: LogFlusher, info: AppendInfo): Promise<AppendInfo> {
-  // Thousands may share it.
-  await flusher.flush().finally(ownTurn)
-  return info
-}
-
-/** What a client's append needs if it has to wait. */
-export interface AsyncAppend {
-  readonly leaderEpoch: number
-  /** Plans it again at the log's end. Set if the plan is too large to be kept while the disk is waited for. */
-  readonly planAgain: (() => AppendPlan | undefined) | undefined
-  /** Called after each wait; what it throws is thrown, and nothing is appended. */
-  readonly beforeAppend: (() => void) | undefined
-}
-
-/** {@link append} of a client's v2 batch, with a promise if other threads wait for the disk. Such appends keep their order. */
-export function appendAsLeaderAsync(
-  state: LogState,
-  plan: AppendPlan | undefined,
-  how: AsyncAppend,
-): AppendInfo | Promise<AppendInfo> {
-  const { flusher, local } = state
-  if (flusher === undefined || plan === undefined) return append(state, plan)
-  const writesAhead =
-    how.planAgain === undefined &&
-    local.activeSegment.file.writer?.takes(plan.bytes.length) === true
-  if (!writesAhead && !hasToWait(state, plan)) return appendAndFlush(state, flusher, plan)
-  return appendInLine(state, flusher, how.planAgain ?? mover(state, plan), writesAhead, how)
-}
-
-/** A function of its own, so that no other closure keeps the plan. */
-function mover(state: LogState, plan: AppendPlan): () => AppendPlan {
-  return () =>
-    plan.firstOffset === state.logEndOffset ? plan : (plan = movePlan(plan, state.logEndOffset))
-}
-
-/** {@link appendAndFlush} after those that wait already, and after other threads have done what waits for the disk. */
-async function appendInLine(
-  state: LogState,
-  flusher: LogFlusher,
-  planAtEnd: () => AppendPlan | undefined,
-  writesAhead: boolean,
-  { leaderEpoch, beforeAppend }: AsyncAppend,
-): Promise<AppendInfo> {
-  const planNow = (): AppendPlan | undefined => {
-    state.ensureWritable()
-    beforeAppend?.()
-    return planAtEnd()
-  }
-  // In an object, so that the line does not wait for the flush: those behind share it.
-  const carryOut = (plan: AppendPlan | undefined): Appended => ({
-    info: appendAndFlush(state, flusher, plan),
-  })
-  const attempt = (mayRoll: boolean): Appended | Promise<Appended> | undefined => {
-    const plan = planNow()
-    // One that no segment can hold is refused without a roll.
-    if (plan === undefined || plan.bytes.length > state.config.segmentBytes) return carryOut(plan)
-    if (rolls(state, plan)) return mayRoll ? carryOut(plan) : undefined
-    const ahead = writesAhead ? writeAhead(state, plan) : undefined
-    if (ahead === undefined) return carryOut(plan)
-    return ahead.then(() => {
-      try {
-        return carryOut(planNow())
-      } finally {
-        takeBack(state)
-      }
-    })
-  }
-  const { info } = await state.waitingAppends.enqueue(async () => {
-    beforeAppend?.()
-    if (leaderEpoch > (state.leaderEpochs.latestEpoch ?? -1)) await flusher.beginEpoch(leaderEpoch)
-    for (let isPrepared = false; ; isPrepared = true) {
-      const appended = attempt(isPrepared)
-      if (appended !== undefined) return appended
-      await prepareRoll(state, flusher)
-    }
-  })
-  return info
-}
-
-interface Appended {
-  readonly info: AppendInfo | Promise<AppendInfo>
-}
-
 /**
- * Lets another thread write what {@link append} would write now: a crash may leave it in the log. Whoever changes the log meanwhile
- * takes it back.
- * @returns undefined if the append writes nothing, or something else first
- * @throws what the producer's state refuses it with
- */
-function writeAhead(state: LogState, plan: AppendPlan): Promise<void> | undefined {
-  if (changesEpochs(state, plan.batches)) return undefined
-  if ('duplicate' in checkProducers(state.producerState, plan.batches, plan)) return undefined
-  state.flusher?.settleTopicId()
-  const { file, size } = state.local.activeSegment
-  return file.writeAhead?.(plan.bytes, size)
-}
-
-/**
- * Cuts off a batch that was written ahead and does not count. That comes before another leader epoch begins, which would hold it after a
- * crash. The log is unusable if it fails.
- */
-export function takeBack(state: LogState): void {
-  try {
-    state.local.activeSegment.file.takeBack?.()
-  } catch (error) {
-    state.fail()
-    throw error
-  }
-}
-
-/** An append that will follow. */
-export interface ExpectedAppend {
-  /** At most. */
-  readonly bytes: number
-  /** Undefined if its batches have their own. */
-  readonly leaderEpoch?: number
-  /** Of its last record; now by default. */
-  readonly timestamp?: bigint
-  /** Asked when earlier appends have had their turn. */
-  readonly isWanted: () => boolean
-}
-
-/** See `Log.prepareAppend`. */
-export function prepareAppend(
-  state: LogState,
-  { bytes, leaderEpoch = -1, timestamp, isWanted }: ExpectedAppend,
-): Promise<void> | undefined {
-  const { flusher, local, leaderEpochs } = state
-  if (flusher === undefined || !state.isOpen) return undefined
-  const isNewEpoch = (): boolean => leaderEpoch > (leaderEpochs.latestEpoch ?? -1)
-  // A flushed segment that is made ready for a roll takes no more records, and this append may fit.
-  const isFlushed = (): boolean => local.recoveryPoint >= state.logEndOffset
-  const mayRoll = (): boolean =>
-    (!isFlushed() ||
-      state.producerState.needsPreparation ||
-      flusher.checkpoint?.isTooHigh() === true) &&
-    shouldRoll(local, {
-      appendBytes: bytes,
-      maxTimestamp: timestamp ?? state.context.now(),
-      lastOffset: state.logEndOffset,
-    })
-  if (state.waitingAppends.drained === undefined && !isNewEpoch() && !mayRoll()) return undefined
-  const prepare = async (): Promise<void> => {
-    if (!isWanted()) return
-    state.ensureWritable()
-    if (isNewEpoch()) await flusher.beginEpoch(leaderEpoch)
-    if (mayRoll()) await (isFlushed() ? prepareFlushedRoll(state) : prepareRoll(state, flusher))
-  }
-  // The append meets the same failure, and reports it.
-  return state.waitingAppends.enqueue(prepare).catch(() => undefined)
-}
-
-/** Does what takes long of a roll. For who has its turn in `waitingAppends`. */
-export async function prepareRoll(state: LogState, flusher: LogFlusher): Promise<void> {
-  await prepareFlushedRoll(state)
-  await flusher.prepareRoll()
-}
-
-async function prepareFlushedRoll({ producerState, flusher }: LogState): Promise<void> {
-  if (flusher?.checkpoint?.isTooHigh() === true) await flusher.checkpoint.lowerAside()
-  if (producerState.needsPreparation) await ownTurn()
-  const steps = producerState.prepareSnapshot()
-  while (steps.next().done !== true) await ownTurn()
-}
-
-/**
- * Carries out several appends, each as if it came alone, but writes neighbours in a segment with one call and flushes at
+ * Performs several appends, each as if it came alone, but writes neighbours in a segment with one call and flushes at
  * most once for them. If a write fails, those that it held and all that follow have its error.
  * @param planOf receives the next append and the offset where it begins
  * @param options.stopBeforeRoll only the first may begin a segment
@@ -277,9 +85,9 @@ export function appendAll<T>(
 }
 
 /**
- * Appends that were checked and accepted and wait to be written together. Until {@link write} returns, the log, its
- * producers and its end are as if they had not come; only {@link add} counts with them. All waiting appends belong into
- * the active segment, which holds something already, and change no leader epoch.
+ * Gathers accepted appends, to write them with one call. Until {@link write} returns, they affect neither the log nor its
+ * producer state, and only {@link add} takes them into account. They all belong in the active segment. An append joins
+ * others only if that segment is not empty and the leader epoch stays the same.
  */
 class GatheredAppends {
   readonly #state: LogState
@@ -289,7 +97,7 @@ class GatheredAppends {
   #batchCount = 0
   #producers: PendingProducers | undefined
   #hasFailed = false
-  /** Called when all that waited are in the log. */
+  /** It is called once the gathered appends are in the log. */
   onWritten: (() => void) | undefined
 
   constructor(state: LogState, leavesFlush = false) {
@@ -297,12 +105,12 @@ class GatheredAppends {
     this.#state = state
   }
 
-  /** A write failed: what waited for it is not in the log. */
+  /** Whether a write failed, so that its appends are not in the log. */
   get hasFailed(): boolean {
     return this.#hasFailed
   }
 
-  /** The log's end with what waits. */
+  /** The log end offset once the gathered appends are written. */
   get logEndOffset(): bigint {
     const last = this.#waiting.at(-1)
     return last === undefined ? this.#state.logEndOffset : last.plan.lastOffset + 1n
@@ -361,7 +169,7 @@ class GatheredAppends {
     return info
   }
 
-  /** It may have to {@link write} first. */
+  /** Whether the append needs a new segment. Finding that out may {@link write} the gathered appends. */
   needsRoll(plan: AppendPlan): boolean {
     const segment = this.#state.local.activeSegment
     if (this.#waiting.length > 0) {
@@ -380,7 +188,7 @@ class GatheredAppends {
     return true
   }
 
-  /** Writes what waits, all or nothing, and makes its effects true. */
+  /** Writes all gathered appends or none, and then updates the log end offset, the producers and the high watermark. */
   write(): void {
     const waiting = this.#waiting
     const last = waiting.at(-1)
@@ -393,7 +201,7 @@ class GatheredAppends {
     const { local } = state
     const segment = local.activeSegment
     const sizeBefore = segment.size
-    this.#hasFailed = true // until everything below has been done
+    this.#hasFailed = true // It stays set if anything below throws.
     try {
       if (waiting.length === 1)
         segment.append(last.plan.lastOffset, last.plan.bytes, last.plan.batches)
@@ -428,7 +236,8 @@ class GatheredAppends {
   }
 }
 
-function changesEpochs({ leaderEpochs }: LogState, batches: readonly Batch[]): boolean {
+/** Whether appending these batches may change the leader epoch checkpoint. */
+export function changesEpochs({ leaderEpochs }: LogState, batches: readonly Batch[]): boolean {
   const { latestEpoch } = leaderEpochs
   return batches.some((batch) =>
     batch.magic >= 2 ? batch.partitionLeaderEpoch !== latestEpoch : latestEpoch !== undefined,
@@ -439,5 +248,18 @@ function assignEpochs({ leaderEpochs }: LogState, batches: readonly Batch[]): vo
   for (const batch of batches) {
     if (batch.magic >= 2) leaderEpochs.assign(batch.partitionLeaderEpoch, batch.baseOffset)
     else if (!leaderEpochs.isEmpty) leaderEpochs.clear()
+  }
+}
+
+/**
+ * Truncates a batch that the writer thread wrote ahead but that was not appended. This must precede a new leader epoch, or the
+ * batch would belong to that epoch after a crash. A failure leaves the log unusable.
+ */
+export function takeBack(state: LogState): void {
+  try {
+    state.local.activeSegment.file.takeBack?.()
+  } catch (error) {
+    state.fail()
+    throw error
   }
 }

@@ -25,15 +25,9 @@ import { collectAbortedTxns, fetch, type FetchData } from '../segments/fetch.ts'
 import { currentLogOptions } from '../former-names.ts'
 import { parsePartitionFolder } from '../files/names.ts'
 import type { EpochEndOffset, LeaderEpochs } from '../checkpoints/leader-epochs.ts'
-import {
-  append,
-  appendAll,
-  appendAsLeaderAsync,
-  prepareAppend,
-  takeBack,
-  type AppendOutcome,
-  type ExpectedAppend,
-} from './append.ts'
+import { append, appendAll, takeBack, type AppendOutcome } from './append.ts'
+import { AsyncAppends, type ExpectedAppend } from './append-async.ts'
+import { ownTurn } from '../../concurrency/serial-queue.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
 import type { LogConfig } from '../config/log-config.ts'
 import { awaitInSteps, runToCompletion, type Steps } from '../../concurrency/steps.ts'
@@ -88,6 +82,8 @@ export class Log {
   readonly #name: string
   readonly #maxDecompressedBytes: number | undefined
   readonly #state: LogState
+  /** It exists only with `LogOptions.backgroundSync`. */
+  readonly #asyncAppends: AsyncAppends | undefined
 
   private constructor(opened: OpenedLog, options: LogOptions) {
     const { dir } = opened.context
@@ -101,6 +97,8 @@ export class Log {
     this.topicId = opened.topicId
     this.#maxDecompressedBytes = options.maxDecompressedBytes
     this.#state = new LogState(opened, options)
+    const { flusher } = this.#state
+    this.#asyncAppends = flusher && new AsyncAppends(this.#state, flusher, ownTurn)
     if (!this.#state.alwaysRebuilds) return
     try {
       this.loadFindings = [...opened.findings, ...closeEndedTransactions(this.#state)]
@@ -227,13 +225,14 @@ export class Log {
   ): AppendInfo | Promise<AppendInfo> {
     this.#state.ensureWritable()
     const plan = this.#planAsLeader(bytes, options, this.logEndOffset)
+    if (this.#asyncAppends === undefined || plan === undefined) return append(this.#state, plan)
     // Thousands may wait, so one that has grown is unpacked again and not kept.
     const planAgain =
-      plan !== undefined && plan.bytes.length > bytes.length
+      plan.bytes.length > bytes.length
         ? (): AppendPlan | undefined => this.#planAsLeader(bytes, options, this.logEndOffset)
         : undefined
     const leaderEpoch = this.#epochOf(options)
-    return appendAsLeaderAsync(this.#state, plan, { leaderEpoch, planAgain, beforeAppend })
+    return this.#asyncAppends.append(plan, { leaderEpoch, planAgain, beforeAppend })
   }
 
   /** @deprecated Use {@link appendAsLeaderAsync}. */
@@ -250,7 +249,7 @@ export class Log {
    * before a roll. Never rejects; undefined if there is nothing to wait for.
    */
   prepareAppend(expected: ExpectedAppend): Promise<void> | undefined {
-    return prepareAppend(this.#state, expected)
+    return this.#asyncAppends?.prepare(expected)
   }
 
   /**
@@ -312,11 +311,8 @@ export class Log {
     const { logEndOffset } = this
     const leaderEpoch = this.#epochOf(options)
     const plan = planPrepared(prepared, { origin, requireVerified, leaderEpoch, logEndOffset })
-    return appendAsLeaderAsync(this.#state, plan, {
-      leaderEpoch,
-      planAgain: undefined,
-      beforeAppend,
-    })
+    if (this.#asyncAppends === undefined) return append(this.#state, plan)
+    return this.#asyncAppends.append(plan, { leaderEpoch, planAgain: undefined, beforeAppend })
   }
 
   /**
@@ -434,7 +430,7 @@ export class Log {
 
   /** Resolves when what waits for other threads now has ended, and never rejects; undefined if nothing does. */
   get pending(): Promise<void> | undefined {
-    return this.#state.waitingAppends.drained ?? this.#state.flusher?.done
+    return this.#asyncAppends?.drained ?? this.#state.flusher?.done
   }
 
   /** Resolves when the thread that writes for {@link appendAsLeaderAsync} has room again; undefined if it has. All logs of a root share it. */
@@ -592,7 +588,7 @@ export class Log {
 
   /** {@link deleteOldSegments}; with `LogOptions.backgroundSync` other threads wait for the disk. */
   *deleteOldSegmentsInSteps(most: number): Steps<number> {
-    yield* prepareDeletion(this.#state, this)
+    yield* prepareDeletion(this.#state, this, this.#asyncAppends)
     return deleteOldSegments(this.#state, this, most, this.#state.flusher === undefined)
   }
 

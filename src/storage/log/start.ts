@@ -1,5 +1,5 @@
 import { OffsetOutOfRangeError } from '../../errors.ts'
-import { prepareRoll } from './append.ts'
+import type { AsyncAppends } from './append-async.ts'
 import { roll } from './roll.ts'
 import type { LogState } from './state.ts'
 import {
@@ -63,9 +63,13 @@ export function deleteBelowStart(state: LogState, most: number): number {
 }
 
 /** Lets other threads wait for the disk where {@link deleteOldSegments} would: for its own roll, and for an earlier one. */
-export function* prepareDeletion(state: LogState, log: RetainedLog): Steps<void> {
+export function* prepareDeletion(
+  state: LogState,
+  log: RetainedLog,
+  appends: AsyncAppends | undefined,
+): Steps<void> {
   const { flusher, local } = state
-  if (flusher === undefined) return
+  if (flusher === undefined || appends === undefined) return
   const { delete: deletes, retentionMs } = state.config
   if (state.isOpen && deletes && retentionMs >= 0n && log.sizeInBytes > 0)
     yield* learnTimestamps(log.segments, state.context.now() - retentionMs)
@@ -81,12 +85,7 @@ export function* prepareDeletion(state: LogState, log: RetainedLog): Steps<void>
   state.ensureInPlace()
   if (count === local.segments.count && local.activeSegment.size > 0) {
     state.ensureWritable()
-    // In the line of the appends, each of which would spoil the prepared snapshot.
-    const rolling = state.waitingAppends.enqueue(async () => {
-      await prepareRoll(state, flusher)
-      if (deletableCount() === local.segments.count) roll(state, 0n)
-    })
-    yield* awaitInSteps(rolling)
+    yield* awaitInSteps(appends.rollIf(() => deletableCount() === local.segments.count))
   }
   yield flusher.done
 }

@@ -1,6 +1,5 @@
 import { InvalidArgumentError, LogClosedError, StorageIoError } from '../../errors.ts'
 import { LogFlusher } from '../flush/log-flusher.ts'
-import { SerialQueue } from '../../concurrency/serial-queue.ts'
 import type { OffsetMetadata } from '../segments/fetch.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import { LocalLog } from '../segments/local-log.ts'
@@ -30,8 +29,6 @@ export class LogState {
   readonly leaderEpochs: LeaderEpochs
   /** Undefined if every call waits for the disk itself. */
   readonly flusher: LogFlusher | undefined
-  /** Appends of clients that wait for the disk, or behind one that does. */
-  readonly waitingAppends = new SerialQueue()
   /** Up to where `flush.messages` has asked for a flush in another thread. */
   flushDueAt: bigint | undefined
   /** See `LogOptions`. */

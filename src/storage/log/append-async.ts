@@ -1,0 +1,217 @@
+import { SerialQueue } from '../../concurrency/serial-queue.ts'
+import type { AppendInfo } from '../append/info.ts'
+import type { AppendPlan } from '../append/plan.ts'
+import { movePlan } from '../append/prepared.ts'
+import type { LogFlusher } from '../flush/log-flusher.ts'
+import { checkProducers } from '../producers/check.ts'
+import { append, changesEpochs, takeBack } from './append.ts'
+import { roll, shouldRoll } from './roll.ts'
+import type { LogState } from './state.ts'
+
+/** Returns an append's plan for the current log end offset. */
+type Planner = () => AppendPlan | undefined
+
+/** What a client's append needs if it has to wait. */
+interface AsyncAppendOptions {
+  readonly leaderEpoch: number
+  /** It is set if the plan is too large to keep in memory while the append waits. */
+  readonly planAgain: Planner | undefined
+  /** It is called after each wait. If it throws, the append fails with that error and appends nothing. */
+  readonly beforeAppend: (() => void) | undefined
+}
+
+/** An append that will follow. */
+export interface ExpectedAppend {
+  /** The largest size that it can have. */
+  readonly bytes: number
+  /** It is undefined if the batches carry their own epochs. */
+  readonly leaderEpoch?: number
+  /** The timestamp of its last record. The default is the current time. */
+  readonly timestamp?: bigint
+  /** It is called once the earlier appends have ended. */
+  readonly isWanted: () => boolean
+}
+
+/** The promise is wrapped so that the queue does not wait for the flush, which later appends can then share. */
+interface Appended {
+  readonly info: AppendInfo | Promise<AppendInfo>
+}
+
+/**
+ * Runs a broker's appends to one log without blocking the event loop. Other threads do whatever waits for the disk, and then
+ * the synchronous {@link append} changes the log.
+ *
+ * - Appends enter the log in the order of their calls. While one is queued, every later one queues behind it.
+ * - Bytes that the writer thread writes ahead count only once {@link append} accepts them. Otherwise {@link takeBack} truncates
+ *   them. A crash can leave them in the log, so they must pass the producer checks first.
+ * - The old segment's `.log` is durable before a roll, and a leader epoch is durable before its first record.
+ * - If `flush.messages` requires a flush, the append's result waits for it, but the next append does not.
+ */
+export class AsyncAppends {
+  readonly #state: LogState
+  readonly #flusher: LogFlusher
+  readonly #nextTurn: () => Promise<void>
+  readonly #waitingAppends = new SerialQueue()
+
+  /** @param nextTurn yields to the other work of the event loop */
+  constructor(state: LogState, flusher: LogFlusher, nextTurn: () => Promise<void>) {
+    this.#state = state
+    this.#flusher = flusher
+    this.#nextTurn = nextTurn
+  }
+
+  /** Resolves when everything that is queued now has ended. It is undefined if the queue is empty. */
+  get drained(): Promise<void> | undefined {
+    return this.#waitingAppends.drained
+  }
+
+  /** Appends a client's v2 batch, and returns a promise only if it has to wait. */
+  append(plan: AppendPlan, options: AsyncAppendOptions): AppendInfo | Promise<AppendInfo> {
+    const state = this.#state
+    const writesAhead =
+      options.planAgain === undefined &&
+      state.local.activeSegment.file.writer?.takes(plan.bytes.length) === true
+    const hasToWait =
+      writesAhead ||
+      this.drained !== undefined ||
+      changesEpochs(state, plan.batches) ||
+      needsRoll(state, plan)
+    if (!hasToWait) return this.#appendAndFlush(plan)
+    return this.#enqueue(options.planAgain ?? plannerOf(state, plan), writesAhead, options)
+  }
+
+  /** See `Log.prepareAppend`. */
+  prepare(expected: ExpectedAppend): Promise<void> | undefined {
+    const { bytes, leaderEpoch = -1, timestamp, isWanted } = expected
+    const state = this.#state
+    if (!state.isOpen) return undefined
+    // A flushed segment takes no more records once the flusher has prepared its roll, but this append may still fit.
+    const isFlushed = (): boolean => state.local.recoveryPoint >= state.logEndOffset
+    const mayRoll = (): boolean =>
+      (!isFlushed() ||
+        state.producerState.needsPreparation ||
+        this.#flusher.checkpoint?.isTooHigh() === true) &&
+      shouldRoll(state.local, {
+        appendBytes: bytes,
+        maxTimestamp: timestamp ?? state.context.now(),
+        lastOffset: state.logEndOffset,
+      })
+    if (this.drained === undefined && !this.#isNewEpoch(leaderEpoch) && !mayRoll()) return undefined
+    const prepared = this.#waitingAppends.enqueue(async () => {
+      if (!isWanted()) return
+      state.ensureWritable()
+      if (this.#isNewEpoch(leaderEpoch)) await this.#flusher.beginEpoch(leaderEpoch)
+      if (mayRoll()) await (isFlushed() ? this.#prepareFlushedRoll() : this.#prepareRoll())
+    })
+    // The append will meet the same failure and report it.
+    return prepared.catch(() => undefined)
+  }
+
+  /** Prepares a roll, and rolls if that is still wanted. Appends wait meanwhile, because each would outdate the prepared snapshot. */
+  rollIf(isWanted: () => boolean): Promise<void> {
+    return this.#waitingAppends.enqueue(async () => {
+      await this.#prepareRoll()
+      if (isWanted()) roll(this.#state, 0n)
+    })
+  }
+
+  async #enqueue(
+    planner: Planner,
+    writesAhead: boolean,
+    { leaderEpoch, beforeAppend }: AsyncAppendOptions,
+  ): Promise<AppendInfo> {
+    const checkAndPlan: Planner = () => {
+      this.#state.ensureWritable()
+      beforeAppend?.()
+      return planner()
+    }
+    const { info } = await this.#waitingAppends.enqueue(async () => {
+      beforeAppend?.()
+      if (this.#isNewEpoch(leaderEpoch)) await this.#flusher.beginEpoch(leaderEpoch)
+      for (let mayRoll = false; ; mayRoll = true) {
+        const appended = this.#tryAppend(checkAndPlan, { writesAhead, mayRoll })
+        if (appended !== undefined) return appended
+        await this.#prepareRoll()
+      }
+    })
+    return info
+  }
+
+  /** Returns undefined if a roll must be prepared first. The plan is local to this call, so that it is freed during that wait. */
+  #tryAppend(
+    planner: Planner,
+    { writesAhead, mayRoll }: { readonly writesAhead: boolean; readonly mayRoll: boolean },
+  ): Appended | Promise<Appended> | undefined {
+    const state = this.#state
+    const plan = planner()
+    // An append that no segment can hold is rejected without a roll.
+    if (plan === undefined || plan.bytes.length > state.config.segmentBytes) {
+      return { info: this.#appendAndFlush(plan) }
+    }
+    if (needsRoll(state, plan)) return mayRoll ? { info: this.#appendAndFlush(plan) } : undefined
+    const written = writesAhead ? this.#writeAhead(plan) : undefined
+    if (written === undefined) return { info: this.#appendAndFlush(plan) }
+    return written.then(() => {
+      try {
+        return { info: this.#appendAndFlush(planner()) }
+      } finally {
+        takeBack(state)
+      }
+    })
+  }
+
+  /**
+   * Lets the writer thread write the bytes that {@link append} would write now. It throws if the producer state rejects them.
+   * @returns undefined if the append would write nothing, or a leader epoch first
+   */
+  #writeAhead(plan: AppendPlan): Promise<void> | undefined {
+    const state = this.#state
+    if (changesEpochs(state, plan.batches)) return undefined
+    if ('duplicate' in checkProducers(state.producerState, plan.batches, plan)) return undefined
+    this.#flusher.settleTopicId()
+    const { file, size } = state.local.activeSegment
+    return file.writeAhead?.(plan.bytes, size)
+  }
+
+  /** A duplicate also waits for a flush that is due, because its original may not be durable yet. */
+  #appendAndFlush(plan: AppendPlan | undefined): AppendInfo | Promise<AppendInfo> {
+    const info = append(this.#state, plan, true)
+    return this.#state.isFlushDue ? this.#afterFlush(info) : info
+  }
+
+  async #afterFlush(info: AppendInfo): Promise<AppendInfo> {
+    // Thousands of appends can share one flush, and must not all continue in the same turn.
+    await this.#flusher.flush().finally(this.#nextTurn)
+    return info
+  }
+
+  #isNewEpoch(leaderEpoch: number): boolean {
+    return leaderEpoch > (this.#state.leaderEpochs.latestEpoch ?? -1)
+  }
+
+  /** Does the slow parts of a roll in advance. Only the work at the head of the queue may call it. */
+  async #prepareRoll(): Promise<void> {
+    await this.#prepareFlushedRoll()
+    await this.#flusher.prepareRoll()
+  }
+
+  /** Prepares the checkpoint and the producer snapshot, which even the roll of a flushed segment needs. */
+  async #prepareFlushedRoll(): Promise<void> {
+    const { producerState } = this.#state
+    const { checkpoint } = this.#flusher
+    if (checkpoint?.isTooHigh() === true) await checkpoint.lowerAside()
+    if (producerState.needsPreparation) await this.#nextTurn()
+    const steps = producerState.prepareSnapshot()
+    while (steps.next().done !== true) await this.#nextTurn()
+  }
+}
+
+function needsRoll({ local }: LogState, { bytes, maxTimestamp, lastOffset }: AppendPlan): boolean {
+  return shouldRoll(local, { appendBytes: bytes.length, maxTimestamp, lastOffset })
+}
+
+/** Moves a plan to the log end offset on demand. It is a separate function so that no other closure retains the plan. */
+function plannerOf(state: LogState, plan: AppendPlan): Planner {
+  return () =>
+    plan.firstOffset === state.logEndOffset ? plan : (plan = movePlan(plan, state.logEndOffset))
+}
