@@ -2,6 +2,7 @@ import { isIP } from 'node:net'
 import { performance } from '../platform/timers.ts'
 import { type Api, APIS } from '../protocol/api-keys.ts'
 import { requestHeaderVersion } from '../protocol/frame.ts'
+import { writeDefaultPrincipalData } from '../protocol/messages/default-principal-data.ts'
 import type { EnvelopeRequest } from '../protocol/messages/envelope-request.ts'
 import { writeRequestHeader } from '../protocol/messages/request-header.ts'
 import { ProtocolWriter } from '../protocol/writer.ts'
@@ -49,6 +50,7 @@ const MAX_WAITING_BYTES = 4 * MAX_FORWARDED_BYTES
  */
 const QUEUED_PER_LANE = 4
 const PRINCIPAL_TYPE = 'User'
+const PRINCIPAL_VERSION = 0
 
 /**
  * Handlers that forward requests to the active controller and return its responses.
@@ -193,15 +195,12 @@ function frameOf(
   return Buffer.concat([writer.view(), body])
 }
 
-/** Kafka: common/message/DefaultPrincipalData.json, version 0, with the version before it */
+/** Encodes a user as Kafka's DefaultKafkaPrincipalBuilder does: an int16 version, and then the message. */
 function principalOf(name: string): Buffer {
-  const writer = new ProtocolWriter().int16(0)
-  for (const text of [PRINCIPAL_TYPE, name]) {
-    const bytes = Buffer.from(text)
-    writer.unsignedVarint(bytes.length + 1).bytes(bytes)
-  }
-  // The principal was not authenticated with a delegation token, and there are no tagged fields.
-  return writer.int8(0).int8(0).view()
+  const writer = new ProtocolWriter().int16(PRINCIPAL_VERSION)
+  const principal = { type: PRINCIPAL_TYPE, name, tokenAuthenticated: false }
+  writeDefaultPrincipalData(writer, principal, PRINCIPAL_VERSION)
+  return writer.view()
 }
 
 /** An IP address as 4 or 16 bytes. */

@@ -5,6 +5,7 @@ import { RESOURCE_TYPES } from '../internal-topics/metadata/state.ts'
 import { APIS } from '../protocol/api-keys.ts'
 import { FRAME_SIZE_BYTES, readRequestStart } from '../protocol/frame.ts'
 import { ALTER_CONFIGS_REQUEST } from '../protocol/messages/alter-configs-request.ts'
+import { readDefaultPrincipalData } from '../protocol/messages/default-principal-data.ts'
 import { ENVELOPE_REQUEST } from '../protocol/messages/envelope-request.ts'
 import { ENVELOPE_RESPONSE } from '../protocol/messages/envelope-response.ts'
 import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../protocol/messages/incremental-alter-configs-request.ts'
@@ -60,12 +61,10 @@ function configuredNodeOf(requestData: Buffer): number {
   return broker === undefined ? CONTROLLER_ID : Number(broker.resourceName)
 }
 
-/** Kafka: common/message/DefaultPrincipalData.json, after an int16 version: the type and the name as compact strings */
+/** @param principal an int16 version, and then the message */
 function userOf(principal: Buffer): string {
   const reader = new ProtocolReader(principal)
-  reader.int16()
-  reader.bytes(reader.unsignedVarint() - 1)
-  return reader.bytes(reader.unsignedVarint() - 1).toString()
+  return readDefaultPrincipalData(reader, reader.int16()).name
 }
 
 /** @param bytes 4 of an IPv4 address or 16 of an IPv6 address */
