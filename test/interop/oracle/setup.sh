@@ -3,7 +3,7 @@
 # Existing files are kept, so a second call takes a moment and needs no network.
 #
 #   setup.sh [DIR]     DIR: where it all goes; default $KAFKATS_ORACLE_DIR, else ~/.cache/kafkats-oracle
-#   KAFKA_VERSION      another release than 4.1.0; ports/RELEASE holds the programs that differ for it
+#   KAFKA_VERSION      another release than 4.1.0; ports/RELEASE holds its ReleaseAdapter.java
 #   KAFKATS_ORACLE=jars   prints the class path of the jars alone, without the programs, for a release without ports
 #   KAFKATS_ORACLE=applications   Kafka Streams and Connect instead, and the programs of that folder; the release is in its pom.xml
 #   KAFKATS_ORACLE=flink          the same for Flink
@@ -50,7 +50,7 @@ fi
 # slf4j-simple first: releases before 4.0 bring another binding, which logs nothing without a file of its own.
 if [ "${KAFKATS_ORACLE:-}" = jars ]; then echo "$(ls "$libs"/slf4j-simple-*.jar):$libs/*"; exit; fi
 
-# A release whose classes have moved or changed has its own copy of a program in ports/RELEASE.
+# A release whose classes have moved or changed has its own adapter in ports/RELEASE.
 programs=()
 for program in "$here"/*.java; do
   port=$here/ports/$version/$(basename "$program")
