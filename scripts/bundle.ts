@@ -5,6 +5,13 @@
  *
  * Native modules are not bundled: the sources load them on first use, and they are installed as dependencies. Other packages that
  * few commands need have files of their own here, loaded on first use, too.
+ *
+ * A module's text is changed only for a measured gain. Each gain below is how many more instructions `dump-index` of a small
+ * index takes without that change. With all of them it takes 751 million on Node 20.20, and two equal builds differ by 1 million:
+ *
+ *   valgrind --tool=cachegrind --cache-sim=no node --predictable --no-opt --hash-seed=1 --random-seed=1 --no-memory-reducer \
+ *     --min-semi-space-size=64 --max-semi-space-size=64 bin/run.js dump-index \
+ *     fixtures/broker-4.1.0/orders-none-0/00000000000000000000.index
  */
 import { Plugin } from '@oclif/core'
 import { build, type Metafile, type Plugin as BuildPlugin } from 'esbuild'
@@ -20,13 +27,13 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const SRC = join(ROOT, 'src')
 const COMMANDS = join(SRC, 'commands')
 const FOLDER = 'dist/bundle'
-const DOOR = join(SRC, 'storage/index.ts')
+const STORAGE_INDEX = join(SRC, 'storage/index.ts')
 const NOTICES = 'THIRD-PARTY-NOTICES.txt'
 
 /** Only oclif's loader of TypeScript plugins asks for them; they are not installed with kafkats. */
 const EXTERNAL = ['typescript', 'ts-node']
 
-/** Packages that oclif seldom uses get files of their own, loaded on first use: unused code costs time to parse. */
+/** Packages that oclif seldom uses get files of their own, so that they are not parsed. That saves 30 million instructions. */
 const SELDOM = ['cli-spinners', 'ejs', 'lilconfig', 'minimatch', 'semver', 'tinyglobby']
 
 /** Bundled CommonJS modules ask for these three. The names must not meet those of a bundled module. */
@@ -76,7 +83,7 @@ export async function bundle(folder = ROOT): Promise<Metafile> {
     // Names and lines stay readable: minified, it starts no faster. The maps are for DEBUG=* in a clone, see bin/run.js.
     sourcemap: true,
     sourcesContent: false,
-    plugins: [ownSources, loadOnFirstUse],
+    plugins: [directStorageImports, loadOnFirstUse],
   })
   const all = {
     inputs: { ...seldom.metafile.inputs, ...metafile.inputs },
@@ -113,30 +120,35 @@ function commandEntries(): Record<string, string> {
   )
 }
 
-/** What changes in a module of ours on its way into the bundle. */
-const ownSources: BuildPlugin = {
-  name: 'own-sources',
+/**
+ * Replaces imports of `storage/index.ts` with imports of the modules that it exports from. Otherwise esbuild makes every command
+ * and worker thread load the whole engine. That saves 21 million instructions.
+ */
+const directStorageImports: BuildPlugin = {
+  name: 'direct-storage-imports',
   setup(run) {
-    const door = doorNames()
+    const modules = storageExports()
     run.onLoad({ filter: /\.ts$/ }, ({ path }) => {
       if (!path.startsWith(SRC + sep)) return undefined
-      const text = pastTheDoor(readFileSync(path, 'utf8'), dirname(path), door)
+      const text = withDirectImports(readFileSync(path, 'utf8'), dirname(path), modules)
       return { contents: text, loader: 'ts' }
     })
   },
 }
 
-/** What the engine's door exports, and the module that each name comes from. */
-function doorNames(): ReadonlyMap<string, string> {
+/** Maps each value that `storage/index.ts` exports to its module. */
+function storageExports(): ReadonlyMap<string, string> {
   const names = new Map<string, string>()
-  const text = readFileSync(DOOR, 'utf8').replace(/\/\*[^]*?\*\//g, '')
+  const text = readFileSync(STORAGE_INDEX, 'utf8').replace(/\/\*[^]*?\*\//g, '')
   const rest = text.replace(/export (type )?\{([^}]*)\} from '([^']+)'/g, (_, type, list, from) => {
     if (type === undefined) {
-      for (const name of namesIn(String(list))) names.set(name, join(dirname(DOOR), String(from)))
+      for (const name of namesIn(String(list)))
+        names.set(name, join(dirname(STORAGE_INDEX), String(from)))
     }
     return ''
   })
-  if (rest.trim() !== '') throw new Error(`${DOOR} holds more than "export { … } from": ${rest}`)
+  if (rest.trim() !== '')
+    throw new Error(`${STORAGE_INDEX} holds more than "export { … } from": ${rest}`)
   return names
 }
 
@@ -146,19 +158,20 @@ function namesIn(list: string): string[] {
   return names.filter((name) => name !== '' && !name.startsWith('type '))
 }
 
-const DOOR_IMPORT = /import \{([^}]*)\} from '([^']*storage\/index\.ts)'/g
+const STORAGE_INDEX_IMPORT = /import \{([^}]*)\} from '([^']*storage\/index\.ts)'/g
 
-/**
- * With an import through the engine's door, esbuild puts all of the engine into what every command and worker thread
- * loads. So the names are imported from the modules that they come from.
- */
-function pastTheDoor(text: string, folder: string, door: ReadonlyMap<string, string>): string {
-  return text.replace(DOOR_IMPORT, (line, list: string, from: string) => {
-    if (join(folder, from) !== DOOR) return line
+function withDirectImports(
+  text: string,
+  folder: string,
+  modules: ReadonlyMap<string, string>,
+): string {
+  return text.replace(STORAGE_INDEX_IMPORT, (line, list: string, from: string) => {
+    if (join(folder, from) !== STORAGE_INDEX) return line
     const imports = namesIn(list).map((name) => {
       const [original = name] = name.split(' as ')
-      const module = door.get(original)
-      if (module === undefined) throw new Error(`${folder}: the door does not export ${original}`)
+      const module = modules.get(original)
+      if (module === undefined)
+        throw new Error(`${folder}: storage/index.ts does not export ${original}`)
       return `import { ${name} } from '${module.split(sep).join('/')}'`
     })
     // As many lines as before, for the source map.
@@ -166,15 +179,15 @@ function pastTheDoor(text: string, folder: string, door: ReadonlyMap<string, str
   })
 }
 
-/** What loading costs most in oclif and decides nothing here: each must be found once, or oclif has changed. */
+/** Removes work of oclif that has no effect here. The build fails unless each text occurs exactly once. */
 const REPLACED: Readonly<Record<string, readonly (readonly [from: string, to: string])[]>> = {
-  // It compares with the engines of oclif's package.json, which is not beside a bundle.
+  // The check loads semver, and then fails to find oclif's package.json. Skipping it saves 31 million instructions.
   'index.js': [['\ncheckNodeVersion();\n', '\n']],
-  // Collation loads ICU's tables. Ids are lower-case ASCII.
+  // Collation loads ICU's tables, but ids are lower-case ASCII. Comparing them directly saves 73 million instructions.
   'config/plugin.js': [
     ['.sort((a, b) => a.id.localeCompare(b.id))', '.sort((a, b) => (a.id < b.id ? -1 : 1))'],
   ],
-  // Loads node:child_process, to tell Windows' Linux from others in a field that nothing here reads.
+  // Detecting WSL loads node:child_process, for a field that nothing here reads. Skipping it saves 21 million instructions.
   'util/os.js': [
     [
       "return (await import('wsl-utils')).isWsl ? 'wsl' : (0, node_os_1.platform)();",
@@ -184,8 +197,8 @@ const REPLACED: Readonly<Record<string, readonly (readonly [from: string, to: st
 }
 
 /**
- * oclif's modules are CommonJS made by TypeScript, which loads each import at once: half of the time of a start. The
- * names that TypeScript gives to imports are unique (`errors_1`), so each becomes a call that loads on first use.
+ * oclif's modules are CommonJS made by TypeScript, which loads each import at once. The names that TypeScript gives to imports
+ * are unique (`errors_1`), so each becomes a call that loads on first use. That saves 78 million instructions.
  */
 const loadOnFirstUse: BuildPlugin = {
   name: 'load-on-first-use',
