@@ -17,7 +17,7 @@ import { succeeds } from '../../support/succeeds.ts'
 
 /** Calls `disturb` when a command begins to copy its second partition. */
 function duringCopy(disturb: () => void): () => void {
-  const { makeDirectory } = { ...diskFileSystem }
+  const makeDirectory = diskFileSystem.makeDirectory.bind(diskFileSystem)
   let count = 0
   const spy = vi.spyOn(diskFileSystem, 'makeDirectory').mockImplementation((dir) => {
     makeDirectory(dir)

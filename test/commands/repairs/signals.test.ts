@@ -40,7 +40,7 @@ it.each(['SIGINT', 'SIGTERM'] as const)(
 it('a repair finishes the partition that it has begun, and leaves the others', async () => {
   const root = copyFixture('broker-4.1.0')
   const before = folderState(join(root, 'keyed-1'))
-  const { rename } = { ...diskFileSystem }
+  const rename = diskFileSystem.rename.bind(diskFileSystem)
   const spy = vi.spyOn(diskFileSystem, 'rename').mockImplementationOnce((from, to) => {
     process.emit('SIGTERM', 'SIGTERM')
     rename(from, to)

@@ -73,6 +73,8 @@ describe.each([false, true])('in a log that Kafka has truncated (with gaps: %s)'
   it('verify warns, and transactions advises reindex instead of an abort', async () => {
     const dir = await reopenedByKafka({ hasGaps })
     expect(warningsOf(dir)).toContain('S3-transaction-state')
+    const codes = verified([dir]).findings.map(({ code }) => code)
+    if (!hasGaps) expect(codes).toContain('S3-not-replayed')
     const advice = await succeeds(Transactions, dir)
     expect(advice).not.toContain('--abort')
     await succeeds(Reindex, ...shellWords(/kafkats reindex (.*)/.exec(advice)?.[1] ?? ''))

@@ -1,6 +1,6 @@
 import { cpSync, readdirSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { afterAll, beforeAll, test } from 'vitest'
+import { afterAll, beforeAll, expect, test } from 'vitest'
 import Adopt from '../../../src/commands/adopt.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
@@ -41,7 +41,7 @@ afterAll(async () => {
 test.each(SEEDS)(
   'Kafka serves the model of sequence %i',
   async (seed) => {
-    const { model, dir, hasEmptiedSegment } = sequences[seed - SEED]
+    const { model, dir, hasEmptiedSegment } = sequences[seed - SEED] ?? expect.unreachable()
     const consume = async (isolation: string) => {
       const topic = basename(dir, '-0')
       const client = { 'fetch.max.wait.ms': '10' }

@@ -1,7 +1,6 @@
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import Reindex from '../../../src/commands/reindex.ts'
 import Truncate from '../../../src/commands/truncate.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
