@@ -129,7 +129,7 @@ describe('erase', () => {
     const after = await stateOf(dir)
     expect(after.slice(0, 3)).toEqual(state.slice(0, 3))
     // A transaction begins with the first batch that is left of it, and is not listed without one.
-    const outcomes = (json: string): string[] =>
+    const outcomes = (json = ''): string[] =>
       (JSON.parse(json) as { completed: { lastOffset: number; outcome: string }[] }).completed
         .filter(({ lastOffset }) => lastOffset > 250)
         .map(({ lastOffset, outcome }) => `${outcome} at ${lastOffset}`)

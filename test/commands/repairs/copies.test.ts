@@ -88,7 +88,7 @@ it('adopt names the groups whose offsets will expire', async () => {
   for (const [group, now] of [
     ['ancient', '2001-01-01'],
     ['active', '2999-01-01'],
-  ]) {
+  ] as const) {
     await succeeds(
       Groups,
       root,

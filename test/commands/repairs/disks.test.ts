@@ -73,7 +73,7 @@ describe('retain on a full disk', () => {
           root: folderBytes(dirname(dir)),
         }
       })
-      expect(full.result.segmentsRemoved).toBeGreaterThan(20)
+      expect(full?.result.segmentsRemoved).toBeGreaterThan(20)
       expect(full).toEqual(roomy)
     },
   )

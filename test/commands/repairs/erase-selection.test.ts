@@ -26,7 +26,7 @@ it.each([
   const count = async (...flags: string[]) =>
     Number(await succeeds(Read, ...paths, '--count', ...flags))
   const [all, selected] = [await count(), await count(...KEYS)]
-  expect(selected).toBeGreaterThan(await count(KEYS[0]))
+  expect(selected).toBeGreaterThan(await count('--key=user-7'))
   const run = await runCommand(Erase, [...paths, ...KEYS, '--json'], {
     terminal: true,
     stdin: 'y\n',

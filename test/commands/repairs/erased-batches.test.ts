@@ -65,7 +65,9 @@ it.each([
     const text = await succeeds(Erase, dir, '--offset', offsets)
     expect(layoutOf(dir)).toEqual(layout)
     expect(text.includes('a consumer that uses kafka-go')).toBe(layout.empty.length > 0)
-    const [first, last] = offsets.split('-').map((offset) => BigInt(START + Number(offset) * 1000))
+    const [first = 0n, last = 0n] = offsets
+      .split('-')
+      .map((offset) => BigInt(START + Number(offset) * 1000))
     const log = Log.open(dir, { readOnly: true })
     expect(log.offsetForTimestamp(first)?.offset).toBe(next && BigInt(next))
     log.close()

@@ -102,6 +102,6 @@ it('the abort that transactions advises runs as printed', async () => {
   await succeeds(Truncate, dir, '--to-offset=1000', NOW)
   expect(await stableOffsetOf(dir)).toBe(992)
   const aborts = [...(await succeeds(Transactions, dir)).matchAll(/kafkats append (.*)/g)]
-  for (const [, line] of aborts) await succeeds(Append, ...shellWords(line))
+  for (const [, line = ''] of aborts) await succeeds(Append, ...shellWords(line))
   expect([await stableOffsetOf(dir), warningsOf(dir)]).toEqual([1000 + aborts.length, []])
 })

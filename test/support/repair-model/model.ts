@@ -5,10 +5,10 @@ export interface Entry {
   readonly epoch: number
   /** The first offset of its batch. */
   readonly batch: number
-  readonly key?: string
-  readonly value?: string | null
+  readonly key?: string | undefined
+  readonly value?: string | null | undefined
   /** The producer, if the entry belongs to a transaction. */
-  readonly transactionOf?: number
+  readonly transactionOf?: number | undefined
   readonly marker?: 'commit' | 'abort'
   removedBy?: 'erase' | 'compact'
   /** It was erased while its transaction was open, which therefore still begins where it did. */

@@ -87,7 +87,9 @@ export class Sequence {
     expect(findings.filter(({ severity }) => severity !== 'info')).toEqual([])
     const read = await runCommand(Read, [dir, '--format=ndjson', '--isolation=read_committed'])
     const rows = read.stdout.split('\n').flatMap((line) => (line ? (JSON.parse(line) as Row) : []))
-    const [least, most] = model.stableOffsets.map((offset) => model.committedBelow(offset))
+    const [least = [], most = []] = model.stableOffsets.map((offset) =>
+      model.committedBelow(offset),
+    )
     expect(rows.map(rowOf)).toEqual(most.slice(0, Math.max(rows.length, least.length)).map(rowOf))
   }
 
@@ -241,7 +243,7 @@ export class Sequence {
     return [`--now=${this.#now}`, ...configs.map((config) => `--config=${config}`)]
   }
 
-  async #run(command: Parameters<typeof runCommand>[0], argv: string[], stdin?: string) {
+  async #run(command: Parameters<typeof runCommand>[0], argv: string[], stdin = '') {
     const words = argv.filter((word) => !word.includes('.bytes='))
     this.#history.push(`${command.name} at ${this.model.end}: ${words.join(' ')}`)
     const run = await runCommand(command, [...argv, '--json'], { stdin })
@@ -269,6 +271,6 @@ export class Sequence {
   }
 
   #pick<T>(choices: readonly T[]): T {
-    return choices[this.#below(choices.length)]
+    return choices[this.#below(choices.length)] as T
   }
 }
