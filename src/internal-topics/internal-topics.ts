@@ -37,3 +37,6 @@ export function byTopicAndNumber(
 ): number {
   return byTopic(a.topic, b.topic) || a.partition - b.partition
 }
+
+/** The only partition of the topic in which a registry keeps its schemas. */
+export const SCHEMAS_PARTITION = '_schemas-0'

@@ -117,8 +117,14 @@ export class ArchiveStore implements Store {
   }
 }
 
-/** The key for the name of an entry; undefined for a name that leads out of the archive. Tools on Windows write backslashes. */
+/**
+ * The key for the name of an entry; undefined for a name that is too long. Tools on Windows write backslashes. An archive of
+ * `../data` has `..` in its names, which is dropped as by unzip.
+ */
 export function keyOfEntry(path: string): string | undefined {
-  const parts = path.split(/[/\\]/).filter((part) => part !== '' && part !== '.')
-  return parts.includes('..') || path.length > MAX_PATH_LENGTH ? undefined : parts.join('/')
+  if (path.length > MAX_PATH_LENGTH) return undefined
+  return path
+    .split(/[/\\]/)
+    .filter((part) => !['', '.', '..'].includes(part))
+    .join('/')
 }

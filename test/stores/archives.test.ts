@@ -152,7 +152,7 @@ it('names the log directories of an archive that has several', async () => {
   })
 })
 
-it('follows no link, takes no name that leads out, and leaves no file behind', async () => {
+it('follows no link, drops .. from names, and leaves no file behind', async () => {
   const top = temporaryFolder()
   cpSync(set.path('broker-1/not-tiered-0'), join(top, 'not-tiered-0'), { recursive: true })
   symlinkSync(set.path('broker-1/orders-0'), join(top, 'orders-0'))
@@ -174,7 +174,7 @@ it('follows no link, takes no name that leads out, and leaves no file behind', a
     stdout: '30\n',
     stderr: expect.stringContaining('orders-0 is left out') as string,
   })
-  expect((await runCommand(Read, [escaping])).exitStatus).toBe(1)
+  expect((await runCommand(Read, [escaping, '--count'])).stdout).toBe('30\n')
   expect(readdirSync(temporary)).toEqual([])
 })
 

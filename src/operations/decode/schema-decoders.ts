@@ -1,6 +1,7 @@
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { InvalidArgumentError, InvalidInputError } from '../../errors.ts'
+import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
 import { messageOf } from '../../platform/system-errors.ts'
 import { diskFileSystem } from '../../storage/index.ts'
 import { avroDecoder } from './avro.ts'
@@ -8,7 +9,7 @@ import { type FramedBytes, isGuid, unframe } from './framing.ts'
 import { protobufDecoder } from './protobuf.ts'
 import { readIndexes } from './protobuf-indexes.ts'
 import { type Schema, schemasIn, type SchemaSource } from './schemas.ts'
-import { findSchemasPartition, SCHEMAS_PARTITION, schemasInTopic } from './schemas-topic.ts'
+import { findSchemasPartition, schemasInTopic } from './schemas-topic.ts'
 import type { Decoder, DecoderFactory } from './source.ts'
 
 export interface DecoderOptions {

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../errors.ts'
+import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
 import { diskFileSystem, LOG_SUFFIX } from '../../storage/index.ts'
 import { consume } from '../read/consume.ts'
 import { type RecordSource, sourcesOf } from '../read/record-source.ts'
@@ -12,9 +13,6 @@ import {
   withReferences,
 } from './registered-schemas.ts'
 import type { SchemaSource } from './schemas.ts'
-
-/** The only partition of the topic in which a registry keeps its schemas. */
-export const SCHEMAS_PARTITION = '_schemas-0'
 
 /** The value of a record whose key has the `keytype` SCHEMA. */
 interface StoredSchema extends RegisteredSchema {

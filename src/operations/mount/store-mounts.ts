@@ -1,5 +1,6 @@
 import { basename, dirname, join, parse, relative, resolve, sep } from 'node:path'
 import { type CorruptObjectError, InvalidArgumentError, type KafkatsError } from '../../errors.ts'
+import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
 import {
   type FileSystem,
   isDataRoot,
@@ -169,7 +170,8 @@ export class StoreMounts {
         key.split('/').some((part) => named.includes(part))
       )
         return true
-      return partition.startsWith('__')
+      // Kafka's own topics describe the named partitions, and so do the schemas of a registry.
+      return partition.startsWith('__') || partition === SCHEMAS_PARTITION
     }
   }
 
