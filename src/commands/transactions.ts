@@ -3,6 +3,7 @@ import { PartitionsCommand } from '../cli/base/partitions-command.ts'
 import { runWalk, startProgress } from '../cli/progress.ts'
 import { partitionsOf } from '../operations/locate/partition-log.ts'
 import type { PartitionPath } from '../operations/locate/resolve-path.ts'
+import type { CompletedTransaction } from '../operations/scan/open-transactions.ts'
 import { logBytesIn } from '../operations/summary/log-bytes.ts'
 import {
   transactionalIdsOf,
@@ -13,7 +14,6 @@ import {
   lastTransactions,
   transactionState,
   type TransactionState,
-  type CompletedTransaction,
   type LastTransactions,
   type OpenTransaction,
 } from '../operations/summary/transactions.ts'

@@ -2,7 +2,7 @@ import { ERROR_CODES, errorName } from '../../error-codes.ts'
 import { KafkatsError } from '../../errors.ts'
 import { byTopicAndNumber, OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { passErrors, type SummaryOptions } from '../../operations/library/operation.ts'
-import type { GroupOffset, GroupSummary } from '../../operations/summary/groups.ts'
+import { type GroupOffset, type GroupSummary, totalLag } from '../../operations/summary/groups.ts'
 import { type Cluster, type ClusterOptions, metadataRequest, withCluster } from '../cluster.ts'
 import { LIST_GROUPS, METADATA } from '../exchanges.ts'
 import { refusal } from '../refusal.ts'
@@ -139,14 +139,14 @@ function summaryOf(
   const offsets = [...positions, ...uncommitted]
     .map((position) => offsetOf(position, ends.get(nameOf(position))))
     .sort(byTopicAndNumber)
-  const lags = offsets.flatMap(({ lag }) => lag ?? [])
+
   return {
     ...{ groupId, type, state, protocolType, assignor },
     members: members.map(({ assigned, ...member }) => ({
       ...member,
       partitions: assigned.map(nameOf),
     })),
-    lag: lags.length === 0 ? null : lags.reduce((sum, lag) => sum + lag, 0n),
+    lag: totalLag(offsets),
     offsets,
   }
 }

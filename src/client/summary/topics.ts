@@ -4,7 +4,7 @@ import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { isTiered } from '../../internal-topics/placement/tiering.ts'
 import { passErrors } from '../../operations/library/operation.ts'
 import type { TopicsOptions } from '../../operations/library/topics.ts'
-import { firstTimestampOf } from '../../operations/summary/segment-stats.ts'
+import { RecordCount, TimeSpan } from '../../operations/summary/record-count.ts'
 import { differingSettings, type ListedTopic } from '../../operations/summary/topics.ts'
 import { MAX_TIMESTAMP } from '../../storage/index.ts'
 import { BatchFetcher } from '../batch-fetcher.ts'
@@ -156,18 +156,13 @@ async function countRecords(known: readonly Known[]): Promise<Count> {
   const countIn = async ({ partition, at }: Known): Promise<void> => {
     const range = { startOffset: localStartOf(at), endOffset: at(HIGH_WATERMARK).offset }
     const batches = new BatchFetcher(partition, range, 'read_uncommitted')
-    let isFirst = true
+    const count = new RecordCount(range.startOffset, span)
     for (let found = await batches.next(); found !== undefined; found = await batches.next()) {
       const { batch, error } = found
       if (error !== undefined) throw error
-      if (batch.isControl) continue
-      if (batch.count !== undefined && batch.baseOffset >= range.startOffset)
-        records += BigInt(batch.count)
-      else for (const { offset } of batch.records()) if (offset >= range.startOffset) records++
-      if (isFirst) span.add(firstTimestampOf(batch, range.startOffset))
-      isFirst = false
-      span.add(batch.maxTimestamp)
+      count.add(batch)
     }
+    records += BigInt(count.records)
   }
   await Promise.all(known.map(countIn))
   return { records, firstTimestamp: span.first, lastTimestamp: span.last }
@@ -184,17 +179,5 @@ function estimate(known: readonly Known[]): Count {
     ...(records > 0n && { recordsAreEstimated: true }),
     firstTimestamp: span.first,
     lastTimestamp: hasLast ? span.last : null,
-  }
-}
-
-class TimeSpan {
-  first: bigint | null = null
-  last: bigint | null = null
-
-  /** A negative time is none. */
-  add(timestamp: bigint): void {
-    if (timestamp < 0n) return
-    if (this.first === null || timestamp < this.first) this.first = timestamp
-    if (this.last === null || timestamp > this.last) this.last = timestamp
   }
 }

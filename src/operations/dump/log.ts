@@ -11,8 +11,8 @@ import {
 } from '../../storage/index.ts'
 import { type BatchPlace, HeaderCheck } from '../scan/header-check.ts'
 import { type DamagedBatch, LogWalk, type LostRange } from '../scan/log-walk.ts'
+import { isLastSegment } from '../scan/segment-walk.ts'
 import { unprovenBatches } from '../scan/unproven-batches.ts'
-import { isLastSegment } from '../scan/zero-tail.ts'
 
 export interface LogDumpOptions {
   /** Batches that lie within the first `maxBytes` bytes; all by default. */
@@ -90,7 +90,7 @@ export function* dumpLog(
     read: 'checked',
     trustSizes: showInvalid && !skipDamaged,
     bounds: () => boundsAfter(nextOffset),
-    isFollowed: !isLastSegment(fs, path),
+    isFollowed: () => !isLastSegment(fs, path),
   })
   try {
     for (let event = walk.next(); event !== undefined; event = walk.next()) {

@@ -165,6 +165,12 @@ export class RecordPass {
     return this.#viewed.isCommitted(batch)
   }
 
+  /** Where reading stops because a transaction is not decided; undefined if it reaches the end of the selection. */
+  get undecidedOffset(): bigint | undefined {
+    const stable = this.#transactions?.lastStableOffset
+    return stable !== undefined && stable < (this.#endOffset ?? stable) ? stable : undefined
+  }
+
   /** Sees what was appended. @param highWatermark of the log directory, if it has one */
   refresh(highWatermark?: bigint): void {
     this.#transactions?.refresh(highWatermark)

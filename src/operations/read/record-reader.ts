@@ -145,6 +145,12 @@ export class RecordReader {
     return this.nearest(this.#options.highWatermark ?? this.logEndOffset)
   }
 
+  /** The marker of a transaction may be in a later segment than the one that is read. */
+  get #partitionHighWatermark(): bigint {
+    if (this.#segment === undefined) return this.highWatermark
+    return new RecordReader(this.dir, { ...this.#options, segment: undefined }).highWatermark
+  }
+
   /** Offset of the first record with this time or a later one; undefined if there is none. */
   offsetForTimestamp(timestamp: bigint): bigint | undefined {
     const { logStartOffset } = this
@@ -171,24 +177,19 @@ export class RecordReader {
   /** The same without indexes, past damage. */
   #searchTimestamp(timestamp: bigint): bigint | undefined {
     const walker = this.#walker({ read: 'whole', startOffset: this.logStartOffset })
-    try {
-      for (let event = walker.next(); event !== undefined; event = walker.next()) {
-        if (event.kind === 'tail') return undefined
-        if (event.kind !== 'batch' || event.batch.maxTimestamp < timestamp) continue
-        try {
-          for (const record of event.batch.records()) {
-            if (record.timestamp >= timestamp && record.offset >= this.logStartOffset) {
-              return record.offset
-            }
+    for (const event of walker) {
+      if (event.kind !== 'batch' || event.batch.maxTimestamp < timestamp) continue
+      try {
+        for (const record of event.batch.records()) {
+          if (record.timestamp >= timestamp && record.offset >= this.logStartOffset) {
+            return record.offset
           }
-        } catch (error) {
-          if (!isDamage(error)) throw error
         }
+      } catch (error) {
+        if (!isDamage(error)) throw error
       }
-      return undefined
-    } finally {
-      walker.close()
     }
+    return undefined
   }
 
   /**
@@ -216,7 +217,7 @@ export class RecordReader {
     }
     const follow = selection.follow === true
     const viewTransactions = (): TransactionView =>
-      new TransactionView(this.#trackerWalker(start, follow), this.highWatermark)
+      new TransactionView(this.#trackerWalker(start, follow), this.#partitionHighWatermark)
     const transactions = selection.isolation === 'read_committed' ? viewTransactions() : undefined
     try {
       if (selection.last !== undefined) start = this.#startOfLast(selection, transactions)

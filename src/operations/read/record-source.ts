@@ -212,6 +212,11 @@ function openFolder(
     ((startAt ?? 'earliest') !== 'earliest' && wantsEarlier !== true) ||
     (selection.last !== undefined && pass.startOffset > reader.logStartOffset)
   const notes = remote === undefined || isLocal ? [] : [remoteNote(partition, remote)]
+  const { undecidedOffset } = pass
+  if (segment !== undefined && undecidedOffset !== undefined) {
+    const text = `reading stops at offset ${undecidedOffset}, the last stable offset of the segments in ${partition.shown}`
+    notes.push({ kind: 'note', text })
+  }
   return {
     startOffset: pass.startOffset,
     pass: {

@@ -1,12 +1,6 @@
 import type { Batch } from '../../records/batch.ts'
-import { readControlRecordType } from '../../records/control-record.ts'
 import type { ProducerSnapshotEntry } from '../../storage/index.ts'
-
-interface EndedTxn {
-  readonly firstOffset: bigint
-  /** Offset of its marker. */
-  readonly lastOffset: bigint
-}
+import { type CompletedTransaction, OpenTransactions } from '../scan/open-transactions.ts'
 
 /**
  * Which transactions are open and which were aborted, found from the batches alone: it also works if a transaction
@@ -14,42 +8,25 @@ interface EndedTxn {
  */
 export class TransactionTracker {
   #highWatermark: bigint
-  /** First offset of the open transaction, by producer id. */
-  readonly #open = new Map<bigint, bigint>()
+  readonly #open: OpenTransactions
   /** Transactions that ended at or above the high watermark, which is not final. */
-  #unreplicated: EndedTxn[] = []
+  #unreplicated: CompletedTransaction[] = []
   /** Aborted transactions by producer id, in offset order. */
-  readonly #aborted = new Map<bigint, EndedTxn[]>()
+  readonly #aborted = new Map<bigint, CompletedTransaction[]>()
 
   /** @param producers the state where the observed batches begin */
   constructor(highWatermark: bigint, producers: readonly ProducerSnapshotEntry[] = []) {
     this.#highWatermark = highWatermark
-    for (const { producerId, currentTxnFirstOffset } of producers) {
-      if (currentTxnFirstOffset >= 0n) this.#open.set(producerId, currentTxnFirstOffset)
-    }
+    this.#open = new OpenTransactions(producers)
   }
 
   /** Takes in the next batch; a control batch must be whole. */
   observe(batch: Batch): void {
-    if (!batch.isTransactional || !batch.hasProducerId) return
-    const { producerId } = batch
-    if (!batch.isControl) {
-      if (!this.#open.has(producerId)) this.#open.set(producerId, batch.baseOffset)
-      return
-    }
-    for (const record of batch.records()) {
-      const type = readControlRecordType(record.key, batch.place)
-      const firstOffset = this.#open.get(producerId)
-      if (firstOffset === undefined || (type !== 'ABORT' && type !== 'COMMIT')) return
-      this.#end(producerId, { firstOffset, lastOffset: record.offset }, type === 'ABORT')
-      return
-    }
-  }
-
-  #end(producerId: bigint, txn: EndedTxn, isAborted: boolean): void {
-    this.#open.delete(producerId)
+    const txn = this.#open.observe(batch)
+    if (txn === undefined) return
+    const { producerId, outcome } = txn
     if (txn.lastOffset >= this.#highWatermark) this.#unreplicated.push(txn)
-    if (!isAborted) return
+    if (outcome === 'commit') return
     const aborted = this.#aborted.get(producerId)
     if (aborted === undefined) this.#aborted.set(producerId, [txn])
     else aborted.push(txn)
@@ -63,7 +40,7 @@ export class TransactionTracker {
   /** Where readers of committed records stop: at the first transaction not decided below the high watermark. */
   get lastStableOffset(): bigint {
     let stable = this.#highWatermark
-    for (const firstOffset of this.#open.values()) {
+    for (const firstOffset of this.#open.firstOffsets.values()) {
       if (firstOffset < stable) stable = firstOffset
     }
     for (const { firstOffset } of this.#unreplicated) {
@@ -75,7 +52,7 @@ export class TransactionTracker {
   /** Whether the records of a batch are of no transaction, or of one that was committed, as far as batches after it have been observed. */
   isCommitted(batch: Batch): boolean {
     if (!batch.isTransactional || batch.isControl) return true
-    const openFrom = this.#open.get(batch.producerId)
+    const openFrom = this.#open.firstOffsets.get(batch.producerId)
     return !this.isAborted(batch) && (openFrom === undefined || batch.baseOffset < openFrom)
   }
 

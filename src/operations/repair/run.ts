@@ -1,17 +1,11 @@
 import { basename, dirname, join } from 'node:path'
-import {
-  CorruptBatchError,
-  KafkatsError,
-  PartitionLockedError,
-  StorageIoError,
-} from '../../errors.ts'
+import { KafkatsError, PartitionLockedError, StorageIoError } from '../../errors.ts'
 import { fingerprint } from '../loading/fingerprint.ts'
 import { heldBySnapshot } from '../loading/metadata-files.ts'
 import { refuseStrangerInDataRoot } from '../locate/foreign-folder.ts'
 import {
   BackupFileSystem,
   backupFolderIn,
-  BatchScanner,
   checkpointedName,
   type CheckpointedOffsets,
   type ConfigProperties,
@@ -38,6 +32,7 @@ import {
   type VerifiedLogs,
 } from '../../storage/index.ts'
 import { refuseLinkOutOfRoot } from '../locate/links.ts'
+import { believedHeaders } from '../scan/believed-headers.ts'
 import {
   changedFile,
   isReported,
@@ -386,19 +381,8 @@ export function endOfBatches(
   path: string,
   startOf: (size: number) => number = () => 0,
 ): bigint | undefined {
-  const file = fs.open(path, 'read')
-  const scanner = new BatchScanner(file, { read: 'headers', start: startOf(file.size()) })
   let end: bigint | undefined
-  try {
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
-      end = batch.lastOffset + 1n
-    }
-  } catch (error) {
-    if (!(error instanceof CorruptBatchError)) throw error
-  } finally {
-    scanner.close()
-    file.close()
-  }
+  for (const batch of believedHeaders(fs, path, startOf)) end = batch.lastOffset + 1n
   return end
 }
 

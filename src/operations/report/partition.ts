@@ -4,16 +4,13 @@ import { segmentEntries, segmentIndexes } from '../dump/index-entries.ts'
 import { inspectLog } from '../locate/partition-log.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import { findSegments, type SegmentFiles } from '../locate/segment-files.ts'
+import type { CompletedTransaction } from '../scan/open-transactions.ts'
 import { attempt } from '../summary/attempt.ts'
 import { type EpochRange, epochsOf } from '../summary/epoch-ends.ts'
 import { offsetsOf, type PartitionOffsets } from '../summary/offsets.ts'
 import { segmentStats, type SegmentStats } from '../summary/segment-stats.ts'
 import { addRate, newRate, type RateStats, rateStats } from '../summary/stats-rate.ts'
-import {
-  type CompletedTransaction,
-  readTransactions,
-  type TransactionOverview,
-} from '../summary/transactions.ts'
+import { readTransactions, type TransactionOverview } from '../summary/transactions.ts'
 import type { SeverityCounts } from './findings.ts'
 import type { SampleRecord } from './samples.ts'
 import type { Finding } from '../finding.ts'

@@ -2,17 +2,16 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { KafkatsError } from '../../errors.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import {
-  BatchScanner,
   type FileSystem,
   logFileName,
   offsetIndexFileName,
-  type OpenFile,
   RenamingFileSystem,
   snapshotFileName,
   timeIndexFileName,
   txnIndexFileName,
   segmentBases,
 } from '../../storage/index.ts'
+import { believedHeaders } from './believed-headers.ts'
 
 const SEGMENT_FILES = [logFileName, offsetIndexFileName, timeIndexFileName, txnIndexFileName]
 
@@ -88,20 +87,13 @@ interface OffsetRange {
 
 /** What the headers of a log's batches say, up to the first damage. */
 function* offsetRanges(fs: FileSystem, path: string): Generator<OffsetRange, void, void> {
-  let file: OpenFile | undefined
-  let scanner: BatchScanner | undefined
   try {
-    file = fs.open(path, 'read')
-    scanner = new BatchScanner(file, { read: 'headers' })
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+    for (const batch of believedHeaders(fs, path)) {
       if (batch.magic !== MAGIC_VALUE_V2) return
       yield { first: batch.baseOffset, last: batch.lastOffset }
     }
   } catch (error) {
     if (!(error instanceof KafkatsError)) throw error
-  } finally {
-    scanner?.close()
-    file?.close()
   }
 }
 

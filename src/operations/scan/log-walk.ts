@@ -4,6 +4,7 @@ import {
   HEADER_SIZE_UP_TO_MAGIC,
   LEGACY_HEADER_V0_BYTES,
   LEGACY_HEADER_V1_BYTES,
+  MAGIC_POSITION,
   MAGIC_VALUE_V2,
   RECORD_BATCH_OVERHEAD,
 } from '../../records/layout.ts'
@@ -11,6 +12,7 @@ import { crcMismatch } from '../../records/batch-view.ts'
 import {
   BatchScanner,
   findNextBatch,
+  hasRightCrc,
   isZero,
   mayBeBatch,
   type OffsetBounds,
@@ -69,6 +71,8 @@ export interface LostRange {
    */
   readonly next: 'batch' | 'zeros' | 'nothing' | 'unknown'
   readonly searchedTo: number
+  /** It is what a writer leaves that has died or is still writing: the last segment ends in zeros, or inside a batch. */
+  readonly isTail: boolean
 }
 
 export type LogEvent = IntactBatch | DamagedBatch | LostRange
@@ -84,8 +88,8 @@ export interface LogWalkOptions {
   readonly read: 'checked' | 'headers'
   /** Which offsets the next batch may begin with; asked after damage. */
   readonly bounds: () => OffsetBounds
-  /** Another segment follows: what is wrong with the end are lost records then, not what a crash leaves. */
-  readonly isFollowed?: boolean
+  /** Whether another segment follows, so that an incomplete end means lost records; asked after damage. */
+  readonly isFollowed?: () => boolean
   /** Believe the size of every batch, as Kafka's own tools do. */
   readonly trustSizes?: boolean
 }
@@ -95,6 +99,8 @@ export interface LogWalkOptions {
  * gap. After damage it continues at the next intact batch. All searches share one budget, so that the work stays within a
  * few times the size of the file whatever the bytes are; when the budget is used up, the rest of the file is one lost range.
  * Memory is 1 MiB, and the batch for which {@link whole} is called. Close it.
+ *
+ * This is the one place that tells a clean end, a torn tail and damage apart.
  */
 export class LogWalk {
   readonly #file: OpenFile
@@ -103,6 +109,10 @@ export class LogWalk {
   readonly #scanner: BatchScanner
   readonly #budget: SearchBudget
   readonly end: number
+  #batch: Batch | undefined
+  #batchPosition = -1
+  #batchEnd = -1
+  #fault: DamagedBatch | LostRange | undefined
 
   constructor(file: OpenFile, options: LogWalkOptions) {
     this.#file = file
@@ -143,22 +153,57 @@ export class LogWalk {
     this.#scanner.close()
   }
 
-  /** What comes next; undefined at the end. */
-  next(): LogEvent | undefined {
+  /**
+   * Goes to the next batch, and returns whether that is intact. If not, {@link fault} says what is there. For an intact batch of
+   * magic 2 it creates no event, no view of the batch and no bigint.
+   */
+  advance(): boolean {
     const { position } = this.#scanner
-    if (position >= this.end) return undefined
+    this.#batch = undefined
+    this.#fault = position < this.end ? this.#faultAt(position) : undefined
+    if (position >= this.end || this.#fault !== undefined) return false
+    this.#batchPosition = position
+    this.#batchEnd = this.#scanner.position
+    return true
+  }
+
+  /** The batch that {@link advance} has found. It is valid until the walk continues. */
+  get batch(): Batch {
+    return (this.#batch ??= this.#scanner.current())
+  }
+
+  /** Byte position of the last intact batch; -1 before the first. */
+  get batchPosition(): number {
+    return this.#batchPosition
+  }
+
+  /** What {@link advance} has found in place of an intact batch; undefined at a clean end. */
+  get fault(): DamagedBatch | LostRange | undefined {
+    return this.#fault
+  }
+
+  /** {@link advance} as an event; undefined at the end. */
+  next(): LogEvent | undefined {
+    if (!this.advance()) return this.#fault
+    return { kind: 'batch', batch: this.batch, position: this.#batchPosition }
+  }
+
+  #faultAt(position: number): DamagedBatch | LostRange | undefined {
     if (this.#budget.bytes < 0) return this.#giveUp(position)
-    let batch: Batch | undefined
+    const scanner = this.#scanner
+    let isComplete: boolean
     try {
-      batch = this.#scanner.next()
+      isComplete = scanner.advance()
     } catch (error) {
       if (!(error instanceof CorruptBatchError)) throw error
       return this.#lost(position, { kind: 'size', error })
     }
-    if (batch === undefined) return this.#lost(position, undefined)
+    if (!isComplete) return this.#lost(position, undefined)
+    if (scanner.isRecordBatch && (this.#options.read === 'headers' || scanner.provesCrc()))
+      return undefined
+    const { batch } = this
     const problem = headerProblem(batch) ?? this.#crcProblem(batch)
-    if (problem === undefined) return { kind: 'batch', batch, position }
-    return this.#pass(batch, position, problem)
+    return problem && this.#pass(batch, position, problem)
   }
 
   #crcProblem(batch: Batch): LogProblem | undefined {
@@ -171,7 +216,7 @@ export class LogWalk {
   }
 
   /** Skips a batch with a problem: to where it claims to end, or to the next intact one if that claim is false. */
-  #pass(batch: Batch, position: number, problem: LogProblem): LogEvent {
+  #pass(batch: Batch, position: number, problem: LogProblem): DamagedBatch | LostRange {
     const end = position + batch.sizeInBytes
     if (this.#options.trustSizes === true) {
       return { kind: 'damaged', batch, position, end, problem }
@@ -180,7 +225,15 @@ export class LogWalk {
     const hidden = this.#hiddenBatch(position, end)
     this.#scanner.seek(hidden ?? end)
     if (hidden === undefined) return { kind: 'damaged', batch, position, end, problem }
-    return { kind: 'lost', position, end: hidden, problem, next: 'batch', searchedTo: hidden }
+    return {
+      kind: 'lost',
+      position,
+      end: hidden,
+      problem,
+      next: 'batch',
+      searchedTo: hidden,
+      isTail: false,
+    }
   }
 
   /** Whether at `position` the file ends or a batch can begin. */
@@ -235,6 +288,7 @@ export class LogWalk {
         problem: { kind, error },
         next: 'zeros',
         searchedTo: end,
+        isTail: this.#options.isFollowed?.() !== true,
       }
     }
     const { found, searchedTo } = findNextBatch(this.#file, {
@@ -252,7 +306,23 @@ export class LogWalk {
       problem: problem ?? this.#incomplete(position, found ?? end, next),
       next,
       searchedTo,
+      isTail: problem === undefined && next === 'nothing' && this.#isTorn(position),
     }
+  }
+
+  /** A false size makes the end of a file look incomplete too. Then the last batch is whole, or the one before it is not. */
+  #isTorn(position: number): boolean {
+    if (this.#options.isFollowed?.() === true || this.#holdsBatch(position, this.end)) return false
+    const isUnchecked = this.#options.read === 'headers' && this.#batchEnd === position
+    return !isUnchecked || this.#holdsBatch(this.#batchPosition, position)
+  }
+
+  /** Whether a range has the checksum that it begins with, whatever size it claims. */
+  #holdsBatch(position: number, end: number): boolean {
+    if (end - position < LEGACY_HEADER_V0_BYTES + LEGACY_LENGTHS_BYTES) return false
+    const magic = Buffer.alloc(1)
+    this.#file.read(magic, 0, 1, position + MAGIC_POSITION)
+    return hasRightCrc(this.#file, position, end, magic.readInt8())
   }
 
   #incomplete(position: number, end: number, next: LostRange['next']): LogProblem {
@@ -266,7 +336,7 @@ export class LogWalk {
   }
 
   get #endHint(): string {
-    return this.#options.isFollowed === true ? FROM_REPLICA_HINT : CRASH_HINT
+    return this.#options.isFollowed?.() === true ? FROM_REPLICA_HINT : CRASH_HINT
   }
 
   #tooMuch(position: number): CorruptBatchError {
@@ -287,6 +357,7 @@ export class LogWalk {
       problem: { kind: 'given-up', error: this.#tooMuch(position) },
       next: 'unknown',
       searchedTo: position,
+      isTail: false,
     }
   }
 

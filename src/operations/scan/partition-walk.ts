@@ -21,7 +21,7 @@ import {
 } from '../../storage/index.ts'
 import { HeaderCheck } from './header-check.ts'
 import { type CorrectedBatch, withOffset, withRightSize } from './header-correction.ts'
-import { type DamagedBatch, type IntactBatch, LogWalk, type LostRange } from './log-walk.ts'
+import { type DamagedBatch, LogWalk, type LostRange } from './log-walk.ts'
 import { countUnproven, type DamagedRange } from './unproven-batches.ts'
 
 /** Intact batches of one log that may be passed together: each has higher offsets than the one before. */
@@ -122,7 +122,7 @@ export class PartitionWalk {
   /** Where {@link unread} returns to. */
   #last: { readonly position: number; readonly minOffset: bigint } | undefined
   /** What follows the damage that was returned last, in order. */
-  #waiting: readonly WalkEvent[] = []
+  #waiting: WalkEvent[] = []
   /** The zeros that the file ended with when it was last checked. */
   #zeros: { readonly end: number; readonly event: WalkEvent } | undefined
 
@@ -196,37 +196,45 @@ export class PartitionWalk {
       name: segment.logPath,
       read: this.#options.read === 'whole' ? 'checked' : 'headers',
       bounds: () => this.#bounds(),
-      isFollowed: !this.#isLast,
+      isFollowed: () => !this.#isLast,
     }))
   }
 
   /** What comes next; undefined at the end, after which `follow` allows asking again later. */
   next(): WalkEvent | undefined {
     for (;;) {
-      const [waiting, ...others] = this.#waiting
-      if (waiting !== undefined) {
-        this.#waiting = others
-        return waiting
-      }
+      if (this.#waiting.length > 0) return this.#waiting.shift()
       const zeros = this.#knownZeros()
       if (zeros !== undefined) return zeros
       const passed = this.#passed()
       if (passed !== undefined) return passed
       const log = this.#openLog()
-      const event = log.next()
+      if (log.advance()) {
+        const found = this.#batch(log)
+        if (found !== undefined) return found
+        continue
+      }
+      const event = log.fault
       if (event === undefined) {
         if (!this.#advance()) return undefined
         continue
       }
-      if (event.kind === 'batch') {
-        const found = this.#batch(event, log)
-        if (found !== undefined) return found
-        continue
-      }
       const corrected = this.#withRightSize(event, log)
       if (corrected !== undefined) return corrected
-      if (event.kind === 'lost' && this.#isTail(event)) return this.#tail(event)
+      if (event.kind === 'lost' && event.isTail) return this.#tail(event)
       return this.#damage(event.problem.error, event)
+    }
+  }
+
+  /** The events up to the end of the log, of which a tail is the last. Leaving the loop closes the walk. */
+  *[Symbol.iterator](): Generator<WalkEvent, void, void> {
+    try {
+      for (let event = this.next(); event !== undefined; event = this.next()) {
+        yield event
+        if (event.kind === 'tail') return
+      }
+    } finally {
+      this.close()
     }
   }
 
@@ -244,7 +252,8 @@ export class PartitionWalk {
   }
 
   /** The event for a batch; undefined if it ends below the start. */
-  #batch({ batch, position }: IntactBatch, log: LogWalk): WalkEvent | undefined {
+  #batch(log: LogWalk): WalkEvent | undefined {
+    const { batch, batchPosition: position } = log
     this.#position = log.position
     const { lastOffset } = batch
     const isWhole = this.#options.read === 'whole'
@@ -311,12 +320,6 @@ export class PartitionWalk {
         : []),
     ]
     return { kind: 'damage', error }
-  }
-
-  /** The last segment ends in zeros or inside a batch, and nothing else is wrong with its end. */
-  #isTail({ next, problem }: LostRange): boolean {
-    if (!this.#isLast) return false
-    return next === 'zeros' || (next === 'nothing' && problem.kind === 'incomplete')
   }
 
   /** The walk stays before the tail: by the next call the file may have grown. */

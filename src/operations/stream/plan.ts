@@ -1,11 +1,4 @@
-import { join } from 'node:path'
-import {
-  CorruptBatchError,
-  CorruptIndexError,
-  InvalidArgumentError,
-  type KafkatsError,
-  OffsetOutOfRangeError,
-} from '../../errors.ts'
+import { InvalidArgumentError, OffsetOutOfRangeError } from '../../errors.ts'
 import {
   diskFileSystem,
   type FileSystem,
@@ -24,6 +17,7 @@ import {
   type PartitionPath,
 } from '../locate/resolve-path.ts'
 import { RecordReader } from '../read/record-reader.ts'
+import { type EarlyEnd, earlyEndOf } from '../scan/segment-walk.ts'
 
 /** A byte range of a file. */
 export interface StreamRange {
@@ -43,7 +37,7 @@ export interface StreamPlan {
   readonly ranges: readonly StreamRange[]
   readonly bytes: number
   /** What ends the stream: damage, or an incomplete last batch, which is not damage while a process writes. */
-  readonly end?: { readonly kind: 'damage' | 'tail'; readonly error: KafkatsError }
+  readonly end?: EarlyEnd
 }
 
 export interface StreamSelection {
@@ -89,10 +83,11 @@ export function planStream(
   const ranges: StreamRange[] = []
   let bytes = 0
   let end: StreamPlan['end']
-  for (const base of segmentBases(context.fs, context.dir)) {
+  const bases = segmentBases(context.fs, context.dir)
+  for (const base of bases) {
     if (base < start.segment || (segment !== undefined && base !== segment)) continue
     const position = base === start.segment ? start.position : 0
-    const valid = validEnd(context, base)
+    const valid = validEnd(context, base, base === bases.at(-1))
     const length = Math.max(Math.min(valid.position - position, limit - bytes), 0)
     if (length > 0) ranges.push({ path: valid.path, position, length })
     bytes += length
@@ -163,8 +158,6 @@ function startOffset(reader: RecordReader, asked: StreamSelection['offset'] = 'e
   )
 }
 
-type End = NonNullable<StreamPlan['end']>
-
 /** The batch that holds an offset, or the first one after it; undefined if there is none. */
 function firstBatch(
   context: SegmentContext,
@@ -177,7 +170,7 @@ function firstBatch(
       readonly firstOffset: bigint
       readonly sizeInBytes: number
     }
-  | { readonly end: End }
+  | { readonly end: EarlyEnd }
   | undefined {
   const walker = new PartitionWalk(context, {
     read: 'headers',
@@ -204,9 +197,9 @@ function firstBatch(
   }
 }
 
-function endOf(context: SegmentContext, base: bigint | undefined): { readonly end?: End } {
+function endOf(context: SegmentContext, base: bigint | undefined): { readonly end?: EarlyEnd } {
   if (base === undefined) return {}
-  const { end } = validEnd(context, base)
+  const { end } = validEnd(context, base, base === segmentBases(context.fs, context.dir).at(-1))
   return end === undefined ? {} : { end }
 }
 
@@ -214,64 +207,15 @@ function endOf(context: SegmentContext, base: bigint | undefined): { readonly en
 function validEnd(
   context: SegmentContext,
   base: bigint,
-): { readonly path: string; readonly position: number; readonly end?: End } {
+  isLast: boolean,
+): { readonly path: string; readonly position: number; readonly end?: EarlyEnd } {
   const segment = LogSegment.open(context, base)
   const { path } = segment.file
   try {
-    const indexed = lastIndexedPosition(segment)
-    const end = batchesEnd(segment, indexed)
-    if (end === segment.size) return { path, position: end }
-    // The index may be wrong.
-    const position = indexed === 0 ? end : batchesEnd(segment, 0)
-    if (position === segment.size) return { path, position }
-    return { path, position, end: whatFollows(context, base, position) }
+    const end = earlyEndOf(segment, isLast)
+    if (end === undefined) return { path, position: segment.size }
+    return { path, position: end.error.position ?? 0, end }
   } finally {
     segment.closeHandles()
   }
-}
-
-function lastIndexedPosition(segment: LogSegment): number {
-  try {
-    return segment.translateOffset(segment.offsetIndex.lastOffset)?.position ?? 0
-  } catch (error) {
-    if (error instanceof CorruptBatchError || error instanceof CorruptIndexError) return 0
-    throw error
-  }
-}
-
-function batchesEnd(segment: LogSegment, from: number): number {
-  const scanner = segment.scanner({ start: from, read: 'headers' })
-  let { position } = scanner
-  try {
-    while (scanner.next() !== undefined) ({ position } = scanner)
-  } catch (error) {
-    if (!(error instanceof CorruptBatchError)) throw error
-  } finally {
-    scanner.close()
-  }
-  return position
-}
-
-/** Damage or an incomplete end: the walk that can pass damage decides. */
-function whatFollows(context: SegmentContext, base: bigint, position: number): End {
-  const next = segmentBases(context.fs, context.dir).find((each) => each > base)
-  const walker = new PartitionWalk(context, {
-    read: 'headers',
-    startOffset: base,
-    fromSegment: base,
-    ...(next !== undefined && { toSegment: next }),
-  })
-  try {
-    for (let event = walker.next(); event !== undefined; event = walker.next()) {
-      if (event.kind === 'damage' || event.kind === 'tail') return event
-    }
-  } finally {
-    walker.close()
-  }
-  const file = join(context.dir, logFileName(base))
-  const error = new CorruptBatchError('the segment changed while it was read', {
-    file,
-    position,
-  })
-  return { kind: 'tail', error }
 }

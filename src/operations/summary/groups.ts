@@ -11,12 +11,10 @@ import {
 import { byTopicAndNumber, OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { KafkatsError } from '../../errors.ts'
-import type { Batch } from '../../records/batch.ts'
-import { diskFileSystem } from '../../storage/index.ts'
+import { intactBatches } from '../scan/intact-batches.ts'
 import { attempt } from './attempt.ts'
 import { inspectLog } from '../locate/partition-log.ts'
-import { type PartitionPath, rootStateOf } from '../locate/resolve-path.ts'
-import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
 import { withoutRecords, type WithoutRecords } from './unread.ts'
 import { livePartitions, type NodePaths } from '../locate/nodes.ts'
 import { absenceNotes } from '../../internal-topics/placement/notes.ts'
@@ -139,26 +137,6 @@ export function* groupsOf(named: NodePaths, now: bigint): Generator<number, Grou
   ]
   const unreadable = replay.unreadable + shareState.unreadable
   return { groups, errors, unreadable, hasOffsets, notes }
-}
-
-/** From the log start on. What is damaged is put into `errors`. */
-export function* intactBatches(
-  partition: PartitionPath,
-  errors: KafkatsError[],
-): Generator<Batch, void> {
-  const walk = new PartitionWalk(readOnlyContext(diskFileSystem, partition.dir), {
-    read: 'whole',
-    startOffset: rootStateOf(partition)?.logStartOffset ?? 0n,
-  })
-  try {
-    for (let event = walk.next(); event !== undefined; event = walk.next()) {
-      if (event.kind === 'tail') return
-      if (event.kind === 'batch') yield event.batch
-      if (event.kind === 'damage') errors.push(event.error)
-    }
-  } finally {
-    walk.close()
-  }
 }
 
 interface Place {
@@ -331,7 +309,7 @@ function summaryOf(
   image: MetadataImage | undefined,
 ): GroupSummary {
   const { groupId, type, state, protocolType, assignor } = group
-  const lags = offsets.flatMap(({ lag }) => (lag === null ? [] : [lag]))
+
   return {
     groupId,
     type,
@@ -345,7 +323,13 @@ function summaryOf(
         ({ topic, partition }) => `${topic}-${partition}`,
       ),
     })),
-    lag: lags.length === 0 ? null : lags.reduce((sum, lag) => sum + lag, 0n),
+    lag: totalLag(offsets),
     offsets,
   }
+}
+
+/** Null if no lag is known. */
+export function totalLag(offsets: readonly GroupOffset[]): bigint | null {
+  const lags = offsets.flatMap(({ lag }) => lag ?? [])
+  return lags.length === 0 ? null : lags.reduce((sum, lag) => sum + lag, 0n)
 }

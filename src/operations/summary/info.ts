@@ -27,6 +27,7 @@ import { topicSettings } from '../locate/topic-settings.ts'
 import { segmentFiles } from '../locate/segment-files.ts'
 import { FindingList, type SeverityCounts } from '../report/findings.ts'
 import type { Finding } from '../finding.ts'
+import { resultOf } from '../scan/segment-walk.ts'
 import { bytesToVerify } from '../verify/plan.ts'
 import { verify } from '../verify/run.ts'
 import { zooKeeperReleases } from '../verify/writer-era.ts'
@@ -274,10 +275,7 @@ function fileInfo(file: FilePath, fs: FileSystem): PathInfo {
   if (baseOffset !== undefined) facts['baseOffset'] = baseOffset
   if (kind === 'log' && baseOffset !== undefined) {
     attempt(errors, () => {
-      const walk = segmentStats(fs, segmentFiles(dirname(shown), baseOffset))
-      let step = walk.next()
-      while (step.done !== true) step = walk.next()
-      const { stats, error } = step.value
+      const { stats, error } = resultOf(segmentStats(fs, segmentFiles(dirname(shown), baseOffset)))
       const { batches, records, lastOffset, firstTimestamp, lastTimestamp, compression } = stats
       const codecs = Object.keys(compression)
       Object.assign(facts, { batches, records, lastOffset, firstTimestamp, lastTimestamp, codecs })

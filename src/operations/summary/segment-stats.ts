@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import { KafkatsError } from '../../errors.ts'
+import type { KafkatsError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { COMPRESSION_TYPES, decompress, type CompressionType } from '../../records/compression.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
@@ -11,18 +11,18 @@ import {
 } from '../../records/layout.ts'
 import {
   ABORTED_TXN_BYTES,
-  BatchScanner,
   type FileSystem,
   OFFSET_INDEX_ENTRY_BYTES,
   TIME_INDEX_ENTRY_BYTES,
 } from '../../storage/index.ts'
 import type { SegmentFiles } from '../locate/segment-files.ts'
-import { endsInZeros } from '../scan/zero-tail.ts'
+import type { LogWalk } from '../scan/log-walk.ts'
+import { walkSegmentAt } from '../scan/segment-walk.ts'
 import { IndexEntries } from '../verify/entry-reader.ts'
+import { firstTimestampOf } from './record-count.ts'
 
 /** How much compressed data of a segment and codec is decompressed for the ratio. */
 const MAX_SAMPLED_BYTES = 32 * 1024 * 1024
-const YIELD_EVERY_BYTES = 8 * 1024 * 1024
 
 /** The batches of one codec in a segment. */
 export interface CodecStats {
@@ -82,36 +82,21 @@ export function* segmentStats(
   let lastOffset: bigint | null = null
   let firstTimestamp: bigint | null = null
   let lastTimestamp: bigint | null = null
-  let error: KafkatsError | undefined
-  const file = fileSystem.open(files.log, 'read')
-  const size = file.size()
-  const scanner = new BatchScanner(file, { read: 'headers', end: size })
-  try {
-    let yieldAt = YIELD_EVERY_BYTES
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
-      const before: bigint = lastOffset ?? files.baseOffset - 1n
-      batches++
-      // Of compressed messages of magic 0 and 1 only the offsets show how many there are.
-      const count = batch.count ?? Number(batch.lastOffset - before)
-      if (!batch.isControl) records += count
-      onBatch?.(batch, count)
-      firstTimestamp ??= firstTimestampOf(scanner.whole(batch))
-      if (lastTimestamp === null || batch.maxTimestamp > lastTimestamp) {
-        lastTimestamp = batch.maxTimestamp
-      }
-      lastOffset = batch.lastOffset
-      addCodec(codecs, batch, scanner)
-      if (scanner.position < yieldAt) continue
-      yield scanner.position
-      yieldAt = scanner.position + YIELD_EVERY_BYTES
+  const { size, damage: error } = yield* walkSegmentAt(fileSystem, files.log, 'headers', (at) => {
+    const { batch } = at
+    const before: bigint = lastOffset ?? files.baseOffset - 1n
+    batches++
+    // Of compressed messages of magic 0 and 1 only the offsets show how many there are.
+    const count = batch.count ?? Number(batch.lastOffset - before)
+    if (!batch.isControl) records += count
+    onBatch?.(batch, count)
+    firstTimestamp ??= firstTimestampOf(at.whole(batch))
+    if (lastTimestamp === null || batch.maxTimestamp > lastTimestamp) {
+      lastTimestamp = batch.maxTimestamp
     }
-  } catch (caught) {
-    if (!(caught instanceof KafkatsError)) throw caught
-    if (!endsInZeros(fileSystem, file, scanner.position)) error = caught
-  } finally {
-    scanner.close()
-    file.close()
-  }
+    lastOffset = batch.lastOffset
+    addCodec(codecs, batch, at)
+  })
   const stats: SegmentStats = {
     baseOffset: files.baseOffset,
     lastOffset,
@@ -129,31 +114,10 @@ export function* segmentStats(
   return { stats, error }
 }
 
-/**
- * The time of the first record.
- *
- * @param batch whole
- * @param startOffset records before it do not count
- */
-export function firstTimestampOf(batch: Batch, startOffset = 0n): bigint {
-  if (
-    batch instanceof RecordBatch &&
-    batch.baseOffset >= startOffset &&
-    !batch.hasDeleteHorizon &&
-    batch.timestampType === 'CreateTime'
-  ) {
-    return batch.baseTimestamp
-  }
-  for (const { offset, timestamp } of batch.records()) {
-    if (offset >= startOffset) return timestamp
-  }
-  return batch.maxTimestamp
-}
-
 function addCodec(
   codecs: Map<CompressionType, CodecSums>,
   batch: Batch,
-  scanner: BatchScanner,
+  at: Pick<LogWalk, 'whole'>,
 ): void {
   const type = batch.compressionType
   let sums = codecs.get(type)
@@ -166,7 +130,7 @@ function addCodec(
   // An empty batch has nothing to decompress, whatever codec it names.
   if (batch.count === 0) return
   if (type === 'none' || sums.sampled + batch.sizeInBytes > MAX_SAMPLED_BYTES) return
-  const whole = scanner.whole(batch)
+  const whole = at.whole(batch)
   const compressed =
     whole instanceof RecordBatch
       ? whole.buffer.subarray(RECORD_BATCH_OVERHEAD, whole.sizeInBytes)

@@ -1,4 +1,4 @@
-import { KafkatsError } from '../../errors.ts'
+import type { KafkatsError } from '../../errors.ts'
 import { COMPRESSION_TYPES, type CompressionType } from '../../records/compression.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
@@ -10,8 +10,8 @@ import {
 } from '../../records/layout.ts'
 import { RecordCursor } from '../../records/record.ts'
 import type { Batch } from '../../records/batch.ts'
-import { BatchScanner, type FileSystem } from '../../storage/index.ts'
-import { endsInZeros } from '../scan/zero-tail.ts'
+import type { FileSystem } from '../../storage/index.ts'
+import { walkSegmentAt } from '../scan/segment-walk.ts'
 import { DistinctCounter, type DistinctCount, type DistinctState } from './stats-distinct.ts'
 import { FrequentKeys, type FrequentKey, type FrequentState } from './stats-frequent.ts'
 import {
@@ -31,7 +31,6 @@ import {
   type SizeSums,
 } from './stats-sizes.ts'
 
-const YIELD_EVERY_BYTES = 8 * 1024 * 1024
 /** Of a key and a value of magic 0 and 1. */
 const LEGACY_LENGTHS_BYTES = 8
 
@@ -229,28 +228,12 @@ export function* segmentSums(
   path: string,
   sums: StatsSums,
 ): Generator<number, KafkatsError | undefined, void> {
-  const file = fileSystem.open(path, 'read')
-  const size = file.size()
-  const scanner = new BatchScanner(file, { read: 'whole', end: size })
+  const { size, damage } = yield* walkSegmentAt(fileSystem, path, 'checked', (at) =>
+    addBatch(sums, at.whole(at.batch)),
+  )
   sums.segments++
   sums.bytes += size
-  try {
-    let yieldAt = YIELD_EVERY_BYTES
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
-      batch.ensureValid()
-      addBatch(sums, batch)
-      if (scanner.position < yieldAt) continue
-      yield scanner.position
-      yieldAt = scanner.position + YIELD_EVERY_BYTES
-    }
-    return undefined
-  } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
-    return endsInZeros(fileSystem, file, scanner.position) ? undefined : error
-  } finally {
-    scanner.close()
-    file.close()
-  }
+  return damage
 }
 
 function addBatch(sums: StatsSums, batch: Batch): void {

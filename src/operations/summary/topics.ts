@@ -6,16 +6,16 @@ import {
   diskFileSystem,
   type FileSystem,
   type Log,
-  type LogSegment,
   parseLogConfig,
   topicIdIn,
 } from '../../storage/index.ts'
 import { openToInspect } from '../locate/partition-log.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
-import { firstTimestampOf } from './segment-stats.ts'
 import { livePartitions, type NodePaths } from '../locate/nodes.ts'
 import { placementNotes } from '../../internal-topics/placement/notes.ts'
 import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
+import { walkSegment } from '../scan/segment-walk.ts'
+import { RecordCount, TimeSpan } from './record-count.ts'
 
 export interface TopicSummary {
   readonly topic: string
@@ -65,8 +65,7 @@ interface Totals {
   records: bigint
   bytes: number
   segments: number
-  firstTimestamp: bigint | null
-  lastTimestamp: bigint | null
+  readonly span: TimeSpan
   leaderEpoch: number
 }
 
@@ -109,15 +108,15 @@ export function* topicsOf(
       records: 0n,
       bytes: 0,
       segments: 0,
-      firstTimestamp: null,
-      lastTimestamp: null,
+      span: new TimeSpan(),
       leaderEpoch: -1,
     }
     for (const partition of partitions) {
       try {
         const log = openToInspect(partition, fs)
         try {
-          for (const bytes of addPartition(totals, log, { count, onBatch })) yield done + bytes
+          for (const bytes of addPartition(totals, log, { count, onBatch, errors }))
+            yield done + bytes
           done += log.sizeInBytes
         } finally {
           log.close()
@@ -137,57 +136,35 @@ type OnBatch = (timestamp: bigint, records: number) => void
 function* addPartition(
   totals: Totals,
   log: Log,
-  { count, onBatch }: { readonly count: boolean; readonly onBatch: OnBatch },
+  {
+    count,
+    onBatch,
+    errors,
+  }: { readonly count: boolean; readonly onBatch: OnBatch; readonly errors: KafkatsError[] },
 ): Generator<number, void, void> {
   totals.bytes += log.sizeInBytes
   totals.segments += log.segments.length
   totals.leaderEpoch = Math.max(totals.leaderEpoch, log.leaderEpochs.latestEpoch ?? -1)
   if (!count) return
+  const counted = new RecordCount(log.logStartOffset, totals.span)
+  const { segments } = log
   let bytes = 0
-  for (const segment of log.segments) {
-    const { logStartOffset } = log
-    for (const passed of countSegment(totals, segment, { logStartOffset, onBatch })) {
-      yield bytes + passed
-    }
-    bytes += segment.size
+  for (const segment of segments) {
+    const isFollowed = (): boolean => segment !== segments.at(-1)
+    const walk = walkSegment(
+      segment.file,
+      { read: 'headers', end: segment.size, isFollowed },
+      (at) => {
+        const records = counted.add(at.batch, at)
+        if (records > 0) onBatch(at.batch.maxTimestamp, records)
+      },
+    )
+    let step = walk.next()
+    for (; step.done !== true; step = walk.next()) yield bytes + step.value
+    if (step.value?.kind === 'damage') errors.push(step.value.error)
+    yield (bytes += segment.size)
   }
-}
-
-function* countSegment(
-  totals: Totals,
-  segment: LogSegment,
-  { logStartOffset, onBatch }: { readonly logStartOffset: bigint; readonly onBatch: OnBatch },
-): Generator<number, void, void> {
-  const scanner = segment.scanner({ read: 'headers' })
-  let isFirst = true
-  try {
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
-      yield scanner.position
-      if (batch.lastOffset < logStartOffset || batch.isControl) continue
-      const { count } = batch
-      const before = totals.records
-      // A log start within a batch leaves out some of its records.
-      if (count !== undefined && batch.baseOffset >= logStartOffset) totals.records += BigInt(count)
-      else {
-        for (const { offset } of scanner.whole(batch).records()) {
-          if (offset >= logStartOffset) totals.records++
-        }
-      }
-      if (isFirst) addTime(totals, firstTimestampOf(scanner.whole(batch), logStartOffset))
-      isFirst = false
-      addTime(totals, batch.maxTimestamp)
-      onBatch(batch.maxTimestamp, Number(totals.records - before))
-    }
-  } finally {
-    scanner.close()
-  }
-}
-
-function addTime(totals: Totals, timestamp: bigint): void {
-  if (timestamp < 0n) return
-  const { firstTimestamp, lastTimestamp } = totals
-  if (firstTimestamp === null || timestamp < firstTimestamp) totals.firstTimestamp = timestamp
-  if (lastTimestamp === null || timestamp > lastTimestamp) totals.lastTimestamp = timestamp
+  totals.records += BigInt(counted.records)
 }
 
 function summaryOf(
@@ -213,8 +190,12 @@ function summaryOf(
     internal: isKafkasOwn(topic),
     partitions: partitions.length,
     partitionsOfCluster: known?.partitions.length ?? null,
-    ...totals,
     records: count ? totals.records : null,
+    bytes: totals.bytes,
+    segments: totals.segments,
+    firstTimestamp: totals.span.first,
+    lastTimestamp: totals.span.last,
+    leaderEpoch: totals.leaderEpoch,
     ...((remote.length > 0 || isTiered(image?.topicConfigs.get(topic))) && { remoteOffsets }),
     settings: image === undefined ? null : differingSettings(image.topicConfigs.get(topic)),
   }

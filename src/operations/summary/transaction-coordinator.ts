@@ -29,7 +29,7 @@ export function coordinatorViews(
   const roots = [root, ...(node?.nearbyDirectories ?? [])].map((dir) => dataRootAt(dir, fs))
   const read = livePartitions({ roots })
     .filter((each) => each.topic === TRANSACTIONS_TOPIC)
-    .flatMap((each) => readableIds(fs, each))
+    .flatMap((each) => readableIds(each))
   if (read.length === 0) return undefined
   const wanted = new Set(open.map(({ producerId }) => producerId))
   const views = new Map<bigint, CoordinatorView>()
@@ -42,9 +42,9 @@ export function coordinatorViews(
 }
 
 /** Empty if the partition cannot be read: transactions can be listed without it. */
-function readableIds(fs: FileSystem, partition: PartitionPath): (readonly TransactionalId[])[] {
+function readableIds(partition: PartitionPath): (readonly TransactionalId[])[] {
   try {
-    return [transactionalIdsOf(partition, fs)]
+    return [transactionalIdsOf(partition)]
   } catch (error) {
     if (!(error instanceof KafkatsError)) throw error
     return []

@@ -2,9 +2,8 @@ import { TRANSACTION_STATES } from '../../internal-topics/transaction-states.ts'
 import { readTransactionRecord } from '../../protocol/coordinator-record.ts'
 import type { TransactionLogValue } from '../../protocol/messages/transaction-log-value.ts'
 import { KafkatsError } from '../../errors.ts'
-import { diskFileSystem, type FileSystem, type Log } from '../../storage/index.ts'
-import { inspectLog } from '../locate/partition-log.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
+import { intactBatches } from '../scan/intact-batches.ts'
 
 export const TRANSACTIONS_TOPIC = '__transaction_state'
 
@@ -27,21 +26,14 @@ export interface TransactionalId {
  * The transactional ids in a partition of `__transaction_state`, by name. Records of a newer Kafka are passed over, as a
  * coordinator does.
  */
-export function transactionalIdsOf(
-  partition: PartitionPath,
-  fs: FileSystem = diskFileSystem,
-): readonly TransactionalId[] {
+export function transactionalIdsOf(partition: PartitionPath): readonly TransactionalId[] {
   const found = new Map<string, TransactionLogValue>()
-  const replayAll = (log: Log): void => {
-    for (const batch of log.batches()) {
-      if (batch.isControl) continue
-      batch.ensureValid()
-      for (const { key, value } of batch.records()) {
-        if (key !== null) replay(found, { key, value })
-      }
-    }
+  const errors: KafkatsError[] = []
+  for (const batch of intactBatches(partition, errors)) {
+    if (batch.isControl) continue
+    for (const { key, value } of batch.records()) if (key !== null) replay(found, { key, value })
   }
-  inspectLog(partition, replayAll, fs)
+  if (errors[0] !== undefined) throw errors[0]
   return [...found]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([transactionalId, value]) => ({

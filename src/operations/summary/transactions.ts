@@ -1,15 +1,15 @@
 import type { KafkatsError } from '../../errors.ts'
-import type { Batch } from '../../records/batch.ts'
-import { readEndTransactionMarker } from '../../records/control-record.ts'
 import {
   diskFileSystem,
   type FileSystem,
   hasLiveWriter,
   type Log,
+  type ProducerSnapshotEntry,
   readSnapshotFile,
   snapshotFileName,
   traceTransactions,
 } from '../../storage/index.ts'
+import { type CompletedTransaction, OpenTransactions } from '../scan/open-transactions.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 import { type CoordinatorView, coordinatorViews } from './transaction-coordinator.ts'
 import { inspectLog } from '../locate/partition-log.ts'
@@ -28,14 +28,6 @@ export interface OpenTransaction {
   readonly coordinator: CoordinatorView | null
   /** The log has its marker at this offset, so only the producer state is wrong. Only a scan of the log finds it. */
   readonly markerOffset?: bigint
-}
-
-export interface CompletedTransaction {
-  readonly producerId: bigint
-  readonly firstOffset: bigint
-  /** Of its marker. */
-  readonly lastOffset: bigint
-  readonly outcome: 'commit' | 'abort'
 }
 
 /** What determines the last stable offset. */
@@ -201,13 +193,14 @@ function firstTimestamp(
   return undefined
 }
 
-/** The first offsets, by producer, of the transactions that began in remote storage. The snapshot at the first segment has them. */
-function openAtLocalStart(fs: FileSystem, { node, dir }: PartitionPath): Map<bigint, bigint> {
+/** The snapshot at the first segment has the transactions that began in remote storage. */
+function producersAtLocalStart(
+  fs: FileSystem,
+  { node, dir }: PartitionPath,
+): readonly ProducerSnapshotEntry[] {
   const start = remoteOffsetsOf(node, dir)?.localLogStartOffset
-  if (start === undefined) return new Map()
-  const entries = ifReadable(() => readSnapshotFile(fs, join(dir, snapshotFileName(start)))) ?? []
-  const open = entries.filter(({ currentTxnFirstOffset }) => currentTxnFirstOffset >= 0n)
-  return new Map(open.map((entry) => [entry.producerId, entry.currentTxnFirstOffset]))
+  if (start === undefined) return []
+  return ifReadable(() => readSnapshotFile(fs, join(dir, snapshotFileName(start)))) ?? []
 }
 
 function* walk(
@@ -220,45 +213,19 @@ function* walk(
     // Also what is below the log start, because a transaction may have started there.
     { read: 'headers', startOffset: 0n },
   )
-  const open = openAtLocalStart(fs, partition)
+  const open = new OpenTransactions(producersAtLocalStart(fs, partition))
   let bytes = 0
-  try {
-    for (let event = walker.next(); event !== undefined; event = walker.next()) {
-      if (event.kind === 'damage') throw event.error
-      if (event.kind === 'tail') {
-        return hasLiveWriter(fs, partition.dir, partition.root) ? undefined : event.error
-      }
-      if (event.kind !== 'batch') continue
-      const { batch } = event
-      bytes += batch.sizeInBytes
-      if (batch.isTransactional && batch.hasProducerId) {
-        if (batch.isControl) end(walker.whole(batch), open, onCompleted)
-        else if (!open.has(batch.producerId)) open.set(batch.producerId, batch.baseOffset)
-      }
-      yield bytes
+  for (const event of walker) {
+    if (event.kind === 'damage') throw event.error
+    if (event.kind === 'tail') {
+      return hasLiveWriter(fs, partition.dir, partition.root) ? undefined : event.error
     }
-    return undefined
-  } finally {
-    walker.close()
+    if (event.kind !== 'batch') continue
+    const batch = event.batch.isControl ? walker.whole(event.batch) : event.batch
+    if (batch.isControl) batch.ensureValid()
+    const completed = open.observe(batch)
+    if (completed !== undefined) onCompleted(completed)
+    yield (bytes += batch.sizeInBytes)
   }
-}
-
-/** A marker ends the open transaction of its producer; without one it means nothing. */
-function end(
-  batch: Batch,
-  open: Map<bigint, bigint>,
-  onCompleted: (transaction: CompletedTransaction) => void,
-): void {
-  batch.ensureValid()
-  const { producerId, baseOffset } = batch
-  const firstOffset = open.get(producerId)
-  if (firstOffset === undefined) return
-  for (const record of batch.records()) {
-    const marker = readEndTransactionMarker(record, batch.place)
-    if (marker === undefined) continue
-    open.delete(producerId)
-    const outcome = marker.type === 'COMMIT' ? 'commit' : 'abort'
-    onCompleted({ producerId, firstOffset, lastOffset: baseOffset, outcome })
-    return
-  }
+  return undefined
 }

@@ -1,8 +1,6 @@
 import { basename, join, resolve } from 'node:path'
-import { CorruptBatchError } from '../../errors.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 import {
-  BatchScanner,
   type FileSuffix,
   type FileSystem,
   foreignNameReason,
@@ -17,6 +15,7 @@ import {
   txnIndexFileName,
 } from '../../storage/index.ts'
 import type { FindingReporter } from '../finding.ts'
+import { believedHeaders } from '../scan/believed-headers.ts'
 
 /** Not part of a log: a KRaft quorum's own file, and what kafkats puts into a partition directory. */
 const KNOWN_NAMES = new Set(['quorum-state', '.lock'])
@@ -167,18 +166,7 @@ function isCovered(
   const before = [...logs].reduce((max, base) => (base < offset && base > max ? base : max), -1n)
   const path = join(dir, logFileName(before))
   if (before < 0n || fileSystem.stat(path)?.isFile !== true) return false
-  const file = fileSystem.open(path, 'read')
-  const scanner = new BatchScanner(file, { read: 'headers' })
-  try {
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
-      if (batch.lastOffset >= offset) return true
-    }
-  } catch (error) {
-    if (!(error instanceof CorruptBatchError)) throw error
-  } finally {
-    scanner.close()
-    file.close()
-  }
+  for (const batch of believedHeaders(fileSystem, path)) if (batch.lastOffset >= offset) return true
   return false
 }
 

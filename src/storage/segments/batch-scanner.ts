@@ -4,11 +4,13 @@ import { type Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import {
   ATTRIBUTES_POSITION,
+  CRC_POSITION,
   HEADER_SIZE_UP_TO_MAGIC,
   LEGACY_CRC_FROM,
   LEGACY_HEADER_V1_BYTES,
   LOG_OVERHEAD_BYTES,
   MAGIC_POSITION,
+  MAGIC_VALUE_V2,
   MIN_SIZE_FIELD,
   RECORD_BATCH_OVERHEAD,
   SIZE_POSITION,
@@ -72,6 +74,10 @@ export class BatchScanner {
   #windowEnd = 0
   #large: Buffer | undefined
   #lastSize = 0
+  /** Of the batch passed last: its magic, the size of its header, and where it begins in the window. */
+  #lastMagic = 0
+  #lastHeaderBytes = 0
+  #lastAt = 0
   #readBytes = FIRST_READ_BYTES
   #position: number
   #prefetchedTo = 0
@@ -105,12 +111,20 @@ export class BatchScanner {
 
   /** The next batch, undefined at the end. */
   next(): Batch | undefined {
+    return this.advance() ? this.current() : undefined
+  }
+
+  /**
+   * {@link next} without making a view of the batch; false at the end.
+   * @internal
+   */
+  advance(): boolean {
     const { end } = this
     const position = this.#position
-    if (position >= end - HEADER_SIZE_UP_TO_MAGIC) return undefined
+    if (position >= end - HEADER_SIZE_UP_TO_MAGIC) return false
     const hop = this.#wholeBytes === 0 && this.#lastSize >= HOP_FROM_BYTES
-    let at = this.#ensure(position, HEADER_SIZE_UP_TO_MAGIC, hop)
-    let window = this.#bytes()
+    const at = this.#ensure(position, HEADER_SIZE_UP_TO_MAGIC, hop)
+    const window = this.#bytes()
     const sizeField = window.readInt32BE(at + SIZE_POSITION)
     if (sizeField < MIN_SIZE_FIELD) {
       throw new CorruptBatchError(
@@ -124,7 +138,7 @@ export class BatchScanner {
       )
     }
     const size = sizeField + LOG_OVERHEAD_BYTES
-    if (position > end - size) return undefined
+    if (position > end - size) return false
     const magic = window.readInt8(at + MAGIC_POSITION)
     const headerBytes = magic < 2 ? Math.min(LEGACY_HEADER_V1_BYTES, size) : RECORD_BATCH_OVERHEAD
     if (headerBytes > end - position) {
@@ -135,12 +149,46 @@ export class BatchScanner {
     }
     this.#position = position + size
     this.#lastSize = size
-    const isWhole = size <= this.#wholeBytes
-    if (isWhole && size > LARGEST_IN_WINDOW) {
+    this.#lastMagic = magic
+    this.#lastHeaderBytes = headerBytes
+    const fits = size <= this.#wholeBytes && size <= LARGEST_IN_WINDOW
+    this.#lastAt = this.#ensure(position, fits ? Math.max(size, headerBytes) : headerBytes, hop)
+    return true
+  }
+
+  /**
+   * Right after {@link advance}: whether the batch has magic 2 and room for its header.
+   * @internal
+   */
+  get isRecordBatch(): boolean {
+    return this.#lastMagic === MAGIC_VALUE_V2 && this.#lastSize >= RECORD_BATCH_OVERHEAD
+  }
+
+  /**
+   * Right after {@link advance}, for a batch of magic 2: whether all its bytes were read, and have its checksum.
+   * @internal
+   */
+  provesCrc(): boolean {
+    if (this.#position > this.#windowEnd) return false
+    const window = this.#bytes()
+    const at = this.#lastAt
+    const computed = crc32c(window.subarray(at + ATTRIBUTES_POSITION, at + this.#lastSize))
+    return computed === window.readUInt32BE(at + CRC_POSITION)
+  }
+
+  /**
+   * Right after {@link advance}: a view of the batch.
+   * @internal
+   */
+  current(): Batch {
+    const size = this.#lastSize
+    const position = this.#position - size
+    if (size <= this.#wholeBytes && size > LARGEST_IN_WINDOW) {
       return batchAt(runToCompletion(this.#readLarge(position, size)), this.#name, position)
     }
-    at = this.#ensure(position, isWhole ? Math.max(size, headerBytes) : headerBytes, hop)
-    window = this.#bytes()
+    const window = this.#bytes()
+    const at = this.#lastAt
+    const headerBytes = this.#lastHeaderBytes
     // An incomplete batch keeps its own header: reading the rest of it moves the window.
     const view =
       Math.max(size, headerBytes) <= this.#windowEnd - position

@@ -1,0 +1,20 @@
+import type { KafkatsError } from '../../errors.ts'
+import type { Batch } from '../../records/batch.ts'
+import { diskFileSystem } from '../../storage/index.ts'
+import { type PartitionPath, rootStateOf } from '../locate/resolve-path.ts'
+import { PartitionWalk, readOnlyContext } from './partition-walk.ts'
+
+/** From the log start on. What is damaged is put into `errors`. */
+export function* intactBatches(
+  partition: PartitionPath,
+  errors: KafkatsError[],
+): Generator<Batch, void> {
+  const walk = new PartitionWalk(readOnlyContext(diskFileSystem, partition.dir), {
+    read: 'whole',
+    startOffset: rootStateOf(partition)?.logStartOffset ?? 0n,
+  })
+  for (const event of walk) {
+    if (event.kind === 'batch') yield event.batch
+    if (event.kind === 'damage') errors.push(event.error)
+  }
+}

@@ -1,0 +1,122 @@
+import { basename, dirname } from 'node:path'
+import { CorruptBatchError, CorruptIndexError, KafkatsError } from '../../errors.ts'
+import { batchAt, offsetAfter } from '../../records/batches.ts'
+import { MAX_OFFSET_DELTA, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
+import {
+  type FileSystem,
+  LOG_SUFFIX,
+  type LogSegment,
+  type OffsetBounds,
+  offsetOfFileName,
+  type OpenFile,
+} from '../../storage/index.ts'
+import { LogWalk, type LogWalkOptions } from './log-walk.ts'
+
+const YIELD_EVERY_BYTES = 8 * 1024 * 1024
+
+/** Why the batches of a segment end before its file does. */
+export interface EarlyEnd {
+  /** A torn tail is the end of the log. After damage, records are missing. */
+  readonly kind: 'tail' | 'damage'
+  readonly error: KafkatsError
+}
+
+/**
+ * Visits the batches of a `.log` file up to the first that is not intact, and yields the bytes that are done. A KafkatsError of
+ * `visit` counts as damage.
+ *
+ * @returns undefined at a clean end
+ */
+export function* walkSegment(
+  file: OpenFile,
+  options: Pick<LogWalkOptions, 'read' | 'start' | 'end'> & { readonly isFollowed: () => boolean },
+  visit: (at: Pick<LogWalk, 'batch' | 'whole'>) => void,
+): Generator<number, EarlyEnd | undefined, void> {
+  const walk: LogWalk = new LogWalk(file, {
+    ...options,
+    bounds: () => boundsAfter(file, walk.batchPosition),
+  })
+  try {
+    let yieldAt = YIELD_EVERY_BYTES
+    while (walk.advance()) {
+      visit(walk)
+      if (walk.position < yieldAt) continue
+      yield walk.position
+      yieldAt = walk.position + YIELD_EVERY_BYTES
+    }
+    const { fault } = walk
+    if (fault === undefined) return undefined
+    return {
+      kind: fault.kind === 'lost' && fault.isTail ? 'tail' : 'damage',
+      error: fault.problem.error,
+    }
+  } catch (error) {
+    if (!(error instanceof KafkatsError)) throw error
+    return { kind: 'damage', error }
+  } finally {
+    walk.close()
+  }
+}
+
+/** {@link walkSegment} of the file at a path. */
+export function* walkSegmentAt(
+  fs: FileSystem,
+  path: string,
+  read: LogWalkOptions['read'],
+  visit: Parameters<typeof walkSegment>[2],
+): Generator<number, { readonly size: number; readonly damage: KafkatsError | undefined }, void> {
+  const file = fs.open(path, 'read')
+  try {
+    const size = file.size()
+    const isFollowed = (): boolean => !isLastSegment(fs, path)
+    const end = yield* walkSegment(file, { read, end: size, isFollowed }, visit)
+    return { size, damage: end?.kind === 'damage' ? end.error : undefined }
+  } finally {
+    file.close()
+  }
+}
+
+/** What the last batches of a segment are followed by. It reads only the headers after the last entry of the offset index. */
+export function earlyEndOf(segment: LogSegment, isLast: boolean): EarlyEnd | undefined {
+  const options = { read: 'headers', end: segment.size, isFollowed: () => !isLast } as const
+  const from = (start: number): EarlyEnd | undefined =>
+    resultOf(walkSegment(segment.file, { ...options, start }, () => undefined))
+  const indexed = lastIndexedPosition(segment)
+  const end = from(indexed)
+  // The index may be wrong.
+  return end?.kind === 'damage' && indexed > 0 ? from(0) : end
+}
+
+/** Runs a walk without showing its progress. */
+export function resultOf<T>(walk: Generator<number, T, void>): T {
+  for (let step = walk.next(); ; step = walk.next()) if (step.done === true) return step.value
+}
+
+function lastIndexedPosition(segment: LogSegment): number {
+  try {
+    return segment.translateOffset(segment.offsetIndex.lastOffset)?.position ?? 0
+  } catch (error) {
+    if (error instanceof CorruptBatchError || error instanceof CorruptIndexError) return 0
+    throw error
+  }
+}
+
+/** Whether no segment in the directory of a log begins above it. */
+export function isLastSegment(fs: FileSystem, path: string): boolean {
+  const own = offsetOfFileName(basename(path))
+  return fs.list(dirname(path)).every((name) => {
+    const base = name.endsWith(LOG_SUFFIX) ? offsetOfFileName(name) : undefined
+    return base === undefined || own === undefined || base <= own
+  })
+}
+
+/** The header is read again, so that a walk without damage need not look at any offset. */
+function boundsAfter(file: OpenFile, batchPosition: number): OffsetBounds {
+  let first = offsetOfFileName(basename(file.path)) ?? 0n
+  if (batchPosition >= 0) {
+    const header = Buffer.alloc(RECORD_BATCH_OVERHEAD)
+    file.read(header, 0, header.length, batchPosition)
+    first = offsetAfter(batchAt(header))
+  }
+  return { first, last: first + BigInt(MAX_OFFSET_DELTA) }
+}
