@@ -1,7 +1,8 @@
 /**
  * Bundles the command line into dist/bundle, so that a command starts with a few files instead of hundreds: what runs
  * is `run-cli.js`, a file for each command and each worker thread of a command, and chunks of what they share. The library
- * (`import 'kafkats'`) stays as `tsc` built it. The last step of `npm run build`; `bin/dev.js` does it for the sources as they are.
+ * (`import 'kafkats'`) stays as `tsc` built it, but for the modules of `bundle-library.ts`.
+ * The last step of `npm run build`; `bin/dev.js` does it for the sources as they are.
  *
  * Native modules are not bundled: the sources load them on first use, and they are installed as dependencies. Other packages that
  * few commands need have files of their own here, loaded on first use, too.
@@ -20,6 +21,7 @@ import { createRequire } from 'node:module'
 import { basename, dirname, join, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { bundledWorker, WORKERS } from '../src/platform/worker-entry.ts'
+import { bundleLibrary } from './bundle-library.ts'
 import { writeSbom } from './bundle-sbom.ts'
 
 const require = createRequire(import.meta.url)
@@ -44,19 +46,20 @@ const __filename = bundleFileUrlToPath(import.meta.url)
 const __dirname = bundleFileUrlToPath(new URL('.', import.meta.url))
 `
 
+const COMMON = {
+  absWorkingDir: ROOT,
+  bundle: true,
+  platform: 'node',
+  target: 'node20.19',
+  legalComments: 'none', // they are in the notices
+  metafile: true,
+  logLevel: 'warning',
+} as const
+
 /** Bundles into `folder/dist/bundle`, and returns which source went into which file; paths are relative to this project. */
 export async function bundle(folder = ROOT): Promise<Metafile> {
   const outdir = join(folder, FOLDER)
-  const common = {
-    absWorkingDir: ROOT,
-    outdir,
-    bundle: true,
-    platform: 'node',
-    target: 'node20.19',
-    legalComments: 'none', // they are in the notices
-    metafile: true,
-    logLevel: 'warning',
-  } as const
+  const common = { ...COMMON, outdir }
   const seldom = await build({
     ...common,
     entryPoints: Object.fromEntries(SELDOM.map((name) => [seldomFile(name), seldomPath(name)])),
@@ -305,5 +308,9 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   const metafile = await bundle(folder)
   await writeManifest(folder)
   // The bundle of bin/dev.js is not shipped, and somebody is waiting for it.
-  if (folder === ROOT) writeSbom(folder, metafile)
+  if (folder === ROOT) {
+    // The command line has the same packages, so its notices and its list cover these.
+    await bundleLibrary(ROOT, { ...COMMON, banner: { js: BANNER } })
+    writeSbom(folder, metafile)
+  }
 }

@@ -11,6 +11,9 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { useDummyAws } from '../test/support/remote/dummy-aws.ts'
+import { zipEntriesOf, zipOf } from '../test/support/remote/made-zip.ts'
+import { S3_SERVER_CODE } from '../test/support/remote/s3-server.ts'
 import { SBOM } from './bundle-sbom.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
@@ -96,6 +99,56 @@ function useLibrary(env: NodeJS.ProcessEnv, modules: string, cwd: string): void 
   execFileSync('node', argv, { cwd: dirname(modules), env, stdio: 'inherit' })
 }
 
+/** The library has its own copies of the packages for archives, S3 and schemas. Its S3 server is on loopback, with dummy credentials. */
+function useSources(env: NodeJS.ProcessEnv, modules: string, cwd: string): void {
+  const write = (name: string, content: string | Buffer): void =>
+    fs.writeFileSync(join(cwd, name), content)
+  // These bytes are 4 and 2 as two ints of Avro, and 4 as the first field of a Protobuf message.
+  execFileSync('kafkats', ['append', 'small/t-0'], { cwd, env, input: '\x08\x04\n' })
+  write(
+    't.avsc',
+    JSON.stringify({
+      type: 'record',
+      name: 'T',
+      fields: ['a', 'b'].map((name) => ({ name, type: 'int' })),
+    }),
+  )
+  write(
+    't.proto',
+    'syntax = "proto3"; import "google/protobuf/descriptor.proto"; message T { int32 a = 1; }',
+  )
+  write('small.zip', zipOf(zipEntriesOf(join(cwd, 'small')), 'deflated'))
+  write('broken.zip', 'PK\x03\x04')
+  execFileSync('tar', ['-czf', 'small.tar.gz', 'small'], { cwd })
+  const program = `
+    import assert from 'node:assert/strict'
+    import { once } from 'node:events'
+    import { Worker } from 'node:worker_threads'
+    import { KafkatsError } from 'kafkats'
+    import { readRecords, verify } from 'kafkats/operations'
+    process.chdir(process.argv[1])
+    const server = new Worker(process.argv[2], { eval: true, execArgv: [], workerData: process.argv[1] })
+    const [[, port]] = await once(server, 'message')
+    const s3Endpoint = (process.env.AWS_ENDPOINT_URL = 'http://127.0.0.1:' + port)
+    const valuesOf = async (path, valueDecoder, valueSchema) => {
+      const values = []
+      for await (const { value } of readRecords(path, { valueDecoder, valueSchema, s3Endpoint })) values.push(value)
+      return values
+    }
+    await Promise.all(['small.tar.gz', 'small.zip', 's3://small'].map(async (path) => {
+      assert.deepEqual(await valuesOf(path, 'avro', 't.avsc'), [{ a: 4, b: 2 }])
+      assert.deepEqual(await valuesOf(path, 'protobuf', 't.proto'), [{ a: 4 }])
+    }))
+    await assert.rejects(verify('broken.zip'), KafkatsError)
+    await assert.rejects(verify('s3://absent', { s3Endpoint }), KafkatsError)
+    await server.terminate()`
+  execFileSync('node', ['--input-type=module', '-e', program, cwd, S3_SERVER_CODE], {
+    cwd: dirname(modules),
+    env,
+    stdio: 'inherit',
+  })
+}
+
 /** A TypeScript program sees the types of every entry point, and the declarations behind them are complete. */
 function checkTypes(modules: string): void {
   const file = join(dirname(modules), 'types.mts')
@@ -152,6 +205,8 @@ if (source !== 'tarball' && source !== 'git') {
   console.error('usage: check-install.ts tarball|git [project|global …]')
   process.exit(2)
 }
+// The program that needs an endpoint sets that of its own server.
+useDummyAws('')
 const work = fs.mkdtempSync(join(tmpdir(), 'kafkats-install-'))
 try {
   const spec =
@@ -171,6 +226,7 @@ try {
       const cwd = fs.mkdtempSync(join(work, 'user'))
       useCommands(env, cwd)
       useLibrary(env, modules, cwd)
+      useSources(env, modules, cwd)
       console.log(
         `${source}, ${how}, Node ${execFileSync('node', ['-v'], { env, encoding: 'utf8' }).trim()}: works`,
       )

@@ -1,5 +1,6 @@
 import { isRefusal } from '../operations/loading/refusal.ts'
 import { notLoaded } from '../operations/loading/not-loaded.ts'
+import type { AdoptedPaths } from '../operations/locate/adopted-paths.ts'
 import { EXIT, exitStatusFor, type ExitStatus } from './errors.ts'
 import type { Adoption, AdoptOptions } from '../server/index.ts'
 import { pendingSignals } from '../concurrency/yield-every.ts'
@@ -15,19 +16,23 @@ export interface RefusedPartition {
 
 /** Adopts partitions for a command. One that cannot be loaded does not stop the others, and its error says what to do. */
 export async function adoptEach(
-  dirs: readonly string[],
+  { fs, dirs }: AdoptedPaths,
   root: string,
   options: Omit<AdoptOptions, 'onRefused'>,
   interruption: Interruption,
 ): Promise<{ readonly adoption: Adoption; readonly refused: readonly RefusedPartition[] }> {
   const { adoptInSteps } = await import('../server/adopt/adopt.ts')
   const refused: RefusedPartition[] = []
-  const steps = adoptInSteps(dirs, root, {
+  const steps = adoptInSteps(fs, dirs, root, {
     ...options,
     onRefused: ({ name: partition, dir }, reason) => {
       refused.push(
         isRefusal(reason)
-          ? { partition, error: notLoaded(dir, reason, 'it was not adopted'), status: EXIT.corrupt }
+          ? {
+              partition,
+              error: notLoaded(dir, reason, 'it was not adopted', fs),
+              status: EXIT.corrupt,
+            }
           : { partition, error: reason, status: exitStatusFor(reason) },
       )
     },

@@ -1,8 +1,8 @@
 import type { Ora } from 'ora'
+import type { OperationOptions } from '../operations/operation.ts'
 import { formatBytes, formatDuration } from '../render/format.ts'
 import { wantsColor } from './output.ts'
 import { escapeLine } from '../text/escape.ts'
-import { walkToEnd } from '../operations/library/operation.ts'
 
 const SHOW_AFTER_MS = 300
 const RENDER_EVERY_MS = 80
@@ -106,13 +106,19 @@ export function progressText(
   return parts.join('  ')
 }
 
-export { yieldToEventLoop } from '../operations/library/operation.ts'
+export { yieldToEventLoop } from '../operations/operation.ts'
 
-/** Runs a walk that yields the bytes it has passed, shows them after the `before` bytes of earlier walks, and returns its result. */
-export function runWalk<T>(
-  walk: Generator<number, T, void>,
-  progress: Progress,
-  before = 0,
+/** {@link startProgress} while an operation runs. */
+export async function withOperationProgress<T>(
+  text: string,
+  work: (options: OperationOptions) => Promise<T>,
 ): Promise<T> {
-  return walkToEnd(walk, { onProgress: ({ doneBytes }) => progress.update(before + doneBytes) })
+  const progress = await startProgress({ text })
+  try {
+    return await work({
+      onProgress: ({ doneBytes, totalBytes }) => progress.update(doneBytes, totalBytes),
+    })
+  } finally {
+    progress.stop()
+  }
 }

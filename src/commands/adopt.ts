@@ -1,16 +1,15 @@
 import { Args, Flags } from '@oclif/core'
 import { adoptEach } from '../cli/adopt.ts'
-import { BaseCommand } from '../cli/base/base-command.ts'
-import { errorToJson } from '../cli/errors.ts'
+import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { configFlag } from '../cli/flags/common.ts'
 import { parseConfig } from '../cli/flags/parse.ts'
+import { topicFlags } from '../cli/flags/topic.ts'
 import { withConsent } from '../cli/question.ts'
-import { partitionsIn, requireDataRoot } from '../operations/locate/data-root.ts'
-import { resolvePath } from '../operations/locate/resolve-path.ts'
+import { adoptedPaths } from '../operations/locate/adopted-paths.ts'
+import { requireDataRoot } from '../operations/locate/data-root.ts'
 import { adoptionText } from '../render/adoption.ts'
-import { plural } from '../render/format.ts'
 import type { AdoptedPartition, Adoption } from '../server/index.ts'
-import { DELETE_FOLDER_SUFFIX, STRAY_FOLDER_SUFFIX } from '../storage/index.ts'
+import { diskFileSystem } from '../storage/index.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
 import type { PartitionError } from '../operations/error-json.ts'
 
@@ -19,7 +18,7 @@ interface PrintedAdoption extends Omit<Adoption, 'partitions'> {
   readonly partitions: readonly (AdoptedPartition | PartitionError)[]
 }
 
-export default class Adopt extends BaseCommand<PrintedAdoption> {
+export default class Adopt extends ReadingCommand<PrintedAdoption> {
   static override enableJsonFlag = true
   static override strict = false
   static override summary = 'Copy partitions from another cluster into a log directory.'
@@ -72,15 +71,13 @@ adopted unless you give --accept-loss. A partition that a broker could not load 
       summary: 'Adopt damaged partitions even if valid records after the damage are lost.',
       helpGroup: 'SAFETY',
     }),
+    ...topicFlags,
   }
 
   override async run(): Promise<PrintedAdoption> {
     const { argv, flags } = await this.parse(Adopt)
-    const paths = argv as string[]
-    const dirs = paths.flatMap((path) => partitionsIn(path))
-    for (const text of paths.flatMap(asideNotes)) this.note(text)
-    this.noteLeftOut(paths)
-    requireDataRoot(flags.into)
+    const dirs = adoptedPaths(await this.open(argv, flags, { skipsDamage: false }))
+    requireDataRoot(flags.into, diskFileSystem)
     const run = await withConsent(
       flags['accept-loss'],
       'Adopt the partitions without these records?',
@@ -103,28 +100,9 @@ adopted unless you give --accept-loss. A partition that a broker could not load 
       this.print(adoptionText(adoption, this.width))
       this.print(`"kafkats serve ${shellQuoted(adoption.root)}" serves them.`)
     }
-    const failed = refused.map(({ partition, error, status }) => {
-      if (this.jsonEnabled()) this.setExitStatus(status)
-      else this.reportError(error, status)
-      return { partition, error: errorToJson(error) }
-    })
+    const failed = refused.map(({ partition, error, status }) =>
+      this.partitionError(partition, error, status),
+    )
     return { ...adoption, partitions: [...adoption.partitions, ...failed] }
   }
-}
-
-const ASIDE = [
-  [STRAY_FOLDER_SUFFIX, 'has renamed as stray'],
-  [DELETE_FOLDER_SUFFIX, 'is about to delete'],
-] as const
-
-/** Sentences on the directories of a log directory that are adopted only if they are named. */
-function asideNotes(root: string): readonly string[] {
-  const found = resolvePath(root)
-  if (found.kind !== 'data-root') return []
-  return ASIDE.flatMap(([suffix, what]) => {
-    const { length } = found.partitions.filter(({ name }) => name.endsWith(suffix))
-    if (length === 0) return []
-    const count = plural(length, 'directory', 'directories')
-    return `${count} that a broker ${what} in ${root} ${length === 1 ? 'is' : 'are'} left out; to adopt them, give the path ${root}/*${suffix}`
-  })
 }

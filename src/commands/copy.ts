@@ -1,22 +1,22 @@
 import { Args, Flags } from '@oclif/core'
 import { AppendCommand, type AppendResult } from '../cli/base/append-command.ts'
 import { EXIT } from '../cli/base/base-command.ts'
-import { type CommandLine, type Reading, recordReading } from '../cli/base/path-mounts.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
+import type { CommandLine } from '../cli/base/written-paths.ts'
 import { folderOptionsOf, topicOptionsOf, writeFlags } from '../cli/flags/append.ts'
-import { clusterFlags, clusterTargetOf } from '../cli/flags/cluster.ts'
+import { clusterTargetOf, connectionFlags } from '../cli/flags/cluster.ts'
 import { nowOf, sizeFlag } from '../cli/flags/common.ts'
 import { rangeFlags } from '../cli/flags/range.ts'
 import { parseConfig } from '../cli/flags/parse.ts'
 import { yieldToEventLoop, withProgress } from '../cli/progress.ts'
-import { InvalidArgumentError } from '../errors.ts'
+import { InvalidArgumentError, NotAPartitionError } from '../errors.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
 import { recordsOf } from '../operations/copy/feed.ts'
 import { copyPartition, type CopiedPartition } from '../operations/copy/partition.ts'
-import { type RecordSource, sizeOfSources, sourcesOf } from '../operations/read/record-source.ts'
+import { sizeOfSources } from '../operations/read/record-source.ts'
 import { COMPRESSION_TYPES } from '../records/compression.ts'
 import { copyText } from '../render/copy-text.ts'
-import { copyEach } from '../operations/copy/each.ts'
+import { copiedSources, copyEach } from '../operations/copy/each.ts'
 
 export default class Copy extends AppendCommand<AppendResult | readonly CopiedPartition[]> {
   static override baseFlags = ReadingCommand.baseFlags
@@ -65,22 +65,56 @@ to change a topic's number of partitions. If SOURCE holds several topics, only t
     }),
     'skip-damaged': rangeFlags['skip-damaged'],
     ...writeFlags,
-    ...clusterFlags,
+    'bootstrap-server': Flags.string({
+      summary: 'Write to a topic of this running cluster; "kafkats mirror" copies from one.',
+      helpValue: 'HOST:PORT',
+      helpGroup: 'CLUSTER',
+      dependsOn: ['topic'],
+    }),
+    topic: Flags.string({
+      summary: 'Write the records to this topic. Of several topics, only this one is read.',
+      helpValue: 'NAME',
+      helpGroup: 'TOPIC',
+    }),
+    partition: Flags.integer({
+      summary: 'Write to this partition of the cluster.',
+      helpValue: 'N',
+      helpGroup: 'TOPIC',
+      min: 0,
+      dependsOn: ['topic'],
+    }),
+    ...connectionFlags,
   }
 
-  protected override readingOf(line: CommandLine): Reading {
-    const hasDestination = line.flags['bootstrap-server'] === undefined
-    return { ...recordReading(line), sourceCount: line.argv.length - Number(hasDestination) }
+  #hasCluster = false
+
+  protected override sourceCount({ argv, flags }: CommandLine): number {
+    return argv.length - Number(flags['bootstrap-server'] === undefined)
+  }
+
+  /** With a cluster every path is read, so one that is missing was probably meant as the destination. */
+  protected override catch(error: Error): Promise<void> {
+    const hint =
+      'with --bootstrap-server, copy writes to the cluster; "kafkats mirror" copies from one'
+    const isMissing =
+      error instanceof NotAPartitionError && error.message.endsWith('no such file or directory')
+    return super.catch(this.#hasCluster && isMissing ? Object.assign(error, { hint }) : error)
   }
 
   override async run(): Promise<AppendResult | readonly CopiedPartition[]> {
     const { argv, flags } = await this.parse(Copy)
     const paths = argv as string[]
     const cluster = clusterTargetOf(flags)
+    this.#hasCluster = cluster !== undefined
     const destination = cluster === undefined ? paths.pop() : undefined
     if (paths.length === 0) throw new InvalidArgumentError('name a source and a destination')
-    const sources = sourcesFor(paths, flags.topic)
-    this.noteAbsent(paths, { topic: flags.topic === undefined ? undefined : sources[0]?.topic })
+    // Here --topic and --partition name the destination.
+    const named = await this.open(
+      paths,
+      { ...flags, topic: undefined, partition: undefined },
+      { skipsDamage: flags['skip-damaged'] === true },
+    )
+    const sources = copiedSources(named, flags.topic)
     const reading = {
       skipDamaged: flags['skip-damaged'],
       signal: this.interruption.signal,
@@ -129,11 +163,4 @@ to change a topic's number of partitions. If SOURCE holds several topics, only t
     this.print(copyText(copies))
     return copies
   }
-}
-
-/** Records of one topic may become another, but not those of several. Throws InvalidArgumentError. */
-function sourcesFor(paths: readonly string[], topic: string | undefined): readonly RecordSource[] {
-  const all = sourcesOf(paths)
-  const topics = new Set(all.map((source) => source.topic))
-  return topic === undefined || topics.size <= 1 ? all : sourcesOf(paths, { topic })
 }

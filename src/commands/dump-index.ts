@@ -1,20 +1,17 @@
 import { Args, Flags } from '@oclif/core'
 import { EXIT } from '../cli/base/base-command.ts'
-import { ReadingCommand } from '../cli/base/reading-command.ts'
-import { Output } from '../cli/output.ts'
-import { yieldToEventLoop } from '../cli/progress.ts'
-import { dumpFile } from '../operations/dump/file.ts'
+import { DumpCommand } from '../cli/base/dump-command.ts'
+import { topicFlags } from '../cli/flags/topic.ts'
+import type { DumpPiece } from '../operations/dump/file.ts'
+import { type DumpFailure, dumpIndexes, type IndexDump } from '../operations/dump/source.ts'
 import { kafkaFormat } from '../render/dump/kafka.ts'
-import { checkIndexes, type IndexCheck } from '../operations/verify/indexes.ts'
-import { INDEX_TYPES, segmentIndexes, type SegmentIndex } from '../operations/dump/index-entries.ts'
+import { INDEX_TYPES } from '../operations/dump/index-entries.ts'
 import { indexNdjson } from '../render/dump/index-ndjson.ts'
 import { checkTotalText, indexText } from '../render/dump/index-text.ts'
-import { findSegments, mapPaths, type SegmentFiles } from '../operations/locate/segment-files.ts'
-import { diskFileSystem as fs } from '../storage/index.ts'
 
 type Format = 'text' | 'kafka' | 'ndjson'
 
-export default class DumpIndex extends ReadingCommand {
+export default class DumpIndex extends DumpCommand {
   static override summary = 'Print the indexes of a segment side by side.'
   static override description = `Shows the entries of a segment's indexes, and draws where in the log they point. \
 The command is read-only.
@@ -53,98 +50,48 @@ are ignored.`
       options: ['text', 'kafka', 'ndjson'] as const,
       default: 'text' as const,
     })(),
+    ...topicFlags,
   }
-
-  #output = new Output('text')
-  #failures = 0
 
   override async run(): Promise<void> {
     const { argv, flags } = await this.parse(DumpIndex)
-    if (flags.format !== 'text') this.#output = new Output('data')
+    const source = await this.open(argv, flags)
+    const { format, check } = flags
     const types = flags.type === undefined ? INDEX_TYPES : [flags.type]
-    let isFirst = true
-    const total = { segments: 0, damaged: 0, entries: 0, problems: 0 }
-    for (const path of argv as string[]) {
-      for (const found of await this.#attempt(() => findSegments(fs, path))) {
-        const segment = mapPaths(found, (each) => this.shown(each))
-        if (this.#output.closed) return
-        if (!isFirst && flags.format === 'text') await this.#output.write('\n')
-        isFirst = false
-        try {
-          const indexes = segmentIndexes(fs, segment, types)
-          const check = flags.check ? checkIndexes(fs, segment, indexes) : undefined
-          total.segments++
-          total.entries += check?.checkedEntries ?? 0
-          total.problems += check?.problemCount ?? 0
-          if ((check?.problemCount ?? 0) > 0) total.damaged++
-          await this.#print(flags.format, segment, indexes, check)
-        } catch (error) {
-          await this.#report(error)
-        }
-      }
-    }
-    if (flags.check && flags.format === 'text' && total.segments + this.#failures > 1) {
-      await this.#output.write(checkTotalText({ ...total, failures: this.#failures }))
-    }
-    await this.#output.end()
+    await this.printPieces(
+      this.#pieces(dumpIndexes(source, { types, check }), format, check),
+      format,
+    )
   }
 
-  async #attempt(list: () => SegmentFiles[]): Promise<SegmentFiles[]> {
-    try {
-      return list()
-    } catch (error) {
-      await this.#report(error)
-      return []
-    }
-  }
-
-  async #print(
+  *#pieces(
+    dumps: Iterable<IndexDump | DumpFailure>,
     format: Format,
-    segment: SegmentFiles,
-    indexes: readonly SegmentIndex[],
-    check: IndexCheck | undefined,
-  ): Promise<void> {
-    if (check !== undefined && check.problemCount > 0) this.setExitStatus(EXIT.corrupt)
-    if (format === 'text') {
-      await this.#write(indexText(fs, segment, indexes, { width: 80, check }))
-    } else if (format === 'ndjson') {
-      await this.#write(indexNdjson(fs, indexes, check))
-    } else {
-      await this.#printAsKafka(indexes, check !== undefined)
-    }
-  }
-
-  async #printAsKafka(indexes: readonly SegmentIndex[], check: boolean): Promise<void> {
-    for (const { target, exists } of indexes) {
-      if (!exists) continue
-      const pieces = dumpFile(fs, target, kafkaFormat, {
-        deep: false,
-        printData: false,
-        encodings: { key: 'utf8', value: 'utf8' },
-        asKafka: true,
-        skipDamaged: false,
-        isBeingWritten: false,
-        checkIndexes: check,
-      })
-      for (const piece of pieces) {
-        if (piece.kind === 'problem') await this.#report(piece.error)
-        else await this.#output.write(piece.text)
+    isChecked: boolean,
+  ): Generator<DumpPiece | DumpFailure, void, void> {
+    const total = { segments: 0, damaged: 0, entries: 0, problems: 0, failures: 0 }
+    for (const dump of dumps) {
+      try {
+        if (dump.kind === 'problem') throw dump.error
+        const { checkedEntries = 0, problemCount = 0 } = dump.check ?? {}
+        if (total.segments++ > 0 && format === 'text') yield { kind: 'text', text: '\n' }
+        total.entries += checkedEntries
+        total.problems += problemCount
+        if (problemCount > 0) {
+          total.damaged++
+          this.setExitStatus(EXIT.corrupt)
+        }
+        if (format === 'kafka') yield* dump.asKafka(kafkaFormat)
+        else {
+          const texts = format === 'text' ? indexText(dump, { width: 80 }) : indexNdjson(dump)
+          for (const text of texts) yield { kind: 'text', text }
+        }
+      } catch (error) {
+        total.failures++
+        yield { kind: 'problem', error }
       }
     }
-  }
-
-  async #write(pieces: Iterable<string>): Promise<void> {
-    for (const piece of pieces) {
-      await this.#output.write(piece)
-      await yieldToEventLoop()
-      if (this.#output.closed) return
-    }
-  }
-
-  /** After what was printed so far. */
-  async #report(error: unknown): Promise<void> {
-    await this.#output.flush()
-    this.#failures++
-    this.reportError(error)
+    if (isChecked && format === 'text' && total.segments + total.failures > 1)
+      yield { kind: 'text', text: checkTotalText(total) }
   }
 }

@@ -1,22 +1,17 @@
-import { dirname, resolve } from 'node:path'
 import { Args, Flags } from '@oclif/core'
-import { type CommandLine, type Reading, recordReading } from '../cli/base/path-mounts.ts'
-import { ReadingCommand } from '../cli/base/reading-command.ts'
+import { DumpCommand } from '../cli/base/dump-command.ts'
 import { encodingFlags, encodingsOf, kafkaVersionFlag, sizeFlag } from '../cli/flags/common.ts'
 import { decoderFlag } from '../cli/flags/decoder.ts'
-import { Output } from '../cli/output.ts'
-import { yieldToEventLoop } from '../cli/progress.ts'
-import { dumpPieces, topicOf, type FileDumpOptions } from '../operations/dump/file.ts'
-import { withDecoder } from '../operations/read/decoder-choice.ts'
+import { topicFlags } from '../cli/flags/topic.ts'
+import { dumpSource } from '../operations/dump/source.ts'
 import { kafkaFormat } from '../render/dump/kafka.ts'
 import { ndjsonFormat } from '../render/dump/ndjson.ts'
 import { textFormat } from '../render/dump/text.ts'
-import { dumpTargets, type DumpTarget } from '../operations/locate/file-target.ts'
-import { dataRootOf, diskFileSystem, dumpRulesOf, hasLiveWriter } from '../storage/index.ts'
+import { dumpRulesOf } from '../storage/index.ts'
 
 const FORMATS = { text: textFormat, kafka: kafkaFormat, ndjson: ndjsonFormat } as const
 
-export default class Dump extends ReadingCommand {
+export default class Dump extends DumpCommand {
   static override summary = 'Print the content of a log, index, snapshot or checkpoint.'
   static override description = `Prints every batch of a log, every entry of an index, and every producer of a \
 snapshot. The name of a file determines its kind, and files that end in .deleted, .cleaned or .swap are read too. \
@@ -76,18 +71,13 @@ Records of Kafka's internal topics are decoded according to the name of their di
     'skip-damaged': Flags.boolean({ summary: 'Continue after damage, at the next valid batch.' }),
     decoder: decoderFlag,
     'kafka-version': kafkaVersionFlag,
+    ...topicFlags,
     ...encodingFlags,
-  }
-
-  #output = new Output('text')
-
-  protected override readingOf(line: CommandLine): Reading {
-    return recordReading(line)
   }
 
   override async run(): Promise<void> {
     const { argv, flags } = await this.parse(Dump)
-    if (flags.format !== 'text') this.#output = new Output('data')
+    const source = await this.open(argv, flags, { skipsDamage: flags['skip-damaged'] === true })
     // A decoder that is named asks for what it decodes, as it does in Kafka's tool.
     const printData = flags['print-data-log'] || !['auto', 'none'].includes(flags.decoder)
     const deep = flags['deep-iteration'] || printData
@@ -101,53 +91,9 @@ Records of Kafka's internal topics are decoded according to the name of their di
       skipDamaged: flags['skip-damaged'],
       maxBytes: flags['max-bytes'],
       checkIndexes: flags.format === 'kafka',
+      decoder: flags.decoder,
+      separator: flags.format === 'text' ? '\n' : '',
     }
-    let isFirst = true
-    for (const path of argv as string[]) {
-      for (const target of await this.#attempt(() => dumpTargets(diskFileSystem, path))) {
-        if (this.#output.closed) return
-        if (!isFirst && flags.format === 'text') await this.#output.write('\n')
-        isFirst = false
-        const folder = dirname(resolve(target.path))
-        const root = dataRootOf(diskFileSystem, folder)
-        const written = hasLiveWriter(diskFileSystem, folder, root)
-        const encodings = withDecoder(options.encodings, flags.decoder, topicOf(target))
-        const shown = { ...target, path: this.shown(target.path) }
-        await this.#dump(shown, flags.format, { ...options, encodings, isBeingWritten: written })
-      }
-    }
-    await this.#output.end()
-  }
-
-  async #dump(
-    target: DumpTarget,
-    format: keyof typeof FORMATS,
-    options: FileDumpOptions,
-  ): Promise<void> {
-    try {
-      for (const piece of dumpPieces(diskFileSystem, target, FORMATS[format], options)) {
-        if (piece.kind === 'problem') await this.#report(piece.error)
-        else await this.#output.write(piece.text)
-        await yieldToEventLoop()
-        if (this.#output.closed) return
-      }
-    } catch (error) {
-      await this.#report(error)
-    }
-  }
-
-  async #attempt(list: () => DumpTarget[]): Promise<DumpTarget[]> {
-    try {
-      return list()
-    } catch (error) {
-      await this.#report(error)
-      return []
-    }
-  }
-
-  /** After what was printed so far. */
-  async #report(error: unknown): Promise<void> {
-    await this.#output.flush()
-    this.reportError(error)
+    await this.printPieces(dumpSource(source, FORMATS[flags.format], options), flags.format)
   }
 }

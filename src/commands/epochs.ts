@@ -1,6 +1,6 @@
 import { PartitionsCommand } from '../cli/base/partitions-command.ts'
-import { inspectLog, partitionsOf } from '../operations/locate/partition-log.ts'
 import { epochsOf, type EpochRange } from '../operations/summary/epoch-ends.ts'
+import { inspectToEnd } from '../operations/summary/inspect.ts'
 import { epochsText } from '../render/summary/epochs.ts'
 import type { PartitionError } from '../operations/error-json.ts'
 
@@ -31,12 +31,10 @@ list with one {partition, epochs} for each partition.`
   ]
 
   override async run(): Promise<Result | readonly (NamedEpochs | PartitionError)[]> {
-    const { argv } = await this.parse(Epochs)
-    const paths = argv as string[]
-    const outcomes = await this.outcomes(paths, partitionsOf, (partition) =>
-      inspectLog(partition, (log) => epochsOf(log, partition.dir)),
-    )
+    const { argv, flags } = await this.parse(Epochs)
+    const source = await this.open(argv, flags)
+    const outcomes = await this.outcomes(source, (partition) => inspectToEnd(partition, epochsOf))
     this.printEach(outcomes, (epochs) => epochsText(epochs, this.color))
-    return this.resultOf(paths, outcomes, (partition, epochs) => ({ partition, epochs }))
+    return this.resultOf(source, outcomes, (partition, epochs) => ({ partition, epochs }))
   }
 }

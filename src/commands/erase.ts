@@ -4,15 +4,16 @@ import { encodingFlags, encodingsOf, timeFlag } from '../cli/flags/common.ts'
 import { filterFlags, filterOf } from '../cli/flags/filter.ts'
 import { parseOffset } from '../cli/flags/parse.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
+import { topicFlags } from '../cli/flags/topic.ts'
 import { InvalidArgumentError } from '../errors.ts'
+import { decodingOf } from '../operations/decode/decoding.ts'
 import {
   type EraseResult,
   type PartitionErasure,
   prepareErasures,
 } from '../operations/repair/erase.ts'
 import { erasureText } from '../render/repair/erasure.ts'
-import { clusterFlags } from '../cli/flags/cluster.ts'
-import { decoderFlags, decodingOf } from '../cli/flags/value-decoder.ts'
+import { decoderFlags, decodersOf } from '../cli/flags/value-decoder.ts'
 import { isLossAccepted } from '../cli/question.ts'
 import { eachPartition, oneOrList, type OneOrList } from '../operations/repair/each.ts'
 import type { OffsetRange } from '../operations/repair/offset-set.ts'
@@ -59,7 +60,7 @@ each replica needs the same command. A topic with tiered storage is refused.`
       helpValue: 'NAME',
       helpGroup: 'TOPIC',
     }),
-    partition: clusterFlags.partition,
+    partition: topicFlags.partition,
     offset: Flags.string({
       summary: 'Select only records at these offsets; a range includes both ends. Repeatable.',
       helpValue: 'N[-M][,…]',
@@ -90,11 +91,14 @@ each replica needs the same command. A topic with tiered storage is refused.`
       startTimestamp: flags.timestamp,
       endTimestamp: flags['until-timestamp'],
     }
-    const targets = topicTargets(paths, flags)
-    this.noteAbsent(paths, flags)
+
     // Agreeing to an erasure is not agreeing to lose the valid records that follow damage.
     const options = { ...this.optionsOf(flags), acceptLoss: flags['accept-loss'] }
-    const reading = { decoded: await decodingOf(flags), onNote: (text: string) => this.note(text) }
+    const source = this.sourceOf(paths, flags, options)
+    const targets = topicTargets(source)
+    source.noteAbsent()
+    const onNote = (text: string): void => this.note(text)
+    const reading = { decoded: await decodingOf(decodersOf(flags), onNote), onNote }
     const erasures = await prepareErasures(targets, selection, options, reading)
     const layout = this.layoutOf(flags)
     const asks = !isLossAccepted(flags)

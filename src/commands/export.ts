@@ -1,18 +1,18 @@
 import { Flags } from '@oclif/core'
 import { fstatSync } from 'node:fs'
 import { EXIT } from '../cli/base/base-command.ts'
-import { type CommandLine, type Reading, recordReading } from '../cli/base/path-mounts.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { withSkipHint } from '../cli/errors.ts'
 import { clusterFlags, clusterTargetOf, needOneTarget } from '../cli/flags/cluster.ts'
 import { columnFlags, columnsOf } from '../cli/flags/columns.ts'
 import { encodingFlags, encodingsOf } from '../cli/flags/common.ts'
-import { decoderFlags, decodingOf } from '../cli/flags/value-decoder.ts'
+import { decoderFlags, decodersOf } from '../cli/flags/value-decoder.ts'
 import { filterFlags, filterOf, recordArgs } from '../cli/flags/filter.ts'
 import { Output } from '../cli/output.ts'
 import { yieldToEventLoop, withProgress } from '../cli/progress.ts'
 import { emptyRangeNote, isWholeRange, rangeFlags, selectionOf } from '../cli/flags/range.ts'
 import { InvalidArgumentError, NotAPartitionError } from '../errors.ts'
+import { decodingOf } from '../operations/decode/decoding.ts'
 import {
   EXPORT_FORMATS,
   exportToFile,
@@ -21,7 +21,7 @@ import {
   type ExportResult,
 } from '../operations/export/destination.ts'
 import { withFolderSources } from '../operations/read/folder-sources.ts'
-import { namesList, type RecordSource, sizeOfSources } from '../operations/read/record-source.ts'
+import { type RecordSource, sizeOfSources } from '../operations/read/record-source.ts'
 import { exportText, uncommittedNote } from '../render/export-text.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
 import { withSignal } from '../cli/signals.ts'
@@ -96,12 +96,9 @@ continues after the damage.`
     if (text !== undefined) this.note(text)
   }
 
-  protected override readingOf(line: CommandLine): Reading {
-    return { ...recordReading(line), topic: line.flags['topic'] as string | undefined }
-  }
-
   override async run(): Promise<ExportResult | undefined> {
     const { argv, flags } = await this.parse(Export)
+    const source = await this.open(argv, flags, { skipsDamage: flags['skip-damaged'] === true })
     const target = clusterTargetOf(flags)
     needOneTarget(argv.length, target)
     const empty = emptyRangeNote(flags)
@@ -119,7 +116,7 @@ continues after the damage.`
       escapeFormulas: flags['escape-formulas'],
       encodings,
       selection: { ...selectionOf(flags), filter: filterOf(flags, encodings) },
-      isLabelled: namesList(argv as string[], flags),
+      isLabelled: source.isList,
       merge: flags.merge,
       maxRecords: flags['max-records'] ?? Infinity,
       maxTotal: flags['max-messages'] ?? Infinity,
@@ -130,9 +127,10 @@ continues after the damage.`
         this.note(text)
       },
     }
-    const decoded = await decodingOf({ ...flags, ...columns.decoders })
-    const run = async (found: readonly RecordSource[]): Promise<ExportResult | undefined> => {
-      const sources = decoded(found)
+    const decoding = await decodingOf(decodersOf({ ...flags, ...columns.decoders }), (text) =>
+      this.note(text),
+    )
+    const run = async (sources: readonly RecordSource[]): Promise<ExportResult | undefined> => {
       const totalBytes = isWholeRange(flags) && !resume ? sizeOfSources(sources) : undefined
       const progress = { text: 'Exporting', totalBytes }
       if (path === undefined) {
@@ -161,12 +159,8 @@ continues after the damage.`
       this.#noteUncommitted(result.uncommittedRecords)
       return result
     }
-    if (target === undefined) {
-      this.noteDamage(argv as string[])
-      this.noteAbsent(argv as string[], flags)
-      return withFolderSources(argv as string[], flags, options.selection.filter !== undefined, run)
-    }
+    if (target === undefined) return withFolderSources(source, { ...options, decoding }, run)
     const { withTopicSources } = await import('../client/topic-sources.ts')
-    return withTopicSources(target, run)
+    return withTopicSources(target, (sources) => run(decoding(sources)))
   }
 }

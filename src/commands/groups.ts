@@ -1,14 +1,14 @@
 import { Args, Flags } from '@oclif/core'
 import { RootCommand } from '../cli/base/root-command.ts'
+import type { CommandLine } from '../cli/base/written-paths.ts'
 import { connectionInsteadOf, summaryFlags } from '../cli/flags/cluster.ts'
 import { nowFlag, nowOf } from '../cli/flags/common.ts'
 import { Output } from '../cli/output.ts'
 import { InvalidArgumentError } from '../errors.ts'
-import { groups } from '../operations/library/groups.ts'
-import type { GroupSummary } from '../operations/summary/groups.ts'
+import { groupsReading, type GroupSummary, listGroups } from '../operations/summary/groups.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
 import { groupsText, groupText, resetText } from '../render/summary/groups.ts'
-import { resetFlags, resetRequestOf } from '../cli/flags/reset-offsets.ts'
+import { resetFlags, resetRequestOf, topicChoicesOf } from '../cli/flags/reset-offsets.ts'
 import { offsetsCsv } from '../operations/groups/offsets-file.ts'
 import { type OffsetReset, resetOffsets } from '../operations/groups/reset-offsets.ts'
 
@@ -66,8 +66,13 @@ and otherwise group,topic,partition,offset. Groups and rows that are left out ge
     ...summaryFlags,
   }
 
+  protected override sourceCount({ argv, flags }: CommandLine): number {
+    return flags['execute'] === true ? 0 : argv.length
+  }
+
   override async run(): Promise<readonly GroupSummary[] | OffsetReset> {
     const { argv, flags } = await this.parse(Groups)
+    const source = await this.open(argv, { ...flags, topic: undefined })
     const connection = connectionInsteadOf(argv, flags)
     if (flags['all-groups'] && flags.group !== undefined) {
       this.note('--group overrides --all-groups, so the other groups are left out')
@@ -83,7 +88,8 @@ and otherwise group,topic,partition,offset. Groups and rows that are left out ge
       }
       const request = resetRequestOf(flags, nowOf(flags.now))
       const beforeChange = (): void => void this.interruption.hold()
-      const reset = resetOffsets(this.nodeAt(argv as string[]), { ...request, beforeChange })
+      const made = resetOffsets(source.notedNode(), { ...request, beforeChange })
+      const reset = { ...made, notes: made.notes.map((text) => source.shown(text)) }
       if (flags.export) await this.#export(reset, flags.group?.length !== 1)
       else this.print(resetText(reset, { width: this.width, color: this.color }))
       // Groups that read the same partition get the same note about it.
@@ -96,11 +102,14 @@ and otherwise group,topic,partition,offset. Groups and rows that are left out ge
       async (options) => {
         const all =
           connection === undefined
-            ? await groups(argv as string[], { ...options, now })
+            ? await listGroups(source, { ...options, now })
             : await (
                 await import('../client/summary/groups.ts')
               ).groupsOfCluster(connection, { ...options, only: ids })
-        return ids?.map((id) => groupNamed(all, id)) ?? all
+        return groupsReading(
+          ids?.map((id) => groupNamed(all, id)) ?? all,
+          topicChoicesOf(flags.topic),
+        )
       },
       (shown) =>
         ids === undefined

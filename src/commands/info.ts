@@ -1,8 +1,8 @@
 import { Args } from '@oclif/core'
 import { EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
-import { info } from '../operations/library/info.ts'
-import type { CheckedInfo } from '../operations/summary/info.ts'
+import { topicFlags } from '../cli/flags/topic.ts'
+import { type CheckedInfo, checkedInfoOf } from '../operations/summary/info.ts'
 import { infoText } from '../render/summary/info.ts'
 
 export default class Info extends ReadingCommand<CheckedInfo> {
@@ -21,17 +21,19 @@ directories get only quick checks; "kafkats verify" checks everything. The comma
     },
   ]
   static override enableJsonFlag = true
+  static override strict = false
   static override args = {
     path: Args.string({
-      description: 'A log directory, a partition directory, or a file.',
+      description: 'The log directories of a node, a partition directory, or a file.',
       required: true,
       ignoreStdin: true,
     }),
   }
+  static override flags = topicFlags
 
   override async run(): Promise<CheckedInfo> {
-    const { args } = await this.parse(Info)
-    const result = await info(args.path)
+    const { argv, flags } = await this.parse(Info)
+    const result = await checkedInfoOf(await this.open(argv, flags))
     const { found } = result
     if (found !== null && found.fatal + found.error > 0) this.setExitStatus(EXIT.corrupt)
     const { width, color } = this

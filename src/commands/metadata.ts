@@ -1,12 +1,14 @@
 import { Args, Flags } from '@oclif/core'
 import { RootCommand } from '../cli/base/root-command.ts'
 import { connectionOf, controllerFlags } from '../cli/flags/cluster.ts'
+import { topicFlags } from '../cli/flags/topic.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import {
   type ClusterMetadata,
   metadataOfRoot,
   type MetadataSummary,
   summaryOfMetadata,
+  withChosenPartitions,
 } from '../operations/summary/metadata.ts'
 import { metadataText } from '../render/summary/metadata.ts'
 
@@ -30,25 +32,31 @@ has. It therefore shows the whole cluster as that node last knew it, even if not
       command: '<%= config.bin %> metadata --bootstrap-controller kafka.example:9093',
     },
   ]
+  static override strict = false
   static override args = {
-    root: Args.string({ description: 'A log directory.', ignoreStdin: true }),
+    root: Args.string({
+      description: 'A log directory; the other log directories of the node may follow.',
+      ignoreStdin: true,
+    }),
   }
   static override flags = {
     internal: Flags.boolean({ summary: "List Kafka's internal topics too." }),
+    ...topicFlags,
     ...controllerFlags,
   }
 
   override async run(): Promise<MetadataSummary<never> | MetadataSummary> {
-    const { args, flags } = await this.parse(Metadata)
-    const { 'bootstrap-controller': controllers, 'bootstrap-server': brokers, internal } = flags
-    if ((args.root === undefined) === ((controllers ?? brokers) === undefined)) {
+    const { argv, flags } = await this.parse(Metadata)
+    const source = await this.open(argv, flags)
+    const { 'bootstrap-controller': controllers, 'bootstrap-server': brokers } = flags
+    const internal = flags.internal || flags.topic !== undefined
+    if ((argv.length === 0) === ((controllers ?? brokers) === undefined)) {
       throw new InvalidArgumentError(
         'give either a log directory or --bootstrap-controller or --bootstrap-server',
       )
     }
     let summary: MetadataSummary
-    if (args.root !== undefined)
-      summary = this.#summaryOf(metadataOfRoot(this.nodeAt([args.root])), internal)
+    if (argv.length > 0) summary = this.#summaryOf(metadataOfRoot(source.notedNode()), internal)
     else if (controllers !== undefined) {
       const { metadataOfControllers } = await import('../client/summary/controllers.ts')
       const connection = connectionOf(controllers, flags, 'bootstrap-controller')
@@ -57,6 +65,7 @@ has. It therefore shows the whole cluster as that node last knew it, even if not
       const { metadataOfCluster } = await import('../client/summary/metadata.ts')
       summary = await metadataOfCluster(connectionOf(brokers ?? '', flags), { internal })
     }
+    summary = withChosenPartitions(summary, flags)
     const { width, color } = this
     this.print(metadataText(summary, { width, color }))
     return summary

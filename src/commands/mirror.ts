@@ -7,6 +7,7 @@ import type { MirrorResult } from '../mirror/mirror.ts'
 import { requireDataRoot } from '../operations/locate/data-root.ts'
 import { mirrorText } from '../render/mirror-text.ts'
 import { withSignal } from '../cli/signals.ts'
+import { diskFileSystem } from '../storage/index.ts'
 
 export default class Mirror extends BaseCommand<MirrorResult> {
   static override enableJsonFlag = true
@@ -65,7 +66,7 @@ again, the old copy is kept in a directory beside the partition.`
   override async run(): Promise<MirrorResult> {
     const { args, flags } = await this.parse(Mirror)
     const target = connectionOf(flags['bootstrap-server'], flags)
-    requireDataRoot(args.dir)
+    requireDataRoot(args.dir, diskFileSystem)
     const { mirror } = await import('../mirror/mirror.ts')
     const result = await withSignal((signal) =>
       withProgress({ text: `Mirroring ${target.bootstrap}` }, (onProgress) =>

@@ -2,8 +2,10 @@ import { Args, Flags } from '@oclif/core'
 import { type PartitionOutcome, PartitionsCommand } from '../cli/base/partitions-command.ts'
 import { type Connection, connectionInsteadOf, summaryFlags } from '../cli/flags/cluster.ts'
 import { parseTime } from '../cli/flags/parse.ts'
-import { InvalidArgumentError, KafkatsError } from '../errors.ts'
-import { inspectLog, partitionsOf } from '../operations/locate/partition-log.ts'
+import { topicFlags } from '../cli/flags/topic.ts'
+import { KafkatsError } from '../errors.ts'
+import type { Source } from '../operations/locate/source.ts'
+import { inspectToEnd } from '../operations/summary/inspect.ts'
 import {
   hasUnreadStart,
   NAMED_TIMES,
@@ -14,7 +16,6 @@ import { hasOffsets } from '../render/summary/root.ts'
 import { offsetsText } from '../render/summary/offsets.ts'
 import { namesText, REMOTE_HINT } from '../internal-topics/placement/notes.ts'
 import { EXIT } from '../cli/base/base-command.ts'
-import { namesList, type TopicChoice } from '../operations/read/record-source.ts'
 import type { PartitionError } from '../operations/error-json.ts'
 
 interface NamedOffsets extends PartitionOffsets {
@@ -68,38 +69,24 @@ prints a list of objects, each with "partition".`
       noCacheDefault: true,
       parse: (text) => Promise.resolve(parseTarget(text)),
     })(),
-    topic: Flags.string({
-      summary: 'Show only this topic, of the log directory or the cluster.',
-      helpValue: 'NAME',
-      helpGroup: 'TOPIC',
-    }),
-    partition: Flags.integer({
-      summary: 'Show only this partition of the topic.',
-      helpValue: 'N',
-      helpGroup: 'TOPIC',
-      min: 0,
-      dependsOn: ['topic'],
-    }),
+    ...topicFlags,
     ...summaryFlags,
   }
 
   override async run(): Promise<PartitionOffsets | readonly (NamedOffsets | PartitionError)[]> {
     const { argv, flags } = await this.parse(Offsets)
-    const paths = argv as string[]
+    const source = await this.open(argv, flags)
     const unread = new Set<string>()
-    const connection = connectionInsteadOf(paths, flags)
+    const connection = connectionInsteadOf(argv, flags)
     const outcomes =
       connection === undefined
-        ? await this.outcomes(
-            paths,
-            () => chosenPartitions(paths, flags),
-            (partition) =>
-              inspectLog(partition, (log) => {
-                if (hasUnreadStart(log)) unread.add(partition.name)
-                return offsetsOf(log, flags.timestamp)
-              }),
+        ? await this.outcomes(source, (partition) =>
+            inspectToEnd(partition, (log) => {
+              if (hasUnreadStart(log)) unread.add(partition.name)
+              return offsetsOf(log, flags.timestamp)
+            }),
           )
-        : await this.#ofCluster(connection, flags, flags.timestamp)
+        : await this.#ofCluster(connection, source, flags.timestamp)
     for (const name of unread) {
       this.note(
         `the last segment of ${name} begins with damage, so its records are not counted; run "kafkats verify" for details`,
@@ -114,41 +101,27 @@ prints a list of objects, each with "partition".`
       this.setExitStatus(EXIT.failed)
     }
     const found =
-      namesList(paths) && flags.topic === undefined
+      source.isList && flags.topic === undefined
         ? all.filter((each) => hasOffsets(each) || unread.has(each.partition))
         : all
     const { width, color } = this
     if (found.length > 0) this.print(offsetsText(found, { width, color }))
-    return this.resultOf(paths, outcomes, (partition, result) => ({ partition, ...result }), flags)
+    return this.resultOf(source, outcomes, (partition, result) => ({ partition, ...result }))
   }
 
   async #ofCluster(
     connection: Connection,
-    only: TopicChoice,
+    source: Source,
     timestamp: bigint | undefined,
   ): Promise<readonly PartitionOutcome<PartitionOffsets>[]> {
     const { offsetsOfCluster } = await import('../client/summary/offsets.ts')
-    const found = await offsetsOfCluster(connection, only, timestamp)
+    const found = await offsetsOfCluster(connection, source, timestamp)
     return found.map(([partition, result]) =>
       result instanceof KafkatsError
-        ? this.failed(partition, result, namesList([], only))
+        ? this.failed(partition, result, source.isList)
         : { partition, result },
     )
   }
-}
-
-function chosenPartitions(
-  paths: readonly string[],
-  { topic, partition }: TopicChoice,
-): ReturnType<typeof partitionsOf> {
-  const chosen = partitionsOf(paths).filter(
-    (each) =>
-      each.topic === (topic ?? each.topic) && each.partition === (partition ?? each.partition),
-  )
-  if (topic === undefined || chosen.length > 0) return chosen
-  throw new InvalidArgumentError(
-    `${paths.join(', ')} has no partition ${partition === undefined ? '' : `${partition} `}of ${topic}`,
-  )
 }
 
 function parseTarget(text: string): bigint {

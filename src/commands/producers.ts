@@ -1,9 +1,8 @@
 import { PartitionsCommand } from '../cli/base/partitions-command.ts'
-import { inspectLog, partitionsOf } from '../operations/locate/partition-log.ts'
+import { inspectToEnd } from '../operations/summary/inspect.ts'
 import { producersOf, type ProducerRow } from '../operations/summary/producers.ts'
 import { producersOverview } from '../render/summary/root.ts'
 import { producersText } from '../render/summary/producers.ts'
-import { namesList } from '../operations/read/record-source.ts'
 import type { PartitionError } from '../operations/error-json.ts'
 
 type Result = readonly ProducerRow[]
@@ -35,16 +34,16 @@ With --json, the result is a list of producers. For a log directory or several p
   ]
 
   override async run(): Promise<Result | readonly (NamedProducers | PartitionError)[]> {
-    const { argv } = await this.parse(Producers)
-    const paths = argv as string[]
-    const outcomes = await this.outcomes(paths, partitionsOf, (partition) =>
-      inspectLog(partition, producersOf),
+    const { argv, flags } = await this.parse(Producers)
+    const source = await this.open(argv, flags)
+    const outcomes = await this.outcomes(source, (partition) =>
+      inspectToEnd(partition, producersOf),
     )
     const { width, color } = this
     const found = outcomes.filter((outcome) => 'result' in outcome)
     const [only] = found
-    if (namesList(paths)) this.print(producersOverview(found, { width, color }))
+    if (source.isList) this.print(producersOverview(found, { width, color }))
     else if (only !== undefined) this.print(producersText(only.result, color))
-    return this.resultOf(paths, outcomes, (partition, producers) => ({ partition, producers }))
+    return this.resultOf(source, outcomes, (partition, producers) => ({ partition, producers }))
   }
 }

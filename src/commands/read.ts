@@ -1,23 +1,23 @@
 import { Flags } from '@oclif/core'
 import { EXIT } from '../cli/base/base-command.ts'
-import { type CommandLine, type Reading, recordReading } from '../cli/base/path-mounts.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { withSkipHint } from '../cli/errors.ts'
 import { clusterFlags, clusterTargetOf, needOneTarget } from '../cli/flags/cluster.ts'
 import { encodingFlags, encodingsOf } from '../cli/flags/common.ts'
 import { decoderFlag } from '../cli/flags/decoder.ts'
-import { decoderFlags, decodingOf } from '../cli/flags/value-decoder.ts'
+import { decoderFlags, decodersOf } from '../cli/flags/value-decoder.ts'
 import { filterFlags, filterOf, recordArgs } from '../cli/flags/filter.ts'
 import { emptyRangeNote, rangeFlags, selectionOf } from '../cli/flags/range.ts'
 import { yieldToEventLoop } from '../cli/progress.ts'
 import { RecordPrinter } from '../cli/record-printer.ts'
 import { InvalidArgumentError, type KafkatsError } from '../errors.ts'
+import { decodingOf } from '../operations/decode/decoding.ts'
 import { countRecords } from '../operations/read/count.ts'
 import { withDecoder } from '../operations/read/decoder-choice.ts'
 import { withFolderSources } from '../operations/read/folder-sources.ts'
 import { mergedSource } from '../operations/read/merge.ts'
 import type { PartitionName } from '../operations/read/record-pass.ts'
-import { namesList, type RecordSource } from '../operations/read/record-source.ts'
+import type { RecordSource } from '../operations/read/record-source.ts'
 import { RECORD_FORMATS, recordFormat, type RecordFormat } from '../render/record-format.ts'
 
 export default class Read extends ReadingCommand {
@@ -86,15 +86,20 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
     ...clusterFlags,
   }
 
-  protected override readingOf(line: CommandLine): Reading {
-    const { topic, timestamp, last, 'max-records': most } = line.flags
-    // A search by time needs the manifests of all earlier segments anyway.
-    const readsLittle = (most ?? last) !== undefined && timestamp === undefined
-    return { ...recordReading(line), topic: topic as string | undefined, readsLittle }
-  }
-
   override async run(): Promise<void> {
     const { argv, flags } = await this.parse(Read)
+    const named = await this.open(argv, flags, {
+      skipsDamage: flags['skip-damaged'] === true,
+      // A search by time needs the manifests of all earlier segments anyway.
+      readsLittle:
+        (flags['max-records'] ?? flags.last) !== undefined && flags.timestamp === undefined,
+    })
+    if (flags.follow && named.mounted !== undefined) {
+      throw new InvalidArgumentError(
+        '--follow does not see what is added to a bucket or an archive',
+        { hint: 'read that without --follow, and then follow the directory of the broker' },
+      )
+    }
     const target = clusterTargetOf(flags)
     needOneTarget(argv.length, target)
     const empty = emptyRangeNote(flags)
@@ -125,9 +130,8 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
         this.note(text)
       },
     }
-    const decoded = await decodingOf(flags)
-    const print = async (found: readonly RecordSource[]): Promise<void> => {
-      const sources = decoded(found)
+    const decoding = await decodingOf(decodersOf(flags), (text) => this.note(text))
+    const print = async (sources: readonly RecordSource[]): Promise<void> => {
       const isOne = sources.length <= 1
       const order = flags.merge ?? (flags.follow ? 'time' : undefined)
       const isMerged = !isOne && order !== undefined
@@ -140,7 +144,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
         throw new InvalidArgumentError('--format batches shows one partition after the other')
       }
       const headings = !isOne && !isMerged && format === 'text'
-      const isLabelled = format === 'text' ? isMerged : namesList(argv as string[], flags)
+      const isLabelled = format === 'text' ? isMerged : named.isList
       const printer = new RecordPrinter({
         ...options,
         content: format === 'text' ? 'text' : format === 'template' ? 'raw' : 'data',
@@ -149,12 +153,8 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       })
       await printer.print(inOrder)
     }
-    if (target === undefined) {
-      this.noteDamage(argv as string[])
-      this.noteAbsent(argv as string[], flags)
-      return withFolderSources(argv as string[], flags, filter !== undefined, print)
-    }
+    if (target === undefined) return withFolderSources(named, { ...options, decoding }, print)
     const { withTopicSources } = await import('../client/topic-sources.ts')
-    return withTopicSources(target, print)
+    return withTopicSources(target, (sources) => print(decoding(sources)))
   }
 }

@@ -4,15 +4,18 @@ import { EXIT } from '../cli/base/base-command.ts'
 import { offsetFlag } from '../cli/flags/common.ts'
 import { PartitionsRepairCommand } from '../cli/base/repair-command.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
+import { topicFlags } from '../cli/flags/topic.ts'
+import type { Source } from '../operations/locate/source.ts'
+import { recoverPartition } from '../operations/repair/recover.ts'
 import type { RepairResult } from '../operations/repair/result.ts'
 import { salvagedName, salvagePartition, type SalvageResult } from '../operations/repair/salvage.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
+import { startNotes } from '../operations/repair/start-notes.ts'
 import { repairTargets } from '../operations/repair/target.ts'
 import { isDamagedPartition } from '../operations/verify/run.ts'
 import { salvageText } from '../render/repair/salvage.ts'
 import type { PartitionError } from '../operations/error-json.ts'
-import { eachPartition } from '../operations/repair/each.ts'
-import { recover } from '../operations/library/recover.ts'
+import { eachPartition, repairEach } from '../operations/repair/each.ts'
 import { requireEmpty } from '../operations/locate/new-partitions.ts'
 import { type PartitionPath, rootStateOf } from '../operations/locate/resolve-path.ts'
 
@@ -62,35 +65,34 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
       helpValue: 'DIR',
       exclusive: ['backup-dir', 'no-backup', 'accept-loss', 'recovery-point'],
     }),
+    ...topicFlags,
     ...cutFlags,
   }
 
   override async run(): Promise<Result | readonly (Result | PartitionError)[]> {
     const { argv, flags } = await this.parse(Recover)
-    const paths = argv as string[]
+
     const { salvage: folder } = flags
     const options = { ...this.optionsOf(flags), recoveryPoint: flags['recovery-point'] }
-    if (folder !== undefined) return this.#salvage(paths, folder, options)
-    // What still keeps a broker from starting is said last.
-    const lastNotes: string[] = []
-    const onNote = (text: string): void => void lastNotes.push(text)
+    const source = this.sourceOf(argv, flags, options)
+    if (folder !== undefined) return this.#salvage(source, folder, options)
     const results = await this.printRepairs(options, this.layoutOf(flags), (observers) =>
-      recover(paths, { onNote, command: { options, observers } }),
+      repairEach(source, options, recoverPartition, observers),
     )
-    for (const text of lastNotes) this.note(text)
+    for (const text of startNotes(source, results)) this.note(text)
     return results
   }
 
   /** Of a log directory the damaged partitions are copied, of partition directories all. */
   #salvage(
-    paths: readonly string[],
+    source: Source,
     folder: string,
     options: RepairOptions,
   ): Promise<Result | readonly (Result | PartitionError)[]> {
-    const { fs } = options
+    const { fs, paths } = source
     requireEmpty(fs, folder)
-    this.noteLeftOut(paths)
-    const all = paths.flatMap((path) => repairTargets(path, fs))
+    source.noteLeftOut()
+    const all = repairTargets(source)
     const named = new Set(paths.map((path) => resolve(path)))
     const targets = all.filter(({ dir }) => named.has(dir) || isDamagedPartition(fs, dir))
     const intact = all.length - targets.length

@@ -1,14 +1,11 @@
 import { Args, Flags } from '@oclif/core'
 import { randomBytes } from 'node:crypto'
-import { BaseCommand } from '../cli/base/base-command.ts'
-import { redactPartition, type RedactedPartition } from '../operations/copy/redact.ts'
-import { Redaction } from '../operations/copy/redaction.ts'
-import { sourcesOf } from '../operations/read/record-source.ts'
+import { ReadingCommand } from '../cli/base/reading-command.ts'
+import { topicFlags } from '../cli/flags/topic.ts'
+import { type RedactedPartition, redactSource } from '../operations/copy/redact.ts'
 import { redactText } from '../render/copy-text.ts'
-import { copyEach } from '../operations/copy/each.ts'
-import { walkToEnd } from '../operations/library/operation.ts'
 
-export default class Redact extends BaseCommand<readonly RedactedPartition[]> {
+export default class Redact extends ReadingCommand<readonly RedactedPartition[]> {
   static override enableJsonFlag = true
   static override summary = 'Copy partitions without their contents, to send them to somebody.'
   static override description = `Replaces the bytes of keys, values and headers with as many letters, and corrects \
@@ -44,21 +41,14 @@ each run. Give the same --secret to keep the copies of two replicas comparable.`
       required: true,
     }),
     secret: Flags.string({ summary: 'Derive the letters from this secret.', helpValue: 'TEXT' }),
+    ...topicFlags,
   }
 
   override async run(): Promise<readonly RedactedPartition[]> {
     const { argv, flags } = await this.parse(Redact)
-    const redaction = new Redaction(flags.secret ?? randomBytes(32).toString('hex'))
-    const sources = sourcesOf(argv as string[])
-    this.noteLeftOut(argv as string[])
-    const signal = this.interruption.hold()
-    const copies = await copyEach(
-      sources,
-      { path: flags.output, flag: '--output' },
-      signal,
-      ({ name, dir = '' }, to) =>
-        walkToEnd(redactPartition({ name, dir }, to, redaction), { signal }),
-    )
+    const source = await this.open(argv, flags, { skipsDamage: false })
+    const { output, secret = randomBytes(32).toString('hex') } = flags
+    const copies = await redactSource(source, { output, secret, signal: this.interruption.hold() })
     this.print(redactText(copies))
     return copies
   }

@@ -1,10 +1,10 @@
 import { Flags } from '@oclif/core'
 import { dirname, resolve } from 'node:path'
-import { errorToJson } from '../cli/errors.ts'
 import { PartitionsRepairCommand } from '../cli/base/repair-command.ts'
 import { repairFlags } from '../cli/flags/repair.ts'
+import { topicFlags } from '../cli/flags/topic.ts'
 import { rootsBeside } from '../operations/loading/log-directories.ts'
-import { resolvePath } from '../operations/locate/resolve-path.ts'
+import type { Source } from '../operations/locate/source.ts'
 import { reindexPartition, type ReindexOptions } from '../operations/repair/reindex.ts'
 import type { RepairResult, RepairTarget } from '../operations/repair/result.ts'
 import {
@@ -62,17 +62,19 @@ exits with 3 if something would change.`
       summary: 'Use this cluster id for a meta.properties that cannot be read.',
       helpValue: 'ID',
     }),
+    ...topicFlags,
     ...repairFlags,
   }
 
   override async run(): Promise<RepairResult | readonly (RepairResult | PartitionError)[]> {
     const { argv, flags } = await this.parse(Reindex)
-    const paths = argv as string[]
-    const targets = paths.flatMap((path) => repairTargets(path))
+    const given = this.optionsOf(flags)
+    const source = this.sourceOf(argv, flags, given)
+    const targets = repairTargets(source)
     const topicIds = { topicId: flags['topic-id'], topicIdOf: await topicIdSource(targets) }
     ensureTopicId(targets, topicIds)
     const ids = { nodeId: flags['node-id'], clusterId: flags['cluster-id'] }
-    const identity = await identitySources(paths, targets, ids)
+    const identity = await identitySources(source, targets, ids)
     const isIdGiven = flags['node-id'] !== undefined || flags['cluster-id'] !== undefined
     const rootOf = isIdGiven
       ? ({ dir }: RepairTarget): string | undefined => dataRootOf(diskFileSystem, dir)
@@ -80,24 +82,23 @@ exits with 3 if something would change.`
     for (const root of new Set(targets.flatMap((target) => rootOf(target) ?? []))) {
       ensureIdentity(diskFileSystem, root, identity)
     }
-    const isRootNamed = paths.some((path) => resolvePath(path).kind === 'data-root')
-    const options = { ...this.optionsOf(flags), ...topicIds, ...identity, isRootNamed }
-    const results = await this.printRepairs(options, this.layoutOf(flags), (observers) =>
-      repairEach(paths, options, reindexPartition, observers),
+    const roots = source.paths.filter(
+      (_, i) => source.topic === undefined && source.named[i]?.kind === 'data-root',
     )
-    const errors = this.#rootErrors(paths, options)
+    const isRootNamed = roots.length > 0
+    const options = { ...given, ...topicIds, ...identity, isRootNamed }
+    const results = await this.printRepairs(options, this.layoutOf(flags), (observers) =>
+      repairEach(source, options, reindexPartition, observers),
+    )
+    const errors = this.#rootErrors(roots, options)
     return errors.length === 0 ? results : [results, errors].flat()
   }
 
   /** Of log directories on which a broker does not start after this either. */
   #rootErrors(paths: readonly string[], options: ReindexOptions): readonly PartitionError[] {
     return paths.flatMap((path) => {
-      if (resolvePath(path).kind !== 'data-root') return []
       const error = withoutIdentity(options.fs, path, options)
-      if (error === undefined) return []
-      if (!this.jsonEnabled()) this.reportError(error)
-      this.setExitStatus(this.exitStatusOf(error))
-      return [{ partition: path, error: errorToJson(error) }]
+      return error === undefined ? [] : this.partitionError(path, error)
     })
   }
 }
@@ -111,13 +112,12 @@ async function topicIdSource(targets: readonly RepairTarget[]): Promise<TopicIdS
 
 /** The other log directories that were named, and the metadata log, which is loaded only if a `meta.properties` is to be written. */
 async function identitySources(
-  paths: readonly string[],
+  { fs, paths, named }: Source,
   targets: readonly RepairTarget[],
   ids: IdentitySources['ids'],
 ): Promise<IdentitySources> {
-  const fs = diskFileSystem
-  const roots = paths.map((path) =>
-    resolvePath(path).kind === 'data-root' ? path : dirname(resolve(path)),
+  const roots = paths.map((path, i) =>
+    named[i]?.kind === 'data-root' ? path : dirname(resolve(path)),
   )
   const isNeeded = targets.some((target) => rootWithoutIdentity(target, fs, ids) !== undefined)
   if (!isNeeded) return { ids, roots }

@@ -1,7 +1,9 @@
 import { Args, Flags } from '@oclif/core'
-import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
+import { EXIT } from '../cli/base/base-command.ts'
+import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { nowFlag, nowOf } from '../cli/flags/common.ts'
-import { yieldToEventLoop, startProgress } from '../cli/progress.ts'
+import { topicFlags } from '../cli/flags/topic.ts'
+import { withOperationProgress } from '../cli/progress.ts'
 import { collectReport } from '../operations/report/collect.ts'
 import { writeWhole } from '../operations/report/write.ts'
 import { reportPage } from '../render/report/page.ts'
@@ -22,7 +24,7 @@ export interface ReportResult {
   }
 }
 
-export default class Report extends BaseCommand<ReportResult> {
+export default class Report extends ReadingCommand<ReportResult> {
   static override summary = 'Draw a partition or a log directory as an HTML page.'
   static override description = `Writes one self-contained page. It shows what verify finds, the sizes of segments \
 and the density of their indexes, leader epochs, transactions, and records over time. For a log directory it also \
@@ -41,9 +43,10 @@ The page reveals the names of topics, groups and clients, and the configs. It ha
     },
   ]
   static override enableJsonFlag = true
+  static override strict = false
   static override args = {
     path: Args.string({
-      description: 'A partition directory or a log directory.',
+      description: 'A partition directory, or the log directories of a node.',
       required: true,
       ignoreStdin: true,
     }),
@@ -59,28 +62,19 @@ The page reveals the names of topics, groups and clients, and the configs. It ha
       max: 100,
     }),
     now: nowFlag,
+    ...topicFlags,
   }
 
   override async run(): Promise<ReportResult> {
-    const { args, flags } = await this.parse(Report)
+    const { argv, flags } = await this.parse(Report)
+    // A damaged object becomes a finding.
+    const source = await this.open(argv, flags, { onDamage: () => undefined })
     const { html: path, force, samples } = flags
     const { bytes, report } = await writeWhole(path, { force }, async () => {
-      const collected = await collectReport(args.path, {
+      const collected = await collectReport(source, {
         now: nowOf(flags.now),
         samples,
-        yieldToEventLoop,
-        run: async (shown, walk) => {
-          const progress = await startProgress(shown)
-          try {
-            for (let step = await walk.next(); ; step = await walk.next()) {
-              if (step.done === true) return step.value
-              progress.update(step.value)
-              await yieldToEventLoop()
-            }
-          } finally {
-            progress.stop()
-          }
-        },
+        run: withOperationProgress,
       })
       const { name, version } = this.config.pjson
       return { report: collected, text: reportPage(collected, `${name} ${version}`) }

@@ -1,17 +1,9 @@
-import { basename, resolve } from 'node:path'
-import { runWalk, startProgress } from '../cli/progress.ts'
+import { withOperationProgress } from '../cli/progress.ts'
 import { SegmentsCommand } from '../cli/base/segments-command.ts'
-import { KafkatsError } from '../errors.ts'
-import { findSegments } from '../operations/locate/segment-files.ts'
-import { segmentStats, type SegmentStats } from '../operations/summary/segment-stats.ts'
+import { listSegments, type PartitionSegments } from '../operations/summary/segment-list.ts'
+import type { SegmentStats } from '../operations/summary/segment-stats.ts'
 import { segmentsOverview } from '../render/summary/root.ts'
 import { segmentsText } from '../render/summary/segments.ts'
-import { diskFileSystem } from '../storage/index.ts'
-
-export interface PartitionSegments {
-  readonly partition: string
-  readonly segments: readonly SegmentStats[]
-}
 
 export default class Segments extends SegmentsCommand<readonly SegmentStats[], PartitionSegments> {
   static override summary = 'List segments with offsets, sizes, times and codecs.'
@@ -36,43 +28,13 @@ With --json, the result is a list of segments. For a log directory or several pa
   ]
 
   override async run(): Promise<readonly SegmentStats[] | readonly PartitionSegments[]> {
-    const { argv } = await this.parse(Segments)
-    const errors: KafkatsError[] = []
-    const { segments, isList } = this.segmentsOf(
-      argv as string[],
-      (path) => findSegments(diskFileSystem, path, errors),
-      ({ log }) => diskFileSystem.exists(log),
+    const { argv, flags } = await this.parse(Segments)
+    const source = await this.open(argv, flags)
+    const found = await withOperationProgress('Reading', (progress) =>
+      listSegments(source, progress),
     )
-    const sizeOf = (path: string): number => diskFileSystem.stat(path)?.size ?? 0
-    const totalBytes = segments.reduce((sum, { log }) => sum + sizeOf(log), 0)
-    const progress = await startProgress({ text: 'Reading', totalBytes })
-    const byFolder = new Map<string, SegmentStats[]>()
-    let done = 0
-    try {
-      for (const segment of segments) {
-        const walk = segmentStats(diskFileSystem, segment)
-        try {
-          const { stats, error } = await runWalk(walk, progress, done)
-          byFolder.set(segment.folder, [...(byFolder.get(segment.folder) ?? []), stats])
-          if (error !== undefined) errors.push(error)
-        } catch (error) {
-          // One segment that cannot be read costs its own row.
-          if (!(error instanceof KafkatsError)) throw error
-          errors.push(error)
-        }
-        done += sizeOf(segment.log)
-      }
-    } finally {
-      progress.stop()
-    }
-    const named = [...byFolder].map(([folder, stats]) => ({
-      partition: basename(resolve(folder)),
-      segments: stats,
-    }))
     const { width, color } = this
-    return this.finish(named, {
-      isList,
-      errors,
+    return this.finish(found, {
       text: (each) => segmentsText(each.segments),
       overview: (all) =>
         segmentsOverview(

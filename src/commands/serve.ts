@@ -2,10 +2,11 @@ import { Args } from '@oclif/core'
 import { realpathSync, rmSync, statSync } from 'node:fs'
 import { isAbsolute } from 'node:path'
 import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
-import type { CommandLine, Reading } from '../cli/base/path-mounts.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
+import type { CommandLine } from '../cli/base/written-paths.ts'
 import { splitAtDashes } from '../cli/child-command.ts'
 import { reasonOf } from '../cli/errors.ts'
+import type { SourceFlags } from '../cli/flags/remote.ts'
 import { DEFAULT_LISTEN, FREE_PORT, serveFlags } from '../cli/flags/serve.ts'
 import { LogLines } from '../cli/log-lines.ts'
 import { keepDebuggerClosed } from '../cli/signals.ts'
@@ -14,10 +15,13 @@ import { type ServeFlags, settingsOf } from '../cli/serve/settings.ts'
 import { keepHeapSmall } from '../cli/serve/heap.ts'
 import { startServed } from '../cli/serve/start.ts'
 import { InvalidArgumentError } from '../errors.ts'
-import { partitionsIn, requireDataRoot } from '../operations/locate/data-root.ts'
+import { adoptedPaths } from '../operations/locate/adopted-paths.ts'
+import { requireDataRoot } from '../operations/locate/data-root.ts'
+import type { Source } from '../operations/locate/source.ts'
 import { hasFileModes } from '../platform/system.ts'
 import { adoptionText } from '../render/adoption.ts'
 import { openedLines } from '../render/opened-logs.ts'
+import type { ServedSource } from '../server/start/single-node.ts'
 import { diskFileSystem, rootLockState } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
 
@@ -78,10 +82,11 @@ The users file has one name:password or name:verifier on each line.`
         '<%= config.bin %> serve /srv/kafka --listen 0.0.0.0:9093 --advertise kafka.example:9093 --tls-cert cert.pem --tls-key key.pem --sasl-users users',
     },
   ]
+  static override strict = false
   static override args = {
     dir: Args.string({
       description:
-        'The log directory, which is created if it is missing. A --config-file can name it instead.',
+        'The log directory, which is created if it is missing. A --config-file can name it instead. With --read-only or --adopt, the other log directories of the node may follow.',
       ignoreStdin: true,
     }),
   }
@@ -90,12 +95,8 @@ The users file has one name:password or name:verifier on each line.`
   protected override readonly outlivesFailures = true
   #hasStarted = false
 
-  protected override readingOf({ argv, flags }: CommandLine): Reading | undefined {
-    if (flags['read-only'] === true) return { sourceCount: argv.length, skipsDamage: false }
-    if (flags['remote'] === undefined) return undefined
-    throw new InvalidArgumentError(
-      '--remote needs --read-only, because kafkats does not write to tiered storage',
-    )
+  protected override sourceCount({ argv, flags }: CommandLine): number {
+    return flags['read-only'] === true || flags['adopt'] !== undefined ? argv.length : 0
   }
 
   override async run(): Promise<void> {
@@ -106,16 +107,22 @@ The users file has one name:password or name:verifier on each line.`
 
   async #serve(): Promise<void> {
     const { own, command } = splitAtDashes(this.argv)
-    const { args, flags } = await this.parse(Serve, own)
+    const { argv, flags } = await this.parse(Serve, own)
+    const isRead = flags['read-only'] || flags.adopt !== undefined
+    refuseUnfit(argv, flags, isRead)
     const { 'ready-file': readyFile, metrics } = flags
     const lines = new LogLines()
     lines.format = flags['log-format']
-    const settings = await settingsOf(flags, args.dir)
+    const settings = await settingsOf(flags, argv[0] as string | undefined)
+    const paths = argv.length > 0 ? argv : [settings.dir]
+    const source = isRead
+      ? await this.open(paths, { ...flags, topic: undefined }, { skipsDamage: false })
+      : undefined
     const { dir, moreDirs = [], notes = [], advertise } = settings
     for (const note of notes) lines.tell(note, 'warn')
     warnOfReaders(lines, [flags['sasl-users'], settings.secretsFile])
     const listen = command === undefined ? DEFAULT_LISTEN : FREE_PORT
-    const print = (line: string): void => this.print(line)
+    const print = (line: string): void => this.print(source?.shown(line) ?? line)
     if (flags.brokers !== undefined) {
       const { serveTestCluster } = await import('../cli/serve/test-cluster.ts')
       const onStarted = (): void => void (this.#hasStarted = true)
@@ -128,21 +135,29 @@ The users file has one name:password or name:verifier on each line.`
         onStarted,
       })
     }
-    for (const each of [dir, ...moreDirs]) requireDataRoot(each)
+    for (const each of source?.paths ?? [dir, ...moreDirs])
+      requireDataRoot(each, source?.fs ?? diskFileSystem)
     // The file of an earlier run would announce this one. That of a broker that runs stays.
     const isRefused = (): boolean =>
       !flags['read-only'] && rootLockState(diskFileSystem, dir) === 'held'
     if (readyFile !== undefined && !isRefused()) rmSync(readyFile, { force: true })
-    if (flags.adopt !== undefined) await this.#adopt(dir, flags.adopt, flags)
+    if (source !== undefined && flags.adopt !== undefined)
+      await this.#adopt(source, flags.adopt, flags)
     let fail = (): void => undefined
     const failed = new Promise<void>((done) => (fail = done))
     const onFatal = (): void => {
       this.setExitStatus(EXIT.failed)
       fail()
     }
-    const broker = await startServed(settings, flags, { listen, lines, onFatal })
+    const served = source && flags['read-only'] ? servedOf(source) : undefined
+    const broker = await startServed({ ...settings, dir: served?.dirs[0] ?? dir }, flags, {
+      listen,
+      lines,
+      onFatal,
+      source: served,
+    })
     this.#hasStarted = true
-    if ([dir, ...moreDirs, readyFile ?? dir].every((path) => isAbsolute(path)))
+    if ([...paths.map(String), ...moreDirs, readyFile ?? dir].every((path) => isAbsolute(path)))
       process.on('worker', leaveRemovedFolder)
     try {
       const opened = openedLines(broker.logs, {
@@ -153,7 +168,7 @@ The users file has one name:password or name:verifier on each line.`
         readOnly: flags['read-only'],
         reasonOf,
       })
-      for (const { text, level } of opened) lines.tell(text, level)
+      for (const { text, level } of opened) lines.tell(source?.shown(text) ?? text, level)
       await runServed(broker, { command, readyFile, advertise, metrics, lines, print, failed })
     } finally {
       process.off('worker', leaveRemovedFolder)
@@ -163,13 +178,12 @@ The users file has one name:password or name:verifier on each line.`
     }
   }
 
-  async #adopt(from: string, to: string, flags: ServeFlags): Promise<void> {
-    requireDataRoot(to)
-    this.noteLeftOut([from])
+  async #adopt(from: Source, to: string, flags: ServeFlags): Promise<void> {
+    requireDataRoot(to, diskFileSystem)
     const { adoptEach } = await import('../cli/adopt.ts')
     const onNote = (text: string): void => this.note(text)
     const { adoption, refused } = await adoptEach(
-      partitionsIn(from),
+      adoptedPaths(from),
       to,
       {
         releaseVersion: flags['release-version'],
@@ -189,6 +203,37 @@ The users file has one name:password or name:verifier on each line.`
     for (const { error } of refused) this.reportError(error, EXIT.ok)
     printText('stderr', adoptionText(adoption, this.width))
   }
+}
+
+/** @param isRead the named directories are only read */
+function refuseUnfit(
+  dirs: readonly unknown[],
+  flags: ServeFlags & Pick<SourceFlags, 'remote'>,
+  isRead: boolean,
+): void {
+  if (flags['read-only'] && flags.topic !== undefined) {
+    throw new InvalidArgumentError('--topic creates a topic, which --read-only does not allow', {
+      hint: 'leave out --topic to serve all topics',
+    })
+  }
+  if (isRead) return
+  if (flags.remote !== undefined)
+    throw new InvalidArgumentError(
+      '--remote needs --read-only, because kafkats does not write to tiered storage',
+    )
+  if (dirs.length <= 1) return
+  throw new InvalidArgumentError(
+    `a single node writes to one log directory, and ${dirs.length} are named`,
+    {
+      hint: '--read-only serves all log directories of a node, --adopt NEW copies them into one, and a command to run goes after "--"',
+    },
+  )
+}
+
+/** One directory is served whatever it holds. Several must be those of one node. */
+function servedOf(source: Source): ServedSource {
+  const { fs, paths } = source
+  return { fs, dirs: paths.length === 1 ? paths : source.node().roots.map(({ shown }) => shown) }
 }
 
 /** Node cannot start a thread in a working directory that was removed. */

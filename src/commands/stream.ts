@@ -1,9 +1,10 @@
 import { Args, Flags } from '@oclif/core'
-import { BaseCommand } from '../cli/base/base-command.ts'
+import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { parseEndpoint, type Endpoint } from '../cli/flags/endpoint.ts'
 import { isClosedPipe } from '../cli/errors.ts'
 import { sizeFlag } from '../cli/flags/common.ts'
 import { parseStartOffset } from '../cli/flags/parse.ts'
+import { topicFlags } from '../cli/flags/topic.ts'
 import { withProgress } from '../cli/progress.ts'
 import { ConnectionLostError, InvalidArgumentError } from '../errors.ts'
 import { planStream, streamTargetOf, tornTailOf } from '../operations/stream/plan.ts'
@@ -12,7 +13,7 @@ import { streamText } from '../render/stream-text.ts'
 import { TRANSFER_METHODS } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
 
-export default class Stream extends BaseCommand<StreamResult | undefined> {
+export default class Stream extends ReadingCommand<StreamResult | undefined> {
   static override summary = "Send a partition's raw batches to a socket or stdout."
   static override description = `Sends the raw bytes of a partition's segments, from the batch that holds the offset \
 to the log end, and then closes the connection. Checksums are left for the receiver to check. The command is \
@@ -34,9 +35,10 @@ An incomplete last batch counts as damage unless it is being written.`
     },
   ]
   static override enableJsonFlag = true
+  static override strict = false
   static override args = {
     path: Args.string({
-      description: 'A partition directory, or a .log file of one.',
+      description: 'A partition directory, a .log file of one, or log directories with --topic.',
       required: true,
       ignoreStdin: true,
     }),
@@ -65,10 +67,11 @@ An incomplete last batch counts as damage unless it is being written.`
       options: TRANSFER_METHODS,
       default: 'auto' as const,
     })(),
+    ...topicFlags,
   }
 
   override async run(): Promise<StreamResult | undefined> {
-    const { args, flags } = await this.parse(Stream)
+    const { argv, flags } = await this.parse(Stream)
     const { to, method, offset, 'max-bytes': maxBytes } = flags
     if (to.kind === 'stdout' && this.jsonEnabled()) {
       throw new InvalidArgumentError('--json and --to - cannot share stdout')
@@ -76,9 +79,10 @@ An incomplete last batch counts as damage unless it is being written.`
     if (to.kind === 'stdout' && method === 'sendfile') {
       throw new InvalidArgumentError('--method sendfile needs a socket, and cannot write to stdout')
     }
-    const { partition, segment } = streamTargetOf(args.path)
-    this.noteDamage([args.path])
-    this.noteLeftOut([args.path])
+    const source = await this.open(argv, flags, { skipsDamage: false })
+    const { partition, segment } = streamTargetOf(source)
+    source.noteDamage()
+    source.noteLeftOut()
     const plan = planStream(partition, { offset, maxBytes, segment })
     if (plan.firstOffset < plan.offset) {
       this.note(`offset ${plan.offset} is inside a batch, which begins with ${plan.firstOffset}`)

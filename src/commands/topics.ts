@@ -1,8 +1,8 @@
 import { Args, Flags } from '@oclif/core'
 import { RootCommand } from '../cli/base/root-command.ts'
 import { connectionInsteadOf, summaryFlags } from '../cli/flags/cluster.ts'
-import { topics } from '../operations/library/topics.ts'
-import type { ListedTopic, TopicSummary } from '../operations/summary/topics.ts'
+import { topicFlags } from '../cli/flags/topic.ts'
+import { type ListedTopic, listTopics, type TopicSummary } from '../operations/summary/topics.ts'
 import { topicsText } from '../render/summary/topics.ts'
 
 export default class Topics extends RootCommand<readonly ListedTopic[]> {
@@ -45,25 +45,25 @@ topic with tiered storage, the records and bytes are the local ones, and the rem
   static override flags = {
     internal: Flags.boolean({ summary: "List Kafka's internal topics too." }),
     fast: Flags.boolean({ summary: 'Do not count records.' }),
+    ...topicFlags,
     ...summaryFlags,
   }
 
   override async run(): Promise<readonly TopicSummary[] | readonly ListedTopic[]> {
     const { argv, flags } = await this.parse(Topics)
+    const source = await this.open(argv, flags)
     const connection = connectionInsteadOf(argv, flags)
-    const { fast, internal } = flags
+    const { fast, internal, topic, partition } = flags
     const { width, color } = this
-    let leftOut = 0
-    const own = { fast, internal, onLeftOut: (count: number): void => void (leftOut = count) }
-    return this.printSummary<readonly ListedTopic[]>(
-      async (options) =>
-        connection === undefined
-          ? topics(argv as string[], { ...options, ...own })
-          : (await import('../client/summary/topics.ts')).topicsOfCluster(connection, {
-              ...options,
-              ...own,
-            }),
-      (found) => topicsText(found, { leftOut, width, color }),
+    const { topics } = await this.printSummary(
+      async (observers) => {
+        const options = { ...observers, fast, internal, topic, partition }
+        if (connection === undefined) return listTopics(source, options)
+        const { topicsOfCluster } = await import('../client/summary/topics.ts')
+        return topicsOfCluster(connection, options)
+      },
+      (found) => topicsText(found.topics, { leftOut: found.leftOut, width, color }),
     )
+    return topics
   }
 }

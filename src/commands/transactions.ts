@@ -1,8 +1,10 @@
 import { Flags } from '@oclif/core'
 import { PartitionsCommand } from '../cli/base/partitions-command.ts'
-import { runWalk, startProgress } from '../cli/progress.ts'
-import { partitionsOf } from '../operations/locate/partition-log.ts'
+import { topicFlags } from '../cli/flags/topic.ts'
+import { withOperationProgress } from '../cli/progress.ts'
 import type { PartitionPath } from '../operations/locate/resolve-path.ts'
+import type { Source } from '../operations/locate/source.ts'
+import { walkToEnd } from '../operations/operation.ts'
 import type { CompletedTransaction } from '../operations/scan/open-transactions.ts'
 import { logBytesIn } from '../operations/summary/log-bytes.ts'
 import {
@@ -21,7 +23,6 @@ import { plural } from '../render/format.ts'
 import { transactionsOverview } from '../render/summary/root.ts'
 import { transactionsText } from '../render/summary/transactions.ts'
 import { escapeLine } from '../text/escape.ts'
-import { namesList } from '../operations/read/record-source.ts'
 import type { PartitionError } from '../operations/error-json.ts'
 
 const SHOWN = 20
@@ -68,16 +69,18 @@ paths print a list of results, each with "partition".`
   ]
   static override flags = {
     all: Flags.boolean({ summary: `List all completed transactions, not only the last ${SHOWN}.` }),
+    ...topicFlags,
   }
 
   override async run(): Promise<Result | readonly (NamedResult | PartitionError)[]> {
     const { argv, flags } = await this.parse(Transactions)
-    const paths = argv as string[]
-    if (namesList(paths) && !this.jsonEnabled() && !flags.all) return this.#overview(paths)
+    const source = await this.open(argv, flags)
+    if (source.isList && !this.jsonEnabled() && !flags.all) return this.#overview(source)
     const keep = this.jsonEnabled() || flags.all ? Infinity : SHOWN
-    const named = partitionsOf(paths).length > 1
+
     let [shown, without] = [0, 0]
-    const outcomes = await this.outcomes(paths, partitionsOf, async (partition) => {
+    const outcomes = await this.outcomes(source, async (partition, all) => {
+      const named = all.length > 1
       const found = await this.#read(partition, keep)
       if (named && found.open.length + found.completedCount === 0) without++
       else {
@@ -93,37 +96,34 @@ paths print a list of results, each with "partition".`
       const { lastStableOffset, open, completed } = found
       const isCoordinator = partition.topic === TRANSACTIONS_TOPIC
       const ids = isCoordinator ? { transactionalIds: transactionalIdsOf(partition) } : {}
-      return { lastStableOffset, open, completed, ...ids }
+      return { result: { lastStableOffset, open, completed, ...ids } }
     })
     if (without > 0) {
       const partitions = plural(without, 'partition has', 'partitions have')
       this.print(`${shown === 0 ? '' : '\n'}${partitions} no transactions.`)
     }
-    return this.resultOf(paths, outcomes, (partition, result) => ({ partition, ...result }))
+    return this.resultOf(source, outcomes, (partition, result) => ({ partition, ...result }))
   }
 
   /** Without a walk over the logs: completed transactions are not listed. */
-  async #overview(paths: readonly string[]): Promise<[]> {
+  async #overview(source: Source): Promise<[]> {
     const states: { partition: string; result: TransactionState }[] = []
     let ids: readonly TransactionalId[] = []
-    await this.outcomes(paths, partitionsOf, (partition) => {
-      const result = transactionState(partition)
+    await this.outcomes(source, (partition) => {
+      const { result, damage } = transactionState(partition)
       states.push({ partition: partition.name, result })
       if (partition.topic === TRANSACTIONS_TOPIC) ids = [...ids, ...transactionalIdsOf(partition)]
-      return { ...result, completed: [] }
+      return { result: { ...result, completed: [] }, damage }
     })
     const { width, color } = this
     this.print(transactionsOverview(states, ids, { width, color }))
     return []
   }
 
-  async #read(partition: PartitionPath, keep: number): Promise<LastTransactions> {
-    const { name, dir } = partition
-    const progress = await startProgress({ text: `Reading ${name}`, totalBytes: logBytesIn(dir) })
-    try {
-      return await runWalk(lastTransactions(partition, keep), progress)
-    } finally {
-      progress.stop()
-    }
+  #read(partition: PartitionPath, keep: number): Promise<LastTransactions> {
+    const totalBytes = logBytesIn(partition.dir, partition.fs)
+    return withOperationProgress(`Reading ${partition.name}`, (progress) =>
+      walkToEnd(lastTransactions(partition, keep), { ...progress, totalBytes }),
+    )
   }
 }

@@ -1,18 +1,14 @@
 import { Args, Flags } from '@oclif/core'
-import { join } from 'node:path'
 import { EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
+import { topicFlags } from '../cli/flags/topic.ts'
+import { type Progress, walkToEnd } from '../operations/operation.ts'
+import { verifiedRoot, type VerifyResult, verifySource } from '../operations/verify/source.ts'
 import { findingsText } from '../render/findings-text.ts'
 import { stringify } from '../render/json.ts'
 import { Output } from '../cli/output.ts'
 import { startProgress } from '../cli/progress.ts'
-import { METADATA_FOLDER } from '../internal-topics/metadata/log.ts'
-import { isOfZooKeeper } from '../operations/loading/data-root.ts'
-import { resolvePath } from '../operations/locate/resolve-path.ts'
 import { isAtLeast, type Finding } from '../operations/finding.ts'
-import type { Progress } from '../operations/library/operation.ts'
-import { verify, type VerifyResult } from '../operations/library/verify.ts'
-import { diskFileSystem, isDataRoot } from '../storage/index.ts'
 
 export default class Verify extends ReadingCommand<VerifyResult> {
   static override summary = 'Check logs, indexes and checkpoints for damage.'
@@ -78,15 +74,17 @@ matter, such as records that retention is about to delete. The exit status is 3 
       min: 1,
       max: 256,
     }),
-  }
-
-  protected override onDamagedObject(): void {
-    // It becomes a finding when the buckets are checked.
+    ...topicFlags,
   }
 
   async run(): Promise<VerifyResult> {
     const { argv, flags } = await this.parse(Verify)
-    const paths = argv as string[]
+    const source = await this.open(argv, flags, {
+      // A damaged object becomes a finding.
+      onDamage: () => undefined,
+      ...(flags.quiet && { onNote: undefined, runWalk: (walk) => walkToEnd(walk) }),
+    })
+    const { paths } = source
     const findings: Finding[] = []
     const output = new Output('data')
     const lines = flags.format === 'ndjson'
@@ -105,20 +103,14 @@ matter, such as records that retention is about to delete. The exit status is 3 
       progress?.update(doneBytes, totalBytes)
       if (output.closed) readerGone.abort()
     }
-    let result: VerifyResult
+    let result: Omit<VerifyResult, 'findings'>
     try {
       const { signal } = readerGone
-      const buckets =
-        this.mounted && (await import('../operations/verify/bucket.ts')).bucketChecks(this.mounted)
-      result = await verify(paths, {
-        deep,
-        threads,
-        failOn,
+      result = await verifySource(
+        source,
+        { deep, threads, failOn, onProgress, signal },
         takeFinding,
-        onProgress,
-        signal,
-        buckets,
-      })
+      )
     } catch (error) {
       if (!readerGone.signal.aborted) throw error
       result = NOTHING
@@ -132,26 +124,12 @@ matter, such as records that retention is about to delete. The exit status is 3 
       this.print(
         findingsText(
           { ...result, findings },
-          { color, width, least, verbose, base, root: rootOf(paths) },
+          { color, width, least, verbose, base, root: verifiedRoot(source) },
         ),
       )
     }
     return { ...result, findings: findings.filter(({ severity }) => isAtLeast(severity, least)) }
   }
-}
-
-/** Undefined unless all are log directories of a broker, and not only directories of copied partitions, on which none starts. */
-function rootOf(paths: readonly string[]): { readonly hasMetadata: boolean } | undefined {
-  const isRoot = paths.every((path) => {
-    const found = resolvePath(path)
-    return found.kind === 'data-root' && isDataRoot(diskFileSystem, found.dir)
-  })
-  return isRoot ? { hasMetadata: paths.some(hasMetadata) } : undefined
-}
-
-/** With ZooKeeper there was no metadata log. */
-function hasMetadata(root: string): boolean {
-  return diskFileSystem.exists(join(root, METADATA_FOLDER)) || isOfZooKeeper(diskFileSystem, root)
 }
 
 /** Stands for a result that nobody reads any more. */

@@ -1,20 +1,23 @@
 /**
- * `kafkats/operations`: commands as functions. Each takes paths on the disk, returns what its command prints with `--json`, and prints
+ * `kafkats/operations`: commands as functions. Each takes paths, returns what its command prints with `--json`, and prints
  * nothing. All that is exported here is promised; see docs/compatibility.md.
  */
+export type { DecodingOptions } from './decode/decoding.ts'
 export type { ErrorJson, PartitionError } from './error-json.ts'
 export type { ExportResult } from './export/destination.ts'
 export type { Finding } from './finding.ts'
 export { exportRecords, type ExportOptions } from './library/export-records.ts'
 export { groups, type GroupsOptions } from './library/groups.ts'
 export { info } from './library/info.ts'
-export type { OperationOptions, Progress } from './library/operation.ts'
-export { type RecordJson, readRecords } from './library/read-records.ts'
+export type { OperationOptions, Progress } from './operation.ts'
+export type { ReadingOptions } from './library/source.ts'
+export { type DecodedRecordJson, type RecordJson, readRecords } from './library/read-records.ts'
 export type { RecordsOptions } from './library/record-selection.ts'
 export { recover, type RecoverOptions } from './library/recover.ts'
 export { topics, type TopicsOptions } from './library/topics.ts'
-export { verify, type VerifyOptions, type VerifyResult } from './library/verify.ts'
+export { verify, type VerifyOptions } from './library/verify.ts'
 export type { RepairResult } from './repair/result.ts'
 export type { GroupSummary } from './summary/groups.ts'
 export type { CheckedInfo } from './summary/info.ts'
 export type { TopicSummary } from './summary/topics.ts'
+export type { VerifyResult } from './verify/source.ts'

@@ -47,7 +47,7 @@ export {
   readCheckpoint,
 } from './checkpoints/text-checkpoint.ts'
 export { type ConfigProperties, type LogConfig, parseLogConfig } from './config/log-config.ts'
-export { diskFileSystem, unmountedDisk } from './files/disk.ts'
+export { diskFileSystem } from './files/disk.ts'
 export {
   ForwardingFile,
   ForwardingFileSystem,
@@ -60,6 +60,8 @@ export type {
   FolderEntries,
   OpenFile,
   OpenMode,
+  Mounts,
+  RemotePart,
 } from './files/file-system.ts'
 export { isFolder, readWhole, replaceFile } from './files/file-operations.ts'
 export { leaveToFolderOwner } from './files/permissions.ts'
@@ -109,16 +111,7 @@ export {
   TXN_INDEX_SUFFIX,
   txnIndexFileName,
 } from './files/names.ts'
-export {
-  currentMounts,
-  mayBlock,
-  mount,
-  type Mounts,
-  type RemotePart,
-  SegmentsChanged,
-  withoutBlocking,
-  WouldBlock,
-} from './files/mounts.ts'
+export { mayBlock, SegmentsChanged, withoutBlocking, WouldBlock } from './files/mounts.ts'
 export { tryRemoveTree, removeTree } from './files/remove-tree.ts'
 export { segmentBases } from './files/segment-bases.ts'
 export { isZero, isZeroBytes, usedSlots } from './files/zeros.ts'

@@ -27,6 +27,8 @@ export interface MountedFile {
 /** What a mount has at a path. With `below` the path is not the mount's, and the file system below it answers. */
 export type Mounted = MountedDirectory | MountedFile | 'absent' | 'below'
 
+const COPIED_BYTES = 1024 * 1024
+
 const DIRECTORY_STAT: FileStat = {
   size: 0,
   mtimeMs: 0,
@@ -91,7 +93,7 @@ export abstract class ReadOnlyMount extends ForwardingFileSystem {
     return this.#find(dir) === 'below' ? this.below.entries?.(dir) : undefined
   }
 
-  /** A small file can be copied out of the mount. */
+  /** A file can be copied out of the mount. */
   override copy(from: string, to: string): void {
     this.#refuse(to)
     const found = this.#find(from)
@@ -99,7 +101,10 @@ export abstract class ReadOnlyMount extends ForwardingFileSystem {
     if (found === 'absent' || found.kind === 'directory') throw systemError('copy', from, 'ENOENT')
     const file = this.below.open(to, 'create-new')
     try {
-      file.write(bufferOf(found.open()), 0)
+      const bytes = found.open()
+      for (let at = 0; at < bytes.size; at += COPIED_BYTES) {
+        file.write(bufferOf(bytes, at, Math.min(COPIED_BYTES, bytes.size - at)), at)
+      }
     } finally {
       file.close()
     }

@@ -10,6 +10,7 @@ import Metadata from '../../src/commands/metadata.ts'
 import Offsets from '../../src/commands/offsets.ts'
 import Read from '../../src/commands/read.ts'
 import Serve from '../../src/commands/serve.ts'
+import Truncate from '../../src/commands/truncate.ts'
 import Verify from '../../src/commands/verify.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
@@ -28,7 +29,7 @@ it('damage that ends read or export names the flag that continues after it', asy
 
 it.each([
   [Read, '--topics', 'did you mean --topic? '],
-  [Verify, '--topic', 'name the directories of its partitions'],
+  [Truncate, '--topic', 'name the directory of a partition'],
   [Offsets, '--xyz', 'see "'],
 ])('the error for an unknown flag says what to use: %o %s', async (command, flag, hint) => {
   const { stderr, exitStatus } = await runCommand(command, [DAMAGED, flag, 'orders'])

@@ -127,7 +127,9 @@ describe('the file', () => {
 
 it('many segments are drawn in groups', () => {
   const { segments, records, bytes } = run(
-    partitionPicture(diskFileSystem, resolvePath(PAYMENTS) as PartitionPath, { mostBlocks: 10 }),
+    partitionPicture(diskFileSystem, resolvePath(PAYMENTS, diskFileSystem) as PartitionPath, {
+      mostBlocks: 10,
+    }),
   )
   expect(segments).toHaveLength(9)
   expect(segments.every((group) => group.segments === 4)).toBe(true)

@@ -8,9 +8,10 @@ import { GroupReplay } from '../../src/internal-topics/groups/replay.ts'
 import { commitOffsets } from '../../src/operations/groups/commit.ts'
 import { offsetsCsv, readOffsetsFile } from '../../src/operations/groups/offsets-file.ts'
 import { resetOffsets } from '../../src/operations/groups/reset-offsets.ts'
-import { livePartitions, nodeAt } from '../../src/operations/locate/nodes.ts'
+import { livePartitions } from '../../src/operations/locate/nodes.ts'
 import { Log, PartitionWriter } from '../../src/storage/index.ts'
 import { copyFixture } from '../support/fixtures.ts'
+import { sourceAt } from '../support/folders/on-disk.ts'
 import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { jbodNode, unpackedFixture } from '../support/folders/unpacked.ts'
@@ -180,7 +181,7 @@ describe('--execute', () => {
 
   it("is refused where the group's partition has other replicas", () => {
     const root = copyFixture('broker-4.1.0')
-    const { roots, node } = nodeAt([root])
+    const { roots, node } = sourceAt([root]).node()
     const partitions = node.topic('__consumer_offsets')?.partitions
     const home = coordinatorPartition('billing', partitions?.size ?? 1)
     const state = partitions?.get(home)
@@ -251,7 +252,7 @@ describe('--all-groups', () => {
   })
 
   it('leaves out deleted partitions, and a group that has no others', () => {
-    const named = nodeAt([copyFixture('broker-4.1.0')])
+    const named = sourceAt([copyFixture('broker-4.1.0')]).node()
     named.node.topic('payments')?.partitions.clear()
     const { offsets, notes } = resetOffsets(named, request)
     expect(new Set(offsets.map(({ topic }) => topic))).toEqual(new Set(['keyed', 'orders-none']))
@@ -264,7 +265,7 @@ describe('--all-groups', () => {
   it('leaves out the groups of other brokers', () => {
     const { first, second } = jbodNode()
     rmSync(join(second, '__consumer_offsets-1'), { recursive: true })
-    const named = nodeAt([first, second])
+    const named = sourceAt([first, second]).node()
     Object.assign(named.node.topic('__consumer_offsets')?.partitions.get(1) ?? {}, {
       replicas: [7],
     })
@@ -278,8 +279,8 @@ describe('--all-groups', () => {
   it('is refused if a disk was not named, or a partition has other replicas', () => {
     const { top, first, second } = jbodNode()
     const before = folderState(top)
-    expect(() => resetOffsets(nodeAt([first]), request)).toThrow('another log directory')
-    const named = nodeAt([first, second])
+    expect(() => resetOffsets(sourceAt([first]).node(), request)).toThrow('another log directory')
+    const named = sourceAt([first, second]).node()
     Object.assign(named.node.topic('__consumer_offsets')?.partitions.get(1) ?? {}, {
       replicas: [1, 2],
     })
@@ -424,7 +425,9 @@ describe('--from-file', () => {
 it('commits no group if the batch of a later one is too large', () => {
   const root = copyFixture('broker-4.1.0')
   const before = folderState(root)
-  const homes = livePartitions(nodeAt([root])).filter(({ topic }) => topic === '__consumer_offsets')
+  const homes = livePartitions(sourceAt([root]).node()).filter(
+    ({ topic }) => topic === '__consumer_offsets',
+  )
   const offsets = Array.from({ length: 30_000 }, (_, partition) => ({
     groupId: partition === 0 ? 'small' : 'large',
     topic: 'keyed',

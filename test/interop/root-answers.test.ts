@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process'
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, it, test } from 'vitest'
-import { livePartitions, nodeAt } from '../../src/operations/locate/nodes.ts'
-import { walkToEnd } from '../../src/operations/library/operation.ts'
+import { livePartitions } from '../../src/operations/locate/nodes.ts'
+import { walkToEnd } from '../../src/operations/operation.ts'
 import { groupsOf } from '../../src/operations/summary/groups.ts'
 import { topicsOf, type TopicsOfRoot } from '../../src/operations/summary/topics.ts'
 import { transactionState } from '../../src/operations/summary/transactions.ts'
@@ -14,6 +14,7 @@ import {
   type DescribeShareGroupOffsetsResponse,
 } from '../../src/protocol/messages/describe-share-group-offsets-response.ts'
 import { FIXTURES } from '../support/fixtures.ts'
+import { sourceAt } from '../support/folders/on-disk.ts'
 import { part } from '../support/part.ts'
 import { RawClient } from '../support/server/raw-client.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
@@ -55,7 +56,7 @@ afterEach(async () => {
 })
 
 function topicsIn(root: string): TopicsOfRoot['topics'] {
-  const walk = topicsOf(nodeAt([root]), { count: false, internal: true })
+  const walk = topicsOf(sourceAt([root]).node(), { count: false, internal: true })
   for (;;) {
     const step = walk.next()
     if (step.done === true) return step.value.topics
@@ -68,7 +69,7 @@ test.each(part(ROOTS, 2))(
     const folder = temporaryFolder()
     const root = join(folder, 'data')
     cpSync(dir, root, { recursive: true })
-    const path = nodeAt([dir])
+    const path = sourceAt([dir]).node()
     const { groups, errors } = await walkToEnd(groupsOf(path, 0n))
     expect(errors).toEqual([])
     const partitions = livePartitions(path).filter(({ topic }) => topic !== '__cluster_metadata')
@@ -76,7 +77,7 @@ test.each(part(ROOTS, 2))(
       .filter(({ topic }) => topic === '__transaction_state')
       .flatMap((partition) => transactionalIdsOf(partition))
     const open = partitions.flatMap((partition) =>
-      transactionState(partition).open.map(({ producerId, firstOffset }) => [
+      transactionState(partition).result.open.map(({ producerId, firstOffset }) => [
         `${partition.name} ${producerId}`,
         Number(firstOffset),
       ]),
@@ -141,7 +142,7 @@ it('a share group is where its broker says, with the same lag', async () => {
   const folder = temporaryFolder()
   const root = join(folder, 'data')
   cpSync(join(FIXTURES, 'share-groups'), root, { recursive: true })
-  const group = (await walkToEnd(groupsOf(nodeAt([root]), 0n))).groups.find(
+  const group = (await walkToEnd(groupsOf(sourceAt([root]).node(), 0n))).groups.find(
     ({ type }) => type === 'Share',
   )
   broker = await KafkaBroker.over(folder, root, '4.4.0', { settings: SETTINGS })

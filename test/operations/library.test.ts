@@ -2,6 +2,7 @@ import { build } from 'esbuild'
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
+import { MODULES_WITH_PACKAGES } from '../../scripts/bundle-library.ts'
 import { WORKERS } from '../../src/platform/worker-entry.ts'
 import Export from '../../src/commands/export.ts'
 import Groups from '../../src/commands/groups.ts'
@@ -269,7 +270,7 @@ test('it loads only files and packages that are installed with kafkats', async (
     files: string[]
     dependencies: Record<string, string>
   }
-  const workers = Object.values(WORKERS).filter((path) => /^operations\/(verify|read)\//.test(path))
+  const workers = [WORKERS.s3, WORKERS.search, WORKERS.verify]
   const { metafile } = await build({
     absWorkingDir: project,
     entryPoints: ['operations/index', ...workers].map((path) => `src/${path}.ts`),
@@ -282,9 +283,12 @@ test('it loads only files and packages that are installed with kafkats', async (
   expect(
     Object.keys(metafile.inputs).filter((path) => leftOut.some((dir) => path.startsWith(dir))),
   ).toEqual([])
-  const packages = Object.values(metafile.outputs).flatMap(({ imports }) =>
-    imports.map(({ path }) => /^(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? path),
-  )
+  const packages = Object.entries(metafile.inputs)
+    .filter(([path]) => !MODULES_WITH_PACKAGES.includes(path.slice('src/'.length, -'.ts'.length)))
+    .flatMap(([, { imports }]) =>
+      imports.filter(({ external, path }) => external === true && !path.startsWith('.')),
+    )
+    .map(({ path }) => /^(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? path)
   expect(packages.filter((name) => !name.startsWith('node:') && !(name in dependencies))).toEqual(
     [],
   )

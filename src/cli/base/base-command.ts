@@ -1,4 +1,11 @@
 import { Command, Errors, Flags, settings, type Interfaces } from '@oclif/core'
+import type { PartitionError } from '../../operations/error-json.ts'
+import {
+  type OpenedSource,
+  type OpenOptions,
+  openSource,
+} from '../../operations/mount/open-source.ts'
+import { walkToEnd } from '../../operations/operation.ts'
 import {
   errorToJson,
   EXIT,
@@ -7,20 +14,17 @@ import {
   isClosedPipe,
   renderError,
 } from '../errors.ts'
-import { damageNotes } from '../../operations/locate/damage-notes.ts'
 import { stringify } from '../../render/json.ts'
 import { addressHint } from '../address-hint.ts'
+import { keyFilesOf, type SourceFlags } from '../flags/remote.ts'
 import { printNote } from '../note.ts'
 import { guardStandardStreams, wantsColor } from '../output.ts'
-import { absentPartitionNotes, remoteOffsetNotes } from '../../operations/locate/left-out.ts'
-import type { TopicChoice } from '../../operations/read/record-source.ts'
-import type { CorruptObjectError } from '../../errors.ts'
-import type { MountedPaths } from '../../operations/mount/mounted-paths.ts'
-import { type CommandLine, mountPaths, type Reading, refuseStores } from './path-mounts.ts'
+import { withOperationProgress } from '../progress.ts'
 import { printText } from '../terminal.ts'
 import { usageHint } from '../flags/usage-hint.ts'
 import { parserWords } from '../flags/typed-words.ts'
 import { InterruptedError, Interruption } from '../signals.ts'
+import { type CommandLine, refuseStores } from './written-paths.ts'
 
 export { EXIT, exitStatusFor, type ExitStatus } from '../errors.ts'
 
@@ -37,8 +41,7 @@ export abstract class BaseCommand<T = void> extends Command {
 
   #worst: ExitStatus = EXIT.ok
 
-  /** The buckets and archives behind the paths, from `parse` on; undefined if all paths are on the disk. */
-  protected mounted: MountedPaths | undefined
+  #source: OpenedSource | undefined
 
   /** A command holds it from its first write on. It is released when the command ends, which then has the signal's exit status. */
   protected readonly interruption = new Interruption()
@@ -46,12 +49,42 @@ export abstract class BaseCommand<T = void> extends Command {
   /** A server reports a failed read to the client that it concerns, and still ends well. */
   protected readonly outlivesFailures: boolean = false
 
-  /** How the command reads buckets and archives. Without an override it refuses them. */
-  protected readingOf?(line: CommandLine): Reading | undefined
+  /** How many of the arguments, from the first on, are only read. The others must not be in a bucket or an archive. */
+  protected sourceCount?(line: CommandLine): number
 
-  /** Takes the damage of an object that reading continues after. */
-  protected onDamagedObject(error: CorruptObjectError): void {
-    this.reportError(error)
+  /**
+   * Opens what the command reads, until it ends. By default reading continues after a damaged object, which is reported and makes
+   * the exit status 3.
+   */
+  protected async open(
+    paths: readonly unknown[],
+    flags: SourceFlags,
+    options: Partial<OpenOptions> & { readonly skipsDamage?: boolean } = {},
+  ): Promise<OpenedSource> {
+    const { topic, partition, remote, 's3-endpoint': s3Endpoint } = flags
+    this.#source = await openSource(paths.map(String), {
+      ...{ topic, partition, remote, s3Endpoint },
+      keyFiles: keyFilesOf(flags['remote-key']),
+      onNote: (text) => this.note(text),
+      onDamage: options.skipsDamage === false ? undefined : (error) => this.reportError(error),
+      runWalk: (walk, totalBytes) =>
+        withOperationProgress('Reading the archive', (progress) =>
+          walkToEnd(walk, { ...progress, totalBytes }),
+        ),
+      ...options,
+    })
+    return this.#source
+  }
+
+  /** Reports the error of a partition in a list: on stderr, or with `--json` as the entry that it returns. */
+  protected partitionError(
+    partition: string,
+    error: unknown,
+    status = this.exitStatusOf(error),
+  ): PartitionError {
+    if (this.jsonEnabled()) this.setExitStatus(status)
+    else this.reportError(error, status)
+    return { partition, error: errorToJson(this.#source?.shownError(error) ?? error) }
   }
 
   /** The process ends with the worst status that was set. This does not end the command. */
@@ -68,7 +101,7 @@ export abstract class BaseCommand<T = void> extends Command {
   /** Shows an error on stderr and sets the exit status, for a command that has more to do or has printed already. */
   protected reportError(error: unknown, status = this.exitStatusOf(error)): void {
     this.setExitStatus(status)
-    this.#printError(this.mounted?.shownError(error) ?? error)
+    this.#printError(this.#source?.shownError(error) ?? error)
   }
 
   /** Whether to colour stdout. */
@@ -85,28 +118,12 @@ export abstract class BaseCommand<T = void> extends Command {
   /** Prints text on stdout, and nothing with `--json`. Adds a newline if it is missing. */
   protected print(text: string): void {
     if (this.jsonEnabled()) return
-    printText('stdout', this.shown(text), this.color)
+    printText('stdout', text, this.color)
   }
 
   /** A note on stderr: something that the user should know and that is not an error. */
   protected note(text: string): void {
-    printNote(this.shown(text))
-  }
-
-  /** Notes which files beside the logs are damaged, for a command that does without them. */
-  protected noteDamage(paths: readonly string[]): void {
-    for (const text of damageNotes(paths)) this.note(text)
-  }
-
-  /** Notes which partitions the metadata log has and the named log directories lack. */
-  protected noteAbsent(paths: readonly string[], only?: TopicChoice): void {
-    for (const text of absentPartitionNotes(paths, only)) this.note(text)
-  }
-
-  /** Notes those, and the offsets that are only in remote storage, for a command that sees local segments only. */
-  protected noteLeftOut(paths: readonly string[]): void {
-    this.noteAbsent(paths)
-    for (const text of remoteOffsetNotes(paths)) this.note(text)
+    printNote(this.#source?.shown(text) ?? text)
   }
 
   protected override async parse<
@@ -130,32 +147,19 @@ export abstract class BaseCommand<T = void> extends Command {
       },
       parserWords(argv, { id: this.id ?? '', flags: { ...baseFlags, ...flags } }),
     )
-    const reading = this.readingOf?.(parsed)
-    refuseStores(parsed, { args, flags }, reading?.sourceCount ?? 0)
-    if (reading !== undefined) {
-      this.mounted = await mountPaths(parsed, reading, {
-        onNote: (text) => this.note(text),
-        onDamage: (error) => this.onDamagedObject(error),
-      })
-    }
+    refuseStores(parsed, { args, flags }, this.sourceCount?.(parsed) ?? 0)
     return parsed
   }
 
   protected override async finally(error: Error | undefined): Promise<unknown> {
-    // Readers do without a side file that they cannot read, but here the file may be intact and its content matter.
-    const failure = this.mounted?.failure
+    const failure = this.#source?.failure
     if (failure !== undefined && this.#worst === EXIT.ok && !this.outlivesFailures)
       this.reportError(failure)
-    this.mounted?.close()
+    this.#source?.close()
     await this.interruption.release()
     const reason: unknown = this.interruption.signal.reason
     if (reason instanceof InterruptedError) process.exitCode = reason.exitStatus
     return super.finally(error) as Promise<unknown>
-  }
-
-  /** Joining paths spoils the URL of a bucket. This restores it in a text. */
-  protected shown(text: string): string {
-    return this.mounted?.shown(text) ?? text
   }
 
   protected override init(): Promise<unknown> {
@@ -165,7 +169,7 @@ export abstract class BaseCommand<T = void> extends Command {
 
   protected override catch(error: Error): Promise<void> {
     if (error instanceof Errors.ExitError) return Promise.reject(error)
-    this.mounted?.shownError(error)
+    this.#source?.shownError(error)
     if (!this.parsed && exitStatusFor(error) === EXIT.usage) this.#addUsageHint(error)
     const hint = addressHint(error, { ...this.ctor.flags })
     if (hint !== undefined) Object.assign(error, { hint })
@@ -184,7 +188,7 @@ export abstract class BaseCommand<T = void> extends Command {
   }
 
   protected override logJson(json: unknown): void {
-    printText('stdout', this.shown(stringify(json, 2)))
+    printText('stdout', stringify(json, 2))
   }
 
   #addUsageHint(error: Error & { hint?: string }): void {

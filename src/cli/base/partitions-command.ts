@@ -1,7 +1,9 @@
 import { Args, type Interfaces } from '@oclif/core'
-import { namesList, type TopicChoice } from '../../operations/read/record-source.ts'
+import type { PartitionPath } from '../../operations/locate/resolve-path.ts'
+import type { Source } from '../../operations/locate/source.ts'
+import type { Inspected } from '../../operations/summary/inspect.ts'
+import { topicFlags } from '../flags/topic.ts'
 import { ReadingCommand } from './reading-command.ts'
-import { errorToJson } from '../errors.ts'
 import { escapeLine } from '../../text/escape.ts'
 import type { ErrorJson, PartitionError } from '../../operations/error-json.ts'
 
@@ -29,22 +31,27 @@ export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
   static override enableJsonFlag = true
   static override strict = false
   static override args: Interfaces.ArgInput = partitionArgs
+  static override flags = topicFlags
 
   /** Asks each partition in turn. In a list, a failing partition does not stop the others. */
-  protected async outcomes<P extends { readonly name: string }>(
-    paths: readonly string[],
-    list: (paths: readonly string[]) => readonly P[],
-    ask: (partition: P) => R | Promise<R>,
+  protected async outcomes(
+    source: Source,
+    ask: (
+      partition: PartitionPath,
+      all: readonly PartitionPath[],
+    ) => Inspected<R> | Promise<Inspected<R>>,
   ): Promise<readonly PartitionOutcome<R>[]> {
     const outcomes: PartitionOutcome<R>[] = []
-    this.noteDamage(paths)
-    this.noteAbsent(paths)
-    for (const partition of list(paths)) {
-      const { name } = partition
+    source.noteDamage()
+    source.noteAbsent()
+    const all = source.partitions()
+    for (const partition of all) {
       try {
-        outcomes.push({ partition: name, result: await ask(partition) })
+        const { result, damage } = await ask(partition, all)
+        outcomes.push({ partition: partition.name, result })
+        if (damage !== undefined) this.reportError(damage)
       } catch (error) {
-        outcomes.push(this.failed(name, error, namesList(paths)))
+        outcomes.push(this.failed(partition.name, error, source.isList))
       }
     }
     return outcomes
@@ -53,20 +60,17 @@ export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
   /** Reports the error of a partition in a list, and throws that of a single one. */
   protected failed(partition: string, error: unknown, isList: boolean): PartitionError {
     if (!isList) throw error
-    if (!this.jsonEnabled()) this.reportError(error)
-    this.setExitStatus(this.exitStatusOf(error))
-    return { partition, error: errorToJson(error) }
+    return this.partitionError(partition, error)
   }
 
   /** What `run()` returns. */
   protected resultOf(
-    paths: readonly string[],
+    { isList }: Source,
     outcomes: readonly PartitionOutcome<R>[],
     named: (partition: string, result: R) => Named,
-    chosen: TopicChoice = {},
   ): R | readonly (Named | PartitionError)[] {
     const [only] = outcomes
-    if (!namesList(paths, chosen) && only !== undefined && 'result' in only) return only.result
+    if (!isList && only !== undefined && 'result' in only) return only.result
     return outcomes.map((outcome) =>
       'error' in outcome ? outcome : named(outcome.partition, outcome.result),
     )

@@ -2,6 +2,7 @@ import { Args } from '@oclif/core'
 import { availableParallelism } from 'node:os'
 import { dirname } from 'node:path'
 import { KafkatsError } from '../../errors.ts'
+import { Source, type TopicChoice } from '../../operations/locate/source.ts'
 import { topicSettings } from '../../operations/locate/topic-settings.ts'
 import {
   hasWork,
@@ -41,6 +42,19 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
       // While a repair is planned, a signal may end the process at once. After that the partition is finished first.
       beforeChange: () => this.interruption.hold(),
       threads: availableParallelism(),
+    })
+  }
+
+  /** Repairs take their paths as they are on the disk. */
+  protected sourceOf(
+    paths: readonly unknown[],
+    { topic, partition }: TopicChoice,
+    { fs }: RepairOptions,
+  ): Source {
+    return new Source(fs, paths.map(String), {
+      topic,
+      partition,
+      onNote: (text) => this.note(text),
     })
   }
 
@@ -168,10 +182,8 @@ export abstract class PartitionsRepairCommand<
       done.push(result)
       return result
     }
-    const onNote = (text: string): void => this.note(text)
-    const results = await this.printFailures((observers) =>
-      repairAll({ ...observers, onNote, around }),
-    )
+
+    const results = await this.printFailures((observers) => repairAll({ ...observers, around }))
     if ('length' in results) {
       this.print(`\n${wrap(repairSummary(done, results.length - done.length), this.width)}\n`)
     }

@@ -1,16 +1,10 @@
 import type { KafkatsError } from '../../errors.ts'
-import type { SummaryOptions } from '../../operations/library/operation.ts'
-import { type NodePaths, notedNodeAt } from '../../operations/locate/nodes.ts'
+import type { SummaryOptions } from '../../operations/operation.ts'
 import { ReadingCommand } from './reading-command.ts'
-import { withProgress } from '../progress.ts'
+import { withOperationProgress } from '../progress.ts'
 
 /** A command that looks at the log directories of a node and at its metadata. */
 export abstract class RootCommand<T> extends ReadingCommand<T> {
-  /** The log directories at paths. Notes which files are damaged and done without. Throws InvalidArgumentError for other paths. */
-  protected nodeAt(paths: readonly string[]): NodePaths {
-    return notedNodeAt(paths, (text) => this.note(text))
-  }
-
   /** Prints a summary, and below it the notes and errors that came up. */
   protected async printSummary<R>(
     summarize: (options: SummaryOptions) => Promise<R>,
@@ -19,9 +13,9 @@ export abstract class RootCommand<T> extends ReadingCommand<T> {
     const notes: string[] = []
     const errors: KafkatsError[] = []
     try {
-      const result = await withProgress({ text: 'Reading' }, (update) =>
+      const result = await withOperationProgress('Reading', (progress) =>
         summarize({
-          onProgress: ({ doneBytes }) => update(doneBytes),
+          ...progress,
           onNote: (note) => notes.push(note),
           onError: (error) => errors.push(error),
         }),

@@ -1,15 +1,7 @@
 import { Args } from '@oclif/core'
-import { dirname, resolve } from 'node:path'
-import type { KafkatsError } from '../../errors.ts'
-import type { SegmentFiles } from '../../operations/locate/segment-files.ts'
+import type { SegmentSummaries } from '../../operations/summary/segment-list.ts'
+import { topicFlags } from '../flags/topic.ts'
 import { ReadingCommand } from './reading-command.ts'
-
-/** The segments that a command line names. */
-export interface NamedSegments {
-  readonly segments: readonly SegmentFiles[]
-  /** A log directory or several paths were named, however many partitions they hold. */
-  readonly isList: boolean
-}
 
 /**
  * A read-only command that sums up segments. `--json` prints the result itself for one partition directory or file, and a
@@ -18,6 +10,7 @@ export interface NamedSegments {
 export abstract class SegmentsCommand<R, Named> extends ReadingCommand<R | readonly Named[]> {
   static override enableJsonFlag = true
   static override strict = false
+  static override flags = topicFlags
   static override args = {
     path: Args.string({
       description: 'One or more partition directories, segment files or log directories.',
@@ -26,35 +19,19 @@ export abstract class SegmentsCommand<R, Named> extends ReadingCommand<R | reado
     }),
   }
 
-  /** Index files whose log is gone are not segments. */
-  protected segmentsOf(
-    paths: readonly string[],
-    find: (path: string) => readonly SegmentFiles[],
-    hasLog: (segment: SegmentFiles) => boolean,
-  ): NamedSegments {
-    const found = paths.flatMap(find)
-    this.noteLeftOut(paths)
-    const [path = ''] = paths
-    const own = [resolve(path), dirname(resolve(path))]
-    const isList = paths.length > 1 || found.some(({ folder }) => !own.includes(resolve(folder)))
-    return { segments: found.filter(hasLog), isList }
-  }
-
   /** Prints each result, then what was damaged; returns what `--json` prints. */
   protected finish(
-    named: readonly Named[],
+    { results: named, isList, errors }: SegmentSummaries<Named>,
     options: {
-      readonly isList: boolean
-      readonly errors: readonly KafkatsError[]
       readonly text: (result: Named) => string
       /** Of several; by default the texts one after the other. */
       readonly overview?: (results: readonly Named[]) => string
       readonly single: (result: Named) => R
     },
   ): R | readonly Named[] {
-    const { isList, overview = (all) => all.map(options.text).join('\n') } = options
+    const { overview = (all) => all.map(options.text).join('\n') } = options
     this.print(isList ? overview(named) : named.map(options.text).join('\n'))
-    for (const error of options.errors) this.reportError(error)
+    for (const error of errors) this.reportError(error)
     const [only] = named
     return isList || only === undefined ? named : options.single(only)
   }

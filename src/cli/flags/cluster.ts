@@ -5,6 +5,7 @@ import { isHostPort } from '../../text/host-port.ts'
 import { pemBlocks, pemText } from '../../text/pem.ts'
 import { readTextFile } from '../../text/text-file.ts'
 import { printNote } from '../note.ts'
+import { topicFlags } from './topic.ts'
 
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
 const PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'] as const
@@ -133,13 +134,7 @@ export const clusterFlags = {
     helpValue: 'NAME',
     helpGroup: 'TOPIC',
   }),
-  partition: Flags.integer({
-    summary: 'Use only this partition of the topic.',
-    helpValue: 'N',
-    helpGroup: 'TOPIC',
-    min: 0,
-    dependsOn: ['topic'],
-  }),
+  partition: topicFlags.partition,
   ...connectionFlags,
 }
 

@@ -1,5 +1,6 @@
 import { Flags } from '@oclif/core'
 import { InvalidArgumentError } from '../../errors.ts'
+import { columnKindsOf } from '../../operations/export/column-kinds.ts'
 import { EXPORT_FORMATS, type ExportFormat } from '../../operations/export/destination.ts'
 import {
   COLUMN_KINDS,
@@ -78,10 +79,10 @@ export function columnsOf(
     throw new InvalidArgumentError(`--escape-formulas is for csv and tsv, and this is ${format}`)
   }
   const { 'key-decoder': keyDecoder, 'value-decoder': valueDecoder } = flags
-  const ofDecoder = (name: string | undefined): ColumnKind | undefined =>
-    name === undefined ? undefined : 'decoded'
-  const value = flags['value-as'] ?? ofDecoder(valueDecoder) ?? 'bytes'
-  const key = flags['key-as'] ?? ofDecoder(keyDecoder) ?? (value === 'bytes' ? 'bytes' : 'utf8')
+  const { key, value } = columnKindsOf(
+    { keyDecoder, valueDecoder },
+    { key: flags['key-as'], value: flags['value-as'] },
+  )
   const implied = (kind: ColumnKind): string | undefined =>
     kind === 'json' || kind === 'decoded' ? 'json' : undefined
   return {

@@ -81,6 +81,8 @@ const HINTS: readonly (readonly [names: string, needs: string | undefined, hint:
     undefined,
     'this command reads a broker\'s log directory, even while the broker runs; to copy a cluster into a directory, run "kafkats mirror DIR --bootstrap-server HOST:PORT --once"',
   ],
+  ['-p --partition', 'all-topics', '--topic NAME:0,1 chooses partitions of a topic'],
+  ['-p --partition', 'read-only', 'a broker serves all partitions of its log directories'],
   // Some repairs take only one partition.
   ['-t --topic -p --partition', 'yes', 'name the directory of a partition, such as data/orders-0'],
   [

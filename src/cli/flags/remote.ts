@@ -1,5 +1,6 @@
 import { Flags } from '@oclif/core'
 import { InvalidArgumentError } from '../../errors.ts'
+import type { TopicChoice } from '../../operations/locate/source.ts'
 
 const helpGroup = 'REMOTE STORAGE'
 
@@ -37,10 +38,9 @@ export function keyFilesOf(values: readonly string[] = []): Map<string, string> 
   return new Map(entries)
 }
 
-/** Throws InvalidArgumentError for a value of `--s3-endpoint` that is no URL. */
-export function checkS3Endpoint(value: string | undefined): void {
-  if (value === undefined || (/^https?:\/\//i.test(value) && URL.canParse(value))) return
-  throw new InvalidArgumentError(
-    `--s3-endpoint ${value} is not a URL that begins with http:// or https://`,
-  )
+/** The flags that say what a command reads of its paths. */
+export interface SourceFlags extends TopicChoice {
+  readonly remote?: string | undefined
+  readonly 'remote-key'?: readonly string[] | undefined
+  readonly 's3-endpoint'?: string | undefined
 }

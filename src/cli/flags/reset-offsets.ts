@@ -4,6 +4,7 @@ import type { ResetGoal } from '../../operations/groups/new-offset.ts'
 import { readOffsetsFile } from '../../operations/groups/offsets-file.ts'
 import type { TopicScope } from '../../operations/groups/plan.ts'
 import type { ResetRequest } from '../../operations/groups/reset-offsets.ts'
+import type { TopicChoice } from '../../operations/locate/source.ts'
 import { offsetFlag, timeFlag } from './common.ts'
 import { parseOffset } from './parse.ts'
 import { repairFlags } from './repair.ts'
@@ -22,11 +23,11 @@ export const resetFlags = {
     helpGroup: 'RESET',
   }),
   topic: Flags.string({
-    summary: 'Reset these partitions of a topic, or all of them; repeatable.',
+    summary: 'Show or reset these partitions of a topic, or all of them; repeatable.',
     helpValue: 'TOPIC[:0,1]',
     multiple: true,
     multipleNonGreedy: true,
-    ...OF_RESET,
+    helpGroup: 'TOPIC',
   }),
   'all-topics': Flags.boolean({
     summary: 'Reset every partition for which the group, or the file, has an offset.',
@@ -163,6 +164,16 @@ function parseShift(text: string): bigint {
     throw new InvalidArgumentError(`"${text}" is not a number of offsets, such as 10 or -10`)
   }
   return sign === '-' ? -parseOffset(digits) : parseOffset(digits)
+}
+
+/** The partitions that the values of `--topic` name. */
+export function topicChoicesOf(values: readonly string[] = []): readonly TopicChoice[] {
+  return values
+    .map(parseScope)
+    .flatMap(
+      ({ topic, partitions }): TopicChoice[] =>
+        partitions?.map((partition) => ({ topic, partition })) ?? [{ topic }],
+    )
 }
 
 function parseScope(text: string): TopicScope {

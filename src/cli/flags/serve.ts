@@ -35,7 +35,6 @@ export const serveFlags = {
     helpValue: 'NAME[:PARTITIONS]',
     multiple: true,
     multipleNonGreedy: true,
-    exclusive: ['read-only'],
     parse: (text) => {
       parseFirstTopic(text)
       // As for `configFlag`.

@@ -1,8 +1,6 @@
 import { Flags } from '@oclif/core'
-import { DECODERS, decoderOf } from '../../operations/decode/decoder.ts'
-import { decodedSource, type DecoderFactory } from '../../operations/decode/source.ts'
-import type { RecordSource } from '../../operations/read/record-source.ts'
-import { printNote } from '../note.ts'
+import { DECODERS } from '../../operations/decode/decoder.ts'
+import type { DecodingOptions } from '../../operations/decode/decoding.ts'
 
 /** How keys and values are decoded; spread them into `flags`. */
 export const decoderFlags = {
@@ -43,19 +41,12 @@ interface DecoderFlags {
   readonly 'schema-registry'?: string | undefined
 }
 
-/** Makes sources decode as the flags say. Throws InvalidArgumentError for a decoder or schema that is missing. */
-export async function decodingOf(
-  flags: DecoderFlags,
-): Promise<(sources: readonly RecordSource[]) => readonly RecordSource[]> {
-  const registry = flags['schema-registry']
-  const create = (
-    name: string | undefined,
-    schema: string | undefined,
-  ): Promise<DecoderFactory> | undefined =>
-    name === undefined ? undefined : decoderOf(name, { schema, registry, onNote: printNote })
-  const key = await create(flags['key-decoder'], flags['key-schema'])
-  const value = await create(flags['value-decoder'], flags['value-schema'])
-  if (key === undefined && value === undefined) return (sources) => sources
-  return (sources) =>
-    sources.map((source) => decodedSource(source, { key: key?.(source), value: value?.(source) }))
+export function decodersOf(flags: DecoderFlags): DecodingOptions {
+  return {
+    valueDecoder: flags['value-decoder'],
+    keyDecoder: flags['key-decoder'],
+    valueSchema: flags['value-schema'],
+    keySchema: flags['key-schema'],
+    schemaRegistry: flags['schema-registry'],
+  }
 }

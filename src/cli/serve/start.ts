@@ -2,6 +2,7 @@ import type { ClusterBrokerOptions } from '../../cluster-broker/options.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import { BrokerUnreachableError, KafkatsError } from '../../errors.ts'
 import type { Broker, BrokerOptions, BrokerSettings } from '../../server/index.ts'
+import type { ServedSource } from '../../server/start/single-node.ts'
 import { reasonOf } from '../errors.ts'
 import { formatHostPort, parseHostPort } from '../../text/host-port.ts'
 import type { LogLines } from '../log-lines.ts'
@@ -19,7 +20,12 @@ import type { ServeFlags } from './settings.ts'
 export async function startServed(
   settings: BrokerSettings & { readonly dir: string },
   flags: ServeFlags,
-  options: { readonly listen: string; readonly lines: LogLines; readonly onFatal: () => void },
+  options: {
+    readonly listen: string
+    readonly lines: LogLines
+    readonly onFatal: () => void
+    readonly source: ServedSource | undefined
+  },
 ): Promise<Broker> {
   const { lines, onFatal } = options
   const { listen = parseHostPort(options.listen), controllers, nodeId } = settings
@@ -59,7 +65,8 @@ export async function startServed(
     }
     const topics = (flags.topic ?? []).map(parseFirstTopic)
     const { Broker } = await import('../../server/index.ts')
-    return await Broker.start({
+    const { startSingleNode } = await import('../../server/start/single-node.ts')
+    const single: BrokerOptions = {
       ...common,
       nodeId,
       releaseVersion: flags['release-version'],
@@ -67,7 +74,8 @@ export async function startServed(
       toEnd: flags['to-end'],
       acceptLoss: flags['accept-loss'],
       topics: Object.fromEntries(topics.map(({ name, ...topic }) => [name, topic])),
-    })
+    }
+    return Broker.of(await startSingleNode(single, options.source))
   } catch (error) {
     throw startError(error, listen)
   }

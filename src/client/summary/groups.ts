@@ -1,7 +1,7 @@
 import { ERROR_CODES, errorName } from '../../error-codes.ts'
 import { KafkatsError } from '../../errors.ts'
 import { byTopicAndNumber, OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import { passErrors, type SummaryOptions } from '../../operations/library/operation.ts'
+import { passErrors, type SummaryOptions } from '../../operations/operation.ts'
 import { type GroupOffset, type GroupSummary, totalLag } from '../../operations/summary/groups.ts'
 import { type Cluster, type ClusterOptions, metadataRequest, withCluster } from '../cluster.ts'
 import { LIST_GROUPS, METADATA } from '../exchanges.ts'

@@ -1,5 +1,5 @@
 import { KafkatsError } from '../../errors.ts'
-import type { TopicChoice } from '../../operations/read/record-source.ts'
+import type { TopicChoice } from '../../operations/locate/source.ts'
 import type { PartitionOffsets } from '../../operations/summary/offsets.ts'
 import { type ClusterOptions, withCluster } from '../cluster.ts'
 import { partitionsOfTopic } from '../topic-partition.ts'

@@ -2,10 +2,14 @@ import { ZERO_UUID } from '../../bytes/uuid.ts'
 import { KafkatsError } from '../../errors.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { isTiered } from '../../internal-topics/placement/tiering.ts'
-import { passErrors } from '../../operations/library/operation.ts'
-import type { TopicsOptions } from '../../operations/library/topics.ts'
+import { isChosen, requireChosen, type TopicChoice } from '../../operations/locate/source.ts'
+import { passErrors } from '../../operations/operation.ts'
 import { RecordCount, TimeSpan } from '../../operations/summary/record-count.ts'
-import { differingSettings, type ListedTopic } from '../../operations/summary/topics.ts'
+import {
+  differingSettings,
+  type ListedTopic,
+  type ListTopicsOptions,
+} from '../../operations/summary/topics.ts'
 import { MAX_TIMESTAMP } from '../../storage/index.ts'
 import { BatchFetcher } from '../batch-fetcher.ts'
 import { readSettings } from '../catalog.ts'
@@ -48,12 +52,22 @@ type Count = Pick<
  */
 export function topicsOfCluster(
   connection: ClusterOptions,
-  options: TopicsOptions,
-): Promise<readonly ListedTopic[]> {
+  options: ListTopicsOptions & TopicChoice,
+): Promise<{ readonly topics: readonly ListedTopic[]; readonly leftOut: number }> {
   const { fast = false, internal = false } = options
   return withCluster(connection, async (cluster) => {
     const all = (await readTopics(cluster)).topics
-    const shown = all.filter(({ name }) => internal || !isKafkasOwn(name))
+    requireChosen(options, all.flatMap(placesOf), connection.bootstrap)
+    const isAll = options.topic === undefined
+    const shown = all
+      .filter(({ name }) => (isAll ? internal || !isKafkasOwn(name) : name === options.topic))
+      .map((topic) => ({
+        ...topic,
+        partitionCount: topic.partitions.length,
+        partitions: topic.partitions.filter(({ partitionIndex: partition }) =>
+          isChosen(options, { topic: topic.name, partition }),
+        ),
+      }))
     const targets = [LOG_START, LOCAL_LOG_START, HIGH_WATERMARK, ...(fast ? [] : [OLDEST, NEWEST])]
     const listed = await listOffsets(cluster, shown.flatMap(placesOf), targets)
     const names = shown.map(({ name }) => name)
@@ -61,7 +75,7 @@ export function topicsOfCluster(
     const sizes = await sizesOf(cluster, shown)
     const counted = smallest(sizes)
     const topics: ListedTopic[] = []
-    for (const { name: topic, topicId = ZERO_UUID, partitions } of shown) {
+    for (const { name: topic, topicId = ZERO_UUID, partitions, partitionCount } of shown) {
       const known = partitions.flatMap(({ partitionIndex: partition, leaderId: leader }) => {
         const at = listed.get(nameOf({ topic, partition }))
         if (typeof at !== 'function') return []
@@ -77,7 +91,7 @@ export function topicsOfCluster(
         topicId: topicId === ZERO_UUID ? null : topicId,
         internal: isKafkasOwn(topic),
         partitions: known.length,
-        partitionsOfCluster: partitions.length,
+        partitionsOfCluster: partitionCount,
         ...(exact ?? (fast ? NOT_COUNTED : estimate(known))),
         ...((remoteOffsets > 0n || isTiered(configs)) && { remoteOffsets }),
         bytes: sizes.get(topic) ?? null,
@@ -90,9 +104,9 @@ export function topicsOfCluster(
       })
     }
     const errors = new Set([...listed.values()].filter((each) => each instanceof KafkatsError))
-    options.onLeftOut?.(all.length - shown.length)
+
     passErrors([...errors], options)
-    return topics
+    return { topics, leftOut: isAll ? all.length - shown.length : 0 }
   })
 }
 

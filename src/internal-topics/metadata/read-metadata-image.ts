@@ -43,7 +43,7 @@ export interface ReadableMetadata {
  */
 export function readMetadata(
   root: string,
-  fs: FileSystem = diskFileSystem,
+  fs: FileSystem,
   log = readMetadataLog(fs, root),
 ): FoundMetadata | undefined {
   const path = join(root, META_PROPERTIES_NAME)
@@ -51,10 +51,7 @@ export function readMetadata(
 }
 
 /** The same for those who never write: what is damaged is left out. */
-export function readReadableMetadata(
-  root: string,
-  fs: FileSystem = diskFileSystem,
-): ReadableMetadata {
+export function readReadableMetadata(root: string, fs: FileSystem): ReadableMetadata {
   const path = join(root, META_PROPERTIES_NAME)
   const notes = metadataFileNotes(root, fs)
   const properties =
@@ -71,10 +68,7 @@ export function readReadableMetadata(
 }
 
 /** The files beside a metadata log that cannot be read, and that a reader of it can do without, one sentence each. */
-export function metadataFileNotes(
-  root: string,
-  fs: FileSystem = diskFileSystem,
-): readonly string[] {
+export function metadataFileNotes(root: string, fs: FileSystem): readonly string[] {
   const files = [
     [join(root, META_PROPERTIES_NAME), readNode],
     [join(root, METADATA_FOLDER, QUORUM_STATE_NAME), readQuorumState],
@@ -107,6 +101,9 @@ function foundIn(
 }
 
 /** The image of {@link readMetadata}. */
-export function readMetadataImage(root: string, fs?: FileSystem): MetadataImage | undefined {
+export function readMetadataImage(
+  root: string,
+  fs: FileSystem = diskFileSystem,
+): MetadataImage | undefined {
   return readMetadata(root, fs)?.image
 }

@@ -1,6 +1,5 @@
 import { join } from 'node:path'
 import {
-  diskFileSystem,
   type FileSystem,
   isCheckpointedFolder,
   isFolder,
@@ -43,7 +42,7 @@ export interface AbsentPartition extends TopicPartition {
 }
 
 export interface NodeLayoutOptions {
-  readonly fs?: FileSystem | undefined
+  readonly fs: FileSystem
   /** Gives the metadata log of a log directory, for a caller that has read it already or reads it in its own way. */
   readonly stateOf?: ((dir: string) => MetadataState | undefined) | undefined
 }
@@ -63,8 +62,8 @@ export class NodeLayout {
   readonly #stateOf: NodeLayoutOptions['stateOf']
 
   /** @param paths the log directories of one node that the user named */
-  constructor(paths: readonly string[], options: NodeLayoutOptions = {}) {
-    this.fs = options.fs ?? diskFileSystem
+  constructor(paths: readonly string[], options: NodeLayoutOptions) {
+    this.fs = options.fs
     this.#paths = paths
     this.#stateOf = options.stateOf
   }

@@ -138,7 +138,7 @@ function partitionCount(
     .filter((folder) => folder?.topic === topic && folder.suffix === undefined)
     .map((folder) => folder?.partition ?? 0)
   // Keys go to other partitions if those on other disks and brokers are not counted.
-  const known = new NodeLayout([root]).topic(topic)?.partitions.size ?? 0
+  const known = new NodeLayout([root], { fs: diskFileSystem }).topic(topic)?.partitions.size ?? 0
   const count = Math.max(known - 1, ...numbers) + 1
   if (partitions !== undefined && partitions >= count) return partitions
   if (partitions === undefined && count > 0) return count

@@ -4,7 +4,9 @@ import { InvalidArgumentError } from '../../errors.ts'
 import { diskFileSystem } from '../../storage/index.ts'
 import { isPartitionName } from '../locate/destination.ts'
 import { NewPartitions } from '../locate/new-partitions.ts'
-import type { RecordSource } from '../read/record-source.ts'
+import { Source } from '../locate/source.ts'
+import type { PartitionName } from '../read/record-pass.ts'
+import { type RecordSource, sourcesOf } from '../read/record-source.ts'
 
 /** Where a copy is written, and the name that it gets. */
 export interface CopyPlace {
@@ -13,11 +15,11 @@ export interface CopyPlace {
 }
 
 /** Makes a new partition of each source. After a failure or a signal none of them is left, so the same command can run again. */
-export async function copyEach<T>(
-  sources: readonly RecordSource[],
+export async function copyEach<S extends PartitionName, T>(
+  sources: readonly S[],
   destination: { readonly path: string; readonly flag?: string },
   signal: AbortSignal,
-  copy: (source: RecordSource, to: CopyPlace) => Promise<T>,
+  copy: (source: S, to: CopyPlace) => Promise<T>,
 ): Promise<readonly T[]> {
   const dirs = copyFolders(sources, destination.path)
   const created = new NewPartitions(diskFileSystem, dirs, destination.flag)
@@ -41,11 +43,29 @@ export async function copyEach<T>(
  *
  * Throws InvalidArgumentError for several partitions and a destination that is named like one.
  */
-function copyFolders(sources: readonly RecordSource[], destination: string): string[] {
+function copyFolders(sources: readonly PartitionName[], destination: string): string[] {
   if (!isPartitionName(destination)) return sources.map(({ name }) => join(destination, name))
   if (sources.length === 1) return [destination]
   throw new InvalidArgumentError(
     `${destination} is the name of one partition, and there are ${sources.length} to copy`,
     { file: destination, hint: 'name a directory for them' },
   )
+}
+
+/**
+ * What `copy` reads. Records of one topic may become another, but not those of several. Throws InvalidArgumentError.
+ * @param newTopic the topic that is written; undefined if partitions are copied as they are
+ */
+export function copiedSources(
+  named: Source,
+  newTopic: string | undefined,
+): readonly RecordSource[] {
+  const [only, ...others] = new Set(named.logs().map(({ partition }) => partition.topic))
+  const topic = others.length === 0 ? only : newTopic
+  const source =
+    newTopic === undefined
+      ? named
+      : new Source(named.fs, named.paths, { topic, onNote: (text) => named.note(text) })
+  source.noteAbsent()
+  return sourcesOf(source)
 }

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import type { Batch } from '../../records/batch.ts'
 import type { CompressionType } from '../../records/compression.ts'
@@ -6,7 +7,6 @@ import { rewriteBatch } from '../../records/rewrite.ts'
 import {
   batchFrom,
   type ConfigProperties,
-  diskFileSystem,
   Log,
   logFileName,
   offsetOfFileName,
@@ -14,6 +14,7 @@ import {
   PARTITION_METADATA_NAME,
   segmentBases,
 } from '../../storage/index.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
 import { consume } from '../read/consume.ts'
 import type { SelectedBatch } from '../read/record-pass.ts'
 import type { RecordSource } from '../read/record-source.ts'
@@ -60,15 +61,17 @@ export async function copyPartition(
   options: CopyOptions,
 ): Promise<CopiedPartition> {
   const { config, compressionType, now, signal } = options
+  const { folder } = source
+  assert(folder !== undefined, `${source.name} is no directory`)
   const pass = await source.open({ control: true, corrects: options.skipDamaged })
-  const { first, end } = boundsOf(source)
+  const { first, end } = boundsOf(folder, source)
   const keepsSegments = !Object.keys(config).some((name) => name.includes('segment'))
   const log = Log.open(dir, {
     config: parseLogConfig(keepsSegments ? { ...config, 'segment.ms': String(MAX_INT64) } : config),
     now,
     highWatermark: 'logEndOffset',
   })
-  const epochs = source.dir === undefined ? [] : [...knownEpochs(diskFileSystem, source.dir)]
+  const epochs = [...knownEpochs(folder.fs, folder.dir)]
   /** A leader that wrote nothing has an epoch too, which no batch carries. */
   const assignEpochs = (toOffset: bigint): void => {
     for (let [next] = epochs; next !== undefined && next.startOffset <= toOffset; [next] = epochs) {
@@ -108,7 +111,7 @@ export async function copyPartition(
     pass.close()
     log.abandon()
   }
-  if (source.dir !== undefined) copyTopicId(source.dir, dir)
+  copyTopicId(folder, dir)
   return {
     partition: source.name,
     copy: shown,
@@ -122,14 +125,17 @@ export async function copyPartition(
 }
 
 /** The log start offset, and the base offset of an empty last segment, which may lie beyond the last batch. */
-function boundsOf({ dir = '.', segment, logStartOffset = 0n }: RecordSource): {
+function boundsOf(
+  { fs, dir }: PartitionPath,
+  { segment, logStartOffset = 0n }: RecordSource,
+): {
   first: bigint
   end: bigint
 } {
-  const bases = segment === undefined ? segmentBases(diskFileSystem, dir) : [segment]
+  const bases = segment === undefined ? segmentBases(fs, dir) : [segment]
   const [base = 0n] = bases
   const last = bases.at(-1) ?? 0n
-  const isEmpty = diskFileSystem.stat(join(dir, logFileName(last)))?.size === 0
+  const isEmpty = fs.stat(join(dir, logFileName(last)))?.size === 0
   return { first: logStartOffset > base ? logStartOffset : base, end: isEmpty ? last : 0n }
 }
 
@@ -140,7 +146,7 @@ function recompressed(batch: Batch, type: CompressionType | undefined): Buffer {
 }
 
 /** So that a broker takes the directory for its own. */
-function copyTopicId(from: string, to: string): void {
-  const path = join(from, PARTITION_METADATA_NAME)
-  if (diskFileSystem.exists(path)) diskFileSystem.copy(path, join(to, PARTITION_METADATA_NAME))
+function copyTopicId({ fs, dir }: PartitionPath, to: string): void {
+  const path = join(dir, PARTITION_METADATA_NAME)
+  if (fs.exists(path)) fs.copy(path, join(to, PARTITION_METADATA_NAME))
 }

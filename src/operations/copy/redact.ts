@@ -6,7 +6,7 @@ import {
   RECORD_BATCH_OVERHEAD,
 } from '../../records/layout.ts'
 import {
-  diskFileSystem,
+  type FileSystem,
   LOG_SUFFIX,
   OFFSET_INDEX_ENTRY_BYTES,
   OFFSET_INDEX_SUFFIX,
@@ -14,10 +14,13 @@ import {
   type OpenFile,
   parseFileName,
 } from '../../storage/index.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
+import type { Source } from '../locate/source.ts'
+import { walkToEnd } from '../operation.ts'
 import { isDamage } from '../read/damage.ts'
 import { LogWalk } from '../scan/log-walk.ts'
-import type { Redaction } from './redaction.ts'
-import type { CopyPlace } from './each.ts'
+import { Redaction } from './redaction.ts'
+import { copyEach, type CopyPlace } from './each.ts'
 
 const MAX_SMALL_BYTES = 64 * 1024 * 1024
 /** Names of files with records, also of those that are doomed or not in their place yet. */
@@ -36,6 +39,22 @@ export interface RedactedPartition {
   readonly leftOut: readonly string[]
 }
 
+/** Makes a redacted copy of each partition of a source in the directory `output`. */
+export function redactSource(
+  source: Source,
+  options: { readonly output: string; readonly secret: string; readonly signal: AbortSignal },
+): Promise<readonly RedactedPartition[]> {
+  const { output: path, signal } = options
+  const redaction = new Redaction(options.secret)
+  const logs = source.logs()
+  for (const { partition, segment } of logs) if (segment !== undefined) source.noteWhole(partition)
+  source.noteLeftOut()
+  const partitions = logs.map(({ partition }) => partition)
+  return copyEach(partitions, { path, flag: '--output' }, signal, (partition, to) =>
+    walkToEnd(redactPartition(partition, to, redaction), { signal }),
+  )
+}
+
 /**
  * Copies the files of a partition directory with their damage, but without keys, values and headers. Uncompressed logs keep every
  * byte position; offset indexes follow those of compressed ones.
@@ -43,11 +62,11 @@ export interface RedactedPartition {
  * Yields the bytes that it has written, after each mebibyte.
  */
 export function* redactPartition(
-  source: { readonly name: string; readonly dir: string },
+  source: Pick<PartitionPath, 'fs' | 'name' | 'dir'>,
   { dir: target, shown }: CopyPlace,
   redaction: Redaction,
 ): Generator<number, RedactedPartition, void> {
-  const fs = diskFileSystem
+  const { fs } = source
   /** By the names of the logs. */
   const moves = new Map<string, ReadonlyMap<number, number>>()
   const totals = { batches: 0, bytes: 0, damaged: 0 }
@@ -57,7 +76,10 @@ export function* redactPartition(
     .list(source.dir)
     .filter((name) => fs.stat(join(source.dir, name))?.isFile === true)
   for (const name of names.filter((each) => OF_RECORDS.test(each))) {
-    moves.set(name, yield* redactLog(join(source.dir, name), join(target, name), redaction, totals))
+    moves.set(
+      name,
+      yield* redactLog(fs, join(source.dir, name), join(target, name), redaction, totals),
+    )
   }
   for (const name of names) {
     if (OF_RECORDS.test(name) || name.startsWith('.lock')) continue
@@ -66,20 +88,21 @@ export function* redactPartition(
     const kind = parseFileName(name)?.kind
     if (kind === undefined) leftOut.push(name)
     else if (kind !== 'offset-index') fs.copy(from, to)
-    else copyIndex(from, to, moves.get(name.replace(OFFSET_INDEX_SUFFIX, LOG_SUFFIX)))
+    else copyIndex(fs, from, to, moves.get(name.replace(OFFSET_INDEX_SUFFIX, LOG_SUFFIX)))
   }
   return { partition: source.name, copy: shown, ...totals, leftOut }
 }
 
 /** @returns where each batch that moved is now, by where it was */
 function* redactLog(
+  fs: FileSystem,
   from: string,
   to: string,
   redaction: Redaction,
   totals: { batches: number; bytes: number; damaged: number },
 ): Generator<number, ReadonlyMap<number, number>, void> {
-  const source = diskFileSystem.open(from, 'read')
-  const target = diskFileSystem.open(to, 'create-new')
+  const source = fs.open(from, 'read')
+  const target = fs.open(to, 'create-new')
   const base = offsetOfFileName(basename(from)) ?? 0n
   let first = base
   const walk = new LogWalk(source, {
@@ -145,13 +168,18 @@ function coverRange(
   return range.end - range.from
 }
 
-function copyIndex(from: string, to: string, moved: ReadonlyMap<number, number> | undefined): void {
-  const bytes = diskFileSystem.readFile(from, MAX_SMALL_BYTES)
+function copyIndex(
+  fs: FileSystem,
+  from: string,
+  to: string,
+  moved: ReadonlyMap<number, number> | undefined,
+): void {
+  const bytes = fs.readFile(from, MAX_SMALL_BYTES)
   for (let at = 4; at + 4 <= bytes.length; at += OFFSET_INDEX_ENTRY_BYTES) {
     const position = moved?.get(bytes.readInt32BE(at))
     if (position !== undefined) bytes.writeInt32BE(position, at)
   }
-  const file = diskFileSystem.open(to, 'create-new')
+  const file = fs.open(to, 'create-new')
   try {
     file.write(bytes, 0)
   } finally {

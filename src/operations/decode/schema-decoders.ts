@@ -1,15 +1,16 @@
 import { statSync } from 'node:fs'
-import { join } from 'node:path'
 import { InvalidArgumentError, InvalidInputError } from '../../errors.ts'
 import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
 import { messageOf } from '../../platform/system-errors.ts'
-import { diskFileSystem } from '../../storage/index.ts'
+import { diskFileSystem, type FileSystem } from '../../storage/index.ts'
+import { shownOn } from '../locate/resolve-path.ts'
+import { refuseStore } from '../mount/store-paths.ts'
 import { avroDecoder } from './avro.ts'
 import { type FramedBytes, isGuid, unframe } from './framing.ts'
 import { protobufDecoder } from './protobuf.ts'
 import { readIndexes } from './protobuf-indexes.ts'
 import { type Schema, schemasIn, type SchemaSource } from './schemas.ts'
-import { findSchemasPartition, schemasInTopic } from './schemas-topic.ts'
+import { findSchemasPartition, schemasBeside, schemasInTopic } from './schemas-topic.ts'
 import type { Decoder, DecoderFactory } from './source.ts'
 
 export interface DecoderOptions {
@@ -39,26 +40,29 @@ export async function schemaDecoders(
     return format === 'avro' ? avro(found) : protobuf(found, message, onNote)
   }
   const ofTopic = new Map<string, Decoder>()
-  const inTopic = (dir: string): Decoder => {
-    const decoder = ofTopic.get(dir) ?? decoderWith(schemasInTopic(dir, onNote), compile)
+  const inTopic = (fs: FileSystem, dir: string): Decoder => {
+    const decoder =
+      ofTopic.get(dir) ?? decoderWith(schemasInTopic(fs, shownOn(fs, dir), onNote), compile)
     ofTopic.set(dir, decoder)
     return decoder
   }
   let decoder: Decoder | undefined
   if (path !== undefined) {
+    refuseStore(path)
     const source = schemasIn(path, onNote)
     if (!statSync(path).isDirectory()) decoder = await decoderOfFile(path, source, compile)
     else {
       const partition = findSchemasPartition(path)
-      decoder = partition === undefined ? decoderWith(source, compile) : inTopic(partition)
+      decoder =
+        partition === undefined ? decoderWith(source, compile) : inTopic(diskFileSystem, partition)
     }
   } else if (registry !== undefined) {
     decoder = decoderWith((await import('./registry.ts')).schemasAt(registry), compile)
   }
-  return ({ dir }) => {
+  return ({ folder }) => {
     if (decoder !== undefined) return decoder
-    const partition = dir === undefined ? undefined : join(dir, '..', SCHEMAS_PARTITION)
-    if (partition !== undefined && diskFileSystem.exists(partition)) return inTopic(partition)
+    const partition = folder && schemasBeside(folder)
+    if (folder !== undefined && partition !== undefined) return inTopic(folder.fs, partition)
     throw new InvalidArgumentError(`the decoder ${format} needs a schema`, {
       hint: `give --value-schema or --key-schema with a file or a directory, or --schema-registry URL; a log directory that holds ${SCHEMAS_PARTITION} needs neither`,
     })

@@ -1,8 +1,10 @@
 import { createHash } from 'node:crypto'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { InvalidArgumentError } from '../../errors.ts'
 import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
-import { diskFileSystem, LOG_SUFFIX } from '../../storage/index.ts'
+import { diskFileSystem, type FileSystem, LOG_SUFFIX } from '../../storage/index.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
+import { Source } from '../locate/source.ts'
 import { consume } from '../read/consume.ts'
 import { type RecordSource, sourcesOf } from '../read/record-source.ts'
 import { isGuid, uuidText } from './framing.ts'
@@ -31,12 +33,23 @@ export function findSchemasPartition(dir: string): string | undefined {
   return diskFileSystem.list(dir).some(isSegment) ? dir : undefined
 }
 
+/** The partition with a registry's records beside another one, or on another disk of its node. */
+export function schemasBeside({ fs, dir, node }: PartitionPath): string | undefined {
+  const find = (roots: readonly string[]): string | undefined =>
+    roots.map((root) => join(root, SCHEMAS_PARTITION)).find((path) => fs.exists(path))
+  return find([dirname(dir)]) ?? find(node?.nearbyDirectories ?? [])
+}
+
 /**
  * The schemas that a registry has written to its topic, deleted ones too: the records that were written with them are still there.
  * @param dir of the partition
  */
-export function schemasInTopic(dir: string, onNote?: (text: string) => void): SchemaSource {
-  const sources = sourcesOf([dir])
+export function schemasInTopic(
+  fs: FileSystem,
+  dir: string,
+  onNote?: (text: string) => void,
+): SchemaSource {
+  const sources = sourcesOf(new Source(fs, [dir]))
   let read: { readonly bytes: string; readonly schemas: Promise<StoredSchemas> } | undefined
   return async (id, subject) => {
     if (id === undefined) throw new InvalidArgumentError('it names no schema')

@@ -19,7 +19,7 @@ export interface DecoderContext {
 export type Decoder = (bytes: Buffer, context: DecoderContext) => unknown
 
 /** Returns the decoder for a partition, whose schemas may lie beside it. Throws InvalidArgumentError if it has none. */
-export type DecoderFactory = (source: Pick<RecordSource, 'dir'>) => Decoder
+export type DecoderFactory = (source: Pick<RecordSource, 'folder'>) => Decoder
 
 /** How keys and values are decoded; what has no decoder stays as it is. */
 export interface Decoders {

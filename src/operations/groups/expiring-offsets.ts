@@ -1,6 +1,8 @@
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { groups } from '../library/groups.ts'
+import { diskFileSystem } from '../../storage/index.ts'
+import { Source } from '../locate/source.ts'
+import { listGroups } from '../summary/groups.ts'
 
 /** A note on the adopted groups whose offsets a broker removes at its first check. */
 export async function expiringOffsetNotes(adoption: {
@@ -9,7 +11,9 @@ export async function expiringOffsetNotes(adoption: {
 }): Promise<readonly string[]> {
   if (!adoption.topics.some(({ topic }) => topic === OFFSETS_TOPIC)) return []
   // The adoption has succeeded, whatever cannot be read here.
-  const all = await groups(adoption.root, { onError: () => undefined })
+  const all = await listGroups(new Source(diskFileSystem, [adoption.root]), {
+    onError: () => undefined,
+  })
   const ids = all
     .filter(({ offsets }) => offsets.some(({ problem }) => problem === 'expired'))
     .map(({ groupId }) => groupId)

@@ -1,7 +1,7 @@
 import { groupBy } from '../../collections/group-by.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
-import { diskFileSystem, ensureNoBroker } from '../../storage/index.ts'
+import { ensureNoBroker } from '../../storage/index.ts'
 import { livePartitions, type NodePaths } from '../locate/nodes.ts'
 import { commitOffsets, type CommitOptions } from './commit.ts'
 import { nameOf } from './new-offset.ts'
@@ -34,7 +34,7 @@ export interface OffsetReset {
  */
 export function resetOffsets(named: NodePaths, request: ResetRequest): OffsetReset {
   const { groupIds, brokerIsStopped, execute, now } = request
-  for (const { dir } of named.roots) ensureNoBroker(diskFileSystem, dir, { brokerIsStopped })
+  for (const { dir } of named.roots) ensureNoBroker(named.node.fs, dir, { brokerIsStopped })
   const { found, error } = named.node.metadata
   if (error !== undefined) throw error
   if (found === undefined) {

@@ -1,4 +1,6 @@
 import { InvalidArgumentError } from '../../errors.ts'
+import type { DecodingOptions } from '../decode/decoding.ts'
+import { columnKindsOf } from '../export/column-kinds.ts'
 import {
   EXPORT_FORMATS,
   type ExportFormat,
@@ -6,11 +8,14 @@ import {
   exportToFile,
   formatOfOutput,
 } from '../export/destination.ts'
+import { parseS3Url, refuseStore } from '../mount/store-paths.ts'
+import { yieldToEventLoop } from '../operation.ts'
 import { withFolderSources } from '../read/folder-sources.ts'
-import { checkChoice, yieldToEventLoop } from './operation.ts'
-import { recordRequestOf, type RecordsOptions } from './record-selection.ts'
+import { checkChoice } from './options.ts'
+import { recordCallOf, recordRequestOf, type RecordsOptions } from './record-selection.ts'
+import { withSource } from './source.ts'
 
-export interface ExportOptions extends RecordsOptions {
+export interface ExportOptions extends RecordsOptions, DecodingOptions {
   /** The file to write. */
   readonly output: string
   /** By default the one that the name of `output` ends with. */
@@ -33,22 +38,25 @@ export async function exportRecords(
   if (typeof (options as ExportOptions | undefined)?.output !== 'string') {
     throw new InvalidArgumentError('the option output must name the file to write')
   }
-  const { paths, ...request } = recordRequestOf(path, options)
+
   const { output, force = false, resume = false, signal, onProgress } = options
   const { format = formatOfOutput(output) } = options
   checkChoice('format', format, EXPORT_FORMATS)
   if (force && resume) throw new InvalidArgumentError('force and resume exclude each other')
-  const isSearch = request.selection.filter !== undefined
-  const result = await withFolderSources(paths, options, isSearch, (sources) =>
-    exportToFile(sources, {
-      ...request,
-      ...{ path: output, format, force, resume, signal, yieldToEventLoop },
-      parquet: { key: 'bytes', value: 'bytes', codec: 'snappy' },
-      maxRecords: Infinity,
-      maxTotal: Infinity,
-      onProgress: (doneBytes) => onProgress?.({ doneBytes, totalBytes: undefined }),
-    }),
-  )
+  if (parseS3Url(output) !== undefined) refuseStore(output)
+  const result = await withSource(recordCallOf('exportRecords', path, options), async (source) => {
+    const request = await recordRequestOf(source, options)
+    return withFolderSources(source, request, (sources) =>
+      exportToFile(sources, {
+        ...request,
+        ...{ path: output, format, force, resume, signal, yieldToEventLoop },
+        parquet: { ...columnKindsOf(options), codec: 'snappy' },
+        maxRecords: Infinity,
+        maxTotal: Infinity,
+        onProgress: (doneBytes) => onProgress?.({ doneBytes, totalBytes: undefined }),
+      }),
+    )
+  })
   if (result.interrupted === true) signal?.throwIfAborted()
   return result
 }

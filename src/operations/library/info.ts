@@ -1,10 +1,13 @@
 import { type CheckedInfo, checkedInfoOf } from '../summary/info.ts'
-import { type OperationOptions, walkToEnd } from './operation.ts'
+import { type ReadingOptions, withSource } from './source.ts'
 
 /**
- * Says what a log directory, a partition directory or one of their files is, and what is wrong with it. Only small logs are verified.
+ * Says what the log directories of a node, a partition directory or a file are, and what is wrong with them. Only small logs are verified.
  * Rejects with NotAPartitionError for a path that is nothing of Kafka's.
  */
-export function info(path: string, options: OperationOptions = {}): Promise<CheckedInfo> {
-  return walkToEnd(checkedInfoOf(path), options)
+export function info(
+  path: string | readonly string[],
+  options: ReadingOptions = {},
+): Promise<CheckedInfo> {
+  return withSource({ name: 'info', path, options }, (source) => checkedInfoOf(source, options))
 }

@@ -1,11 +1,22 @@
+import { KafkatsError } from '../../errors.ts'
 import type { LogRecord } from '../../records/record.ts'
+import { parseJsonExact } from '../../text/exact-json.ts'
+import type { DecodingOptions } from '../decode/decoding.ts'
+import type { Source } from '../locate/source.ts'
+import { yieldToEventLoop } from '../operation.ts'
 import { consume } from '../read/consume.ts'
+import { isDamage } from '../read/damage.ts'
+import { selectedSources } from '../read/folder-sources.ts'
 import { openSelected } from '../read/last-matches.ts'
-import { encodeBytes, type Encodings, partitionColumnsOf } from '../read/record-json.ts'
+import {
+  encodeBytes,
+  type Encoding,
+  type Encodings,
+  partitionColumnsOf,
+} from '../read/record-json.ts'
 import type { SelectedBatch } from '../read/record-pass.ts'
-import { sourcesOf } from '../read/record-source.ts'
-import { yieldToEventLoop } from './operation.ts'
-import { recordRequestOf, type RecordsOptions } from './record-selection.ts'
+import { recordCallOf, recordRequestOf, type RecordsOptions } from './record-selection.ts'
+import { sourceOfCall } from './source.ts'
 
 /** Bytes in the chosen encoding. Under `utf8`, bytes that are not UTF-8 come as `{ base64 }`. */
 type EncodedBytes = string | { readonly base64: string } | null
@@ -30,15 +41,55 @@ export interface RecordJson {
   readonly isTransactional?: boolean
 }
 
+/** A record whose key or value a decoder has turned into what JSON can hold. Integers beyond 2^53 are `bigint`. */
+export interface DecodedRecordJson extends Omit<RecordJson, 'key' | 'value'> {
+  readonly key: unknown
+  readonly value: unknown
+}
+
+/** With a decoder, keys or values come decoded. One that cannot be decoded stays as it is, and `onNote` is told. */
+export function readRecords(
+  path: string | readonly string[],
+  options: RecordsOptions &
+    DecodingOptions &
+    ({ readonly valueDecoder: string } | { readonly keyDecoder: string }),
+): AsyncGenerator<DecodedRecordJson, void, void>
 /**
  * The records of partition directories, segments or log directories, one partition after the other. One batch is in memory at a
  * time, and leaving the loop closes the files. At damage it throws after the records before it.
  */
+export function readRecords(
+  path: string | readonly string[],
+  options?: RecordsOptions,
+): AsyncGenerator<RecordJson, void, void>
 export async function* readRecords(
   path: string | readonly string[],
   options: RecordsOptions = {},
-): AsyncGenerator<RecordJson, void, void> {
-  const { paths, selection, encodings, isLabelled, ...reading } = recordRequestOf(path, options)
+): AsyncGenerator<DecodedRecordJson, void, void> {
+  const source = await sourceOfCall(recordCallOf('readRecords', path, options))
+  try {
+    for await (const records of batchesOf(source, options)) {
+      for (const record of records) {
+        options.signal?.throwIfAborted()
+        yield record
+      }
+    }
+    if (source.failure !== undefined && !isDamage(source.failure)) throw source.failure
+  } catch (error) {
+    throw error instanceof KafkatsError ? source.shownError(error) : error
+  } finally {
+    source.close()
+  }
+}
+
+async function* batchesOf(
+  named: Source,
+  options: RecordsOptions,
+): AsyncGenerator<readonly DecodedRecordJson[], void, void> {
+  const { decoding, selection, encodings, isLabelled, ...reading } = await recordRequestOf(
+    named,
+    options,
+  )
   const { signal, onProgress } = options
   let doneBytes = 0
   const onPassed = (bytes: number): boolean => {
@@ -46,9 +97,9 @@ export async function* readRecords(
     onProgress?.({ doneBytes: (doneBytes += bytes), totalBytes: undefined })
     return true
   }
-  for (const source of sourcesOf(paths, options)) {
+  for (const source of selectedSources(named, decoding)) {
     const place = isLabelled ? partitionColumnsOf(source.name) : {}
-    const found: RecordJson[] = []
+    const found: DecodedRecordJson[] = []
     // Stopping the pass at each batch lets the caller set the pace.
     const take = ({ batch, records }: SelectedBatch): boolean => {
       for (const record of records()) found.push({ ...place, ...jsonOf(record, batch, encodings) })
@@ -58,10 +109,7 @@ export async function* readRecords(
     try {
       for (let end = 'stopped'; end === 'stopped'; await yieldToEventLoop()) {
         end = await consume(pass, source, { ...reading, take, onPassed, yieldToEventLoop })
-        for (const record of found.splice(0)) {
-          signal?.throwIfAborted()
-          yield record
-        }
+        yield found.splice(0)
       }
     } finally {
       pass.close()
@@ -73,15 +121,15 @@ function jsonOf(
   record: LogRecord,
   batch: SelectedBatch['batch'],
   encodings: Encodings,
-): RecordJson {
+): DecodedRecordJson {
   const { offset, timestamp, sequence } = record
   const { timestampType, partitionLeaderEpoch, producerId, producerEpoch, isTransactional } = batch
   return {
     offset,
     timestamp,
     timestampType,
-    key: encodeBytes(record.key, encodings.key),
-    value: encodeBytes(record.value, encodings.value),
+    key: partOf(record.key, record.keyJson, encodings.key),
+    value: partOf(record.value, record.valueJson, encodings.value),
     headers: record.headers.map(({ key, value }) => [
       encodeBytes(key, 'utf8'),
       encodeBytes(value, encodings.value),
@@ -89,4 +137,9 @@ function jsonOf(
     partitionLeaderEpoch,
     ...(producerId >= 0n && { producerId, producerEpoch, sequence, isTransactional }),
   }
+}
+
+function partOf(bytes: Buffer | null, json: LogRecord['valueJson'], encoding: Encoding): unknown {
+  if (json === undefined) return encodeBytes(bytes, encoding)
+  return json === 'text' ? encodeBytes(bytes, 'utf8') : parseJsonExact(json.toString())
 }

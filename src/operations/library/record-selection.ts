@@ -1,18 +1,16 @@
 import { InvalidArgumentError } from '../../errors.ts'
-import { damageNotes } from '../locate/damage-notes.ts'
-import { absentPartitionNotes } from '../locate/left-out.ts'
+import { decodingOf, type DecodingOptions } from '../decode/decoding.ts'
+import type { Source } from '../locate/source.ts'
 import { parseCondition } from '../read/condition.ts'
 import { RecordFilter } from '../read/filter.ts'
+import type { Decoding } from '../read/folder-sources.ts'
 import type { Encodings } from '../read/record-json.ts'
-import { namesList, type SourceSelection } from '../read/record-source.ts'
-import { checkChoice, type OperationOptions, pathsOf } from './operation.ts'
+import type { SourceSelection } from '../read/record-source.ts'
+import { checkChoice, type FunctionName } from './options.ts'
+import type { Call, ReadingOptions } from './source.ts'
 
 /** Which records are read, and how their bytes become text. The names are those of the flags of `kafkats read`. */
-export interface RecordsOptions extends OperationOptions {
-  /** Only this topic of a log directory. */
-  readonly topic?: string | undefined
-  /** Only this partition of `topic`. */
-  readonly partition?: number | undefined
+export interface RecordsOptions extends ReadingOptions {
   /** Begin at this offset; at the log start by default. */
   readonly offset?: bigint | undefined
   /** Stop before this offset. */
@@ -35,7 +33,7 @@ export interface RecordsOptions extends OperationOptions {
 
 /** What `readRecords` and `exportRecords` make of their arguments. */
 interface RecordRequest {
-  readonly paths: readonly string[]
+  readonly decoding: Decoding
   readonly selection: SourceSelection
   readonly encodings: Encodings
   readonly isLabelled: boolean
@@ -43,17 +41,26 @@ interface RecordRequest {
   readonly onNote: (text: string) => void
 }
 
-/** Also notes the files and partitions that reading does without. Throws InvalidArgumentError for an invalid option. */
-export function recordRequestOf(
-  path: string | readonly string[],
+/** With `skipDamaged`, a damaged object is noted like a damaged batch. */
+export function recordCallOf(
+  name: FunctionName,
+  path: Call['path'],
   options: RecordsOptions,
-): RecordRequest {
-  const paths = pathsOf(path)
+): Call {
+  const onDamage: Call['onDamage'] = ({ message }) => options.onNote?.(message)
+  return { name, path, options, onDamage: options.skipDamaged === true ? onDamage : undefined }
+}
+
+/** Throws InvalidArgumentError for an invalid option. */
+export async function recordRequestOf(
+  source: Source,
+  options: RecordsOptions & DecodingOptions,
+): Promise<RecordRequest> {
   const { key, where, encoding = 'utf8', skipDamaged = false } = options
-  const onNote = (text: string): void => options.onNote?.(text)
-  options.signal?.throwIfAborted()
-  if (options.partition !== undefined && options.topic === undefined) {
-    throw new InvalidArgumentError('the option partition needs the option topic')
+  const onNote = (text: string): void => source.note(text)
+  for (const part of ['key', 'value'] as const) {
+    if (options[`${part}Schema`] === undefined || options[`${part}Decoder`] !== undefined) continue
+    throw new InvalidArgumentError(`the option ${part}Schema needs the option ${part}Decoder`)
   }
   checkChoice('isolation', options.isolation, ['read_uncommitted', 'read_committed'])
   checkChoice('encoding', encoding, ['utf8', 'base64', 'hex'])
@@ -72,9 +79,9 @@ export function recordRequestOf(
       tombstones: false,
     }),
   }
-  for (const text of [...damageNotes(paths), ...absentPartitionNotes(paths, options)]) onNote(text)
+  const decoding = await decodingOf(options, onNote)
   const encodings = { key: encoding, value: encoding }
-  return { paths, selection, encodings, isLabelled: namesList(paths, options), skipDamaged, onNote }
+  return { decoding, selection, encodings, isLabelled: source.isList, skipDamaged, onNote }
 }
 
 /** A program without types may pass a number. */

@@ -1,5 +1,5 @@
 import type { KafkatsError } from '../../errors.ts'
-import { diskFileSystem, type FileSystem } from '../../storage/index.ts'
+import type { FileSystem } from '../../storage/index.ts'
 import { RepairRefusedError } from '../repair/run.ts'
 import { remedyFor } from './remedy.ts'
 
@@ -13,7 +13,7 @@ export function notLoaded(
   shown: string,
   reason: KafkatsError,
   consequence: string,
-  fs: FileSystem = diskFileSystem,
+  fs: FileSystem,
 ): RepairRefusedError {
   return new RepairRefusedError(
     `a broker could not load ${shown}, so ${consequence}`,

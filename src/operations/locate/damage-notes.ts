@@ -2,31 +2,19 @@ import { basename } from 'node:path'
 import {
   damagedPartitionFiles,
   damagedRootFiles,
-  diskFileSystem,
-  type FileSystem,
   PARTITION_METADATA_NAME,
 } from '../../storage/index.ts'
 import { mayFindTopicId, noTopicIdHint } from '../repair/side-files.ts'
-import { resolvePath } from './resolve-path.ts'
+import type { PartitionPath } from './resolve-path.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /**
- * Files beside the logs that paths refer to and that cannot be read, one sentence each. A command that only looks does
+ * Files beside the logs of partitions that cannot be read, one sentence each. A command that only looks does
  * without them: checkpoints of the log directory, leader epochs, topic ids.
- * @throws NotAPartitionError as {@link resolvePath}
  */
-export function damageNotes(
-  paths: readonly string[],
-  fs: FileSystem = diskFileSystem,
-): readonly string[] {
-  const partitions = paths.flatMap((path) => {
-    const found = resolvePath(path, fs)
-    return found.kind === 'data-root'
-      ? found.partitions
-      : [found.kind === 'file' ? found.partition : found]
-  })
+export function damageNotes(partitions: readonly PartitionPath[]): readonly string[] {
   const roots = new Set<string>()
-  return partitions.flatMap(({ dir, shown, root, denial }) => {
+  return partitions.flatMap(({ fs, dir, shown, root, denial }) => {
     const isNew = root !== undefined && !roots.has(root)
     if (isNew) roots.add(root)
     const damaged = [

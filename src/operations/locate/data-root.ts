@@ -1,15 +1,12 @@
 import { basename, join, resolve } from 'node:path'
-import { InvalidArgumentError, NotAPartitionError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../errors.ts'
 import {
-  diskFileSystem,
   type FileSystem,
   isDataRoot,
-  isLivePartitionFolder,
   parseFileName,
   parsePartitionFolder,
 } from '../../storage/index.ts'
 import { refuseNewStranger } from './foreign-folder.ts'
-import { resolvePath } from './resolve-path.ts'
 import { refuseVolume } from './below.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 
@@ -18,7 +15,7 @@ import { ifReadable } from '../../internal-topics/placement/directories.ts'
  * directory of one partition, in which a broker would write its files between those of the log.
  * A path that does not exist is a new log directory, but not in another one.
  */
-export function requireDataRoot(dir: string, fs: FileSystem = diskFileSystem): void {
+export function requireDataRoot(dir: string, fs: FileSystem): void {
   refuseNewStranger(fs, dir)
   const stat = fs.stat(dir)
   if (stat?.isFile === true) {
@@ -48,16 +45,4 @@ function holdsSegments(fs: FileSystem, dir: string): boolean {
   return (
     ifReadable(() => fs.list(dir))?.some((name) => parseFileName(name)?.kind === 'log') === true
   )
-}
-
-/** The directories of the live partitions that a path names: a partition directory, or a log directory. Throws NotAPartitionError for a file. */
-export function partitionsIn(path: string, fs: FileSystem = diskFileSystem): string[] {
-  const found = resolvePath(path, fs)
-  if (found.kind === 'partition') return [found.shown]
-  if (found.kind === 'data-root') {
-    return found.partitions
-      .map(({ shown }) => shown)
-      .filter((dir) => isLivePartitionFolder(basename(dir)))
-  }
-  throw new NotAPartitionError(`${path} is a file, not a partition`, { file: path })
 }

@@ -13,7 +13,7 @@ import {
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
 } from '../../storage/index.ts'
-import { resolvePath } from './resolve-path.ts'
+import { resolvePath, shownOn } from './resolve-path.ts'
 
 /** `properties` are files of names and values: `meta.properties`, `quorum-state`, `.kafka_cleanshutdown`. */
 export type DumpKind = PartitionFileKind | 'offset-checkpoint' | 'properties'
@@ -90,7 +90,7 @@ export function dumpTargets(fs: FileSystem, path: string): DumpTarget[] {
 
 function filesIn(fs: FileSystem, folder: string): DumpTarget[] {
   return fs.list(folder).flatMap((name) => {
-    const path = join(folder, name)
+    const path = shownOn(fs, join(folder, name))
     const target = fs.stat(path)?.isFile === true ? dumpTarget(path) : undefined
     return target === undefined ? [] : [target]
   })

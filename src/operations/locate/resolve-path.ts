@@ -4,7 +4,6 @@ import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { NotAPartitionError, StorageIoError } from '../../errors.ts'
 import {
   dataRootOf,
-  diskFileSystem,
   type FileSystem,
   isDataRoot,
   isFolder,
@@ -25,6 +24,7 @@ import { refuseRedpanda, refuseVolume } from './below.ts'
 /** A partition directory. */
 export interface PartitionPath {
   readonly kind: 'partition'
+  readonly fs: FileSystem
   /** Absolute. */
   readonly dir: string
   /** As it was given, or reached from what was given. */
@@ -85,7 +85,7 @@ const HINT =
  *
  * Throws NotAPartitionError for a path that does not exist or is none of the three.
  */
-export function resolvePath(path: string, fs: FileSystem = diskFileSystem): ResolvedPath {
+export function resolvePath(path: string, fs: FileSystem): ResolvedPath {
   const found = follow(fs, path)
   if (found.isFile) {
     refuseRedpanda(path, [basename(found.absolute)])
@@ -115,16 +115,18 @@ export function resolvePath(path: string, fs: FileSystem = diskFileSystem): Reso
   return { kind: 'data-root', dir: absolute, shown, partitions, node }
 }
 
+/** A path, or a sentence that names paths, as the user would write them. */
+export function shownOn(fs: FileSystem, text: string): string {
+  return fs.mounts?.shown(text) ?? text
+}
+
 /** The partitions of a log directory without those that are being deleted, were set aside, or are moving in. */
 export function currentPartitions({ partitions }: DataRootPath): readonly PartitionPath[] {
   return partitions.filter(({ name }) => parsePartitionFolder(name)?.suffix === undefined)
 }
 
 /** What the log directory knows of a partition. A checkpoint that cannot be read counts as missing. */
-export function rootStateOf(
-  { dir, root }: PartitionPath,
-  fs: FileSystem = diskFileSystem,
-): RootState | undefined {
+export function rootStateOf({ fs, dir, root }: PartitionPath): RootState | undefined {
   return root === undefined
     ? undefined
     : readRootState(fs, dir, (_, path) => readRootCheckpoint(fs, root, basename(path)))
@@ -171,7 +173,7 @@ export function follow(fs: FileSystem, path: string): Found {
   const stat = fs.stat(absolute)
   if (stat === undefined) {
     const log = namedLog(fs, path)
-    if (log !== undefined) return { absolute: resolve(log), shown: log, isFile: true }
+    if (log !== undefined) return { absolute: resolve(log), shown: shownOn(fs, log), isFile: true }
     throw missing(path, 'no such file or directory', topicHint(fs, path))
   }
   if (stat.isSymbolicLink) return followLink(fs, path, absolute)
@@ -234,8 +236,9 @@ function partitionPath(
   const root = dataRootOf(fs, dir)
   return {
     kind: 'partition',
+    fs,
     dir,
-    shown,
+    shown: shownOn(fs, shown),
     name,
     topic: folder?.topic ?? name,
     partition: folder?.partition ?? -1,

@@ -6,14 +6,14 @@ import {
   NotAPartitionError,
 } from '../../errors.ts'
 import {
+  diskFileSystem,
   type FileSystem,
+  ForwardingFileSystem,
   isFolder,
   isLivePartitionFolder,
-  mount,
   type Mounts,
   parsePartitionFolder,
   type RemotePart,
-  unmountedDisk,
 } from '../../storage/index.ts'
 import type { RunWalk } from '../../stores/archive.ts'
 import { ByteCache } from '../../stores/byte-cache.ts'
@@ -26,6 +26,7 @@ import { resolvePath } from '../locate/resolve-path.ts'
 import { BucketsAlone } from './buckets-alone.ts'
 import { JoinedPartitions } from './joined-partitions.ts'
 import { StoreMounts } from './store-mounts.ts'
+import { withDiskStep } from './store-paths.ts'
 
 /** Room for the chunks and indexes that a few readers are at. */
 const DECODED_CACHE_BYTES = 32 * 1024 * 1024
@@ -61,7 +62,6 @@ export class MountedPaths implements Mounts {
   readonly #parents = new Map<string, TieredParent>()
   readonly #notes = new Set<string>()
   #tiered: TieredMount | undefined
-  #unmount: (() => void) | undefined
 
   private constructor(paths: readonly string[], options: MountOptions) {
     const { s3Endpoint, runWalk, remote } = options
@@ -79,7 +79,7 @@ export class MountedPaths implements Mounts {
     const all = remote === undefined ? paths : [...paths, remote]
     this.#options = options
     this.#context = { keys, cache: new ByteCache(DECODED_CACHE_BYTES), onDamage, onNote }
-    this.#stores = new StoreMounts(unmountedDisk, {
+    this.#stores = new StoreMounts(diskFileSystem, {
       paths: all,
       s3Endpoint,
       runWalk,
@@ -88,7 +88,7 @@ export class MountedPaths implements Mounts {
     })
   }
 
-  /** Mounts them on `diskFileSystem` until they are closed. Undefined if all paths have turned out to be those of the disk. */
+  /** Undefined if all paths have turned out to be those of the disk. */
   static async open(
     paths: readonly string[],
     options: MountOptions,
@@ -102,12 +102,13 @@ export class MountedPaths implements Mounts {
       throw shown
     }
     if (mounted.#stores.isEmpty && mounted.#parents.size === 0) return undefined
-    mounted.#unmount = mount(mounted)
+
     return mounted
   }
 
-  get fs(): FileSystem {
-    return this.#tiered ?? this.#stores.fs
+  /** The disk with everything that the paths lead into. */
+  fileSystem(): FileSystem {
+    return new MountedFileSystem(this.#tiered ?? this.#stores.fs, this)
   }
 
   /** The partitions of tiered storage that have been looked at, by the absolute paths of their directories. */
@@ -148,7 +149,6 @@ export class MountedPaths implements Mounts {
     return this.#tiered?.fileAt(resolve(path))?.object
   }
 
-  /** A text with the paths in S3 buckets as URLs. */
   shown(text: string): string {
     return this.#stores.withUrls(text)
   }
@@ -163,12 +163,11 @@ export class MountedPaths implements Mounts {
     return Object.assign(error, {
       message: shown(error.message),
       file: file && shown(file),
-      hint: hint && shown(hint),
+      hint: hint && withDiskStep(shown(hint), this.shown(file ?? '')),
     })
   }
 
   close(): void {
-    this.#unmount?.()
     this.#stores.close()
   }
 
@@ -243,5 +242,18 @@ export class MountedPaths implements Mounts {
       `${shown} is not named topic-partition, so its objects cannot be found`,
       { file: shown },
     )
+  }
+}
+
+class MountedFileSystem extends ForwardingFileSystem {
+  readonly #mounts: Mounts
+
+  constructor(below: FileSystem, mounts: Mounts) {
+    super(below)
+    this.#mounts = mounts
+  }
+
+  override get mounts(): Mounts {
+    return this.#mounts
   }
 }

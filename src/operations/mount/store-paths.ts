@@ -3,13 +3,7 @@ import { statSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { InvalidArgumentError, NotAPartitionError } from '../../errors.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
-import {
-  diskFileSystem,
-  type FileSystem,
-  isDataRoot,
-  isFolder,
-  parseFileName,
-} from '../../storage/index.ts'
+import { type FileSystem, isDataRoot, isFolder, parseFileName } from '../../storage/index.ts'
 import { parseObjectName, WATERMARK_NAME } from '../../tiered/object-names.ts'
 
 const ARCHIVE_SUFFIX = /\.(?:tar|tar\.gz|tgz|zip)(?=$|[/\\])/gi
@@ -47,7 +41,7 @@ function isFileOnDisk(path: string): boolean {
 }
 
 /** Whether a path is a log directory, a partition directory or one of their files, and so surely no part of tiered storage. */
-export function isOrdinary(path: string, fs: FileSystem = diskFileSystem): boolean {
+export function isOrdinary(path: string, fs: FileSystem): boolean {
   const absolute = resolve(path)
   const isOrdinaryDirectory = (): boolean => {
     if (isDataRoot(fs, absolute)) return true
@@ -90,4 +84,12 @@ export function refuseOtherArchive(path: string): void {
     file,
     hint: 'unpack it and name its directory; .tar, .tar.gz, .tgz and .zip need no unpacking',
   })
+}
+
+const DISK_STEP = 'unpack or download the files first, because repairs work only on a disk'
+
+/** Repairs refuse a path in an archive or a bucket, so a hint that names one says what comes first. */
+export function withDiskStep(hint: string, file: string): string {
+  const isRepair = /"kafkats (recover|reindex|truncate|restore)\b/.test(hint)
+  return isRepair && !hint.includes(DISK_STEP) && isInStore(file) ? `${hint}; ${DISK_STEP}` : hint
 }

@@ -2,8 +2,6 @@ import { join } from 'node:path'
 import { CorruptIndexError, CorruptSnapshotError, OffsetOutOfRangeError } from '../../errors.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import {
-  currentMounts,
-  diskFileSystem,
   type FileSystem,
   findOffsetByTimestamp,
   logFileName,
@@ -34,7 +32,7 @@ import { TransactionView } from './transaction-view.ts'
 const NO_NAMES: FalseNames = new Map()
 
 export interface RecordReaderOptions {
-  readonly fs?: FileSystem | undefined
+  readonly fs: FileSystem
   /** From `log-start-offset-checkpoint`; the first segment's base by default. */
   readonly logStartOffset?: bigint | undefined
   /** From `replication-offset-checkpoint`; the log end by default. */
@@ -61,10 +59,10 @@ export class RecordReader {
   #logEndOffset: bigint | undefined
 
   /** Throws NotAPartitionError for a directory without segments. */
-  constructor(dir: string, options: RecordReaderOptions = {}) {
+  constructor(dir: string, options: RecordReaderOptions) {
     this.dir = dir
     this.#options = options
-    const context = readOnlyContext(options.fs ?? diskFileSystem, dir)
+    const context = readOnlyContext(options.fs, dir)
     const names = options.corrects === true ? falseNames(context.fs, dir) : NO_NAMES
     this.#context = { ...context, fs: withRightNames(context.fs, dir, names) }
     this.#segment =
@@ -77,7 +75,7 @@ export class RecordReader {
   }
 
   get #remotePart(): RemotePart | undefined {
-    return this.#options.fs === undefined ? currentMounts()?.remotePartOf(this.dir) : undefined
+    return this.#context.fs.mounts?.remotePartOf(this.dir)
   }
 
   get #bases(): readonly bigint[] {
@@ -253,8 +251,7 @@ export class RecordReader {
     const { filter, startTimestamp, endTimestamp, control, maxDecompressedBytes } = selection
     if (threads === undefined || filter === undefined) return undefined
     // Threads open files by their names on the disk.
-    if (this.#context.fs instanceof RenamingFileSystem || currentMounts() !== undefined)
-      return undefined
+    if (this.#context.fs instanceof RenamingFileSystem) return undefined
     const bases = this.#bases
     const first = bases.findLast((base) => base <= startOffset) ?? 0n
     const logs = bases
@@ -293,7 +290,7 @@ export class RecordReader {
     // Segments that take requests are not walked twice: their transaction indexes are believed.
     const remoteEnd =
       this.#remotePart?.localLogStartOffset ??
-      (currentMounts()?.isOverNetwork(this.dir) === true ? this.highWatermark : 0n)
+      (this.#context.fs.mounts?.isOverNetwork(this.dir) === true ? this.highWatermark : 0n)
     const { from, producers } = this.#newestSnapshot(
       remoteEnd > startOffset ? remoteEnd : startOffset,
     )

@@ -1,20 +1,8 @@
 import { join } from 'node:path'
-import { InvalidArgumentError, OffsetOutOfRangeError } from '../../errors.ts'
-import {
-  currentMounts,
-  diskFileSystem,
-  hasLiveWriter,
-  LOG_SUFFIX,
-  offsetOfFileName,
-} from '../../storage/index.ts'
-import {
-  currentPartitions,
-  needLog,
-  resolvePath,
-  rootStateOf,
-  segmentOf,
-  type PartitionPath,
-} from '../locate/resolve-path.ts'
+import { OffsetOutOfRangeError } from '../../errors.ts'
+import { hasLiveWriter, LOG_SUFFIX, offsetOfFileName } from '../../storage/index.ts'
+import { rootStateOf, type PartitionPath } from '../locate/resolve-path.ts'
+import type { Source } from '../locate/source.ts'
 import type { PartitionName, ReadEvent, Selection, SourcePass } from './record-pass.ts'
 import { FollowedFolder, type OpenedPass } from './followed-folder.ts'
 import { RecordReader } from './record-reader.ts'
@@ -43,7 +31,7 @@ export interface RecordSource extends PartitionName {
   /** `open` counts `last` among the selected records; see `openSelected`, which others need for it. */
   readonly selectsLast?: boolean | undefined
   /** The directory, if it is one. */
-  readonly dir?: string | undefined
+  readonly folder?: PartitionPath | undefined
   /** What the log directory or the remote storage records; the first segment may begin later. */
   readonly logStartOffset?: bigint | undefined
   /** Base offset of the one segment that is read; undefined for all. */
@@ -55,88 +43,14 @@ export function derivedSource(
   from: RecordSource,
   own: Pick<RecordSource, 'open' | 'selectsLast'>,
 ): RecordSource {
-  const { name, topic, partition, dir, sizeInBytes } = from
+  const { name, topic, partition, folder, sizeInBytes } = from
   const isBeingWritten = (): boolean => from.isBeingWritten()
-  return { name, topic, partition, dir, sizeInBytes, isBeingWritten, ...own }
+  return { name, topic, partition, folder, sizeInBytes, isBeingWritten, ...own }
 }
 
-/** The topic to read, and the partition of it; all by default. */
-export interface TopicChoice {
-  readonly topic?: string | undefined
-  readonly partition?: number | undefined
-}
-
-/**
- * The partitions of paths, of each in the order of topics and numbers.
- *
- * Throws InvalidArgumentError for a topic or a partition that is not among them.
- *
- * @param only the topic to take, and the partition of it; all by default
- * @param threads for searches in the sources
- */
-export function sourcesOf(
-  paths: readonly string[],
-  only: TopicChoice = {},
-  threads?: SearchThreads,
-): RecordSource[] {
-  return chosenPartitions(
-    paths.flatMap((path) => sourcesOfPath(path, threads)),
-    only,
-    paths,
-  )
-}
-
-/** Those of the partitions of `paths` that are chosen. Throws InvalidArgumentError for a topic or a partition that is not among them. */
-export function chosenPartitions<P extends PartitionName>(
-  found: P[],
-  { topic, partition }: TopicChoice,
-  paths: readonly string[],
-): P[] {
-  if (topic === undefined) return found
-  const ofTopic = found.filter((source) => source.topic === topic)
-  if (ofTopic.length === 0) {
-    const topics = [...new Set(found.map((source) => source.topic))]
-    const listed = topics.slice(0, MAX_LISTED).join(', ')
-    const more = topics.length > MAX_LISTED ? `, and ${topics.length - MAX_LISTED} more` : ''
-    throw new InvalidArgumentError(`${paths.join(', ')} has no records of the topic ${topic}`, {
-      hint: topics.length === 0 ? 'it holds no partition with a log' : `there are ${listed}${more}`,
-    })
-  }
-  if (partition === undefined) return ofTopic
-  const one = ofTopic.filter((source) => source.partition === partition)
-  if (one.length > 0) return one
-  throw new InvalidArgumentError(`${paths.join(', ')} has no partition ${partition} of ${topic}`, {
-    hint: `there are ${ofTopic.map((source) => source.partition).join(', ')}`,
-  })
-}
-
-const MAX_LISTED = 10
-
-/**
- * Whether a list of partitions is named: several paths, a log directory or a topic of a cluster, however many partitions it has.
- *
- * @param only the topic and the partition that are chosen among them
- */
-export function namesList(paths: readonly string[], only: TopicChoice = {}): boolean {
-  const [path, ...others] = paths
-  if (others.length > 0) return true
-  if (only.partition !== undefined) return false
-  return path === undefined || resolvePath(path).kind === 'data-root'
-}
-
-/** One partition, those of a log directory, or one segment of a partition. */
-function sourcesOfPath(path: string, threads?: SearchThreads): RecordSource[] {
-  const resolved = resolvePath(path)
-  switch (resolved.kind) {
-    case 'partition':
-      return [folderSource(needLog(resolved), undefined, threads)]
-    case 'data-root':
-      return currentPartitions(resolved)
-        .filter(({ hasLog }) => hasLog)
-        .map((each) => folderSource(each, undefined, threads))
-    case 'file':
-      return [folderSource(resolved.partition, segmentOf(resolved), threads)]
-  }
+/** The records of each chosen partition or segment. @param threads for searches in them */
+export function sourcesOf(source: Source, threads?: SearchThreads): RecordSource[] {
+  return source.logs().map(({ partition, segment }) => folderSource(partition, segment, threads))
 }
 
 /** @param segment base offset of the one segment to read */
@@ -145,28 +59,26 @@ export function folderSource(
   segment?: bigint,
   threads?: SearchThreads,
 ): RecordSource {
-  const { dir, root } = partition
+  const { fs, dir, root } = partition
   return {
     name: partition.name,
     topic: partition.topic,
     partition: partition.partition,
     open: (selection) => {
       const folder = { partition, segment, threads }
-      if (currentMounts() !== undefined)
+      if (fs.mounts !== undefined)
         return reopeningPass((offset) => openFolder(folder, selection, offset))
       if (selection.follow !== true) return openFolder(folder, selection).pass
       return new FollowedFolder(dir, (startOffset) => openFolder(folder, selection, startOffset))
     },
-    isBeingWritten: () => hasLiveWriter(diskFileSystem, dir, root),
-    dir,
+    isBeingWritten: () => hasLiveWriter(fs, dir, root),
+    folder: partition,
     segment,
     get logStartOffset() {
-      return (
-        rootStateOf(partition)?.logStartOffset ?? currentMounts()?.remotePartOf(dir)?.logStartOffset
-      )
+      return rootStateOf(partition)?.logStartOffset ?? fs.mounts?.remotePartOf(dir)?.logStartOffset
     },
     get sizeInBytes() {
-      return logBytes(dir, segment)
+      return logBytes(partition, segment)
     },
   }
 }
@@ -187,6 +99,7 @@ function openFolder(
 ): OpenedPass {
   const state = rootStateOf(partition)
   const reader = new RecordReader(partition.dir, {
+    fs: partition.fs,
     logStartOffset: includesDeleted === true ? undefined : state?.logStartOffset,
     highWatermark: state?.highWatermark,
     segment,
@@ -261,12 +174,12 @@ function letIn(event: ReadEvent | undefined): ReadEvent | undefined | Promise<Re
   })
 }
 
-function logBytes(dir: string, segment: bigint | undefined): number {
-  return diskFileSystem
+function logBytes({ fs, dir }: PartitionPath, segment: bigint | undefined): number {
+  return fs
     .list(dir)
     .filter((name) => name.endsWith(LOG_SUFFIX))
     .filter((name) => segment === undefined || offsetOfFileName(name) === segment)
-    .reduce((sum, name) => sum + (diskFileSystem.stat(join(dir, name))?.size ?? 0), 0)
+    .reduce((sum, name) => sum + (fs.stat(join(dir, name))?.size ?? 0), 0)
 }
 
 /** Bytes of all sources, undefined if one of them does not know. */

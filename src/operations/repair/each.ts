@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { errorJsonOf, type PartitionError } from '../error-json.ts'
-import { absentPartitionNotes } from '../locate/left-out.ts'
+import type { Source } from '../locate/source.ts'
 import { topicSettings } from '../locate/topic-settings.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { carryingDryRun, type RepairOptions } from './run.ts'
@@ -19,25 +19,25 @@ export interface EachObservers {
 }
 
 export interface RepairObservers extends EachObservers {
-  readonly onNote?: ((text: string) => void) | undefined
   /** Runs the repair of a partition. It may run it again with `acceptLoss`, once somebody has agreed. */
   readonly around?:
     | ((repair: (acceptLoss: boolean | undefined) => RepairResult) => Promise<RepairResult>)
     | undefined
 }
 
-/** Repairs each partition of the paths, with the settings that the metadata log has for its topic. */
+/** Repairs each partition of a source, with the settings that the metadata log has for its topic. */
 export function repairEach<O extends RepairOptions>(
-  paths: readonly string[],
+  source: Source,
   options: O,
   repair: (target: RepairTarget, options: O) => RepairResult,
   observers: RepairObservers,
 ): Promise<OneOrList<RepairResult>> {
-  const { onNote, around = (run) => run(options.acceptLoss) } = observers
+  const { paths } = source
+  const { around = (run) => run(options.acceptLoss) } = observers
   const settingsOf = topicSettings(options.fs)
-  const targets = paths.flatMap((path) => repairTargets(path))
+  const targets = repairTargets(source)
   if (targets.length > 1) refuseRunningBrokers(targets, options)
-  for (const text of absentPartitionNotes(paths)) onNote?.(text)
+  source.noteAbsent()
   const carrying = isList(paths, targets) ? carryingDryRun(options) : options
   const work = (target: RepairTarget): RepairResult | Promise<RepairResult> => {
     const config = { ...settingsOf(target.dir), ...options.config }

@@ -66,9 +66,9 @@ export async function findMatches(
   return { offsets: found, damage, isUnparsed: await hasNoJson(tried) }
 }
 
-function rangesIn({ dir = '' }: RecordSource, offsets: OffsetSet): SourceSelection[] {
-  if (offsets.runCount === 0) return [{}]
-  const reader = new RecordReader(dir)
+function rangesIn({ folder }: RecordSource, offsets: OffsetSet): SourceSelection[] {
+  if (offsets.runCount === 0 || folder === undefined) return [{}]
+  const reader = new RecordReader(folder.dir, { fs: folder.fs })
   return offsets.ranges().map(({ firstOffset, lastOffset }) => ({
     startAt: reader.nearest(firstOffset),
     endOffset: lastOffset + 1n,

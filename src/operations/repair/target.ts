@@ -8,38 +8,31 @@ import {
   type FileSystem,
   parseFileName,
 } from '../../storage/index.ts'
+import type { Source } from '../locate/source.ts'
 import type { RepairOptions } from './run.ts'
 import type { RepairTarget } from './result.ts'
-import {
-  currentPartitions,
-  type FilePath,
-  needLog,
-  type PartitionPath,
-  resolvePath,
-} from '../locate/resolve-path.ts'
-import { chosenPartitions, type TopicChoice } from '../read/record-source.ts'
+import { type FilePath, needLog, type PartitionPath, resolvePath } from '../locate/resolve-path.ts'
 
 /**
- * The partition directories that a path names: itself, or all in a log directory but those that a broker is about to remove. One that
+ * The partition directories that a source names: themselves, or all in a log directory but those that a broker is about to remove. One that
  * has lost its logs but has other files of a partition is among them: a broker creates an empty log there.
  *
  * Throws InvalidArgumentError for a file, NotAPartitionError for a path that is neither a partition nor a log directory.
  */
-export function repairTargets(
-  path: string,
-  fs: FileSystem = diskFileSystem,
-): readonly PartitionPath[] {
-  const found = resolvePath(path, fs)
-  if (found.kind !== 'data-root') return [partitionOf(fs, path, found)]
-  return found.partitions.filter(
-    (partition) => !partition.name.endsWith(DELETE_FOLDER_SUFFIX) && canRepair(fs, partition),
+export function repairTargets({ chosen }: Source): readonly PartitionPath[] {
+  return chosen.flatMap((found) =>
+    found.kind === 'data-root'
+      ? found.partitions.filter(
+          (each) => !each.name.endsWith(DELETE_FOLDER_SUFFIX) && canRepair(each),
+        )
+      : partitionOf(found),
   )
 }
 
 /** Exactly one partition directory. Throws InvalidArgumentError for a log directory, and as {@link repairTargets}. */
 export function repairTarget(path: string, fs: FileSystem = diskFileSystem): RepairTarget {
   const found = resolvePath(path, fs)
-  if (found.kind !== 'data-root') return partitionOf(fs, path, found)
+  if (found.kind !== 'data-root') return partitionOf(found)
   throw new InvalidArgumentError(
     `${path} is a log directory; this command works on one partition`,
     {
@@ -54,24 +47,15 @@ export function repairTarget(path: string, fs: FileSystem = diskFileSystem): Rep
  *
  * Throws InvalidArgumentError for a log directory without a topic, and as {@link repairTargets}.
  */
-export function topicTargets(
-  paths: readonly string[],
-  only: TopicChoice,
-): readonly PartitionPath[] {
-  const all = paths.flatMap((path) => {
-    const found = resolvePath(path)
-    if (found.kind !== 'data-root') return partitionOf(diskFileSystem, path, found)
-    if (only.topic !== undefined)
-      return currentPartitions(found).filter((each) => canRepair(diskFileSystem, each))
+export function topicTargets(source: Source): readonly PartitionPath[] {
+  const root = source.named.find(({ kind }) => kind === 'data-root')
+  if (root !== undefined && source.topic === undefined) {
     throw new InvalidArgumentError(
-      `${path} is a log directory; this command works on one topic of it`,
-      {
-        file: path,
-        hint: 'name the topic with --topic, or name partition directories',
-      },
+      `${root.shown} is a log directory; this command works on one topic of it`,
+      { file: root.shown, hint: 'name the topic with --topic, or name partition directories' },
     )
-  })
-  return chosenPartitions([...new Map(all.map((each) => [each.dir, each])).values()], only, paths)
+  }
+  return [...new Map(repairTargets(source).map((each) => [each.dir, each])).values()]
 }
 
 /**
@@ -90,15 +74,16 @@ export function refuseRunningBrokers(
   }
 }
 
-function partitionOf(fs: FileSystem, path: string, found: PartitionPath | FilePath): PartitionPath {
-  if (found.kind === 'partition') return canRepair(fs, found) ? found : needLog(found)
+function partitionOf(found: PartitionPath | FilePath): PartitionPath {
+  if (found.kind === 'partition') return canRepair(found) ? found : needLog(found)
+  const path = found.shown
   throw new InvalidArgumentError(`${path} is a file; this command works on a whole partition`, {
     file: path,
     hint: 'name the partition directory that it is in',
   })
 }
 
-function canRepair(fs: FileSystem, { dir, hasLog, partition }: PartitionPath): boolean {
+function canRepair({ fs, dir, hasLog, partition }: PartitionPath): boolean {
   return (
     hasLog || (partition >= 0 && fs.list(dir).some((name) => parseFileName(name) !== undefined))
   )

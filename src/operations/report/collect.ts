@@ -1,10 +1,10 @@
-import { availableParallelism } from 'node:os'
 import { KafkatsError, NotAPartitionError } from '../../errors.ts'
-import { diskFileSystem } from '../../storage/index.ts'
-import { needLog, resolvePath, type PartitionPath } from '../locate/resolve-path.ts'
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { needLog, type PartitionPath } from '../locate/resolve-path.ts'
+import { byTopicAndNumber, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import type { OpenedSource } from '../mount/open-source.ts'
+import { type OperationOptions, walkToEnd } from '../operation.ts'
 import { logBytesIn } from '../summary/log-bytes.ts'
-import { groupsOf, type GroupsOfRoot } from '../summary/groups.ts'
+import { groupsOf, type GroupsOfRoot, groupsReading } from '../summary/groups.ts'
 import { infoOf, type PathInfo } from '../summary/info.ts'
 import {
   addRate,
@@ -14,15 +14,12 @@ import {
   type RateSums,
 } from '../summary/stats-rate.ts'
 import { topicsOf, type TopicSummary } from '../summary/topics.ts'
-import { THREADS_FROM_BYTES } from '../parallel/chunks.ts'
-import { bytesToVerify } from '../verify/plan.ts'
-import { verify, type VerifyTotals } from '../verify/run.ts'
-import { verifyInThreads } from '../verify/threads.ts'
+import type { VerifyTotals } from '../verify/run.ts'
+import { verifySource } from '../verify/source.ts'
 import { FindingList, type FoundList } from './findings.ts'
 import { partitionPicture, type PartitionPicture } from './partition.ts'
 import { lastSamples } from './samples.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
-import { nodeOfRoot } from '../locate/nodes.ts'
 
 /** Of a log directory this many partitions are drawn: first those with something wrong, then the largest. */
 const MAX_PICTURES = 30
@@ -46,89 +43,85 @@ export interface Report {
   readonly errors: readonly KafkatsError[]
 }
 
-type Walk<T> = Iterator<number, T, void> | AsyncIterator<number, T, void>
-
 export interface ReportOptions {
   /** In milliseconds, for offsets that expire. */
   readonly now: bigint
   /** Records of each drawn partition whose contents are shown. */
   readonly samples: number
-  /** Runs a walk that yields the bytes it has passed, and shows them. */
-  readonly run: <T>(
-    shown: { readonly text: string; readonly totalBytes?: number },
-    walk: Walk<T>,
-  ) => Promise<T>
-  readonly yieldToEventLoop: () => Promise<void> | undefined
+  /** Runs one part of the work, and shows its progress under a text. */
+  readonly run: <T>(text: string, work: (options: OperationOptions) => Promise<T>) => Promise<T>
 }
 
-/** Looks at a partition directory or a log directory, as info, verify, topics, groups, segments and transactions do. */
-export async function collectReport(path: string, options: ReportOptions): Promise<Report> {
+/** Looks at a partition directory or the log directories of a node, as info, verify, topics, groups, segments and transactions do. */
+export async function collectReport(source: OpenedSource, options: ReportOptions): Promise<Report> {
   const { now, run } = options
-  const target = resolvePath(path)
-  if (target.kind === 'file') {
+  const [target] = source.chosen
+  if (target?.kind === 'file') {
+    const path = target.shown
     throw new NotAPartitionError(`${path} is a file`, {
       file: path,
       hint: `run "kafkats report ${shellQuoted(target.partition.shown)}" to report on its directory`,
     })
   }
-  if (target.kind === 'partition') needLog(target)
-  const info = infoOf(path, diskFileSystem, now)
+  if (target?.kind === 'partition') needLog(target)
+  const info = infoOf(source, now)
   const found = new FindingList()
-  const totalBytes = bytesToVerify(diskFileSystem, [path])
-  const verified = await run(
-    { text: 'Verifying', totalBytes },
-    verification(path, totalBytes, found),
+  const verified = await run('Verifying', (progress) =>
+    verifySource(source, progress, (finding) => void found.add(finding)),
   )
   const errors: KafkatsError[] = []
   let topics: readonly TopicRow[] | undefined
   let groups: GroupsOfRoot | undefined
-  if (target.kind === 'data-root') {
+  if (source.isList) {
     const rates = new Map<string, RateSums>()
-    const counted = await run(
-      { text: 'Counting', totalBytes },
-      topicsOf(nodeOfRoot(target), {
-        count: true,
-        internal: true,
-        onRecords: (topic, timestamp, records) => {
-          const rate = rates.get(topic) ?? newRate()
-          rates.set(topic, rate)
-          addRate(rate, timestamp, records)
-        },
-      }),
+    const walk = topicsOf(source.chosenNode(), {
+      count: true,
+      internal: true,
+      onRecords: (topic, timestamp, records) => {
+        const rate = rates.get(topic) ?? newRate()
+        rates.set(topic, rate)
+        addRate(rate, timestamp, records)
+      },
+    })
+    const counted = await run('Counting', (progress) =>
+      walkToEnd(walk, { ...progress, totalBytes: verified.bytes }),
     )
     topics = counted.topics.map((topic) => {
       return { ...topic, rate: rateStats(rates.get(topic.topic) ?? newRate()) }
     })
-    groups = await run({ text: 'Reading groups', totalBytes: 0 }, groupsOf(nodeOfRoot(target), now))
+    const read = await run('Reading groups', (progress) =>
+      walkToEnd(groupsOf(source.node(), now), progress),
+    )
+    groups = { ...read, groups: groupsReading(read.groups, [source]) }
     errors.push(...counted.errors, ...groups.errors)
   }
-  const all = target.kind === 'partition' ? [target] : target.partitions
+  const all = source.isList
+    ? source
+        .chosenNode()
+        .roots.flatMap((root) => root.partitions)
+        .sort(byTopicAndNumber)
+    : source.partitions()
   const chosen = toDraw(all, found)
   const partitions: PartitionPicture[] = []
   for (const partition of chosen) partitions.push(await draw(partition, found, options))
   const partitionsLeftOut = all.length - chosen.length
+  for (const error of [...errors, ...partitions.flatMap((each) => each.errors)])
+    source.shownError(error)
   const madeAt = now
   return { info, madeAt, verified, found, topics, groups, partitions, partitionsLeftOut, errors }
-}
-
-function verification(path: string, bytes: number, found: FindingList): Walk<VerifyTotals> {
-  const options = { deep: false, onFinding: found.add.bind(found) }
-  return bytes < THREADS_FROM_BYTES.plain
-    ? verify([path], { ...options, fileSystem: diskFileSystem })
-    : verifyInThreads([path], { ...options, threads: availableParallelism() })
 }
 
 async function draw(
   partition: PartitionPath,
   found: FindingList,
-  { samples, run, yieldToEventLoop }: ReportOptions,
+  { samples, run }: ReportOptions,
 ): Promise<PartitionPicture> {
-  const walk = partitionPicture(diskFileSystem, partition, { findings: found.findings })
-  const picture = await run({ text: `Drawing ${partition.name}` }, walk)
+  const walk = partitionPicture(partition.fs, partition, { findings: found.findings })
+  const picture = await run(`Drawing ${partition.name}`, (progress) => walkToEnd(walk, progress))
   const counts = found.of(partition.name)
   try {
     const count = isKafkasOwn(partition.topic) ? 0 : samples
-    const records = await lastSamples(partition.shown, count, yieldToEventLoop)
+    const records = await lastSamples(partition, count)
     return { ...picture, found: counts, samples: records }
   } catch (error) {
     if (!(error instanceof KafkatsError)) throw error
@@ -143,7 +136,7 @@ function toDraw(partitions: readonly PartitionPath[], found: FindingList): Parti
     .map((partition) => {
       const { fatal, error, warning } = found.of(partition.name)
       const isWrong = fatal + error + warning > 0
-      const bytes = logBytesIn(partition.dir)
+      const bytes = logBytesIn(partition.dir, partition.fs)
       return {
         partition,
         rank: isWrong ? 2 : isKafkasOwn(partition.topic) ? 0 : 1,

@@ -4,6 +4,7 @@ import { segmentEntries, segmentIndexes } from '../dump/index-entries.ts'
 import { inspectLog } from '../locate/partition-log.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import { findSegments, type SegmentFiles } from '../locate/segment-files.ts'
+import { countedAfter } from '../operation.ts'
 import type { CompletedTransaction } from '../scan/open-transactions.ts'
 import { attempt } from '../summary/attempt.ts'
 import { type EpochRange, epochsOf } from '../summary/epoch-ends.ts'
@@ -97,10 +98,8 @@ export function* partitionPicture(
 ): Generator<number, Omit<PartitionPicture, 'found' | 'samples'>, void> {
   const errors: KafkatsError[] = []
   const files = findSegments(fs, partition.shown).filter(({ log }) => fs.exists(log))
-  const log = attempt(errors, () => inspectLog(partition, (each) => offsetsOf(each), fs))
-  const epochs =
-    attempt(errors, () => inspectLog(partition, (each) => epochsOf(each, partition.dir, fs), fs)) ??
-    []
+  const log = attempt(errors, () => inspectLog(partition, (each) => offsetsOf(each)))
+  const epochs = attempt(errors, () => inspectLog(partition, epochsOf)) ?? []
   const sizes = files.map((segment) => fs.stat(segment.log)?.size ?? 0)
   const bytes = sizes.reduce((sum, size) => sum + size, 0)
   const density = new DensitySums(bytes)
@@ -113,9 +112,7 @@ export function* partitionPicture(
       hasTransactions ||= batch.isTransactional
       if (!batch.isControl) addRate(rate, batch.maxTimestamp, records)
     })
-    let step = walk.next()
-    for (; step.done !== true; step = walk.next()) yield done + step.value
-    const { stats, error } = step.value
+    const { stats, error } = yield* countedAfter(done, walk)
     if (error !== undefined) errors.push(error)
     const next = files[i + 1]?.baseOffset
     const last = stats.lastOffset === null ? segment.baseOffset : stats.lastOffset + 1n

@@ -1,5 +1,7 @@
+import type { PartitionPath } from '../locate/resolve-path.ts'
+import { yieldToEventLoop } from '../operation.ts'
 import { consume } from '../read/consume.ts'
-import { sourcesOf } from '../read/record-source.ts'
+import { folderSource } from '../read/record-source.ts'
 
 /** Of a key or value, so that a report stays small. */
 const MAX_TEXT = 200
@@ -17,31 +19,29 @@ export interface SampleRecord {
 
 /** The last `count` records of a partition that can be read. */
 export async function lastSamples(
-  path: string,
+  partition: PartitionPath,
   count: number,
-  yieldToEventLoop: () => Promise<void> | undefined,
 ): Promise<readonly SampleRecord[]> {
   const samples: SampleRecord[] = []
   if (count === 0) return samples
-  for (const source of sourcesOf([path])) {
-    const pass = await source.open({ last: count })
-    try {
-      await consume(pass, source, {
-        skipDamaged: true,
-        yieldToEventLoop,
-        onNote: () => undefined,
-        take: ({ records }) => {
-          for (const { offset, timestamp, key, value, headers } of records()) {
-            const names = headers.map((header) => excerpt(header.key) ?? '')
-            const texts = { key: excerpt(key), value: excerpt(value), headers: names }
-            samples.push({ offset, timestamp, ...texts })
-          }
-          return true
-        },
-      })
-    } finally {
-      pass.close()
-    }
+  const source = folderSource(partition)
+  const pass = await source.open({ last: count })
+  try {
+    await consume(pass, source, {
+      skipDamaged: true,
+      yieldToEventLoop,
+      onNote: () => undefined,
+      take: ({ records }) => {
+        for (const { offset, timestamp, key, value, headers } of records()) {
+          const names = headers.map((header) => excerpt(header.key) ?? '')
+          const texts = { key: excerpt(key), value: excerpt(value), headers: names }
+          samples.push({ offset, timestamp, ...texts })
+        }
+        return true
+      },
+    })
+  } finally {
+    pass.close()
   }
   return samples.slice(-count)
 }

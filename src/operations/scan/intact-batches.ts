@@ -1,6 +1,5 @@
 import type { KafkatsError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
-import { diskFileSystem } from '../../storage/index.ts'
 import { type PartitionPath, rootStateOf } from '../locate/resolve-path.ts'
 import { PartitionWalk, readOnlyContext } from './partition-walk.ts'
 
@@ -9,7 +8,7 @@ export function* intactBatches(
   partition: PartitionPath,
   errors: KafkatsError[],
 ): Generator<Batch, void> {
-  const walk = new PartitionWalk(readOnlyContext(diskFileSystem, partition.dir), {
+  const walk = new PartitionWalk(readOnlyContext(partition.fs, partition.dir), {
     read: 'whole',
     startOffset: rootStateOf(partition)?.logStartOffset ?? 0n,
   })

@@ -9,7 +9,6 @@ import type { Batch } from '../../records/batch.ts'
 import { MAX_INT64 } from '../../bytes/limits.ts'
 import { MAX_OFFSET_DELTA, SIZE_POSITION } from '../../records/layout.ts'
 import {
-  currentMounts,
   type FileSystem,
   logFileName,
   LogSegment,
@@ -163,7 +162,9 @@ export class PartitionWalk {
       const found = segment.translateOffset(startOffset)
       // Where reading takes requests, the batches after the first are not fetched only to confirm its offsets.
       const isBelieved =
-        found !== undefined && found.baseOffset <= startOffset && currentMounts() !== undefined
+        found !== undefined &&
+        found.baseOffset <= startOffset &&
+        this.#context.fs.mounts !== undefined
       if (isBelieved && found.baseOffset > this.#minOffset) this.#minOffset = found.baseOffset
       if (found !== undefined) return found.position
       // After the last batch: the last indexed one is near it.

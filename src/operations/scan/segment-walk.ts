@@ -10,6 +10,7 @@ import {
   offsetOfFileName,
   type OpenFile,
 } from '../../storage/index.ts'
+import { resultOf } from '../operation.ts'
 import { LogWalk, type LogWalkOptions } from './log-walk.ts'
 
 const YIELD_EVERY_BYTES = 8 * 1024 * 1024
@@ -85,11 +86,6 @@ export function earlyEndOf(segment: LogSegment, isLast: boolean): EarlyEnd | und
   const end = from(indexed)
   // The index may be wrong.
   return end?.kind === 'damage' && indexed > 0 ? from(0) : end
-}
-
-/** Runs a walk without showing its progress. */
-export function resultOf<T>(walk: Generator<number, T, void>): T {
-  for (let step = walk.next(); ; step = walk.next()) if (step.done === true) return step.value
 }
 
 function lastIndexedPosition(segment: LogSegment): number {

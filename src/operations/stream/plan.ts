@@ -1,6 +1,5 @@
 import { InvalidArgumentError, OffsetOutOfRangeError } from '../../errors.ts'
 import {
-  diskFileSystem,
   type FileSystem,
   hasLiveWriter,
   logFileName,
@@ -8,14 +7,9 @@ import {
   type SegmentContext,
   segmentBases,
 } from '../../storage/index.ts'
+import type { NamedLog, Source } from '../locate/source.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
-import {
-  needLog,
-  resolvePath,
-  rootStateOf,
-  segmentOf,
-  type PartitionPath,
-} from '../locate/resolve-path.ts'
+import { rootStateOf, type PartitionPath } from '../locate/resolve-path.ts'
 import { RecordReader } from '../read/record-reader.ts'
 import { type EarlyEnd, earlyEndOf } from '../scan/segment-walk.ts'
 
@@ -28,6 +22,8 @@ export interface StreamRange {
 
 /** The bytes to stream of a partition, decided before the first of them is sent. */
 export interface StreamPlan {
+  /** That of the ranges. */
+  readonly fs: FileSystem
   /** The offset that was asked for. */
   readonly offset: bigint
   /** Base offset of the batch that holds it, with which the bytes begin; the same offset if there are no bytes. */
@@ -54,22 +50,18 @@ export interface StreamSelection {
  *
  * Throws NotAPartitionError for a directory without segments, OffsetOutOfRangeError for a start outside log start .. log end.
  */
-export function planStream(
-  partition: PartitionPath,
-  selection: StreamSelection = {},
-  fs: FileSystem = diskFileSystem,
-): StreamPlan {
+export function planStream(partition: PartitionPath, selection: StreamSelection = {}): StreamPlan {
   const { segment, maxBytes } = selection
-  const { dir } = partition
+  const { fs, dir } = partition
   const reader = new RecordReader(dir, {
     fs,
-    logStartOffset: rootStateOf(partition, fs)?.logStartOffset,
+    logStartOffset: rootStateOf(partition)?.logStartOffset,
     segment,
   })
   const { logEndOffset } = reader
   const offset = startOffset(reader, selection.offset)
   const context = readOnlyContext(fs, dir)
-  const nothing = { offset, firstOffset: offset, logEndOffset, ranges: [], bytes: 0 }
+  const nothing = { fs, offset, firstOffset: offset, logEndOffset, ranges: [], bytes: 0 }
   const start = firstBatch(context, offset, segment)
   if (start === undefined || offset >= logEndOffset) {
     return {
@@ -98,32 +90,24 @@ export function planStream(
     break
   }
   const { firstOffset } = start
-  return { offset, firstOffset, logEndOffset, ranges, bytes, ...(end !== undefined && { end }) }
+  return { fs, offset, firstOffset, logEndOffset, ranges, bytes, ...(end !== undefined && { end }) }
 }
 
-/**
- * The partition that a path names, and the base offset of the one segment if it is a `.log` file.
- *
- * Throws InvalidArgumentError for a log directory, NotAPartitionError for a path that holds no batches.
- */
-export function streamTargetOf(
-  path: string,
-  fs: FileSystem = diskFileSystem,
-): { readonly partition: PartitionPath; readonly segment: bigint | undefined } {
-  const found = resolvePath(path, fs)
-  switch (found.kind) {
-    case 'partition':
-      return { partition: needLog(found), segment: undefined }
-    case 'file':
-      return { partition: found.partition, segment: segmentOf(found) }
-    case 'data-root':
-      throw new InvalidArgumentError(
-        `${path} is a log directory; stream needs one partition directory`,
-        {
-          file: path,
-        },
-      )
-  }
+/** The one log that a source names. Throws InvalidArgumentError for several, NotAPartitionError for a path that holds no batches. */
+export function streamTargetOf(source: Source): NamedLog {
+  const logs = source.logs()
+  const [only] = logs
+  if (only !== undefined && logs.length === 1 && (!source.isList || source.topic !== undefined))
+    return only
+  const [file = ''] = source.paths
+  const what =
+    source.topic === undefined && source.paths.length === 1
+      ? `${file} is a log directory`
+      : `${logs.length} partitions are named`
+  throw new InvalidArgumentError(`${what}; stream needs one partition directory`, {
+    file,
+    hint: 'choose one with --topic NAME --partition N',
+  })
 }
 
 /**
@@ -134,8 +118,7 @@ export function streamTargetOf(
  */
 export function tornTailOf(
   { end }: StreamPlan,
-  { dir, root }: PartitionPath,
-  fs: FileSystem = diskFileSystem,
+  { fs, dir, root }: PartitionPath,
 ): string | undefined {
   if (end === undefined) return undefined
   const { error, kind } = end

@@ -1,10 +1,10 @@
 import { connect, type Socket } from 'node:net'
 import type { Writable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ConnectionLostError } from '../../errors.ts'
+import { ConnectionLostError, InvalidArgumentError } from '../../errors.ts'
 import {
   canSendfile,
-  diskFileSystem,
+  type FileSystem,
   SENDFILE_FROM_BYTES,
   transfer,
   type TransferMethod,
@@ -107,7 +107,7 @@ export async function sendPlan(
   let bytes = 0
   const pace = { pieceBytes: FIRST_PIECE_BYTES }
   for (const range of plan.ranges) {
-    for (const sent of sendRange(range, to, method, pace)) {
+    for (const sent of sendRange(plan.fs, range, to, method, pace)) {
       const before = performance.now()
       bytes += await sent
       adapt(pace, performance.now() - before)
@@ -132,6 +132,12 @@ async function resolveMethod(
   to: Writable,
   method: TransferMethod,
 ): Promise<TransferMethod> {
+  if (plan.fs.mounts !== undefined) {
+    if (method !== 'sendfile') return 'copy'
+    throw new InvalidArgumentError(
+      '--method sendfile needs files on a disk, and cannot send from a bucket or an archive',
+    )
+  }
   if (method !== 'auto') {
     // A method that cannot work is refused before anything is sent.
     if (method === 'sendfile') await transfer({ to, parts: [], method })
@@ -148,12 +154,13 @@ function adapt(pace: { pieceBytes: number }, tookMs: number): void {
 
 /** The pieces of a range; each begins when the one before it is done. */
 function* sendRange(
+  fs: FileSystem,
   { path, position, length }: StreamRange,
   to: Writable,
   method: TransferMethod,
   pace: { readonly pieceBytes: number },
 ): Generator<Promise<number>, void, void> {
-  const file = diskFileSystem.open(path, 'read')
+  const file = fs.open(path, 'read')
   try {
     for (let done = 0; done < length;) {
       const part = {

@@ -1,11 +1,5 @@
 import { join } from 'node:path'
-import {
-  diskFileSystem,
-  type FileSystem,
-  LEADER_EPOCH_CHECKPOINT_NAME,
-  LeaderEpochs,
-  type Log,
-} from '../../storage/index.ts'
+import { LEADER_EPOCH_CHECKPOINT_NAME, LeaderEpochs, type Log } from '../../storage/index.ts'
 
 /** A leader epoch and the offsets that it wrote. */
 export interface EpochRange {
@@ -19,15 +13,11 @@ export interface EpochRange {
  * The leader epochs of a log, in order. The checkpoint may hold too many entries, because it is written before the
  * records that it describes, and after others are removed: as in a broker, entries outside the log are left out.
  *
- * @param dir the partition directory. Its checkpoint is read here: a log that is only read does without a damaged one
+ * The checkpoint is read again here, because a log that is only read does without a damaged one.
  * @throws CorruptCheckpointError
  */
-export function epochsOf(
-  log: Log,
-  dir: string,
-  fs: FileSystem = diskFileSystem,
-): readonly EpochRange[] {
-  const { logStartOffset, logEndOffset } = log
+export function epochsOf(log: Log): readonly EpochRange[] {
+  const { fs, dir, logStartOffset, logEndOffset } = log
   const epochs = LeaderEpochs.read(fs, join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
   // An epoch that begins at the log end has a leader, and no record yet.
   epochs.truncateFromEnd(logEndOffset + 1n)

@@ -11,10 +11,12 @@ import {
 import { byTopicAndNumber, OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { KafkatsError } from '../../errors.ts'
+import { isChosen, type Source, type TopicChoice } from '../locate/source.ts'
+import { passErrors, type SummaryOptions, walkToEnd } from '../operation.ts'
 import { intactBatches } from '../scan/intact-batches.ts'
 import { attempt } from './attempt.ts'
-import { inspectLog } from '../locate/partition-log.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
+import { inspectToEnd } from './inspect.ts'
 import { withoutRecords, type WithoutRecords } from './unread.ts'
 import { livePartitions, type NodePaths } from '../locate/nodes.ts'
 import { absenceNotes } from '../../internal-topics/placement/notes.ts'
@@ -82,6 +84,40 @@ export interface GroupsOfRoot {
   readonly hasOffsets: boolean
   /** Why groups may be missing, one sentence each. */
   readonly notes: readonly string[]
+}
+
+export interface ListGroupsOptions extends SummaryOptions {
+  /** The time at which offsets are judged to have expired, in milliseconds; the present by default. */
+  readonly now?: bigint | undefined
+}
+
+/** The groups of one node. With a topic, only those that read it. */
+export async function listGroups(
+  source: Source,
+  options: ListGroupsOptions,
+): Promise<readonly GroupSummary[]> {
+  const { now = BigInt(Date.now()), onNote } = options
+  const found = await walkToEnd(groupsOf(source.notedNode(), now), options)
+  for (const text of found.notes) onNote?.(source.shown(text))
+  const { unreadable } = found
+  if (unreadable > 0) {
+    const records = unreadable === 1 ? 'record of a group is' : 'records of groups are'
+    onNote?.(`${unreadable} ${records} of a newer Kafka, or not valid`)
+  }
+  passErrors(found.errors, options)
+  return groupsReading(found.groups, [source])
+}
+
+/** The groups that read a chosen partition, with their offsets and lag there. All groups if no topic is chosen. */
+export function groupsReading(
+  groups: readonly GroupSummary[],
+  choices: readonly TopicChoice[],
+): readonly GroupSummary[] {
+  if (choices.every(({ topic }) => topic === undefined)) return groups
+  return groups.flatMap((group) => {
+    const offsets = group.offsets.filter((each) => choices.some((choice) => isChosen(choice, each)))
+    return offsets.length === 0 ? [] : { ...group, lag: totalLag(offsets), offsets }
+  })
 }
 
 /**
@@ -172,14 +208,15 @@ class LogEnds {
     if (path === undefined) return undefined
     if (!this.#known.has(name)) {
       const end = attempt(this.#errors, () =>
-        inspectLog(path, ({ logStartOffset, highWatermark, logEndOffset, lastStableOffset }) => ({
+        inspectToEnd(path, ({ logStartOffset, highWatermark, logEndOffset, lastStableOffset }) => ({
           logStartOffset,
           highWatermark,
           logEndOffset,
           lastStableOffset,
         })),
       )
-      this.#known.set(name, end)
+      if (end?.damage !== undefined) this.#errors.push(end.damage)
+      this.#known.set(name, end?.result)
     }
     return this.#known.get(name)
   }

@@ -1,11 +1,10 @@
 import { basename, dirname, join } from 'node:path'
 import { type KafkatsError, NotAPartitionError } from '../../errors.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { levelName, METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
 import { showsLocks } from '../../platform/system.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
-  diskFileSystem,
-  type FileSystem,
   hasLiveWriter,
   rootLockState,
   isLivePartitionFolder,
@@ -17,17 +16,13 @@ import {
 import { dumpEntries } from '../dump/entries.ts'
 import { dumpTarget, type DumpKind } from '../locate/file-target.ts'
 import { inspectLog, openToInspect } from '../locate/partition-log.ts'
-import {
-  resolvePath,
-  type DataRootPath,
-  type FilePath,
-  type PartitionPath,
-} from '../locate/resolve-path.ts'
+import type { FilePath, PartitionPath } from '../locate/resolve-path.ts'
+import type { Source, TopicChoice } from '../locate/source.ts'
 import { topicSettings } from '../locate/topic-settings.ts'
 import { segmentFiles } from '../locate/segment-files.ts'
+import { type OperationOptions, resultOf, walkToEnd } from '../operation.ts'
 import { FindingList, type SeverityCounts } from '../report/findings.ts'
 import type { Finding } from '../finding.ts'
-import { resultOf } from '../scan/segment-walk.ts'
 import { bytesToVerify } from '../verify/plan.ts'
 import { verify } from '../verify/run.ts'
 import { zooKeeperReleases } from '../verify/writer-era.ts'
@@ -35,7 +30,7 @@ import { attempt } from './attempt.ts'
 import { logBytesIn } from './log-bytes.ts'
 import { segmentStats } from './segment-stats.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
-import { livePartitions, nodeOfRoot } from '../locate/nodes.ts'
+import { livePartitions } from '../locate/nodes.ts'
 import { placementNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { EXPIRY_HINT, expiryText, expiryTimeOf } from '../loading/expiry.ts'
 import { offsetsOf } from './offsets.ts'
@@ -71,27 +66,37 @@ const VERIFIED_BYTES = 64 * 1024 * 1024
 const VERIFIED_PARTITIONS = 500
 const SHOWN_FINDINGS = 5
 
-/** {@link infoOf}, with what verify finds if that takes but a moment. Yields the bytes that are verified. */
-export function* checkedInfoOf(
-  path: string,
-  fs: FileSystem = diskFileSystem,
-): Generator<number, CheckedInfo, void> {
-  const info = infoOf(path, fs)
+/** {@link infoOf}, with what verify finds if that takes but a moment. */
+export async function checkedInfoOf(
+  source: Source,
+  options: OperationOptions = {},
+): Promise<CheckedInfo> {
+  const { fs, chosenPaths: paths } = source
+  options.signal?.throwIfAborted()
+  const info = infoOf(source)
   const hasLogs = info.kind !== 'file' || info.facts['fileKind'] === 'log'
   if (!hasLogs || Number(info.facts['partitions'] ?? 1) > VERIFIED_PARTITIONS) {
     return { ...info, found: null }
   }
-  if (bytesToVerify(fs, [path]) > VERIFIED_BYTES) return { ...info, found: null }
+  if (bytesToVerify(fs, paths) > VERIFIED_BYTES) return { ...info, found: null }
   const list = new FindingList()
-  yield* verify([path], { fileSystem: fs, deep: false, onFinding: list.add.bind(list) })
+  await walkToEnd(
+    verify(paths, { fileSystem: fs, deep: false, onFinding: list.add.bind(list) }),
+    options,
+  )
   const worst = ['fatal', 'error', 'warning'].flatMap((severity) =>
     list.findings.filter((finding) => finding.severity === severity),
   )
-  const known = info.problems.filter((problem) => !worst.some(({ message }) => message === problem))
-  const problems = [...known, ...worst.slice(0, SHOWN_FINDINGS).map(problemText)]
+  const known = info.problems.filter(
+    (problem) => !worst.some(({ message }) => source.shown(message) === problem),
+  )
+  const problems = [
+    ...known,
+    ...worst.slice(0, SHOWN_FINDINGS).map((each) => source.shown(problemText(each))),
+  ]
   if (worst.length > SHOWN_FINDINGS) problems.push(`and ${worst.length - SHOWN_FINDINGS} more`)
   const others = info.next.filter(({ command }) => !command.startsWith('verify '))
-  const next = problems.length === 0 ? others : withVerify(info.path, problems, others)
+  const next = problems.length === 0 ? others : withVerify(wordsOf(source), problems, others)
   return { ...info, problems, next, found: list.counts }
 }
 
@@ -100,39 +105,56 @@ function problemText({ message, file }: Finding): string {
 }
 
 /** Looks at a path without reading whole logs. Throws NotAPartitionError for a path that is nothing of Kafka's. */
-export function infoOf(
-  path: string,
-  fs: FileSystem = diskFileSystem,
-  now = BigInt(Date.now()),
-): PathInfo {
-  const found = resolvePath(path, fs)
-  switch (found.kind) {
-    case 'data-root':
-      return rootInfo(found, fs, now)
-    case 'partition':
-      return partitionInfo(found, fs, now)
-    case 'file':
-      return fileInfo(found, fs)
-  }
+export function infoOf(source: Source, now = BigInt(Date.now())): PathInfo {
+  const [first] = source.chosen
+  const only = first?.kind === 'data-root' ? first.partitions[0] : first
+  let info: PathInfo
+  if (source.isList || only === undefined) info = nodeInfo(source, now)
+  else if (only.kind === 'file') info = fileInfo(only, wordsOf(source))
+  else info = partitionInfo(only, wordsOf(source), now)
+  const shown = (text: string): string => source.shown(text)
+  return { ...info, problems: info.problems.map(shown), notes: info.notes.map(shown) }
 }
 
-function rootInfo(root: DataRootPath, fs: FileSystem, now: bigint): PathInfo {
-  const { dir, shown } = root
-  const { found, error } = root.node.metadata
-  const errors: KafkatsError[] = error === undefined ? [] : [error]
+/** The arguments with which another command reads the same. */
+function wordsOf(source: Source, { topic, partition }: TopicChoice = source): string {
+  const words = [
+    ...source.named.map(({ shown }) => shown),
+    ...(topic === undefined ? [] : ['--topic', topic]),
+    ...(partition === undefined ? [] : ['--partition', String(partition)]),
+    ...source.remoteFlags,
+  ]
+  return words.map(shellQuoted).join(' ')
+}
+
+function nodeInfo(source: Source, now: bigint): PathInfo {
+  const { fs } = source
+  const { node, roots } = source.chosenNode()
+  const { dir = '', shown = '' } = roots[0] ?? {}
+  const { found, error } = node.metadata
   const metaPath = join(dir, META_PROPERTIES_NAME)
   // What is wrong with it is among the problems.
   const meta = fs.exists(metaPath) ? attempt([], () => readMetaProperties(fs, metaPath)) : undefined
-  const partitions = livePartitions(nodeOfRoot(root))
+  const partitions = livePartitions({ roots })
   const readable = partitions.filter(({ denial }) => denial === undefined)
   const level = found?.image.features.get(METADATA_VERSION_FEATURE)
-  const others = root.partitions.filter(({ name }) => !isLivePartitionFolder(name))
+  const others = roots
+    .flatMap((root) => root.partitions)
+    .filter(({ name }) => !isLivePartitionFolder(name))
   const own = partitions.filter(({ topic }) => isKafkasOwn(topic))
   const isBroker = meta !== undefined
-  const wasClosed = fs.exists(join(dir, CLEAN_SHUTDOWN_NAME))
-  const isRunning = readable.some((partition) => hasLiveWriter(fs, partition.dir, dir))
+  // Kafka leaves no marker in a directory that has only the metadata log.
+  const wasClosed = source
+    .node()
+    .roots.filter(
+      (root) =>
+        roots.length === 1 || root.partitions.map(({ name }) => name).join() !== METADATA_FOLDER,
+    )
+    .every((root) => fs.exists(join(root.dir, CLEAN_SHUTDOWN_NAME)))
+  const isRunning = readable.some((each) => hasLiveWriter(fs, each.dir, dirname(each.dir)))
   const mayRun = !isRunning && !wasClosed && !showsLocks() && rootLockState(fs, dir) === 'unknown'
-  const problems = [...metadataFileNotes(dir, fs), ...errors.map(({ message }) => message)]
+  const problems = roots.flatMap((root) => metadataFileNotes(root.dir, fs))
+  if (error !== undefined) problems.push(error.message)
   if (isBroker && !wasClosed && !isRunning) {
     problems.push(
       mayRun
@@ -140,10 +162,12 @@ function rootInfo(root: DataRootPath, fs: FileSystem, now: bigint): PathInfo {
         : 'the broker was not shut down cleanly, so logs may end inside a batch',
     )
   }
+  const words = wordsOf(source)
   return {
     path: shown,
     kind: 'data-root',
     facts: {
+      ...(roots.length > 1 && { logDirectories: roots.map((root) => root.shown) }),
       clusterId: meta?.clusterId ?? null,
       nodeId: meta?.nodeId ?? null,
       kafkaRelease: zooKeeperReleases(fs, dir, meta) ?? null,
@@ -158,20 +182,23 @@ function rootInfo(root: DataRootPath, fs: FileSystem, now: bigint): PathInfo {
       beingDeletedOrStray: others.map(({ name }) => name),
     },
     problems,
-    notes: [...placementNotes(root.node), ...notesOn(readable, fs, now)],
-    next: withVerify(shown, problems, [
-      { command: `topics ${shellQuoted(shown)}`, why: 'lists the topics and their configs' },
-      { command: `groups ${shellQuoted(shown)}`, why: 'lists the consumer groups and their lag' },
+    notes: [...placementNotes(node), ...notesOn(readable, now)],
+    next: withVerify(words, problems, [
+      { command: `topics ${words}`, why: 'lists the topics and their configs' },
       {
-        command: `transactions ${shellQuoted(shown)}`,
+        command: `groups ${wordsOf(source, { topic: source.topic })}`,
+        why: 'lists the consumer groups and their lag',
+      },
+      {
+        command: `transactions ${words}`,
         why: 'shows which transactions block consumers',
       },
     ]),
   }
 }
 
-function partitionInfo(partition: PartitionPath, fs: FileSystem, now: bigint): PathInfo {
-  const { shown, dir, topic, root } = partition
+function partitionInfo(partition: PartitionPath, words: string, now: bigint): PathInfo {
+  const { fs, shown, dir, topic, root } = partition
   const errors: KafkatsError[] = []
   const isBeingWritten = hasLiveWriter(fs, dir, root)
   const facts: Record<string, Fact> = { topic, partition: partition.partition, isBeingWritten }
@@ -184,7 +211,7 @@ function partitionInfo(partition: PartitionPath, fs: FileSystem, now: bigint): P
       problems.push('its writer did not close it: the log may end inside a batch')
     }
     attempt(errors, () => {
-      const log = openToInspect(partition, fs)
+      const log = openToInspect(partition)
       try {
         const { highWatermark, lastStableOffset } = log
         Object.assign(facts, {
@@ -211,25 +238,25 @@ function partitionInfo(partition: PartitionPath, fs: FileSystem, now: bigint): P
     kind: 'partition',
     facts,
     problems,
-    notes: partition.hasLog ? notesOn([partition], fs, now) : [],
-    next: withVerify(shown, problems, [
-      { command: `read ${shellQuoted(shown)} --last 5`, why: 'its newest records' },
-      { command: `stats ${shellQuoted(shown)}`, why: 'sizes, codecs, keys' },
-      { command: `segments ${shellQuoted(shown)}`, why: 'lists its segments' },
+    notes: partition.hasLog ? notesOn([partition], now) : [],
+    next: withVerify(words, problems, [
+      { command: `read ${words} --last 5`, why: 'its newest records' },
+      { command: `stats ${words}`, why: 'sizes, codecs, keys' },
+      { command: `segments ${words}`, why: 'lists its segments' },
     ]),
   }
 }
 
 /** What of some partitions is only in remote storage, and which of them a broker would soon empty. */
-function notesOn(partitions: readonly PartitionPath[], fs: FileSystem, now: bigint): string[] {
-  const expired = partitions.filter((each) => isExpired(each, fs, now)).map(({ name }) => name)
+function notesOn(partitions: readonly PartitionPath[], now: bigint): string[] {
+  const expired = partitions.filter((each) => isExpired(each, now)).map(({ name }) => name)
   return [
     ...remoteNotes(partitions, 'were not looked at'),
     ...(expired.length === 0 ? [] : [`${expiryText(expired)}; ${EXPIRY_HINT}`]),
   ]
 }
 
-function isExpired(partition: PartitionPath, fs: FileSystem, now: bigint): boolean {
+function isExpired(partition: PartitionPath, now: bigint): boolean {
   const limit = partition.node && expiryTimeOf(partition.node, partition.topic, now)
   if (limit === undefined) return false
   const isOld = (log: Log): boolean => {
@@ -237,7 +264,7 @@ function isExpired(partition: PartitionPath, fs: FileSystem, now: bigint): boole
     const filled = log.segments.filter(({ size }) => size > 0).reverse()
     return filled.length > 0 && filled.every(({ largestTimestamp }) => largestTimestamp < limit)
   }
-  return attempt([], () => inspectLog(partition, isOld, fs)) === true
+  return attempt([], () => inspectLog(partition, isOld)) === true
 }
 
 /** The last segment may have no batch yet, and after a crash a time index full of zeros. */
@@ -248,11 +275,11 @@ function newestTimestamp({ segments }: Log): bigint | null {
 
 /** Commands to try next. `verify` comes first if something looks wrong; no record was read, so it is always there. */
 function withVerify(
-  shown: string,
+  words: string,
   problems: readonly string[],
   others: PathInfo['next'],
 ): PathInfo['next'] {
-  const command = `verify ${shellQuoted(shown)}`
+  const command = `verify ${words}`
   return problems.length > 0
     ? [{ command, why: 'shows exactly what is wrong' }, ...others]
     : [...others, { command, why: 'checks every batch' }]
@@ -260,7 +287,8 @@ function withVerify(
 
 const INDEX_KINDS: readonly DumpKind[] = ['offset-index', 'time-index', 'txn-index']
 
-function fileInfo(file: FilePath, fs: FileSystem): PathInfo {
+function fileInfo(file: FilePath, words: string): PathInfo {
+  const { fs } = file.partition
   const { shown, name } = file
   const target = dumpTarget(shown)
   if (target === undefined) {
@@ -293,7 +321,7 @@ function fileInfo(file: FilePath, fs: FileSystem): PathInfo {
   const index = INDEX_KINDS.includes(kind)
     ? [
         {
-          command: `dump-index ${shellQuoted(shown)} --check`,
+          command: `dump-index ${words} --check`,
           why: `checks ${name} against its log`,
         },
       ]
@@ -304,6 +332,6 @@ function fileInfo(file: FilePath, fs: FileSystem): PathInfo {
     facts,
     problems,
     notes: [],
-    next: [...index, { command: `dump ${shellQuoted(shown)}`, why: 'everything in it' }],
+    next: [...index, { command: `dump ${words}`, why: 'everything in it' }],
   }
 }

@@ -1,8 +1,8 @@
 import { join } from 'node:path'
-import { diskFileSystem, type FileSystem, LOG_SUFFIX } from '../../storage/index.ts'
+import { type FileSystem, LOG_SUFFIX } from '../../storage/index.ts'
 
 /** Bytes of all `.log` files in a partition directory. */
-export function logBytesIn(dir: string, fs: FileSystem = diskFileSystem): number {
+export function logBytesIn(dir: string, fs: FileSystem): number {
   return fs
     .list(dir)
     .filter((name) => name.endsWith(LOG_SUFFIX))

@@ -8,12 +8,12 @@ import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import {
   damageOf,
-  diskFileSystem,
   type FileSystem,
   META_PROPERTIES_NAME,
   readMetaProperties,
 } from '../../storage/index.ts'
 import type { NodePaths } from '../locate/nodes.ts'
+import { isChosen, requireChosen, type TopicChoice } from '../locate/source.ts'
 
 /** The metadata of a cluster, from a log directory or from its controllers. */
 export interface ClusterMetadata {
@@ -79,10 +79,8 @@ export interface MetadataSummary<Unknown = null> {
 }
 
 /** @throws InvalidArgumentError for a root without a metadata log */
-export function metadataOfRoot(
-  { node, roots }: NodePaths,
-  fs: FileSystem = diskFileSystem,
-): ClusterMetadata {
+export function metadataOfRoot({ node, roots }: NodePaths): ClusterMetadata {
+  const { fs } = node
   const dir = node.metadataDir ?? roots[0]?.dir ?? ''
   const log = readMetadataLog(fs, dir, { withoutQuorumState: true })
   if (log === undefined) throw withoutMetadata(dir, fs)
@@ -157,6 +155,15 @@ export function summaryOfMetadata(
         })),
     ),
   }
+}
+
+/** Throws InvalidArgumentError for a topic or a partition that the cluster does not have. */
+export function withChosenPartitions(
+  summary: MetadataSummary,
+  choice: TopicChoice,
+): MetadataSummary {
+  requireChosen(choice, summary.partitions, 'the cluster')
+  return { ...summary, partitions: summary.partitions.filter((each) => isChosen(choice, each)) }
 }
 
 const byId = (a: { readonly id: number }, b: { readonly id: number }): number => a.id - b.id

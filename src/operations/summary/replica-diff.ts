@@ -213,7 +213,7 @@ class Side {
     this.#onDamage = onDamage
     this.#walker = new PartitionWalk(readOnlyContext(fs, partition.dir), {
       read: 'whole',
-      startOffset: rootStateOf(partition, fs)?.logStartOffset ?? 0n,
+      startOffset: rootStateOf(partition)?.logStartOffset ?? 0n,
     })
     this.#advance()
   }

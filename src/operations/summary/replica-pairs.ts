@@ -1,15 +1,83 @@
-import { currentPartitions, type DataRootPath, type PartitionPath } from '../locate/resolve-path.ts'
+import { InvalidArgumentError } from '../../errors.ts'
+import {
+  currentPartitions,
+  type DataRootPath,
+  needLog,
+  type PartitionPath,
+  type ResolvedPath,
+} from '../locate/resolve-path.ts'
+import type { Source } from '../locate/source.ts'
+import { countedAfter, type OperationOptions, walkToEnd } from '../operation.ts'
+import { logBytesIn } from './log-bytes.ts'
+import { diffReplicas, type PartitionDiff, type ReplicaDiff } from './replica-diff.ts'
 
 /** The replicas of a partition in two log directories. */
-export interface ReplicaPair {
+interface ReplicaPair {
   /** Of the directory, `topic-partition`. */
   readonly name: string
   readonly a: PartitionPath | undefined
   readonly b: PartitionPath | undefined
 }
 
+/** The comparison of two log directories. */
+export interface RootDiff {
+  readonly partitions: readonly PartitionDiff[]
+  readonly failures: readonly { readonly partition: string; readonly error: unknown }[]
+}
+
+/** Compares the two paths of a source. Throws InvalidArgumentError unless both are partitions, or both are log directories. */
+export async function diffOf(
+  source: Source,
+  options: OperationOptions,
+): Promise<ReplicaDiff | RootDiff> {
+  const [a, b] = source.chosen
+  if (a === undefined || b === undefined)
+    throw new InvalidArgumentError('only one of the two paths has the chosen partition')
+  const areRoots = a.kind === 'data-root' && b.kind === 'data-root'
+  const pairs = areRoots ? replicaPairs(a, b) : [{ name: '', a: replicaAt(a), b: replicaAt(b) }]
+  source.noteDamage()
+  source.noteRemote()
+  const totalBytes = pairs.reduce((sum, pair) => sum + bytesOf(pair), 0)
+  const partitions: PartitionDiff[] = []
+  const failures: RootDiff['failures'][number][] = []
+  let done = 0
+  for (const pair of pairs) {
+    const { name: partition } = pair
+    if (pair.a === undefined || pair.b === undefined) {
+      partitions.push({ partition, onlyIn: pair.b === undefined ? 'a' : 'b' })
+      continue
+    }
+    try {
+      const walk = countedAfter(done, diffReplicas(source.fs, pair.a, pair.b))
+      const diff = await walkToEnd(walk, { ...options, totalBytes })
+      if (!areRoots) return diff
+      partitions.push({ partition, ...diff })
+    } catch (error) {
+      if (!areRoots) throw error
+      failures.push({ partition, error })
+    }
+    done += bytesOf(pair)
+  }
+  return { partitions, failures }
+}
+
+function bytesOf({ a, b }: Pick<ReplicaPair, 'a' | 'b'>): number {
+  return [a, b].reduce(
+    (sum, each) => sum + (each === undefined ? 0 : logBytesIn(each.dir, each.fs)),
+    0,
+  )
+}
+
+function replicaAt(found: ResolvedPath): PartitionPath {
+  if (found.kind === 'partition') return needLog(found)
+  throw new InvalidArgumentError(`${found.shown} is not a partition directory`, {
+    file: found.shown,
+    hint: 'name two partition directories, such as …/orders-0, or two log directories',
+  })
+}
+
 /** Every partition that one of the log directories has, those that only B has at the end. */
-export function replicaPairs(a: DataRootPath, b: DataRootPath): readonly ReplicaPair[] {
+function replicaPairs(a: DataRootPath, b: DataRootPath): readonly ReplicaPair[] {
   const [inA, inB] = [a, b].map(
     (root) =>
       new Map(

@@ -2,18 +2,14 @@ import { isDeepStrictEqual } from 'node:util'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { KafkatsError } from '../../errors.ts'
-import {
-  diskFileSystem,
-  type FileSystem,
-  type Log,
-  parseLogConfig,
-  topicIdIn,
-} from '../../storage/index.ts'
+import { type FileSystem, type Log, parseLogConfig, topicIdIn } from '../../storage/index.ts'
 import { openToInspect } from '../locate/partition-log.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import { livePartitions, type NodePaths } from '../locate/nodes.ts'
 import { placementNotes } from '../../internal-topics/placement/notes.ts'
 import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
+import type { Source } from '../locate/source.ts'
+import { countedAfter, passErrors, type SummaryOptions, walkToEnd } from '../operation.ts'
 import { walkSegment } from '../scan/segment-walk.ts'
 import { RecordCount, TimeSpan } from './record-count.ts'
 
@@ -61,6 +57,29 @@ export interface TopicsOfRoot {
   readonly notes: readonly string[]
 }
 
+export interface ListTopicsOptions extends SummaryOptions {
+  /** List Kafka's own topics too. */
+  readonly internal?: boolean | undefined
+  /** Do not count records. */
+  readonly fast?: boolean | undefined
+}
+
+/** The chosen topics of one node. One of Kafka's own is listed if it is named. */
+export async function listTopics(
+  source: Source,
+  options: ListTopicsOptions,
+): Promise<Pick<TopicsOfRoot, 'topics' | 'leftOut'>> {
+  const { fast = false, internal = false, onNote } = options
+  const isAll = source.topic === undefined
+  source.notedNode()
+  if (!isAll) source.noteAbsent()
+  const walk = topicsOf(source.chosenNode(), { count: !fast, internal: internal || !isAll })
+  const found = await walkToEnd(walk, options)
+  for (const text of isAll ? found.notes : []) onNote?.(source.shown(text))
+  passErrors(found.errors, options)
+  return found
+}
+
 interface Totals {
   records: bigint
   bytes: number
@@ -82,8 +101,8 @@ export function* topicsOf(
     readonly internal: boolean
     readonly onRecords?: (topic: string, timestamp: bigint, records: number) => void
   },
-  fs: FileSystem = diskFileSystem,
 ): Generator<number, TopicsOfRoot, void> {
+  const { fs } = named.node
   const { found, error } = named.node.metadata
   const errors = error === undefined ? [] : [error]
   const byTopic = new Map<string, PartitionPath[]>()
@@ -113,7 +132,7 @@ export function* topicsOf(
     }
     for (const partition of partitions) {
       try {
-        const log = openToInspect(partition, fs)
+        const log = openToInspect(partition)
         try {
           for (const bytes of addPartition(totals, log, { count, onBatch, errors }))
             yield done + bytes
@@ -159,9 +178,8 @@ function* addPartition(
         if (records > 0) onBatch(at.batch.maxTimestamp, records)
       },
     )
-    let step = walk.next()
-    for (; step.done !== true; step = walk.next()) yield bytes + step.value
-    if (step.value?.kind === 'damage') errors.push(step.value.error)
+    const end = yield* countedAfter(bytes, walk)
+    if (end?.kind === 'damage') errors.push(end.error)
     yield (bytes += segment.size)
   }
   totals.records += BigInt(counted.records)

@@ -1,7 +1,7 @@
 import { KafkatsError } from '../../errors.ts'
 import type { FileSystem } from '../../storage/index.ts'
-import { dataRootAt, livePartitions } from '../locate/nodes.ts'
-import type { PartitionPath } from '../locate/resolve-path.ts'
+import { livePartitions, needDataRoot } from '../locate/nodes.ts'
+import { type PartitionPath, resolvePath } from '../locate/resolve-path.ts'
 import {
   type TransactionalId,
   transactionalIdsOf,
@@ -26,7 +26,9 @@ export function coordinatorViews(
   open: readonly { readonly producerId: bigint }[],
 ): ReadonlyMap<bigint, CoordinatorView> | undefined {
   if (root === undefined || open.length === 0) return undefined
-  const roots = [root, ...(node?.nearbyDirectories ?? [])].map((dir) => dataRootAt(dir, fs))
+  const roots = [root, ...(node?.nearbyDirectories ?? [])].map((dir) =>
+    needDataRoot(resolvePath(dir, fs)),
+  )
   const read = livePartitions({ roots })
     .filter((each) => each.topic === TRANSACTIONS_TOPIC)
     .flatMap((each) => readableIds(each))

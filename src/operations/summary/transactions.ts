@@ -1,6 +1,5 @@
 import type { KafkatsError } from '../../errors.ts'
 import {
-  diskFileSystem,
   type FileSystem,
   hasLiveWriter,
   type Log,
@@ -11,6 +10,7 @@ import {
 } from '../../storage/index.ts'
 import { type CompletedTransaction, OpenTransactions } from '../scan/open-transactions.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
+import { type Inspected, inspectToEnd } from './inspect.ts'
 import { type CoordinatorView, coordinatorViews } from './transaction-coordinator.ts'
 import { inspectLog } from '../locate/partition-log.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
@@ -63,7 +63,7 @@ export function* readTransactions(
   partition: PartitionPath,
   onCompleted: (transaction: CompletedTransaction) => void,
 ): Generator<number, TransactionOverview, void> {
-  const state = inspectState(partition, fs)
+  const state = inspectState(partition).result
   let unreplicated: CompletedTransaction | undefined
   const tornTail = yield* walk(fs, partition, (transaction) => {
     if (transaction.lastOffset < state.logStartOffset) return
@@ -73,7 +73,7 @@ export function* readTransactions(
   const { lastStableOffset } = state
   const views = coordinatorViews(fs, partition, state.open)
   const markers =
-    state.open.length === 0 ? undefined : inspectLog(partition, (log) => markersOf(log, state), fs)
+    state.open.length === 0 ? undefined : inspectLog(partition, (log) => markersOf(log, state))
   const open = state.open.map((each) => {
     const view = views?.get(each.producerId) ?? null
     const markerOffset = markers?.get(each.producerId)
@@ -100,11 +100,10 @@ export interface LastTransactions extends TransactionOverview {
 export function* lastTransactions(
   partition: PartitionPath,
   keep: number,
-  fs: FileSystem = diskFileSystem,
 ): Generator<number, LastTransactions, void> {
   let completed: CompletedTransaction[] = []
   let completedCount = 0
-  const overview = yield* readTransactions(fs, partition, (transaction) => {
+  const overview = yield* readTransactions(partition.fs, partition, (transaction) => {
     completed.push(transaction)
     completedCount++
     if (completed.length >= 2 * keep) completed = completed.slice(-keep)
@@ -121,12 +120,10 @@ export interface TransactionState extends Pick<
   readonly hasCompleted: boolean
 }
 
-export function transactionState(
-  partition: PartitionPath,
-  fs: FileSystem = diskFileSystem,
-): TransactionState {
-  const { lastStableOffset, open, holder, hasCompleted } = inspectState(partition, fs)
-  return { lastStableOffset, open, holder: holder ?? heldBy(undefined), hasCompleted }
+export function transactionState(partition: PartitionPath): Inspected<TransactionState> {
+  const { result, damage } = inspectState(partition)
+  const { lastStableOffset, open, holder = heldBy(undefined), hasCompleted } = result
+  return { result: { lastStableOffset, open, holder, hasCompleted }, damage }
 }
 
 function heldBy(transaction: CompletedTransaction | undefined): StableOffsetHolder {
@@ -140,17 +137,13 @@ interface State extends Pick<TransactionState, 'hasCompleted' | 'lastStableOffse
   readonly holder: StableOffsetHolder | undefined
 }
 
-function inspectState(partition: PartitionPath, fs: FileSystem): State {
-  return inspectLog(
-    partition,
-    (log) => {
-      // A running broker writes it down every few seconds only; by then it was at the log end.
-      const isRunning = hasLiveWriter(fs, partition.dir, partition.root)
-      if (isRunning) log.updateHighWatermark(log.logEndOffset)
-      return stateOf(log)
-    },
-    fs,
-  )
+function inspectState(partition: PartitionPath): Inspected<State> {
+  return inspectToEnd(partition, (log) => {
+    // A running broker writes it down every few seconds only; by then it was at the log end.
+    const isRunning = hasLiveWriter(partition.fs, partition.dir, partition.root)
+    if (isRunning) log.updateHighWatermark(log.logEndOffset)
+    return stateOf(log)
+  })
 }
 
 function stateOf(log: Log): State {

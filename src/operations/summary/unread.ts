@@ -1,5 +1,4 @@
 import { readControlRecordType } from '../../records/control-record.ts'
-import { diskFileSystem } from '../../storage/index.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 
@@ -14,10 +13,10 @@ const MAX_BATCHES = 1000
  * Reads headers and markers only. Throws KafkatsError for a segment that cannot be opened.
  */
 export function withoutRecords(
-  { dir }: PartitionPath,
+  { fs, dir }: PartitionPath,
   { startOffset, endOffset }: { readonly startOffset: bigint; readonly endOffset: bigint },
 ): WithoutRecords | null {
-  const walk = new PartitionWalk(readOnlyContext(diskFileSystem, dir), {
+  const walk = new PartitionWalk(readOnlyContext(fs, dir), {
     read: 'headers',
     startOffset,
   })

@@ -9,7 +9,7 @@ import { REQUESTS_AT_ONCE } from '../../stores/store.ts'
 import { type Finding, FindingReporter, isAtLeast } from '../finding.ts'
 import type { JoinedPartitions } from '../mount/joined-partitions.ts'
 import type { MountedPaths } from '../mount/mounted-paths.ts'
-import { isInStore } from '../mount/store-paths.ts'
+import { withDiskStep } from '../mount/store-paths.ts'
 import { verifyPartition } from './partition.ts'
 
 export interface BucketCheckOptions {
@@ -17,25 +17,12 @@ export interface BucketCheckOptions {
   readonly onFinding: (finding: Finding) => void
 }
 
-/** What `verify` adds for buckets and archives. */
-export interface BucketChecks {
-  verify(options: BucketCheckOptions): Generator<number, void, void>
-  shown(finding: Finding): Finding
-}
-
-export function bucketChecks(mounted: MountedPaths): BucketChecks {
-  return {
-    verify: (options) => verifyBuckets(mounted, options),
-    shown: (finding) => findingOfObject(mounted, finding),
-  }
-}
-
 /**
  * Checks what the walk over the partitions of tiered storage has not seen: whether each segment has all its objects, the segments that
  * the log does not use whole, and objects that nothing needs. Then it reports the links in archives, and the damage that all reading has
  * met. Call it after that walk.
  */
-function* verifyBuckets(
+export function* verifyBuckets(
   mounted: MountedPaths,
   options: BucketCheckOptions,
 ): Generator<number, void, void> {
@@ -79,7 +66,7 @@ function* verifyBuckets(
 }
 
 /** A finding in a file of a remote segment names its object, and no command that would repair the file. */
-function findingOfObject(mounted: MountedPaths, finding: Finding): Finding {
+export function findingOfObject(mounted: MountedPaths, finding: Finding): Finding {
   const object = mounted.objectOf(finding.file)
   const { hint, ...others } = finding
   return {
@@ -87,15 +74,10 @@ function findingOfObject(mounted: MountedPaths, finding: Finding): Finding {
     file: mounted.shown(object ?? finding.file),
     message: mounted.shown(finding.message),
     ...(object === undefined &&
-      hint !== undefined && { hint: mounted.shown(withDiskStep(hint, finding.file)) }),
+      hint !== undefined && {
+        hint: withDiskStep(mounted.shown(hint), mounted.shown(finding.file)),
+      }),
   }
-}
-
-/** Repairs refuse a path in an archive or a bucket, so a hint that names one says what comes first. */
-function withDiskStep(hint: string, file: string): string {
-  return /"kafkats (recover|reindex|truncate|restore)\b/.test(hint) && isInStore(file)
-    ? `${hint}; unpack or download the files first, because repairs work only on a disk`
-    : hint
 }
 
 /** Of a segment that is not in the chain. Undefined if it should be, or will be when its local copy is deleted. */

@@ -1,22 +1,15 @@
-import type { FileSystem } from '../../storage/index.ts'
+import type { IndexDump } from '../../operations/dump/source.ts'
 import { formatCount, plural } from '../format.ts'
 import { formatTime } from './text.ts'
 import type { IndexCheck, IndexProblem } from '../../operations/verify/indexes.ts'
-import {
-  segmentEntries,
-  type IndexType,
-  type SegmentIndex,
-} from '../../operations/dump/index-entries.ts'
+import type { IndexType, SegmentIndex } from '../../operations/dump/index-entries.ts'
 import { mapIndexes, type IndexMap } from '../../operations/dump/index-map.ts'
-import { indexRows, type IndexRow } from '../../operations/dump/index-rows.ts'
-import type { SegmentFiles } from '../../operations/locate/segment-files.ts'
+import type { IndexRow } from '../../operations/dump/index-rows.ts'
 import { escapeLine } from '../../text/escape.ts'
 
 export interface IndexTextOptions {
   /** Columns to draw the log in. */
   readonly width: number
-  /** What a check found; absent if none was asked for. */
-  readonly check?: IndexCheck | undefined
 }
 
 const NAMES: Readonly<Record<IndexType, string>> = {
@@ -31,19 +24,17 @@ const LABEL_WIDTH = 14
  * entries side by side by offset, with what a check found wrong below them. In pieces, each ending with a newline.
  */
 export function* indexText(
-  fs: FileSystem,
-  segment: SegmentFiles,
-  indexes: readonly SegmentIndex[],
+  dump: IndexDump,
   options: IndexTextOptions,
 ): Generator<string, void, void> {
-  const logBytes = fs.stat(segment.log)?.size
+  const { log, logBytes, indexes, check, rows } = dump
   const cells = Math.max(10, options.width - LABEL_WIDTH - 2)
-  const map = mapIndexes(indexRows(segmentEntries(fs, indexes)), logBytes ?? 0, cells)
-  yield `${escapeLine(segment.log)}  ${logBytes === undefined ? 'absent' : `${formatCount(logBytes)} bytes`}\n`
+  const map = mapIndexes(rows(), logBytes ?? 0, cells)
+  yield `${escapeLine(log)}  ${logBytes === undefined ? 'absent' : `${formatCount(logBytes)} bytes`}\n`
   for (const index of indexes) yield `  ${indexLine(index, map, logBytes)}\n`
   if (logBytes !== undefined && logBytes > 0) yield* picture(indexes, map, cells)
-  yield* table(fs, indexes, map, options)
-  if (options.check !== undefined) yield* verdict(options.check)
+  yield* table(dump, map)
+  if (check !== undefined) yield* verdict(check)
 }
 
 function indexLine(index: SegmentIndex, map: IndexMap, logBytes: number | undefined): string {
@@ -96,16 +87,11 @@ function level(n: number, most: number): string {
   return LEVELS.charAt(Math.ceil((n / most) * LEVELS.length) - 1)
 }
 
-function* table(
-  fs: FileSystem,
-  indexes: readonly SegmentIndex[],
-  map: IndexMap,
-  options: IndexTextOptions,
-): Generator<string, void, void> {
+function* table({ indexes, check, rows }: IndexDump, map: IndexMap): Generator<string, void, void> {
   const has = (type: IndexType): boolean =>
     indexes.some((index) => index.type === type && index.use.used > 0)
   if (!has('offset') && !has('time') && !has('txn')) return
-  const problems = problemsByEntry(options.check)
+  const problems = problemsByEntry(check)
   const offsetWidth = Math.max(6, String(map.largestOffset).length)
   const line = (cells: readonly string[]): string => {
     const [offset = '', position = '', time = '', txn = ''] = cells
@@ -116,7 +102,7 @@ function* table(
     return `  ${parts.join('  ').trimEnd()}\n`
   }
   yield `\n${line(['OFFSET', 'POSITION', 'MAX TIMESTAMP', 'ABORTED TRANSACTION'])}`
-  for (const row of indexRows(segmentEntries(fs, indexes))) {
+  for (const row of rows()) {
     yield line(cellsOf(row))
     for (const problem of problemsOf(row, problems)) yield `    ! ${describe(problem)}\n`
   }

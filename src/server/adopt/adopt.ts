@@ -10,6 +10,7 @@ import {
   CLEAN_SHUTDOWN_NAME,
   type ConfigProperties,
   diskFileSystem,
+  type FileSystem,
   isLivePartitionFolder,
   LOG_SUFFIX,
   LogManager,
@@ -92,20 +93,21 @@ interface PlannedTopic extends AdoptedTopic {
  * one of the partitions; nothing is changed
  */
 export function adopt(dirs: readonly string[], root: string, options: AdoptOptions = {}): Adoption {
-  return runToCompletion(adoptInSteps(dirs, root, options))
+  return runToCompletion(adoptInSteps(diskFileSystem, dirs, root, options))
 }
 
 /** {@link adopt} with a step for each file that it copies. Nothing is written before the first step ends, and an error thrown into the steps undoes all. */
 export function* adoptInSteps(
+  fs: FileSystem,
   dirs: readonly string[],
   root: string,
   options: AdoptOptions,
 ): Steps<Adoption> {
   const { link = false, releaseVersion } = options
   const level = releaseVersion === undefined ? undefined : levelOfRelease(releaseVersion)
-  const named = sourcesOf(dirs, options.onNote)
+  const named = sourcesOf(fs, dirs, options.onNote)
   if (named.length === 0) throw new InvalidArgumentError('there is no partition to adopt')
-  ensureWholeNode(root, new NodeLayout([root]), false)
+  ensureWholeNode(root, new NodeLayout([root], { fs: diskFileSystem }), false)
   planMetadata(root, { level })
   const image = readMetadataImage(root)
   for (const source of named) ensureOwnTopic(source, root, image)
@@ -153,7 +155,7 @@ export function* adoptInSteps(
     store = KraftMetadataStore.open(root, { level })
     store.apply(changesFor(topics, logs, store.image))
     const partitions = sources.map(({ name, dir }) => ({
-      ...adoptedPartition(name, dir, logs),
+      ...adoptedPartition(name, fs.mounts?.shown(dir) ?? dir, logs),
       recordsRemoved: removed.get(name) ?? 0,
     }))
     store.close()

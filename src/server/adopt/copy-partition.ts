@@ -1,14 +1,15 @@
-import { linkSync, readdirSync, statSync } from 'node:fs'
+import { linkSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { randomUuid } from '../../bytes/uuid.ts'
 import {
   asideName,
   diskFileSystem,
+  type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,
   LOG_SUFFIX,
   offsetOfFileName,
-  PARTITION_METADATA_NAME,
   parseFileName,
+  PARTITION_METADATA_NAME,
   STRAY_FOLDER_SUFFIX,
   writePartitionMetadata,
 } from '../../storage/index.ts'
@@ -25,17 +26,22 @@ interface CopyOptions {
 /** Copies a partition into a directory beside `to` that every broker leaves alone. @returns its path */
 export function copyAside(from: string, to: string, options: CopyOptions): string {
   const aside = join(dirname(to), asideName(basename(to), randomUuid(), STRAY_FOLDER_SUFFIX))
-  runToCompletion(copyFiles(from, aside, options))
+  runToCompletion(copyFiles(diskFileSystem, from, aside, options))
   return aside
 }
 
 /** Copies the files of a partition, durably and with their times, and gives the copy a topic id. Each file is a step. */
-export function* copyFiles(from: string, aside: string, options: CopyOptions): Steps<void> {
+export function* copyFiles(
+  fs: FileSystem,
+  from: string,
+  aside: string,
+  options: CopyOptions,
+): Steps<void> {
   const { fromSegment = 0n } = options
-  diskFileSystem.makeDirectory(aside)
-  const names = readdirSync(from).filter(
-    (name) => isPartOfLog(name) && (offsetOfFileName(name) ?? fromSegment) >= fromSegment,
-  )
+  fs.makeDirectory(aside)
+  const names = fs
+    .list(from)
+    .filter((name) => isPartOfLog(name) && (offsetOfFileName(name) ?? fromSegment) >= fromSegment)
   const active = names
     .filter((name) => name.endsWith(LOG_SUFFIX))
     .sort()
@@ -43,14 +49,20 @@ export function* copyFiles(from: string, aside: string, options: CopyOptions): S
   for (const name of names) {
     yield
     const isClosed = name.endsWith(LOG_SUFFIX) && name !== active
-    if (options.link && isClosed && tryLink(join(from, name), join(aside, name))) continue
-    copyFile(join(from, name), join(aside, name))
+    if (
+      options.link &&
+      fs.mounts === undefined &&
+      isClosed &&
+      tryLink(join(from, name), join(aside, name))
+    )
+      continue
+    copyFile(fs, join(from, name), join(aside, name))
   }
-  writePartitionMetadata(diskFileSystem, join(aside, PARTITION_METADATA_NAME), {
+  writePartitionMetadata(fs, join(aside, PARTITION_METADATA_NAME), {
     version: 0,
     topicId: options.topicId,
   })
-  diskFileSystem.syncDirectory(aside)
+  fs.syncDirectory(aside)
 }
 
 /** What an opening would remove stays behind, and so do locks and what kafkats keeps. */
@@ -61,16 +73,17 @@ export function isPartOfLog(name: string): boolean {
   return parsed.suffix === '' || parsed.suffix === '.swap'
 }
 
-function copyFile(from: string, to: string): void {
-  diskFileSystem.copy(from, to)
-  const file = diskFileSystem.open(to, 'read-write')
+function copyFile(fs: FileSystem, from: string, to: string): void {
+  fs.copy(from, to)
+  const file = fs.open(to, 'read-write')
   try {
     file.sync()
   } finally {
     file.close()
   }
   // Retention goes by the time of the last change if records have none.
-  diskFileSystem.setModified(to, statSync(from).mtimeMs)
+  const stat = fs.stat(from)
+  if (stat !== undefined) fs.setModified(to, stat.mtimeMs)
 }
 
 /** False if the two directories are on different file systems, or theirs has no links. */

@@ -7,8 +7,8 @@ import { readDamagedMetadata } from '../../internal-topics/metadata/damaged-log.
 import {
   CLEAN_SHUTDOWN_NAME,
   CLEANER_OFFSET_CHECKPOINT_NAME,
-  diskFileSystem,
   ensureNoBroker,
+  type FileSystem,
   isValidTopicName,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   parsePartitionFolder,
@@ -33,6 +33,8 @@ export const CHECKPOINTS = [
 
 /** A partition directory that is to be brought into another log directory. */
 export interface Source extends TopicPartition {
+  /** @internal */
+  readonly fs: FileSystem
   readonly dir: string
   /** `topic-partition` */
   readonly name: string
@@ -61,6 +63,7 @@ export interface SourceRoot {
  * @throws PartitionLockedError if a broker runs on a directory's root
  */
 export function sourcesOf(
+  fs: FileSystem,
   dirs: readonly string[],
   onNote: (text: string) => void = () => undefined,
 ): Source[] {
@@ -96,30 +99,34 @@ export function sourcesOf(
       })
     }
     const root = dirname(path)
-    const around = roots.get(root) ?? sourceRoot(root, all, onNote)
+    const around = roots.get(root) ?? sourceRoot(fs, root, all, onNote)
     roots.set(root, around)
     // The checkpoints under its name are those of a later topic, and a broker that stops does not close such a log.
     const from =
       folder.suffix === undefined
         ? around
         : { ...around, checkpoints: new Map(), cleaned: new Set<string>(), wasClosed: false }
-    const topicId = topicIdIn(diskFileSystem, path) ?? from.image?.topics.get(topic)?.topicId
-    sources.set(name, { dir: path, name, topic, partition, topicId, from })
+    const topicId = topicIdIn(fs, path) ?? from.image?.topics.get(topic)?.topicId
+    sources.set(name, { fs, dir: path, name, topic, partition, topicId, from })
   }
   return [...sources.values()]
 }
 
 /** @param all the log directories of all sources, of which another one may have the metadata log of the node */
 function sourceRoot(
+  fs: FileSystem,
   root: string,
   all: readonly string[],
   onNote: (text: string) => void,
 ): SourceRoot {
-  ensureNoBroker(diskFileSystem, root)
-  const own = logDirectoryAt(diskFileSystem, root)
+  ensureNoBroker(fs, root)
+  const own = logDirectoryAt(fs, root)
   const isOfNode = (other: string): boolean =>
-    own.meta !== undefined && mayBeOfOneNode(own, logDirectoryAt(diskFileSystem, other))
-  const { metadata: readable, metadataDir = root } = new NodeLayout([root, ...all.filter(isOfNode)])
+    own.meta !== undefined && mayBeOfOneNode(own, logDirectoryAt(fs, other))
+  const { metadata: readable, metadataDir = root } = new NodeLayout(
+    [root, ...all.filter(isOfNode)],
+    { fs },
+  )
   const { notes, error } = readable
   for (const note of notes) onNote(note)
   if (error !== undefined) {
@@ -128,22 +135,20 @@ function sourceRoot(
     )
   }
   return {
-    wasClosed: diskFileSystem.exists(join(root, CLEAN_SHUTDOWN_NAME)),
+    wasClosed: fs.exists(join(root, CLEAN_SHUTDOWN_NAME)),
     image:
       error === undefined
         ? readable.found?.image
-        : readDamagedMetadata(diskFileSystem, metadataDir)?.image(randomUuid(), 1),
-    checkpoints: new Map(
-      CHECKPOINTS.map((name) => [name, readRootCheckpoint(diskFileSystem, root, name)]),
-    ),
-    cleaned: cleanedTopics(diskFileSystem, root),
-    partitionCounts: partitionCountsIn(root),
+        : readDamagedMetadata(fs, metadataDir)?.image(randomUuid(), 1),
+    checkpoints: new Map(CHECKPOINTS.map((name) => [name, readRootCheckpoint(fs, root, name)])),
+    cleaned: cleanedTopics(fs, root),
+    partitionCounts: partitionCountsIn(fs, root),
   }
 }
 
-function partitionCountsIn(root: string): ReadonlyMap<string, number> {
+function partitionCountsIn(fs: FileSystem, root: string): ReadonlyMap<string, number> {
   const counts = new Map<string, number>()
-  for (const name of diskFileSystem.list(root)) {
+  for (const name of fs.list(root)) {
     const folder = parsePartitionFolder(name)
     if (folder === undefined || folder.suffix !== undefined) continue
     counts.set(folder.topic, (counts.get(folder.topic) ?? 0) + 1)

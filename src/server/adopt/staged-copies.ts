@@ -4,6 +4,7 @@ import type { Steps } from '../../concurrency/steps.ts'
 import {
   asideName,
   diskFileSystem,
+  type FileSystem,
   lockDataRoot,
   removeTree,
   STRAY_FOLDER_SUFFIX,
@@ -12,6 +13,7 @@ import {
 import { copyFiles } from './copy-partition.ts'
 
 interface Copy {
+  readonly fs: FileSystem
   readonly dir: string
   /** `topic-partition` */
   readonly name: string
@@ -34,11 +36,11 @@ export class StagedCopies {
     diskFileSystem.makeDirectory(this.#root)
     const lock = lockDataRoot(diskFileSystem, this.#root, {})
     try {
-      for (const { dir, name, topicId } of this.#copies) {
+      for (const { fs, dir, name, topicId } of this.#copies) {
         const staged = this.#stagedPath(name)
         removeTree(diskFileSystem, staged)
         this.#made.push(staged)
-        yield* copyFiles(dir, staged, { topicId, link })
+        yield* copyFiles(fs, dir, staged, { topicId, link })
       }
     } finally {
       lock.release()

@@ -63,10 +63,10 @@ export function tryLogs(
 
 /** How many valid records the copy of a partition loses when it is opened. */
 function recordsLost(
-  { dir, name, from }: Source,
+  { fs: below, dir, name, from }: Source,
   options: { readonly config: ConfigProperties; readonly cleanShutdown: boolean },
 ): number {
-  const fs = new OverlayFileSystem(diskFileSystem)
+  const fs = new OverlayFileSystem(below)
   for (const file of fs.list(dir)) {
     if (!isPartOfLog(file) && fs.stat(join(dir, file))?.isFile === true) fs.remove(join(dir, file))
   }
@@ -81,7 +81,7 @@ function recordsLost(
     }),
   )
   try {
-    return lostRecords(diskFileSystem, log.loadFindings).records
+    return lostRecords(below, log.loadFindings).records
   } finally {
     log.abandon()
   }

@@ -4,7 +4,7 @@ import { ERROR_CODES } from '../../error-codes.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { FETCH_REQUEST, type FetchRequest } from '../../protocol/messages/fetch-request.ts'
 import { FETCH_RESPONSE, type FetchResponse } from '../../protocol/messages/fetch-response.ts'
-import { currentMounts, type Isolation } from '../../storage/index.ts'
+import type { Isolation } from '../../storage/index.ts'
 import { keptName } from '../long-names.ts'
 import { type ApiHandler, serveApi } from '../network/api-handler.ts'
 import type { RequestContext } from '../network/request-context.ts'
@@ -87,7 +87,7 @@ function* handleFetch(
   let fetch = yield* resolveFetch(services, request, session, context)
 
   // 3. Read. Wait for records that are in a bucket. If a log has been slow to read, queue behind its other fetches first.
-  const remote = currentMounts() && (yield* readRemoteFetch(replicas, fetch))
+  const remote = replicas.hasMounts ? yield* readRemoteFetch(replicas, fetch) : undefined
   if (remote !== undefined)
     return yield* fetchResponse(services, { fetch, session, context }, remote)
   const turn = queueIfSlow(replicas, fetch, schedule)

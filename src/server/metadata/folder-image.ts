@@ -3,14 +3,15 @@ import { CorruptCheckpointError, InvalidArgumentError } from '../../errors.ts'
 import { readTransactionRecord } from '../../protocol/coordinator-record.ts'
 import { randomUuid, ZERO_UUID } from '../../bytes/uuid.ts'
 import {
+  type BrokerLogs,
   damageOf,
   diskFileSystem,
   type FileSystem,
   isValidTopicName,
   type Log,
   type LogManager,
-  PARTITION_METADATA_NAME,
   parsePartitionFolder,
+  PARTITION_METADATA_NAME,
   partitionFolderName,
   readPartitionMetadata,
   writePartitionMetadata,
@@ -61,10 +62,10 @@ export interface FolderTopics {
  * The topics of the partition directories, for a root without a metadata log; changes nothing. Where directories contradict each
  * other, the first one counts: a mount serves what it can.
  */
-export function imageOfFolders(logs: LogManager, nodeId = 1): MetadataImage {
+export function imageOfFolders(logs: BrokerLogs, fs: FileSystem, nodeId = 1): MetadataImage {
   let image = emptyImage(randomUuid(), nodeId)
   const copies = new Copies()
-  for (const { name, topicId, leaderEpochs } of topicsIn(logs, 'first').values()) {
+  for (const { name, topicId, leaderEpochs } of topicsIn(fs, logs, 'first').values()) {
     const partitions = leaderEpochs.map((epoch) => ({
       leaderEpoch: Math.max(epoch, 0),
       partitionEpoch: 0,
@@ -83,7 +84,10 @@ export function imageOfFolders(logs: LogManager, nodeId = 1): MetadataImage {
 export function adoptFolders(logs: LogManager, fs: FileSystem = diskFileSystem): FolderTopics {
   const topics: FolderTopic[] = []
   const cleaned = cleanedTopics(fs, logs.root)
-  for (const { name, topicId = randomUuid(), leaderEpochs, withoutId } of topicsIn(logs).values()) {
+  for (const { name, topicId = randomUuid(), leaderEpochs, withoutId } of topicsIn(
+    fs,
+    logs,
+  ).values()) {
     ensureTopicName(logs.root, name, leaderEpochs.length)
     for (const dir of withoutId) {
       // Its partition is offline: nothing is written outside of the log directory.
@@ -197,7 +201,8 @@ class FoundTopics {
 }
 
 function topicsIn(
-  logs: LogManager,
+  fs: FileSystem,
+  logs: BrokerLogs,
   contradictions: 'first' | 'refused' = 'refused',
 ): ReadonlyMap<string, FoundTopic> {
   const found = new FoundTopics(logs.root, contradictions)
@@ -207,9 +212,8 @@ function topicsIn(
   for (const { topic, partition, dir } of logs.offline.values()) {
     const path = join(dir, PARTITION_METADATA_NAME)
     const isLeftOut =
-      contradictions === 'first' &&
-      damageOf(diskFileSystem, path, readPartitionMetadata) !== undefined
-    const topicId = isLeftOut ? undefined : topicIdOf(diskFileSystem, dir)
+      contradictions === 'first' && damageOf(fs, path, readPartitionMetadata) !== undefined
+    const topicId = isLeftOut ? undefined : topicIdOf(fs, dir)
     found.add(topic, partition, topicId, undefined)
   }
   for (const { name, leaderEpochs } of found.byName.values()) {

@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import {
+  type BrokerLogs,
   damagedPartitionFiles,
   damagedRootFiles,
   damageOf,
-  diskFileSystem,
-  type LogManager,
+  type FileSystem,
   META_PROPERTIES_NAME,
   readMetaProperties,
 } from '../../storage/index.ts'
@@ -22,6 +22,7 @@ export function damagedMetadataNotes({ notes, error }: ReadableMetadata): readon
 
 /** What an operator should know of the metadata of a directory, one sentence each. */
 export function metadataNotes(
+  fs: FileSystem,
   root: string,
   found: FoundMetadata | undefined,
   hasAuthorizer = false,
@@ -37,19 +38,18 @@ export function metadataNotes(
     ]
   }
   const path = join(root, META_PROPERTIES_NAME)
-  const isUnknown =
-    !diskFileSystem.exists(path) || damageOf(diskFileSystem, path, readMetaProperties) !== undefined
-  if (isUnknown || readMetaProperties(diskFileSystem, path).version > 0) return []
+  const isUnknown = !fs.exists(path) || damageOf(fs, path, readMetaProperties) !== undefined
+  if (isUnknown || readMetaProperties(fs, path).version > 0) return []
   return [
     'the directory belongs to a Kafka whose metadata was in ZooKeeper, so configs, users, quotas and ACLs are unknown and defaults are used',
   ]
 }
 
 /** What a mount has to do without, because a file beside the logs cannot be read, one sentence each. */
-export function sideFileNotes(logs: LogManager): readonly string[] {
+export function sideFileNotes(fs: FileSystem, logs: BrokerLogs): readonly string[] {
   const damaged = [
-    ...damagedRootFiles(diskFileSystem, logs.root),
-    ...[...logs.logs.values()].flatMap(({ log }) => damagedPartitionFiles(diskFileSystem, log.dir)),
+    ...logs.directories.flatMap(({ path }) => damagedRootFiles(fs, path)),
+    ...[...logs.logs.values()].flatMap(({ log }) => damagedPartitionFiles(fs, log.dir)),
   ]
   return damaged.map(({ file, reason }) => `${file} cannot be read and is left out: ${reason}`)
 }

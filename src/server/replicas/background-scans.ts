@@ -1,5 +1,5 @@
 import { CorruptObjectError, KafkatsError, StoreError } from '../../errors.ts'
-import { currentMounts, type Isolation, type Log, withoutBlocking } from '../../storage/index.ts'
+import { type Isolation, type Log, withoutBlocking } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { Semaphore } from '../../concurrency/semaphore.ts'
 import { runInBackground } from '../scheduling/background.ts'
@@ -48,7 +48,7 @@ export class BackgroundScans {
   #hasAborts(log: Log): boolean {
     if (this.#surveyed.has(log) || log.segments[0]?.isReadOnly !== true) return true
     // Of a bucket only the indexes are fetched that a read needs.
-    if (currentMounts() !== undefined) return true
+    if (log.fs.mounts !== undefined) return true
     if (!isShort(this.#survey(log))) this.#begin(log, this.#survey(log))
     return this.#surveyed.has(log)
   }

@@ -1,7 +1,6 @@
 import type { Steps } from '../../concurrency/steps.ts'
 import {
   type AbortedTransaction,
-  currentMounts,
   type FetchData,
   type Log,
   withoutBlocking,
@@ -73,7 +72,7 @@ function* allAborted(
   log: Log,
   { abortedTransactions: indexed, fetchOffset }: FetchData,
 ): Steps<FetchData['abortedTransactions']> {
-  const localStart = currentMounts()?.remotePartOf(log.dir)?.localLogStartOffset ?? 0n
+  const localStart = log.fs.mounts?.remotePartOf(log.dir)?.localLogStartOffset ?? 0n
   if (indexed === undefined || fetchOffset.offset >= localStart) return indexed
   const straddling = yield* withoutBlocking(() => straddlingAborts(log, localStart))
   const isListed = ({ producerId, firstOffset }: AbortedTransaction): boolean =>

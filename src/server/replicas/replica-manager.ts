@@ -57,6 +57,8 @@ export class ReplicaManager {
   followers: ReadonlyMap<string, Followers> | undefined
   /** Called when reading a partition fails with an I/O error. */
   onReadFailure: (partition: Partition, error: StorageIoError) => void = () => undefined
+  /** Some logs are in a bucket or an archive. */
+  hasMounts = false
   /** Called when a bucket or an archive fails a read, or is damaged. */
   onRemoteFailure: (partition: Partition, error: Error) => void = () => undefined
   readonly #logs: BrokerLogs

@@ -3,7 +3,6 @@ import type { Steps } from '../../concurrency/steps.ts'
 import { readControlRecordType } from '../../records/control-record.ts'
 import {
   type AbortedTransaction,
-  diskFileSystem,
   type Log,
   readSnapshotFile,
   snapshotFileName,
@@ -29,9 +28,7 @@ export function* straddlingAborts(
 
 function* find(log: Log, startOffset: bigint): Steps<AbortedTransaction[]> {
   const snapshot = join(log.dir, snapshotFileName(startOffset))
-  const producers = diskFileSystem.exists(snapshot)
-    ? readSnapshotFile(diskFileSystem, snapshot)
-    : []
+  const producers = log.fs.exists(snapshot) ? readSnapshotFile(log.fs, snapshot) : []
   const open = new Map(
     producers.flatMap(({ producerId, currentTxnFirstOffset: first }) =>
       first < 0n ? [] : [[producerId, first]],

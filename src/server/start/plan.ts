@@ -6,24 +6,25 @@ import {
   diskFileSystem,
   ensureNoBroker,
   type FileChange,
+  type FileSystem,
   type LoadFinding,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   LogManager,
   type LogManagerOptions,
   lostRecords,
-  META_PROPERTIES_NAME,
-  parsePartitionFolder,
-  partitionFolderName,
   type LostRecords,
+  META_PROPERTIES_NAME,
   type OfflineLog,
   OverlayFileSystem,
+  parsePartitionFolder,
+  partitionFolderName,
   readOffsetCheckpoint,
   readRootCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
-  VerifiedLogs,
   type TopicPartition,
   UntouchedFileSystem,
+  VerifiedLogs,
 } from '../../storage/index.ts'
 import type { InitialTopic } from '../broker-options.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -236,7 +237,7 @@ function openAsClosed(root: string, options: StartPlanOptions): LogManager | und
 }
 
 /** How far the logs reached according to the checkpoints, by the name of the partition. */
-function notedEnds(root: string, disk: UntouchedFileSystem): ReadonlyMap<string, bigint> {
+export function notedEnds(root: string, disk: FileSystem): ReadonlyMap<string, bigint> {
   return new Map([
     ...readRootCheckpoint(disk, root, REPLICATION_OFFSET_CHECKPOINT_NAME),
     ...readRootCheckpoint(disk, root, RECOVERY_POINT_CHECKPOINT_NAME),
@@ -248,7 +249,10 @@ function nameOf({ topic, partition }: TopicPartition): string {
 }
 
 /** @param ends what the checkpoints say, by the name of the partition */
-function shortenedLogs(logs: LogManager, ends: ReadonlyMap<string, bigint>): LogBehindCheckpoint[] {
+export function shortenedLogs(
+  logs: Pick<LogManager, 'opened'>,
+  ends: ReadonlyMap<string, bigint>,
+): LogBehindCheckpoint[] {
   return [...logs.opened].flatMap(([name, { log }]) => {
     const { logEndOffset } = log
     const endOffsetBefore = ends.get(name) ?? 0n

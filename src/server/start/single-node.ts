@@ -4,9 +4,11 @@ import { createSecureContext } from 'node:tls'
 import { AccessControlList } from '../../internal-topics/metadata/access-control-list.ts'
 import { performance, wallClockMs } from '../../platform/timers.ts'
 import {
-  currentMounts,
+  type BrokerLogs,
   diskFileSystem,
+  type FileSystem,
   folderInode,
+  LogDirectories,
   LogManager,
   type LogManagerOptions,
   UntouchedFileSystem,
@@ -32,7 +34,7 @@ import { SingleNode } from '../nodes.ts'
 import { brokerConfigOf, createDispatcher, logOptionsOf } from './common.ts'
 import { lossText, shortenedText, strayText } from './keep.ts'
 import { FolderChangedError, openPlanned } from './open.ts'
-import { planStart } from './plan.ts'
+import { notedEnds, planStart, shortenedLogs } from './plan.ts'
 import { retentionNotes } from './retention.ts'
 import { openRest, runInBackground } from '../scheduling/background.ts'
 import { ProducerIdManager } from '../replicas/producer-id-manager.ts'
@@ -52,18 +54,27 @@ const UNKNOWN_TOPICS =
 /** To start over a directory that others write to. */
 const MAX_ATTEMPTS = 3
 
+/** What a broker that only reads serves in place of `dir`: all log directories of a node, which may be in a bucket or an archive. */
+export interface ServedSource {
+  readonly fs: FileSystem
+  readonly dirs: readonly string[]
+}
+
 /** See `Broker.start`. */
-export async function startSingleNode(options: BrokerOptions): Promise<BrokerParts> {
+export async function startSingleNode(
+  options: BrokerOptions,
+  source: ServedSource = { fs: diskFileSystem, dirs: [options.dir] },
+): Promise<BrokerParts> {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await startOnce(options)
+      return await startOnce(options, source)
     } catch (error) {
       if (!(error instanceof FolderChangedError) || attempt === MAX_ATTEMPTS) throw error
     }
   }
 }
 
-async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
+async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Promise<BrokerParts> {
   const config = brokerConfigOf(options)
   const readOnly = options.readOnly === true
   checkListener({
@@ -80,7 +91,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
   const disk = new UntouchedFileSystem(diskFileSystem)
   // Read before the store is opened, so that logs open with their topics' settings.
   const metadataLog = readOnly ? undefined : readMetadataLog(disk, options.dir)
-  const node = new NodeLayout([options.dir], { stateOf: metadataLog && (() => metadataLog.state) })
+  const node = new NodeLayout(dirs, { fs, stateOf: metadataLog && (() => metadataLog.state) })
   const readable = readOnly
     ? node.metadata
     : { found: readMetadata(options.dir, disk, metadataLog), notes: [], error: undefined }
@@ -114,34 +125,37 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
         acceptLoss: options.acceptLoss === true,
         disk,
       })
-  const { logs, kept } =
-    plan === undefined
-      ? { logs: LogManager.open(options.dir, logOptions), kept: new Map<string, string>() }
-      : openPlanned(options.dir, plan, {
-          logs: logOptions,
-          disk,
-          backup: options.backup !== false,
-        })
+  const planned =
+    plan &&
+    openPlanned(options.dir, plan, {
+      logs: logOptions,
+      disk,
+      backup: options.backup !== false,
+    })
+  // Read before the logs, which a running broker may be appending to.
+  const ends = new Map(readOnly ? dirs.flatMap((dir) => [...notedEnds(dir, fs)]) : [])
+  const logs = planned?.logs ?? openToRead(dirs, { ...logOptions, fs })
   const recovered = !logs.wasClosedCleanly && logs.logs.size + logs.offline.size > 0
   try {
-    const store: MetadataStore = readOnly
-      ? new MemoryMetadataStore(found ?? imageOfFolders(logs))
-      : ReopeningMetadataStore.open(
-          {
-            open: unlessStillFull(
-              (isFirst) =>
-                KraftMetadataStore.openInSteps(options.dir, {
-                  known: isFirst ? { log: metadataLog } : undefined,
-                  folders: () => adoptFolders(logs),
-                  level,
-                  nodeId,
-                }),
-              () => freeBytesOf(options.dir),
-            ),
-            isThere: whileOwn(options.dir),
-          },
-          found,
-        )
+    const store: MetadataStore =
+      planned === undefined
+        ? new MemoryMetadataStore(found ?? imageOfFolders(logs, fs))
+        : ReopeningMetadataStore.open(
+            {
+              open: unlessStillFull(
+                (isFirst) =>
+                  KraftMetadataStore.openInSteps(options.dir, {
+                    known: isFirst ? { log: metadataLog } : undefined,
+                    folders: () => adoptFolders(planned.logs),
+                    level,
+                    nodeId,
+                  }),
+                () => freeBytesOf(options.dir),
+              ),
+              isThere: whileOwn(options.dir),
+            },
+            found,
+          )
     metadata = store
     const hasUnknownTopics = found === undefined && !readOnly && store.image.topics.size > 0
     if (hasUnknownTopics) {
@@ -151,7 +165,8 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
     }
     const replicas = new ReplicaManager(logs, () => store.image, options.onWritability)
     replicas.onRemoteFailure = ({ key }, error) => options.onTaskFailure?.(key, error)
-    if (currentMounts() !== undefined) loadMountedProducers(logs.opened.values())
+    replicas.hasMounts = fs.mounts !== undefined
+    if (replicas.hasMounts) loadMountedProducers(logs.opened.values())
     const producerIds = new ProducerIdManager(store, readOnly ? [] : logs.opened.values())
     const manager = new TopicManager({ metadata: store, logs, replicas, config })
     // As in Kafka a new partition has its leader at once: KafkaJS fails if any partition in an answer has none.
@@ -203,6 +218,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
         // To its end also during a stop, which waits for it.
         if (store instanceof ReopeningMetadataStore && !store.isOpen)
           yield* awaitInSteps(runInBackground(store.retry()))
+        if (!(logs instanceof LogManager)) return
         yield* logs.reopenFailedInSteps((key, partition) => {
           groups.reopened(partition)
           replicas.reopened(key)
@@ -213,17 +229,19 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
     })
     const { onClosed } = options
     const notes = [
-      ...metadataNotes(options.dir, readable.found, authorizer !== undefined),
+      ...metadataNotes(fs, options.dir, readable.found, authorizer !== undefined),
       ...damagedMetadataNotes(readable),
-      ...(readOnly ? [...sideFileNotes(logs), ...unservedNotes(node, logs)] : []),
+      ...(readOnly ? [...sideFileNotes(fs, logs), ...unservedNotes(node, logs)] : []),
+      ...(readOnly ? shortenedLogs(logs, ends).map(shortenedText) : []),
       ...(hasUnknownTopics ? [UNKNOWN_TOPICS] : []),
     ]
     const losses = [
-      ...(plan?.losses ?? []).map((loss) => lossText(loss, kept.get(loss.name))),
+      ...(plan?.losses ?? []).map((loss) => lossText(loss, planned?.kept.get(loss.name))),
       ...(plan?.shortened ?? []).map(shortenedText),
       ...strays.map(strayText),
     ]
-    const upcoming = readOnly ? [] : retentionNotes(logs, BigInt(wallClockMs()))
+    const upcoming =
+      planned === undefined ? [] : retentionNotes(planned.logs, BigInt(wallClockMs()))
     return {
       services,
       logs,
@@ -245,6 +263,17 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
     else logs.abandon()
     throw error
   }
+}
+
+function openToRead(dirs: readonly string[], options: LogManagerOptions): BrokerLogs {
+  const [only, ...others] = dirs
+  if (only !== undefined && others.length === 0) return LogManager.open(only, options)
+  // Nothing is created in them and no marker is written, so neither their ids nor the broker's epoch matter.
+  return LogDirectories.open(
+    dirs.map((path) => ({ path, directoryId: path })),
+    options,
+    -1n,
+  )
 }
 
 function freeBytesOf(dir: string): number | undefined {

@@ -10,7 +10,6 @@ import { readWhole } from './file-operations.ts'
 import { inheritPermissions } from './permissions.ts'
 import { writeBuffers } from './gathered-writes.ts'
 import { attempt, osErrorCode, storageIoError } from './io-errors.ts'
-import { currentMounts } from './mounts.ts'
 
 const close = promisify(fs.close)
 const fsync = promisify(fs.fsync)
@@ -287,8 +286,8 @@ function isKernelSince([major, minor]: readonly [number, number]): boolean {
   return its > major || (its === major && itsMinor >= minor)
 }
 
-/** The disk without what is mounted on it. */
-export const unmountedDisk: FileSystem = {
+/** The real disk. */
+export const diskFileSystem: FileSystem = {
   open,
 
   exists: (path) => lstat(path) !== undefined,
@@ -395,24 +394,4 @@ export const unmountedDisk: FileSystem = {
       },
     }
   },
-}
-
-const mounted = (): FileSystem => currentMounts()?.fs ?? unmountedDisk
-
-/** The real disk, with the buckets and archives that the command line has mounted on it (`mounts.ts`). They cannot be changed. */
-export const diskFileSystem: FileSystem = {
-  ...unmountedDisk,
-  open: (path, mode) => mounted().open(path, mode),
-  exists: (path) => mounted().exists(path),
-  stat: (path) => mounted().stat(path),
-  readFile: (path, maxBytes) => mounted().readFile(path, maxBytes),
-  list: (dir, enough) => mounted().list(dir, enough),
-  entries: (dir) => mounted().entries?.(dir),
-  makeDirectory: (dir) => mounted().makeDirectory(dir),
-  rename: (from, to) => mounted().rename(from, to),
-  remove: (path) => mounted().remove(path),
-  removeDirectory: (dir) => mounted().removeDirectory(dir),
-  link: (from, to) => mounted().link(from, to),
-  copy: (from, to) => mounted().copy(from, to),
-  setModified: (path, mtimeMs) => mounted().setModified(path, mtimeMs),
 }

@@ -46,6 +46,33 @@ export interface FileSystem {
   syncDirectoryAside?(dir: string): Promise<void> | undefined
   /** Opens the disk that holds a file or directory; undefined if the system cannot sync a whole disk and tell of failures. */
   readonly openDisk?: ((path: string) => OpenDisk | undefined) | undefined
+  /**
+   * Present if some of its directories come from buckets or archives. A file system that wraps another one passes it on.
+   * @internal
+   */
+  readonly mounts?: Mounts | undefined
+}
+
+/** What a file system knows of the buckets and archives that it shows as directories. Other threads and `node:fs` do not see those. */
+export interface Mounts {
+  /** Joining paths spoils the URL of a bucket. This restores it, in a path or in a sentence that names one. */
+  shown(text: string): string
+  /** Undefined for a partition directory that has no segments from tiered storage. */
+  remotePartOf(dir: string): RemotePart | undefined
+  /** The largest timestamp in the `.log` file of a remote segment, which is known without reading it; undefined for other files. */
+  maxTimestampOf(path: string): bigint | undefined
+  /** Whether reading below a path takes requests over the network. */
+  isOverNetwork(path: string): boolean
+}
+
+/** What a partition directory shows of tiered storage. */
+export interface RemotePart {
+  /** As far as it is known. */
+  readonly logStartOffset: bigint
+  /** The segments below this offset come from the bucket. */
+  readonly localLogStartOffset: bigint
+  /** The last offset that the bucket holds, which may be local too; -1 if it holds none. */
+  lastRemoteOffset(): bigint
 }
 
 /** A regular file, a directory, or what only {@link FileSystem.stat} tells, such as a link. */

@@ -2,6 +2,7 @@ import type {
   FileStat,
   FileSystem,
   FolderEntries,
+  Mounts,
   OpenDisk,
   OpenFile,
   OpenMode,
@@ -13,6 +14,11 @@ export class ForwardingFileSystem implements FileSystem {
 
   constructor(below: FileSystem) {
     this.below = below
+  }
+
+  /** @internal */
+  get mounts(): Mounts | undefined {
+    return this.below.mounts
   }
 
   open(path: string, mode: OpenMode): OpenFile {

@@ -1,46 +1,4 @@
-import assert from 'node:assert/strict'
 import type { Steps } from '../../concurrency/steps.ts'
-import type { FileSystem } from './file-system.ts'
-
-/**
- * Buckets and archives that appear as read-only directories. While they are mounted, `diskFileSystem` shows them to the whole
- * thread, so the code that reads logs need not know of them. Other threads and `node:fs` do not see them.
- */
-export interface Mounts {
-  /** The disk with everything that is mounted on it. */
-  readonly fs: FileSystem
-  /** Undefined for a partition directory that has no segments from tiered storage. */
-  remotePartOf(dir: string): RemotePart | undefined
-  /** The largest timestamp in the `.log` file of a remote segment, which is known without reading it; undefined for other files. */
-  maxTimestampOf(path: string): bigint | undefined
-  /** Whether reading below a path takes requests over the network. */
-  isOverNetwork(path: string): boolean
-}
-
-/** What a partition directory shows of tiered storage. */
-export interface RemotePart {
-  /** As far as it is known. */
-  readonly logStartOffset: bigint
-  /** The segments below this offset come from the bucket. */
-  readonly localLogStartOffset: bigint
-  /** The last offset that the bucket holds, which may be local too; -1 if it holds none. */
-  lastRemoteOffset(): bigint
-}
-
-let current: Mounts | undefined
-
-export function currentMounts(): Mounts | undefined {
-  return current
-}
-
-/** @returns the function that unmounts them */
-export function mount(mounts: Mounts): () => void {
-  assert(current === undefined, 'something is mounted already')
-  current = mounts
-  return () => {
-    current = undefined
-  }
-}
 
 /**
  * A mounted partition directory has turned out to have other segments than it listed. What was read so far is right, and the reader

@@ -2,7 +2,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { StorageIoError } from '../../errors.ts'
 import { writeEach } from './forwarding.ts'
 import { storageIoError } from './io-errors.ts'
-import type { FileStat, FileSystem, OpenFile, OpenMode } from './file-system.ts'
+import type { FileStat, FileSystem, Mounts, OpenFile, OpenMode } from './file-system.ts'
 import { readWhole } from './file-operations.ts'
 
 /** What an overlay would do to one file. */
@@ -54,6 +54,10 @@ export class OverlayFileSystem implements FileSystem {
 
   constructor(below: FileSystem) {
     this.#below = below
+  }
+
+  get mounts(): Mounts | undefined {
+    return this.#below.mounts
   }
 
   #put(path: string, node: Node | undefined): void {

@@ -1,4 +1,3 @@
-import { currentMounts } from '../files/mounts.ts'
 import { strict as assert } from 'node:assert'
 import { basename } from 'node:path'
 import { MAX_INT32 } from '../../bytes/limits.ts'
@@ -21,6 +20,7 @@ import {
   type LeaderAppendParams,
 } from '../append/plan.ts'
 import { Cleaner, type CleanParams, type CleanResult } from '../cleaner/cleaner.ts'
+import type { FileSystem } from '../files/file-system.ts'
 import { collectAbortedTxns, fetch, type FetchData } from '../segments/fetch.ts'
 import { currentLogOptions } from '../former-names.ts'
 import { parsePartitionFolder } from '../files/names.ts'
@@ -520,9 +520,17 @@ export class Log {
     if (this.isOpen) yield* learnTimestamps(this.segments, timestamp)
     this.#state.ensureOpen()
     const { segments, leaderEpochs, logStartOffset, logEndOffset } = this
-    const remote = currentMounts()?.remotePartOf(this.dir)
+    const remote = this.fs.mounts?.remotePartOf(this.dir)
     const params = { segments, leaderEpochs, logStartOffset, logEndOffset, codecs, remote }
     return yield* lookupTimestamp(timestamp, params)
+  }
+
+  /**
+   * The file system that its directory is on.
+   * @internal
+   */
+  get fs(): FileSystem {
+    return this.#state.context.fs
   }
 
   /** The end offset of an epoch, as OffsetsForLeaderEpoch answers; undefined if that is unknown. */

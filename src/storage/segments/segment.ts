@@ -16,7 +16,6 @@ import {
   txnIndexFileName,
   type FileSuffix,
 } from '../files/names.ts'
-import { currentMounts } from '../files/mounts.ts'
 import { pathIn } from '../files/path-in.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
@@ -303,7 +302,7 @@ export class LogSegment {
   }
 
   get #remoteMaxTimestamp(): bigint | undefined {
-    return currentMounts()?.maxTimestampOf(this.logPath)
+    return this.#context.fs.mounts?.maxTimestampOf(this.logPath)
   }
 
   /** The largest record timestamp, or the file's modification time if no record has one. */

@@ -20,6 +20,7 @@ import { batchAt } from '../../../src/records/batches.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../../src/records/layout.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
+import { sourceAt } from '../../support/folders/on-disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { jbodNode, unpackedFixture } from '../../support/folders/unpacked.ts'
 import { runCommand } from '../../support/run-command.ts'
@@ -59,7 +60,9 @@ describe('a path is known by its content', () => {
           expect(stderr).toContain(`${volume}/kafka-log1`)
         expect(exitStatus).not.toBe(0)
       }
-      expect(() => requireDataRoot(volume)).toThrow('neither a partition nor a log directory')
+      expect(() => requireDataRoot(volume, diskFileSystem)).toThrow(
+        'neither a partition nor a log directory',
+      )
       expect(readdirSync(volume)).toEqual(['kafka-log1'])
     },
   )
@@ -175,8 +178,8 @@ describe('what a person reads last', () => {
     const deletes =
       /a broker deletes all records of orders-0 and orders-2:.*log\.initial\.task\.delay\.ms/
     const later = Date.parse('2030-01-01')
-    expect(infoOf(first, diskFileSystem, BigInt(later)).notes.join()).toMatch(deletes)
-    expect(infoOf(first, diskFileSystem, 0n).notes.join()).not.toContain('deletes')
+    expect(infoOf(sourceAt([first]), BigInt(later)).notes.join()).toMatch(deletes)
+    expect(infoOf(sourceAt([first]), 0n).notes.join()).not.toContain('deletes')
     const page = join(temporaryFolder(), 'report.html')
     await runCommand(Report, [first, '--html', page, '--now', String(later)])
     expect(/<header>[^]*<\/header>/.exec(readFileSync(page, 'utf8'))?.[0]).toMatch(deletes)

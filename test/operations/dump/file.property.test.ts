@@ -4,12 +4,13 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { KafkatsError } from '../../../src/errors.ts'
 import { dumpFile } from '../../../src/operations/dump/file.ts'
+import { indexDumpOf } from '../../../src/operations/dump/source.ts'
 import { kafkaFormat } from '../../../src/render/dump/kafka.ts'
 import { ndjsonFormat } from '../../../src/render/dump/ndjson.ts'
 import { textFormat } from '../../../src/render/dump/text.ts'
 import { type Finding, MAX_FINDINGS_OF_A_KIND } from '../../../src/operations/finding.ts'
 import { checkIndexes } from '../../../src/operations/verify/indexes.ts'
-import { segmentIndexes } from '../../../src/operations/dump/index-entries.ts'
+import { INDEX_TYPES, segmentIndexes } from '../../../src/operations/dump/index-entries.ts'
 import { indexText } from '../../../src/render/dump/index-text.ts'
 import { segmentFiles } from '../../../src/operations/locate/segment-files.ts'
 import { dumpTarget } from '../../../src/operations/locate/file-target.ts'
@@ -109,7 +110,8 @@ it('checks any index with the findings of verify, and draws it', () => {
         )
       }
       try {
-        for (const piece of indexText(diskFileSystem, segment, indexes, { width: 80, check })) {
+        const dump = indexDumpOf(diskFileSystem, segment, { types: INDEX_TYPES, check: true })
+        for (const piece of indexText(dump, { width: 80 })) {
           expect(piece.endsWith('\n')).toBe(true)
         }
       } catch (error) {

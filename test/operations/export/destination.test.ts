@@ -8,6 +8,7 @@ import {
 } from '../../../src/operations/export/destination.ts'
 import { sourcesOf } from '../../../src/operations/read/record-source.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
+import { sourceAt } from '../../support/folders/on-disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const DIR = join(FIXTURES, 'broker-4.1.0/orders-none-0')
@@ -17,7 +18,7 @@ async function exported(
   options: Partial<ExportFileOptions> & Pick<ExportFileOptions, 'format'>,
 ): Promise<{ readonly result: ExportResult; readonly notes: readonly string[] }> {
   const notes: string[] = []
-  const result = await exportToFile(sourcesOf([DIR]), {
+  const result = await exportToFile(sourcesOf(sourceAt([DIR])), {
     path,
     encodings: { key: 'utf8', value: 'utf8' },
     parquet: { key: 'bytes', value: 'bytes', codec: 'snappy' },
@@ -74,5 +75,5 @@ it('progress counts the bytes of all batches', async () => {
   const file = join(temporaryFolder(), 'out.ndjson')
   await exported(file, { format: 'ndjson', onProgress: (bytes) => done.push(bytes) })
   expect(done).toEqual([...done].sort((a, b) => a - b))
-  expect(done.at(-1)).toBe(sourcesOf([DIR])[0]?.sizeInBytes)
+  expect(done.at(-1)).toBe(sourcesOf(sourceAt([DIR]))[0]?.sizeInBytes)
 })

@@ -4,7 +4,6 @@ import { describe, expect, it, test } from 'vitest'
 import { NotAPartitionError } from '../../../src/errors.ts'
 import { destinationOf } from '../../../src/operations/locate/destination.ts'
 import { dumpTargets } from '../../../src/operations/locate/file-target.ts'
-import { partitionsOf } from '../../../src/operations/locate/partition-log.ts'
 import { resolvePath, rootStateOf } from '../../../src/operations/locate/resolve-path.ts'
 import { findSegments } from '../../../src/operations/locate/segment-files.ts'
 import { sourcesOf } from '../../../src/operations/read/record-source.ts'
@@ -12,12 +11,13 @@ import { repairTarget, repairTargets } from '../../../src/operations/repair/targ
 import { bytesToVerify } from '../../../src/operations/verify/plan.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
+import { sourceAt } from '../../support/folders/on-disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
 
 test('a partition, and the log directory that it is in', () => {
-  const found = resolvePath(join(ROOT, 'trimmed-0/'))
+  const found = resolvePath(join(ROOT, 'trimmed-0/'), diskFileSystem)
   expect(found).toMatchObject({
     kind: 'partition',
     dir: join(ROOT, 'trimmed-0'),
@@ -38,7 +38,7 @@ test('a partition, and the log directory that it is in', () => {
 })
 
 test('a partition outside of a log directory', () => {
-  expect(resolvePath(join(FIXTURES, 'crash/ledger-0'))).toMatchObject({
+  expect(resolvePath(join(FIXTURES, 'crash/ledger-0'), diskFileSystem)).toMatchObject({
     kind: 'partition',
     root: undefined,
   })
@@ -46,7 +46,7 @@ test('a partition outside of a log directory', () => {
 
 test('a file of a partition', () => {
   const path = join(ROOT, 'keyed-1/00000000000000000000.log')
-  expect(resolvePath(path)).toMatchObject({
+  expect(resolvePath(path, diskFileSystem)).toMatchObject({
     kind: 'file',
     path,
     name: '00000000000000000000.log',
@@ -55,23 +55,27 @@ test('a file of a partition', () => {
 })
 
 test('a log directory, and any directory of partitions', () => {
-  const resolved = resolvePath(ROOT)
+  const resolved = resolvePath(ROOT, diskFileSystem)
   expect(resolved.kind === 'data-root' && resolved.partitions.map(({ name }) => name)).toContain(
     'keyed-3',
   )
-  expect(resolvePath(join(FIXTURES, 'legacy'))).toMatchObject({ kind: 'data-root' })
+  expect(resolvePath(join(FIXTURES, 'legacy'), diskFileSystem)).toMatchObject({ kind: 'data-root' })
   const empty = temporaryFolder()
   writeFileSync(join(empty, 'meta.properties'), '')
-  expect(resolvePath(empty)).toMatchObject({ kind: 'data-root', partitions: [] })
+  expect(resolvePath(empty, diskFileSystem)).toMatchObject({ kind: 'data-root', partitions: [] })
 })
 
 test('a link to a partition outside of a log directory has its own name', () => {
   const link = join(temporaryFolder(), 'link-0')
   symlinkSync(join(FIXTURES, 'crash/ledger-0'), link)
-  expect(resolvePath(link)).toMatchObject({ kind: 'partition', topic: 'link', dir: link })
+  expect(resolvePath(link, diskFileSystem)).toMatchObject({
+    kind: 'partition',
+    topic: 'link',
+    dir: link,
+  })
   const unnamed = join(temporaryFolder(), 'current')
   symlinkSync(join(FIXTURES, 'crash/ledger-0'), unnamed)
-  expect(resolvePath(unnamed)).toMatchObject({ kind: 'partition', topic: 'ledger' })
+  expect(resolvePath(unnamed, diskFileSystem)).toMatchObject({ kind: 'partition', topic: 'ledger' })
 })
 
 test('a link from elsewhere to a partition of a log directory is that partition', () => {
@@ -83,7 +87,7 @@ test('a link from elsewhere to a partition of a log directory is that partition'
     root: ROOT,
     dir: join(ROOT, 'trimmed-0'),
   }
-  expect(resolvePath(link)).toMatchObject(partition)
+  expect(resolvePath(link, diskFileSystem)).toMatchObject(partition)
   expect(destinationOf(link, { followLinks: false })).toBe(join(ROOT, 'trimmed-0'))
 })
 
@@ -92,8 +96,10 @@ test('a link in a log directory is the partition of that name; a write out of th
   writeFileSync(join(root, 'meta.properties'), '')
   const link = join(root, 'orders-3')
   symlinkSync(join(FIXTURES, 'crash/ledger-0'), link)
-  expect(resolvePath(link)).toMatchObject({ name: 'orders-3', dir: link, root })
-  expect(resolvePath(root)).toMatchObject({ partitions: [{ name: 'orders-3', hasLog: true }] })
+  expect(resolvePath(link, diskFileSystem)).toMatchObject({ name: 'orders-3', dir: link, root })
+  expect(resolvePath(root, diskFileSystem)).toMatchObject({
+    partitions: [{ name: 'orders-3', hasLog: true }],
+  })
   expect(() => destinationOf(link, { followLinks: false })).toThrow('a symbolic link out of')
   expect(destinationOf(link, { followLinks: true })).toBe(link)
   const within = join(root, 'orders-4')
@@ -106,36 +112,53 @@ test('a link to a file is that file', () => {
   const link = join(temporaryFolder(), 'copy.log')
   const path = join(ROOT, 'keyed-1/00000000000000000000.log')
   symlinkSync(path, link)
-  expect(resolvePath(link)).toMatchObject({ kind: 'file', path, partition: { name: 'keyed-1' } })
+  expect(resolvePath(link, diskFileSystem)).toMatchObject({
+    kind: 'file',
+    path,
+    partition: { name: 'keyed-1' },
+  })
 })
 
 test('a directory without a log is a partition by its files or by its place, and a root by its own files', () => {
   const folder = temporaryFolder()
   const empty = join(folder, 'empty-0')
   mkdirSync(empty)
-  expect(() => resolvePath(empty)).toThrow('neither a partition nor a log directory')
+  expect(() => resolvePath(empty, diskFileSystem)).toThrow(
+    'neither a partition nor a log directory',
+  )
   const lost = join(folder, 'lost-0')
   mkdirSync(join(lost, 'kafkats-cut-20260101'), { recursive: true })
   writeFileSync(join(lost, '00000000000000000000.index'), '')
   writeFileSync(join(lost, 'kafkats-cut-20260101', '00000000000000000000.log'), '')
-  expect(resolvePath(lost)).toMatchObject({ kind: 'partition', name: 'lost-0', hasLog: false })
+  expect(resolvePath(lost, diskFileSystem)).toMatchObject({
+    kind: 'partition',
+    name: 'lost-0',
+    hasLog: false,
+  })
   const root = temporaryFolder()
   writeFileSync(join(root, 'cleaner-offset-checkpoint'), '0\n0\n')
   writeFileSync(join(root, 'partition.metadata'), '')
   const other = temporaryFolder()
   writeFileSync(join(other, 'cleaner-offset-checkpoint'), '0\n0\n')
   mkdirSync(join(other, 'empty-0'))
-  expect(resolvePath(join(other, 'empty-0'))).toMatchObject({ kind: 'partition', hasLog: false })
-  expect(() => partitionsOf([join(other, 'empty-0')])).toThrow('empty-0 holds no .log file')
-  expect(resolvePath(root)).toMatchObject({ kind: 'data-root', partitions: [] })
+  expect(resolvePath(join(other, 'empty-0'), diskFileSystem)).toMatchObject({
+    kind: 'partition',
+    hasLog: false,
+  })
+  expect(() => sourceAt([join(other, 'empty-0')]).partitions()).toThrow(
+    'empty-0 holds no .log file',
+  )
+  expect(resolvePath(root, diskFileSystem)).toMatchObject({ kind: 'data-root', partitions: [] })
 })
 
 test('a segment may be named by its base offset', () => {
   const folder = join(FIXTURES, 'broker-4.1.0/orders-none-0')
   const name = '00000000000000000450.log'
-  expect(resolvePath(join(folder, '450'))).toMatchObject({ kind: 'file', name })
-  expect(sourcesOf([join(folder, '450')])).toHaveLength(1)
-  expect(() => resolvePath(join(folder, '451'))).toThrow('451: no such file or directory')
+  expect(resolvePath(join(folder, '450'), diskFileSystem)).toMatchObject({ kind: 'file', name })
+  expect(sourcesOf(sourceAt([join(folder, '450')]))).toHaveLength(1)
+  expect(() => resolvePath(join(folder, '451'), diskFileSystem)).toThrow(
+    '451: no such file or directory',
+  )
 })
 
 test('blanks in names are not separators', () => {
@@ -144,15 +167,20 @@ test('blanks in names are not separators', () => {
   mkdirSync(partition, { recursive: true })
   writeFileSync(join(partition, '00000000000000000000.log'), '')
   writeFileSync(join(partition, '00000000000000000000 (copy).log'), '')
-  expect(resolvePath(partition)).toMatchObject({ kind: 'partition', topic: 'my orders' })
-  expect(resolvePath(folder)).toMatchObject({ partitions: [{ name: 'my orders-0' }] })
+  expect(resolvePath(partition, diskFileSystem)).toMatchObject({
+    kind: 'partition',
+    topic: 'my orders',
+  })
+  expect(resolvePath(folder, diskFileSystem)).toMatchObject({
+    partitions: [{ name: 'my orders-0' }],
+  })
   expect(findSegments(diskFileSystem, partition)).toHaveLength(1)
   expect(dumpTargets(diskFileSystem, partition).map(({ name, kind }) => [name, kind])).toEqual([
     ['00000000000000000000 (copy).log', 'log'],
     ['00000000000000000000.log', 'log'],
   ])
   const copy = join(partition, '00000000000000000000 (copy).log')
-  expect(() => sourcesOf([copy])).toThrow('its name does not begin with a base offset')
+  expect(() => sourcesOf(sourceAt([copy]))).toThrow('its name does not begin with a base offset')
 })
 
 describe('what is none of them', () => {
@@ -169,12 +197,12 @@ describe('what is none of them', () => {
   ])('%s has the same error from every resolver', (name, message) => {
     const path = resolve(folder, name)
     for (const ask of [
-      () => resolvePath(path),
-      () => partitionsOf([path]),
-      () => sourcesOf([path]),
+      () => resolvePath(path, diskFileSystem),
+      () => sourceAt([path]).partitions(),
+      () => sourcesOf(sourceAt([path])),
       () => findSegments(diskFileSystem, path),
       () => dumpTargets(diskFileSystem, path),
-      () => repairTargets(path),
+      () => repairTargets(sourceAt([path])),
       () => repairTarget(path),
       () => bytesToVerify(diskFileSystem, [path]),
     ]) {
@@ -186,8 +214,8 @@ describe('what is none of them', () => {
   it('a file that no log consists of', () => {
     const path = join(folder, 'notes.txt')
     for (const ask of [
-      () => partitionsOf([path]),
-      () => sourcesOf([path]),
+      () => sourceAt([path]).partitions(),
+      () => sourcesOf(sourceAt([path])),
       () => findSegments(diskFileSystem, path),
       () => dumpTargets(diskFileSystem, path),
     ]) {

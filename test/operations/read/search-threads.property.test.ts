@@ -12,6 +12,7 @@ import type { SearchCriteria } from '../../../src/operations/read/search-chunk.t
 import { SearchThreads } from '../../../src/operations/read/search-threads.ts'
 import { ChunkBoard, planChunks } from '../../../src/operations/parallel/chunks.ts'
 import { DAMAGES, FIXTURES, PARTITIONS } from '../../support/fixtures.ts'
+import { sourceAt } from '../../support/folders/on-disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const FOLDERS = [...PARTITIONS.map(({ folder }) => folder), ...DAMAGES.map(({ before }) => before)]
@@ -44,7 +45,7 @@ async function found(
   threads?: SearchThreads,
 ): Promise<readonly string[]> {
   const lines: string[] = []
-  const [source] = sourcesOf([folder], {}, threads)
+  const [source] = sourcesOf(sourceAt([folder]), threads)
   const pass = await source?.open(selection)
   try {
     for (let event = await pass?.next(); event !== undefined; event = await pass?.next()) {

@@ -5,6 +5,7 @@ import { openSelected } from '../../../src/operations/read/last-matches.ts'
 import { sourcesOf, type SourceSelection } from '../../../src/operations/read/record-source.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
+import { sourceAt } from '../../support/folders/on-disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const time = fc.bigInt({ min: 0n, max: 60n })
@@ -52,7 +53,7 @@ async function read(
 ): Promise<{ readonly offsets: bigint[]; readonly wrongCounts: number }> {
   const offsets: bigint[] = []
   let wrongCounts = 0
-  for (const source of sourcesOf([dir])) {
+  for (const source of sourcesOf(sourceAt([dir]))) {
     const pass = await openSelected(source, selection)
     for (let event = await pass.next(); event !== undefined; event = await pass.next()) {
       if (event.kind !== 'batch') throw new Error(event.kind)

@@ -88,7 +88,7 @@ const salvage = (dir: string, dryRun: boolean): SalvageResult =>
 
 /** What `read --skip-damaged` prints: the offset of each record. */
 function offsetsRead(dir: string): readonly bigint[] {
-  const pass = new RecordReader(dir).read({ corrects: true })
+  const pass = new RecordReader(dir, { fs: diskFileSystem }).read({ corrects: true })
   const offsets: bigint[] = []
   try {
     for (let event = pass.next(); event !== undefined; event = pass.next()) {

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { RecordReader } from '../../../src/operations/read/record-reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { diskFileSystem } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
@@ -11,7 +12,7 @@ const CASES = join(FIXTURES, 'cases')
 
 /** The offsets that are read, and how many times damage is reported. */
 function read(dir: string): { readonly offsets: readonly bigint[]; readonly damage: number } {
-  const pass = new RecordReader(dir).read()
+  const pass = new RecordReader(dir, { fs: diskFileSystem }).read()
   const offsets: bigint[] = []
   let damage = 0
   try {

@@ -7,7 +7,7 @@ import { Log } from '../../../src/storage/log/log.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 
 function partitionAt(path: string): PartitionPath {
-  const found = resolvePath(path)
+  const found = resolvePath(path, diskFileSystem)
   if (found.kind !== 'partition') throw new Error(`${path} is not a partition`)
   return found
 }

@@ -1,9 +1,8 @@
 import { join, sep } from 'node:path'
 import { expect, it, test } from 'vitest'
 import type { KafkatsError } from '../../../src/errors.ts'
-import { partitionsOf } from '../../../src/operations/locate/partition-log.ts'
 import { findSegments } from '../../../src/operations/locate/segment-files.ts'
-import { walkToEnd } from '../../../src/operations/library/operation.ts'
+import { Source } from '../../../src/operations/locate/source.ts'
 import { checkedInfoOf } from '../../../src/operations/summary/info.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { FileStat, OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
@@ -86,8 +85,8 @@ test('commands over a log directory show the other partitions', async () => {
     `cannot list ${join(ROOT, 'keyed-1')}: permission denied (EACCES)`,
   ])
   // It may have a log, and opening that says why it has no row.
-  expect(partitionsOf([ROOT], fs)).toHaveLength(17)
-  expect(await walkToEnd(checkedInfoOf(ROOT, fs))).toMatchObject({
+  expect(new Source(fs, [ROOT]).partitions()).toHaveLength(17)
+  expect(await checkedInfoOf(new Source(fs, [ROOT]))).toMatchObject({
     facts: { partitions: 17 },
     found: { fatal: 0, error: 1, warning: 0 },
   })

@@ -33,7 +33,7 @@ export interface S3Server {
  * It runs in a thread, because a command blocks its own while it waits.
  */
 export async function startS3Server(dir: string): Promise<S3Server> {
-  const worker = new Worker(`(${serve.toString()})()`, { eval: true, workerData: dir })
+  const worker = new Worker(S3_SERVER_CODE, { eval: true, workerData: dir })
   atEndOfFile(async () => void (await worker.terminate()))
   worker.on('message', ([event, value]: [string, unknown]) => worker.emit(event, value))
   const [port] = (await once(worker, 'listening')) as [number]
@@ -46,6 +46,9 @@ export async function startS3Server(dir: string): Promise<S3Server> {
     },
   }
 }
+
+/** What the thread runs. Under tsx, the text of a function calls `__name`. */
+export const S3_SERVER_CODE = `const __name = (named) => named; (${serve.toString()})()`
 
 /** It is passed to the thread as text, so it uses nothing of this module. */
 function serve(): void {

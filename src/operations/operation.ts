@@ -1,5 +1,5 @@
-import { yieldEvery } from '../../concurrency/yield-every.ts'
-import { InvalidArgumentError, type KafkatsError } from '../../errors.ts'
+import { yieldEvery } from '../concurrency/yield-every.ts'
+import type { KafkatsError } from '../errors.ts'
 
 /** How far an operation has come, in bytes of logs. */
 export interface Progress {
@@ -25,20 +25,6 @@ export interface SummaryOptions extends OperationOptions {
 
 /** Lets the program handle its other events, at most every 50 ms. */
 export const yieldToEventLoop = yieldEvery(50)
-
-/** Throws InvalidArgumentError for an empty list, of which `verify` would say that it is sound. */
-export function pathsOf(path: string | readonly string[]): readonly string[] {
-  const paths = [path].flat()
-  if (paths.length > 0 && paths.every((each) => typeof each === 'string' && each !== ''))
-    return paths
-  throw new InvalidArgumentError('name a path, or a list of paths')
-}
-
-/** Throws InvalidArgumentError unless an option is absent or one of its choices. A program without types may pass any text. */
-export function checkChoice(name: string, value: unknown, choices: readonly string[]): void {
-  if (value === undefined || choices.some((choice) => choice === value)) return
-  throw new InvalidArgumentError(`the option ${name} must be one of ${choices.join(', ')}`)
-}
 
 /** Passes on the errors of a summary, or throws the first. */
 export function passErrors(errors: readonly KafkatsError[], { onError }: SummaryOptions): void {
@@ -69,5 +55,25 @@ export async function walkToEnd<T>(
     }
   } finally {
     await walk.return(undefined as T)
+  }
+}
+
+/** Runs a walk without showing its progress. */
+export function resultOf<T>(walk: Generator<number, T, void>): T {
+  for (let step = walk.next(); ; step = walk.next()) if (step.done === true) return step.value
+}
+
+/** A walk whose bytes count after those of earlier walks. */
+export function* countedAfter<T>(
+  before: number,
+  walk: Generator<number, T, void>,
+): Generator<number, T, void> {
+  try {
+    for (let step = walk.next(); ; step = walk.next()) {
+      if (step.done === true) return step.value
+      yield before + step.value
+    }
+  } finally {
+    walk.return(undefined as T)
   }
 }

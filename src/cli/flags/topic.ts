@@ -1,0 +1,17 @@
+import { Flags } from '@oclif/core'
+
+/** Choose among the partitions that the paths name; spread them into `flags`. */
+export const topicFlags = {
+  topic: Flags.string({
+    summary: 'Use only this topic.',
+    helpValue: 'NAME',
+    helpGroup: 'TOPIC',
+  }),
+  partition: Flags.integer({
+    summary: 'Use only this partition of the topic.',
+    helpValue: 'N',
+    helpGroup: 'TOPIC',
+    min: 0,
+    dependsOn: ['topic'],
+  }),
+}

@@ -1,0 +1,13 @@
+import type { DecodingOptions } from '../decode/decoding.ts'
+import type { ColumnKind, ParquetOptions } from './parquet.ts'
+
+/** What keys and values are in Parquet: as given, or else typed columns where there is a decoder. */
+export function columnKindsOf(
+  { keyDecoder, valueDecoder }: DecodingOptions,
+  given: { readonly key?: ColumnKind | undefined; readonly value?: ColumnKind | undefined } = {},
+): Pick<ParquetOptions, 'key' | 'value'> {
+  const { value = valueDecoder === undefined ? 'bytes' : 'decoded' } = given
+  const undecoded = value === 'bytes' ? 'bytes' : 'utf8'
+  const { key = keyDecoder === undefined ? undecoded : 'decoded' } = given
+  return { key, value }
+}

@@ -1,0 +1,67 @@
+import { KafkatsError } from '../../errors.ts'
+import { type OpenedSource, openSource } from '../mount/open-source.ts'
+import { type OperationOptions, passErrors, type SummaryOptions, walkToEnd } from '../operation.ts'
+import { isDamage } from '../read/damage.ts'
+import { checkedPaths, type FunctionName } from './options.ts'
+
+/** Options of every function that reads. Its paths may lead into archives, S3 and the buckets of tiered storage. */
+export interface ReadingOptions extends OperationOptions {
+  /** Only this topic of a log directory. */
+  readonly topic?: string | undefined
+  /** Only this partition of `topic`. */
+  readonly partition?: number | undefined
+  /** Read older segments from this tiered storage: a directory, an archive or `s3://BUCKET/PREFIX`. */
+  readonly remote?: string | undefined
+  /** The files of the private keys for encrypted segments, by key id. */
+  readonly remoteKeys?: Readonly<Record<string, string>> | undefined
+  /** Send requests for `s3://` to this server, and not to AWS. */
+  readonly s3Endpoint?: string | undefined
+}
+
+/** One call of a public function. */
+export interface Call {
+  readonly name: FunctionName
+  readonly path: string | readonly string[]
+  readonly options: ReadingOptions
+  /** Takes the damage of objects, and reading continues. Without it damage is thrown. */
+  readonly onDamage?: ((error: KafkatsError) => void) | undefined
+}
+
+/** Checks the arguments of a call, and opens what they name. Close it. */
+export function sourceOfCall({ name, path, options, onDamage }: Call): Promise<OpenedSource> {
+  const paths = checkedPaths(name, path, options)
+  const { topic, partition, remote, remoteKeys = {}, s3Endpoint, signal, onNote } = options
+  signal?.throwIfAborted()
+  return openSource(paths, {
+    ...{ topic, partition, remote, s3Endpoint, onNote, onDamage },
+    keyFiles: new Map(Object.entries(remoteKeys)),
+    runWalk: (walk) => walkToEnd(walk, { signal }),
+  })
+}
+
+/** Runs an operation on the source of a call. It rejects if a store has failed a read, unless `onError` takes that. */
+export async function withSource<T>(
+  call: Call & Pick<SummaryOptions, 'onError'>,
+  work: (source: OpenedSource, onError: SummaryOptions['onError']) => Promise<T>,
+): Promise<T> {
+  const source = await sourceOfCall(call)
+  let hasErrors = false
+  const onError =
+    call.onError &&
+    ((error: KafkatsError): void => {
+      hasErrors = true
+      call.onError?.(source.shownError(error))
+    })
+  try {
+    const result = await work(source, onError)
+    const { failure } = source
+    // Damage has been passed on or thrown where it was met.
+    if (failure !== undefined && !isDamage(failure) && !hasErrors)
+      passErrors([failure], { onError })
+    return result
+  } catch (error) {
+    throw error instanceof KafkatsError ? source.shownError(error) : error
+  } finally {
+    source.close()
+  }
+}

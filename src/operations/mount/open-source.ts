@@ -1,0 +1,82 @@
+import { InvalidArgumentError, type KafkatsError } from '../../errors.ts'
+import { diskFileSystem } from '../../storage/index.ts'
+import { Source, type SourceOptions } from '../locate/source.ts'
+import type { MountedPaths, MountOptions } from './mounted-paths.ts'
+import { isInStore, isOrdinary, refuseOtherArchive, refuseOtherUrl } from './store-paths.ts'
+
+/** See {@link MountOptions} for each. */
+export interface OpenOptions
+  extends
+    SourceOptions,
+    Pick<MountOptions, 'remote' | 's3Endpoint' | 'onDamage' | 'runWalk'>,
+    Partial<Pick<MountOptions, 'keyFiles' | 'readsLittle'>> {}
+
+/** A source with the buckets and archives behind its paths. Any number of them can be open at once. Close it. */
+export class OpenedSource extends Source {
+  /** Undefined if all paths are those of the disk. */
+  readonly mounted: MountedPaths | undefined
+  override readonly remoteFlags: readonly string[]
+
+  constructor(
+    paths: readonly string[],
+    options: Omit<OpenOptions, 'runWalk'> = {},
+    mounted?: MountedPaths,
+  ) {
+    super(mounted?.fileSystem() ?? diskFileSystem, mounted?.paths ?? paths, options)
+    const { remote, keyFiles = [], s3Endpoint } = options
+    this.mounted = mounted
+    this.remoteFlags = [
+      ...(remote === undefined ? [] : ['--remote', remote]),
+      ...[...keyFiles].flatMap(([id, file]) => ['--remote-key', `${id}=${file}`]),
+      ...(s3Endpoint === undefined ? [] : ['--s3-endpoint', s3Endpoint]),
+    ]
+  }
+
+  /** The first read of a store that has failed. Readers do without a side file that they cannot read, but this one may be intact. */
+  get failure(): KafkatsError | undefined {
+    return this.mounted?.failure
+  }
+
+  /** Makes an error name the object and not the file that stands for it, and buckets by their URLs. */
+  shownError<E>(error: E): E {
+    return this.mounted?.shownError(error) ?? error
+  }
+
+  close(): void {
+    this.mounted?.close()
+  }
+}
+
+/** Opens what paths lead into. The code for buckets and archives is loaded only if a path may need it. */
+export async function openSource(
+  paths: readonly string[],
+  options: OpenOptions,
+): Promise<OpenedSource> {
+  const { remote, keyFiles = new Map<string, string>(), readsLittle = false } = options
+  checkS3Endpoint(options.s3Endpoint)
+  for (const path of [...paths, remote ?? '']) {
+    refuseOtherUrl(path)
+    refuseOtherArchive(path)
+  }
+  if (remote !== undefined && paths.length === 0) {
+    throw new InvalidArgumentError(
+      '--remote needs a log directory or a partition directory to join the bucket to',
+      { hint: 'to read a bucket alone, name it as the path' },
+    )
+  }
+  const isOnDisk = (path: string): boolean => !isInStore(path) && isOrdinary(path, diskFileSystem)
+  if (remote === undefined && paths.every(isOnDisk)) return new OpenedSource(paths, options)
+
+  const { MountedPaths } = await import('./mounted-paths.ts')
+  const onNote = (text: string): void => options.onNote?.(text)
+  const mounted = await MountedPaths.open(paths, { ...options, keyFiles, readsLittle, onNote })
+  return new OpenedSource(paths, options, mounted)
+}
+
+/** Throws InvalidArgumentError for a value of `--s3-endpoint` that is no URL. */
+function checkS3Endpoint(value: string | undefined): void {
+  if (value === undefined || (/^https?:\/\//i.test(value) && URL.canParse(value))) return
+  throw new InvalidArgumentError(
+    `--s3-endpoint ${value} is not a URL that begins with http:// or https://`,
+  )
+}

@@ -1,0 +1,20 @@
+import type { KafkatsError } from '../../errors.ts'
+import type { Log } from '../../storage/index.ts'
+import { inspectLog } from '../locate/partition-log.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
+import { earlyEndOf } from '../scan/segment-walk.ts'
+
+/** What was found in a log, and the damage that makes it incomplete. */
+export interface Inspected<T> {
+  readonly result: T
+  readonly damage?: KafkatsError | undefined
+}
+
+/** {@link inspectLog} for those who report on the end of a log. The engine ends a log silently before damage in its last batches. */
+export function inspectToEnd<T>(partition: PartitionPath, work: (log: Log) => T): Inspected<T> {
+  return inspectLog(partition, (log) => {
+    const last = log.segments.at(-1)
+    const end = last && earlyEndOf(last, true)
+    return { result: work(log), damage: end?.kind === 'damage' ? end.error : undefined }
+  })
+}

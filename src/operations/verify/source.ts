@@ -1,0 +1,79 @@
+import { availableParallelism } from 'node:os'
+import { join } from 'node:path'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { isDataRoot } from '../../storage/index.ts'
+import { type Finding, isAtLeast } from '../finding.ts'
+import { isOfZooKeeper } from '../loading/data-root.ts'
+import type { Source } from '../locate/source.ts'
+import type { OpenedSource } from '../mount/open-source.ts'
+import { type OperationOptions, walkToEnd } from '../operation.ts'
+import { THREADS_FROM_BYTES } from '../parallel/chunks.ts'
+import { bytesToVerify } from './plan.ts'
+import { verify, type VerifyTotals } from './run.ts'
+import { verifyInThreads } from './threads.ts'
+
+export interface VerifySourceOptions extends OperationOptions {
+  /** Decompress and decode every record too. */
+  readonly deep?: boolean | undefined
+  /** The lowest severity that makes `ok` false; `error` by default. */
+  readonly failOn?: 'error' | 'warning' | undefined
+  /** By default one for each core from 2 GiB, or from 64 MiB with `deep`, and else 1. */
+  readonly threads?: number | undefined
+}
+
+export interface VerifyResult extends VerifyTotals {
+  /** Nothing was found that is as severe as `failOn`. */
+  readonly ok: boolean
+  readonly seconds: number
+  readonly findings: readonly Finding[]
+}
+
+/**
+ * Checks what a source names, and then the objects of its buckets. Open it with `onDamage`, so that a damaged object becomes a finding.
+ * @param takeFinding the walk waits for a promise that it returns
+ */
+export async function verifySource(
+  source: OpenedSource,
+  options: VerifySourceOptions,
+  takeFinding: (finding: Finding) => Promise<void> | undefined,
+): Promise<Omit<VerifyResult, 'findings'>> {
+  const { deep = false, failOn = 'error', signal } = options
+  if (source.topic !== undefined) source.noteAbsent()
+  const { fs, mounted, chosenPaths: paths } = source
+  const buckets = mounted && (await import('./bucket.ts'))
+  let ok = true
+  let taken: Promise<void> | undefined
+  const ready = (): Promise<void> | undefined => taken
+  const onFinding = (found: Finding): void => {
+    if (isAtLeast(found.severity, failOn)) ok = false
+    taken =
+      takeFinding(mounted && buckets ? buckets.findingOfObject(mounted, found) : found) ?? taken
+  }
+  const startedAt = performance.now()
+  const totalBytes = bytesToVerify(fs, paths)
+  const isLarge = totalBytes >= THREADS_FROM_BYTES[deep ? 'deep' : 'plain']
+  const { threads = isLarge ? availableParallelism() : 1 } = options
+  const walk =
+    threads > 1 && source.allowsThreads
+      ? verifyInThreads(paths, { deep, onFinding, threads })
+      : verify(paths, { fileSystem: fs, deep, onFinding })
+  const totals = await walkToEnd(walk, { ...options, totalBytes, ready })
+  if (mounted && buckets)
+    await walkToEnd(buckets.verifyBuckets(mounted, { deep, onFinding }), { signal, ready })
+  return { ok, ...totals, seconds: Math.round(performance.now() - startedAt) / 1000 }
+}
+
+/** Undefined unless whole log directories of a broker are checked, and not only copied partitions, on which none starts. */
+export function verifiedRoot({
+  fs,
+  named,
+  topic,
+}: Source): { readonly hasMetadata: boolean } | undefined {
+  const areRoots = named.every((each) => each.kind === 'data-root' && isDataRoot(fs, each.dir))
+  if (!areRoots || topic !== undefined) return undefined
+  // With ZooKeeper there was no metadata log.
+  const hasMetadata = named.some(
+    ({ shown }) => fs.exists(join(shown, METADATA_FOLDER)) || isOfZooKeeper(fs, shown),
+  )
+  return { hasMetadata }
+}

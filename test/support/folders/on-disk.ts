@@ -1,0 +1,6 @@
+import { Source } from '../../../src/operations/locate/source.ts'
+import { diskFileSystem } from '../../../src/storage/index.ts'
+
+export function sourceAt(paths: readonly string[]): Source {
+  return new Source(diskFileSystem, paths)
+}
