@@ -6,7 +6,7 @@ export const LONG_TESTS = [
   // Campaigns: a fault at every operation, random inputs, or every command on every kind of damage.
   '**/*.crash.test.ts',
   '**/*.property.test.ts',
-  'commands/{damaged-side-files,hostile-folders}.test.ts',
+  'commands/{damaged-side-files,every-damage,every-source,hostile-folders}.test.ts',
   'operations/verify/{chunks,workers}.test.ts',
   'server/network/serve-raw.test.ts',
   // Limits and fairness, which show only with thousands of items or many megabytes.

@@ -1,0 +1,139 @@
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { batchesIn } from '../../src/records/batches.ts'
+import { MAGIC_POSITION, RECORD_BATCH_OVERHEAD, SIZE_POSITION } from '../../src/records/layout.ts'
+import { diskFileSystem, logFileName, segmentBases } from '../../src/storage/index.ts'
+import { followPrintedHints } from '../support/folders/hints.ts'
+import { folderState } from '../support/folders/state.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { type Named, outcomeOf, READERS, Refusal, rootWith } from '../support/readers.ts'
+
+/** Changes the bytes of a segment. @param starts the positions of its batches */
+type Harm = (bytes: Buffer, starts: readonly number[]) => Buffer
+
+const middle = (starts: readonly number[]): number => starts[starts.length >> 1] ?? 0
+
+function withSize(
+  choose: (starts: readonly number[]) => number | undefined,
+  size: (before: number) => number,
+): Harm {
+  return (bytes, starts) => {
+    const at = (choose(starts) ?? 0) + SIZE_POSITION
+    bytes.writeInt32BE(size(bytes.readInt32BE(at)), at)
+    return bytes
+  }
+}
+
+function flipped(position: number): Harm {
+  return (bytes, starts) => {
+    const at = middle(starts) + position
+    bytes.writeUInt8(bytes.readUInt8(at) ^ 0x40, at)
+    return bytes
+  }
+}
+
+const TORN_BYTES = 70
+const RECORD_READERS = 'copy diff dump export read exportRecords() readRecords()'
+const CHECKERS = `${RECORD_READERS} info redact report stats verify info() verify()`
+const WALKERS = `${CHECKERS} segments topics transactions topics()`
+const END_READERS = `${WALKERS} epochs offsets producers stream`
+
+/** Each has the segment that it is in, and the readers that must report it. The others may give the answer of the intact log instead. */
+const DAMAGES: Readonly<Record<string, readonly ['first' | 'last', Harm, string]>> = {
+  'a size beyond the file': ['first', flipped(SIZE_POSITION), WALKERS],
+  'a size beyond the last file': ['last', flipped(SIZE_POSITION), WALKERS],
+  'a size that is too small': ['first', withSize(middle, () => 3), WALKERS],
+  'a size that ends in the last batch': [
+    'last',
+    withSize(
+      (starts) => starts.at(-2),
+      (size) => size + 9,
+    ),
+    WALKERS,
+  ],
+  'a last batch whose size is too large': [
+    'last',
+    withSize(
+      (starts) => starts.at(-1),
+      (size) => size + 64,
+    ),
+    END_READERS,
+  ],
+  'an unknown magic': ['first', flipped(MAGIC_POSITION), WALKERS],
+  'a changed record': ['first', flipped(RECORD_BATCH_OVERHEAD + 8), CHECKERS],
+  'a zeroed header': [
+    'first',
+    (bytes, starts) => bytes.fill(0, middle(starts), middle(starts) + RECORD_BATCH_OVERHEAD),
+    WALKERS,
+  ],
+  'a cut segment before the last': [
+    'first',
+    (bytes) => bytes.subarray(0, -10),
+    `${WALKERS} stream`,
+  ],
+  'a torn tail': [
+    'last',
+    (bytes) => Buffer.concat([bytes, bytes.subarray(0, TORN_BYTES)]),
+    RECORD_READERS,
+  ],
+  'a tail of zeros': [
+    'last',
+    (bytes) => Buffer.concat([bytes, Buffer.alloc(4096)]),
+    RECORD_READERS,
+  ],
+}
+/** To these, a tail is the end of the log. */
+const SUMMARIES =
+  'epochs groups offsets producers segments stats topics transactions groups() topics()'
+
+const TOPIC = 'orders-none'
+const intact = rootWith(temporaryFolder(), [`${TOPIC}-0`, '__consumer_offsets-0'])
+const answers = new Map<string, number>()
+
+function namedFor(reader: string, root: string): Named {
+  if (reader === 'copy') return { paths: [join(root, `${TOPIC}-0`)] }
+  return reader === 'serve' ? { paths: [root] } : { paths: [root], topic: TOPIC }
+}
+
+function harmed(which: 'first' | 'last', harm: Harm): string {
+  const root = temporaryFolder()
+  cpSync(intact, root, { recursive: true })
+  const dir = join(root, `${TOPIC}-0`)
+  const path = join(
+    dir,
+    logFileName(segmentBases(diskFileSystem, dir).at(which === 'first' ? 0 : -1) ?? 0n),
+  )
+  const bytes = readFileSync(path)
+  writeFileSync(
+    path,
+    harm(
+      bytes,
+      Array.from(batchesIn(bytes), ({ place }) => place.position ?? 0),
+    ),
+  )
+  return root
+}
+
+describe.each(Object.entries(DAMAGES))('%s', (damage, [which, harm, reporters]) => {
+  const root = harmed(which, harm)
+  const before = folderState(root)
+
+  it.each(Object.entries(READERS))('%s', async (name, reader) => {
+    const outcome = await outcomeOf(reader, namedFor(name, root))
+    const isEnd = damage.includes('tail') && SUMMARIES.split(' ').includes(name)
+    if (!isEnd && (outcome instanceof Refusal || reporters.split(' ').includes(name))) {
+      expect(outcome, String(outcome)).toMatchObject({ exitStatus: 3 })
+    } else {
+      answers.set(name, answers.get(name) ?? (await reader.answer(namedFor(name, intact))))
+      // The answer of info is the size of the files.
+      const tornBytes = name.startsWith('info') && damage === 'a torn tail' ? TORN_BYTES : 0
+      expect(outcome).toBe((answers.get(name) ?? 0) + tornBytes)
+    }
+    expect(folderState(root)).toEqual(before)
+  })
+
+  it('the commands that hints print succeed', async () => {
+    expect(await followPrintedHints(harmed(which, harm))).toEqual([])
+  })
+})
