@@ -40,12 +40,12 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   stores: ENGINE,
   // The objects of tiered storage as partition directories.
   tiered: [...ENGINE, 'protocol', 'stores'],
-  operations: [...FORMATS, 'stores', 'tiered', 'assignors'],
+  // Connections and requests to a cluster.
+  client: FORMATS,
+  operations: [...FORMATS, 'client', 'stores', 'tiered', 'assignors'],
   // Pure functions from the result of an operation to text.
   render: [...FORMATS, 'assignors', 'operations'],
   server: [...FORMATS, 'assignors'],
-  // Reads and writes a cluster as operations read and write a directory, and returns what operations take.
-  client: [...FORMATS, 'operations'],
   // A cluster's partitions in a log directory: reads with the client, keeps with the broker's metadata.
   mirror: [...FORMATS, 'client', 'server'],
   // A broker of a cluster: the server's parts, led by controllers that it reaches with the client.
@@ -67,7 +67,6 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     ...FORMATS,
     'cli',
     'render',
-    'client',
     'mirror',
     'cluster-broker',
     'operations',

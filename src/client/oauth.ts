@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url'
 import { BrokerUnreachableError, InvalidConfigError } from '../errors.ts'
-import { basicAuthorization, type HttpRequest, httpRequest } from '../operations/http-request.ts'
+import { basicAuthorization, type HttpRequest, httpRequest } from './http-request.ts'
 import { systemErrorReason } from '../platform/system-errors.ts'
 import { wallClockMs } from '../platform/timers.ts'
 import { readTextFile } from '../text/text-file.ts'

@@ -117,7 +117,7 @@ only argument.`
         onNote,
       })
       if (target.kind === 'cluster') {
-        const { appendToTopic } = await import('../client/append.ts')
+        const { appendToTopic } = await import('../operations/cluster/append.ts')
         const topicOptions = topicOptionsOf(flags, target.cluster, partitioner)
         return appendToTopic(target.cluster, topicOptions, lines)
       }

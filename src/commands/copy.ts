@@ -136,7 +136,7 @@ to change a topic's number of partitions. If SOURCE holds several topics, only t
           const target = { kind: 'root', root: destination ?? '', topic } as const
           return this.appendTo(target, flags, partitioner, folderOptionsOf('copy', writing), feed)
         }
-        const { appendToTopic } = await import('../client/append.ts')
+        const { appendToTopic } = await import('../operations/cluster/append.ts')
         return appendToTopic(cluster, topicOptionsOf(writing, cluster, partitioner), feed)
       })
       return this.report(outcome)

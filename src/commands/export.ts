@@ -160,7 +160,7 @@ continues after the damage.`
       return result
     }
     if (target === undefined) return withFolderSources(source, { ...options, decoding }, run)
-    const { withTopicSources } = await import('../client/topic-sources.ts')
+    const { withTopicSources } = await import('../operations/cluster/topic-sources.ts')
     return withTopicSources(target, (sources) => run(decoding(sources)))
   }
 }

@@ -104,7 +104,7 @@ and otherwise group,topic,partition,offset. Groups and rows that are left out ge
           connection === undefined
             ? await listGroups(source, { ...options, now })
             : await (
-                await import('../client/summary/groups.ts')
+                await import('../operations/cluster/summary/groups.ts')
               ).groupsOfCluster(connection, { ...options, only: ids })
         return groupsReading(
           ids?.map((id) => groupNamed(all, id)) ?? all,

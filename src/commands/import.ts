@@ -104,7 +104,7 @@ batch is rejected, earlier batches are kept and reported, and the exit status is
         this.note('a dry run checks only the input; it does not ask the cluster')
         return countRecords(feed)
       }
-      const { appendToTopic } = await import('../client/append.ts')
+      const { appendToTopic } = await import('../operations/cluster/append.ts')
       const topicOptions = topicOptionsOf(flags, target.cluster, partitioner)
       return appendToTopic(target.cluster, topicOptions, feed)
     }).finally(input.close)

@@ -58,11 +58,11 @@ has. It therefore shows the whole cluster as that node last knew it, even if not
     let summary: MetadataSummary
     if (argv.length > 0) summary = this.#summaryOf(metadataOfRoot(source.notedNode()), internal)
     else if (controllers !== undefined) {
-      const { metadataOfControllers } = await import('../client/summary/controllers.ts')
+      const { metadataOfControllers } = await import('../operations/cluster/summary/controllers.ts')
       const connection = connectionOf(controllers, flags, 'bootstrap-controller')
       summary = this.#summaryOf(await metadataOfControllers(connection), internal)
     } else {
-      const { metadataOfCluster } = await import('../client/summary/metadata.ts')
+      const { metadataOfCluster } = await import('../operations/cluster/summary/metadata.ts')
       summary = await metadataOfCluster(connectionOf(brokers ?? '', flags), { internal })
     }
     summary = withChosenPartitions(summary, flags)

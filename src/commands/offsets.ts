@@ -114,7 +114,7 @@ prints a list of objects, each with "partition".`
     source: Source,
     timestamp: bigint | undefined,
   ): Promise<readonly PartitionOutcome<PartitionOffsets>[]> {
-    const { offsetsOfCluster } = await import('../client/summary/offsets.ts')
+    const { offsetsOfCluster } = await import('../operations/cluster/summary/offsets.ts')
     const found = await offsetsOfCluster(connection, source, timestamp)
     return found.map(([partition, result]) =>
       result instanceof KafkatsError

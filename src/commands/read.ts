@@ -154,7 +154,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       await printer.print(inOrder)
     }
     if (target === undefined) return withFolderSources(named, { ...options, decoding }, print)
-    const { withTopicSources } = await import('../client/topic-sources.ts')
+    const { withTopicSources } = await import('../operations/cluster/topic-sources.ts')
     return withTopicSources(target, (sources) => print(decoding(sources)))
   }
 }

@@ -59,7 +59,7 @@ topic with tiered storage, the records and bytes are the local ones, and the rem
       async (observers) => {
         const options = { ...observers, fast, internal, topic, partition }
         if (connection === undefined) return listTopics(source, options)
-        const { topicsOfCluster } = await import('../client/summary/topics.ts')
+        const { topicsOfCluster } = await import('../operations/cluster/summary/topics.ts')
         return topicsOfCluster(connection, options)
       },
       (found) => topicsText(found.topics, { leftOut: found.leftOut, width, color }),

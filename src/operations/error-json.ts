@@ -1,6 +1,6 @@
 import { KafkatsError } from '../errors.ts'
 import { isSystemError, messageOf, systemErrorReason } from '../platform/system-errors.ts'
-import { hintFor } from './locate/hint-for.ts'
+import { hintFor } from './hints.ts'
 
 /** What `--json` prints as `error`; fields that are not known are absent. */
 export interface ErrorJson {

@@ -1,6 +1,6 @@
 import { StorageIoError } from '../errors.ts'
 import { errorCodeOf } from '../platform/system-errors.ts'
-import { hintFor } from './locate/hint-for.ts'
+import { hintFor } from './hints.ts'
 import {
   isPermissionDenied,
   LOG_START_OFFSET_CHECKPOINT_NAME,

@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from '../../errors.ts'
 import { systemErrorReason } from '../../platform/system-errors.ts'
-import { basicAuthorization, httpRequest } from '../http-request.ts'
+import { basicAuthorization, httpRequest } from '../../client/http-request.ts'
 import { isGuid } from './framing.ts'
 import { type RegisteredSchema, withReferences } from './registered-schemas.ts'
 import { SchemaRegistryError } from './registry-error.ts'

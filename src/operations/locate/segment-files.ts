@@ -12,7 +12,7 @@ import {
   timeIndexFileName,
   txnIndexFileName,
 } from '../../storage/index.ts'
-import { attempt } from '../summary/attempt.ts'
+import { attempt } from '../attempt.ts'
 import { currentPartitions, resolvePath } from './resolve-path.ts'
 
 /** The paths of the files of one segment; each may be absent. */

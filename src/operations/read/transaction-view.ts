@@ -3,7 +3,7 @@ import type { ProducerSnapshotEntry } from '../../storage/index.ts'
 import type { PartitionWalk } from '../scan/partition-walk.ts'
 import { isDamage } from './damage.ts'
 import type { IndexedAborts } from './indexed-aborts.ts'
-import { TransactionTracker } from './transaction-tracker.ts'
+import { TransactionTracker } from '../scan/transaction-tracker.ts'
 
 /** The transactions of a partition as far as they have been decided, kept up to date from its own walk. */
 export class TransactionView {

@@ -16,7 +16,7 @@ import {
 import { topicsOf, type TopicSummary } from '../summary/topics.ts'
 import type { VerifyTotals } from '../verify/run.ts'
 import { verifySource } from '../verify/source.ts'
-import { FindingList, type FoundList } from './findings.ts'
+import { FindingList, type FoundList } from '../finding-list.ts'
 import { partitionPicture, type PartitionPicture } from './partition.ts'
 import { lastSamples } from './samples.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'

@@ -13,7 +13,7 @@ import {
 import { RecordBatch } from '../../records/record-batch.ts'
 import { hasRightCrc, type OffsetBounds, type OpenFile } from '../../storage/index.ts'
 import { type FindingCode, type FindingReporter, offsetsAre } from '../finding.ts'
-import { verifyBatchHeader, verifyControlBatch, verifyRecords } from './batch.ts'
+import { verifyBatchHeader, verifyControlBatch, verifyRecords } from '../scan/record-check.ts'
 import type { BatchPlace, HeaderCheck, OffsetProblem } from '../scan/header-check.ts'
 import {
   type DamagedBatch,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { hintFor } from '../../../src/operations/locate/hint-for.ts'
+import { hintFor } from '../../../src/operations/hints.ts'
 
 it.each([
   ['/data/a-0/0.log', '"kafkats recover" cuts it', '"kafkats recover /data/a-0" cuts it'],

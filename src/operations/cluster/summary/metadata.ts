@@ -1,11 +1,16 @@
-import { byPartitionName } from '../by-partition-name.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
-import type { MetadataSummary } from '../../operations/summary/metadata.ts'
-import type { Cursor } from '../../protocol/messages/describe-topic-partitions-request.ts'
-import type { DescribeTopicPartitionsResponsePartition } from '../../protocol/messages/describe-topic-partitions-response.ts'
-import { type ClusterOptions, withCluster } from '../cluster.ts'
-import { API_VERSIONS, API_VERSIONS_QUERY, DESCRIBE_CLUSTER, type Exchange } from '../exchanges.ts'
+import { byPartitionName } from '../../../client/by-partition-name.ts'
+import { ERROR_CODES } from '../../../error-codes.ts'
+import { isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
+import type { MetadataSummary } from '../../summary/metadata.ts'
+import type { Cursor } from '../../../protocol/messages/describe-topic-partitions-request.ts'
+import type { DescribeTopicPartitionsResponsePartition } from '../../../protocol/messages/describe-topic-partitions-response.ts'
+import { type ClusterOptions, withCluster } from '../../../client/cluster.ts'
+import {
+  API_VERSIONS,
+  API_VERSIONS_QUERY,
+  DESCRIBE_CLUSTER,
+  type Exchange,
+} from '../../../client/exchanges.ts'
 import {
   DESCRIBE_QUORUM,
   DESCRIBE_TOPIC_PARTITIONS,

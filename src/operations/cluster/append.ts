@@ -1,5 +1,5 @@
-import type { AppendOutcome, PartitionTotals, RecordFeed } from '../operations/append/sink.ts'
-import { type ClusterOptions, withCluster } from './cluster.ts'
+import type { AppendOutcome, PartitionTotals, RecordFeed } from '../append/sink.ts'
+import { type ClusterOptions, withCluster } from '../../client/cluster.ts'
 import { TopicAppender, type TopicAppenderOptions } from './topic-appender.ts'
 
 /** Connects to a cluster and appends records to a topic. Throws BrokerUnreachableError, BrokerRefusedError. */

@@ -1,20 +1,20 @@
-import { ZERO_UUID } from '../../bytes/uuid.ts'
-import { KafkatsError } from '../../errors.ts'
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
-import { isTiered } from '../../internal-topics/placement/tiering.ts'
-import { isChosen, requireChosen, type TopicChoice } from '../../operations/locate/source.ts'
-import { passErrors } from '../../operations/operation.ts'
-import { RecordCount, TimeSpan } from '../../operations/summary/record-count.ts'
+import { ZERO_UUID } from '../../../bytes/uuid.ts'
+import { KafkatsError } from '../../../errors.ts'
+import { isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
+import { isTiered } from '../../../internal-topics/placement/tiering.ts'
+import { isChosen, requireChosen, type TopicChoice } from '../../locate/source.ts'
+import { passErrors } from '../../operation.ts'
+import { RecordCount, TimeSpan } from '../../summary/record-count.ts'
 import {
   differingSettings,
   type ListedTopic,
   type ListTopicsOptions,
-} from '../../operations/summary/topics.ts'
-import { MAX_TIMESTAMP } from '../../storage/index.ts'
-import { BatchFetcher } from '../batch-fetcher.ts'
-import { readSettings } from '../catalog.ts'
-import { type Cluster, type ClusterOptions, withCluster } from '../cluster.ts'
-import { TopicPartition } from '../topic-partition.ts'
+} from '../../summary/topics.ts'
+import { MAX_TIMESTAMP } from '../../../storage/index.ts'
+import { BatchFetcher } from '../../../client/batch-fetcher.ts'
+import { readSettings } from '../../../client/catalog.ts'
+import { type Cluster, type ClusterOptions, withCluster } from '../../../client/cluster.ts'
+import { TopicPartition } from '../../../client/topic-partition.ts'
 import { DESCRIBE_LOG_DIRS } from './exchanges.ts'
 import {
   HIGH_WATERMARK,

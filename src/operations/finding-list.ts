@@ -1,5 +1,5 @@
 import { basename, dirname } from 'node:path'
-import type { Finding, Severity } from '../finding.ts'
+import type { Finding, Severity } from './finding.ts'
 
 /** Findings of one severity beyond this many are only counted. */
 const MAX_PER_SEVERITY = 200

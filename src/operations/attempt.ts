@@ -1,4 +1,4 @@
-import { KafkatsError } from '../../errors.ts'
+import { KafkatsError } from '../errors.ts'
 
 /** What `work` returns; an error of the data is put into `errors` instead, and other work continues. */
 export function attempt<T>(errors: KafkatsError[], work: () => T): T | undefined {

@@ -1,17 +1,17 @@
-import { byPartitionName } from '../by-partition-name.ts'
-import { groupBy } from '../../collections/group-by.ts'
-import { ERROR_CODES, errorName } from '../../error-codes.ts'
-import { BrokerRefusedError, KafkatsError } from '../../errors.ts'
-import { byTopic } from '../../internal-topics/internal-topics.ts'
-import type { ListOffsetsPartitionResponse } from '../../protocol/messages/list-offsets-response.ts'
+import { byPartitionName } from '../../../client/by-partition-name.ts'
+import { groupBy } from '../../../collections/group-by.ts'
+import { ERROR_CODES, errorName } from '../../../error-codes.ts'
+import { BrokerRefusedError, KafkatsError } from '../../../errors.ts'
+import { byTopic } from '../../../internal-topics/internal-topics.ts'
+import type { ListOffsetsPartitionResponse } from '../../../protocol/messages/list-offsets-response.ts'
 import type {
   MetadataResponse,
   MetadataResponseTopic,
-} from '../../protocol/messages/metadata-response.ts'
-import { type Cluster, isRetriable, metadataRequest } from '../cluster.ts'
-import { METADATA } from '../exchanges.ts'
-import { refusal } from '../refusal.ts'
-import { EARLIEST, LATEST } from '../topic-partition.ts'
+} from '../../../protocol/messages/metadata-response.ts'
+import { type Cluster, isRetriable, metadataRequest } from '../../../client/cluster.ts'
+import { METADATA } from '../../../client/exchanges.ts'
+import { refusal } from '../../../client/refusal.ts'
+import { EARLIEST, LATEST } from '../../../client/topic-partition.ts'
 import { listOffsetsFor } from './exchanges.ts'
 
 export interface Place {

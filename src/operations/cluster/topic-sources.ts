@@ -1,5 +1,5 @@
-import type { RecordSource } from '../operations/read/record-source.ts'
-import { type ClusterOptions, withCluster } from './cluster.ts'
+import type { RecordSource } from '../read/record-source.ts'
+import { type ClusterOptions, withCluster } from '../../client/cluster.ts'
 import { topicSources } from './partition-reader.ts'
 
 /**

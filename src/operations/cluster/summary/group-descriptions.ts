@@ -1,9 +1,9 @@
-import { ERROR_CODES, errorName } from '../../error-codes.ts'
-import { embeddedMessage, type ReplayedGroup } from '../../internal-topics/groups/replay.ts'
-import type { GroupMember } from '../../operations/summary/groups.ts'
-import { CONSUMER_PROTOCOL_ASSIGNMENT } from '../../protocol/messages/consumer-protocol-assignment.ts'
-import type { Cluster } from '../cluster.ts'
-import { refusal } from '../refusal.ts'
+import { ERROR_CODES, errorName } from '../../../error-codes.ts'
+import { embeddedMessage, type ReplayedGroup } from '../../../internal-topics/groups/replay.ts'
+import type { GroupMember } from '../../summary/groups.ts'
+import { CONSUMER_PROTOCOL_ASSIGNMENT } from '../../../protocol/messages/consumer-protocol-assignment.ts'
+import type { Cluster } from '../../../client/cluster.ts'
+import { refusal } from '../../../client/refusal.ts'
 import {
   CONSUMER_GROUP_DESCRIBE,
   DESCRIBE_GROUPS,

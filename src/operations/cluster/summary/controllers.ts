@@ -1,10 +1,10 @@
-import { BrokerUnreachableError } from '../../errors.ts'
-import type { ClusterMetadata } from '../../operations/summary/metadata.ts'
-import { parseHostPort } from '../../text/host-port.ts'
-import { type ClusterOptions, reworded } from '../cluster.ts'
-import { MetadataObserver } from '../metadata-observer.ts'
-import { protocolMismatch } from '../protocol-mismatch.ts'
-import { resolveSettings } from '../resolve-settings.ts'
+import { BrokerUnreachableError } from '../../../errors.ts'
+import type { ClusterMetadata } from '../../summary/metadata.ts'
+import { parseHostPort } from '../../../text/host-port.ts'
+import { type ClusterOptions, reworded } from '../../../client/cluster.ts'
+import { MetadataObserver } from '../../../client/metadata-observer.ts'
+import { protocolMismatch } from '../../../client/protocol-mismatch.ts'
+import { resolveSettings } from '../../../client/resolve-settings.ts'
 
 /**
  * Reads the metadata log of a running cluster up to its last committed record.

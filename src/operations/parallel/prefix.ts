@@ -14,7 +14,7 @@ import {
 import { RecordBatch } from '../../records/record-batch.ts'
 import { BatchScanner, findNextBatch, type OpenFile, searchBudget } from '../../storage/index.ts'
 import { FindingReporter } from '../finding.ts'
-import { verifyRecords } from './batch.ts'
+import { verifyRecords } from '../scan/record-check.ts'
 
 const YIELD_EVERY_BYTES = 8 * 1024 * 1024
 /** If a size is wrong, the checksum over all the bytes that it claims is computed in vain. */

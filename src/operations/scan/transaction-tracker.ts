@@ -1,6 +1,6 @@
 import type { Batch } from '../../records/batch.ts'
 import type { ProducerSnapshotEntry } from '../../storage/index.ts'
-import { type CompletedTransaction, OpenTransactions } from '../scan/open-transactions.ts'
+import { type CompletedTransaction, OpenTransactions } from './open-transactions.ts'
 
 /**
  * Which transactions are open and which were aborted, found from the batches alone: it also works if a transaction

@@ -1,24 +1,20 @@
 import assert from 'node:assert/strict'
-import { ERROR_CODES, errorName } from '../error-codes.ts'
-import { BrokerRefusedError } from '../errors.ts'
+import { ERROR_CODES, errorName } from '../../error-codes.ts'
+import { BrokerRefusedError } from '../../errors.ts'
 import {
   defaultPartitioner,
   type Partitioner,
   type PartitionerFactory,
-} from '../operations/append/partitioner.ts'
-import {
-  DEFAULT_BATCH_BYTES,
-  type PartitionTotals,
-  type RecordSink,
-} from '../operations/append/sink.ts'
-import { BatchBuilder } from '../records/batch-builder.ts'
-import type { CompressionType } from '../records/compression.ts'
-import type { RecordInput } from '../records/record.ts'
-import { incrementSequence } from '../records/record-batch.ts'
-import { type Cluster, isRetriable } from './cluster.ts'
-import { INIT_PRODUCER_ID } from './exchanges.ts'
-import { refusal } from './refusal.ts'
-import { TopicPartition } from './topic-partition.ts'
+} from '../append/partitioner.ts'
+import { DEFAULT_BATCH_BYTES, type PartitionTotals, type RecordSink } from '../append/sink.ts'
+import { BatchBuilder } from '../../records/batch-builder.ts'
+import type { CompressionType } from '../../records/compression.ts'
+import type { RecordInput } from '../../records/record.ts'
+import { incrementSequence } from '../../records/record-batch.ts'
+import { type Cluster, isRetriable } from '../../client/cluster.ts'
+import { INIT_PRODUCER_ID } from '../../client/exchanges.ts'
+import { refusal } from '../../client/refusal.ts'
+import { TopicPartition } from '../../client/topic-partition.ts'
 
 export interface TopicAppenderOptions {
   /** All records go there; by default the partitioner decides. */

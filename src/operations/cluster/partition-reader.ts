@@ -1,18 +1,18 @@
-import { CorruptBatchError, OffsetOutOfRangeError } from '../errors.ts'
-import type { ReadEvent, SelectedBatch, SourcePass } from '../operations/read/record-pass.ts'
-import type { RecordSource, SourceSelection } from '../operations/read/record-source.ts'
-import { selectedRecords } from '../operations/read/selected-records.ts'
-import { mayBeInTime } from '../operations/read/time-range.ts'
-import type { Batch } from '../records/batch.ts'
-import { BatchFetcher, type OffsetRange } from './batch-fetcher.ts'
-import type { Cluster } from './cluster.ts'
+import { CorruptBatchError, OffsetOutOfRangeError } from '../../errors.ts'
+import type { ReadEvent, SelectedBatch, SourcePass } from '../read/record-pass.ts'
+import type { RecordSource, SourceSelection } from '../read/record-source.ts'
+import { selectedRecords } from '../read/selected-records.ts'
+import { mayBeInTime } from '../read/time-range.ts'
+import type { Batch } from '../../records/batch.ts'
+import { BatchFetcher, type OffsetRange } from '../../client/batch-fetcher.ts'
+import type { Cluster } from '../../client/cluster.ts'
 import {
   EARLIEST,
   LATEST,
   partitionsOfTopic,
   type Isolation,
   type TopicPartition,
-} from './topic-partition.ts'
+} from '../../client/topic-partition.ts'
 
 /**
  * The partitions of a topic as sources of records.

@@ -1,8 +1,8 @@
-import { KafkatsError } from '../../errors.ts'
-import type { TopicChoice } from '../../operations/locate/source.ts'
-import type { PartitionOffsets } from '../../operations/summary/offsets.ts'
-import { type ClusterOptions, withCluster } from '../cluster.ts'
-import { partitionsOfTopic } from '../topic-partition.ts'
+import { KafkatsError } from '../../../errors.ts'
+import type { TopicChoice } from '../../locate/source.ts'
+import type { PartitionOffsets } from '../../summary/offsets.ts'
+import { type ClusterOptions, withCluster } from '../../../client/cluster.ts'
+import { partitionsOfTopic } from '../../../client/topic-partition.ts'
 import {
   HIGH_WATERMARK,
   LAST_STABLE,

@@ -1,11 +1,16 @@
-import { ERROR_CODES, errorName } from '../../error-codes.ts'
-import { KafkatsError } from '../../errors.ts'
-import { byTopicAndNumber, OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import { passErrors, type SummaryOptions } from '../../operations/operation.ts'
-import { type GroupOffset, type GroupSummary, totalLag } from '../../operations/summary/groups.ts'
-import { type Cluster, type ClusterOptions, metadataRequest, withCluster } from '../cluster.ts'
-import { LIST_GROUPS, METADATA } from '../exchanges.ts'
-import { refusal } from '../refusal.ts'
+import { ERROR_CODES, errorName } from '../../../error-codes.ts'
+import { KafkatsError } from '../../../errors.ts'
+import { byTopicAndNumber, OFFSETS_TOPIC } from '../../../internal-topics/internal-topics.ts'
+import { passErrors, type SummaryOptions } from '../../operation.ts'
+import { type GroupOffset, type GroupSummary, totalLag } from '../../summary/groups.ts'
+import {
+  type Cluster,
+  type ClusterOptions,
+  metadataRequest,
+  withCluster,
+} from '../../../client/cluster.ts'
+import { LIST_GROUPS, METADATA } from '../../../client/exchanges.ts'
+import { refusal } from '../../../client/refusal.ts'
 import { FIND_COORDINATOR } from './exchanges.ts'
 import {
   describeGroup,

@@ -1,7 +1,7 @@
 import { basename, dirname } from 'node:path'
-import { shellQuoted } from '../../text/shell-quoted.ts'
-import { diskFileSystem, isFolder, parsePartitionFolder } from '../../storage/index.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { shellQuoted } from '../text/shell-quoted.ts'
+import { diskFileSystem, isFolder, parsePartitionFolder } from '../storage/index.ts'
+import { ifReadable } from '../internal-topics/placement/directories.ts'
 
 /** Commands of a hint that name no directory; of a cluster it is not known. */
 const BARE = /"kafkats (recover|reindex|verify)((?: --[^"]*)?)"(?! on the directory of)/g
