@@ -76,6 +76,14 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'index.ts': [...ENGINE, 'assignors'],
 }
 
+/** The directories of `operations`. Each imports only those before it, and the files directly in `operations` come first. */
+const OPERATIONS = [
+  ...['locate', 'scan', 'parallel', 'loading', 'read', 'mount'],
+  ...['decode', 'export', 'input', 'verify', 'dump', 'repair'],
+  ...['summary', 'append', 'stream', 'groups', 'copy', 'report', 'bench', 'assign'],
+  ...['library', 'cluster', 'index.ts'],
+]
+
 /** Layers that other layers take only through a door, and which file that is. */
 const DOORS: Readonly<Record<string, string>> = { storage: 'storage/index.ts' }
 
@@ -162,11 +170,20 @@ function problemOf({ from, to, specifier }: Import): string | undefined {
   if (to.startsWith('..')) return `imports ${specifier}, which is outside src`
   if (!to.endsWith('.ts')) return `imports ${specifier}: relative imports end in .ts`
   const target = layerOf(to)
-  if (target === layer) return undefined
+  if (target === layer) return layer === 'operations' ? orderProblemOf(from, to) : undefined
   if (LAYERS[layer]?.includes(target) !== true) return `${layer} may not import ${target}`
   const door = DOORS[target]
   if (door !== undefined && to !== door) return `${layer} takes ${target} through src/${door} only`
   return undefined
+}
+
+function orderProblemOf(from: string, to: string): string | undefined {
+  const [own = '', other = ''] = [from, to].map((file) => file.split('/')[1])
+  const unknown = [own, other].find((name) => !name.endsWith('.ts') && !OPERATIONS.includes(name))
+  if (unknown !== undefined) return `operations/${unknown} has no place in the order`
+  return OPERATIONS.indexOf(other) > OPERATIONS.indexOf(own)
+    ? `operations/${own} may not import operations/${other}`
+    : undefined
 }
 
 /** Import cycles, each as a path from a file back to itself. */
@@ -245,6 +262,9 @@ describe('the rules themselves', () => {
     ])
     expect(check('server/a.ts', "import { Log } from '../storage/log.ts'")).toEqual([
       'server takes storage through src/storage/index.ts only',
+    ])
+    expect(check('operations/scan/a.ts', "import { x } from '../verify/b.ts'")).toEqual([
+      'operations/scan may not import operations/verify',
     ])
     expect(check('operations/a.ts', "import ora from 'ora'")).toEqual([
       'operations knows nothing of terminals, but imports ora',

@@ -5,6 +5,7 @@ import { repairFlags } from '../cli/flags/repair.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { rootsBeside } from '../operations/loading/log-directories.ts'
 import type { Source } from '../operations/locate/source.ts'
+import type { TopicIdSource } from '../operations/locate/topic-ids.ts'
 import { reindexPartition, type ReindexOptions } from '../operations/repair/reindex.ts'
 import type { RepairResult, RepairTarget } from '../operations/repair/result.ts'
 import {
@@ -14,7 +15,7 @@ import {
   rootWithoutIdentity,
   withoutIdentity,
 } from '../operations/repair/identity.ts'
-import { ensureTopicId, needsTopicId, type TopicIdSource } from '../operations/repair/side-files.ts'
+import { ensureTopicId, needsTopicId } from '../operations/repair/side-files.ts'
 import { repairTargets } from '../operations/repair/target.ts'
 import { dataRootOf, diskFileSystem } from '../storage/index.ts'
 import type { PartitionError } from '../operations/error-json.ts'

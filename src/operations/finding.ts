@@ -1,13 +1,11 @@
 import { StorageIoError } from '../errors.ts'
 import { errorCodeOf } from '../platform/system-errors.ts'
-import { hintFor } from './hints.ts'
+import { EXPIRY_HINT, FROM_REPLICA_HINT, hintFor } from './hints.ts'
 import {
   isPermissionDenied,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   removeMacOsFilesHint,
 } from '../storage/index.ts'
-import { FROM_REPLICA_HINT } from './scan/log-walk.ts'
-import { EXPIRY_HINT } from './loading/expiry.ts'
 import { REMOTE_HINT } from '../internal-topics/placement/notes.ts'
 
 /**

@@ -3,6 +3,14 @@ import { shellQuoted } from '../text/shell-quoted.ts'
 import { diskFileSystem, isFolder, parsePartitionFolder } from '../storage/index.ts'
 import { ifReadable } from '../internal-topics/placement/directories.ts'
 
+/** What to do where records are lost. */
+export const FROM_REPLICA_HINT =
+  'restore the segment from a replica or a backup, or copy all that can be read with "kafkats recover --salvage DIR"'
+
+/** Kafka's first retention check comes after `log.initial.task.delay.ms`, 30 seconds by default. */
+export const EXPIRY_HINT =
+  'to keep them, start the broker with log.initial.task.delay.ms=86400000, and raise retention.ms of the topics within that day'
+
 /** Commands of a hint that name no directory; of a cluster it is not known. */
 const BARE = /"kafkats (recover|reindex|verify)((?: --[^"]*)?)"(?! on the directory of)/g
 

@@ -2,6 +2,7 @@ import { Args } from '@oclif/core'
 import { availableParallelism } from 'node:os'
 import { dirname } from 'node:path'
 import { KafkatsError } from '../../errors.ts'
+import { RepairRefusedError } from '../../operations/loading/refusal.ts'
 import { Source, type TopicChoice } from '../../operations/locate/source.ts'
 import { topicSettings } from '../../operations/locate/topic-settings.ts'
 import {
@@ -10,7 +11,7 @@ import {
   type RepairTarget,
   takesRecords,
 } from '../../operations/repair/result.ts'
-import { onDisk, RepairRefusedError, type RepairOptions } from '../../operations/repair/run.ts'
+import { onDisk, type RepairOptions } from '../../operations/repair/run.ts'
 import { repairTarget } from '../../operations/repair/target.ts'
 import type { EachObservers, OneOrList, RepairObservers } from '../../operations/repair/each.ts'
 import { repairSummary, repairText, type TextLength } from '../../render/repair/result.ts'

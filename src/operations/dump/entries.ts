@@ -24,6 +24,7 @@ import {
   usedSlots,
 } from '../../storage/index.ts'
 import type { DumpTarget } from '../locate/file-target.ts'
+import type { IndexUse } from '../locate/segment-index.ts'
 
 /** One entry of a file that is not a log. */
 export type DumpEntry =
@@ -41,16 +42,6 @@ export type DumpEntry =
     }
   /** A value is text, or what JSON holds. */
   | { readonly kind: 'property'; readonly name: string; readonly value: unknown }
-
-/** How the slots of an index file are used. */
-export interface IndexUse {
-  /** Whole slots of the file. */
-  readonly slots: number
-  /** Slots up to the last one that is not zero; what follows was preallocated. */
-  readonly used: number
-  /** Bytes after the last whole slot. */
-  readonly oddBytes: number
-}
 
 const NO_USE: IndexUse = { slots: 0, used: 0, oddBytes: 0 }
 

@@ -5,22 +5,11 @@ import type {
   OffsetPosition,
   TimestampOffset,
 } from '../../storage/index.ts'
-import { indexUse, offsetEntries, timeEntries, txnEntries, type IndexUse } from './entries.ts'
+import { INDEX_TYPES, type IndexType, type SegmentIndex } from '../locate/segment-index.ts'
+import { indexUse, offsetEntries, timeEntries, txnEntries } from './entries.ts'
 import type { SegmentFiles } from '../locate/segment-files.ts'
-import type { DumpTarget } from '../locate/file-target.ts'
-
-export const INDEX_TYPES = ['offset', 'time', 'txn'] as const
-export type IndexType = (typeof INDEX_TYPES)[number]
 
 const KINDS = { offset: 'offset-index', time: 'time-index', txn: 'txn-index' } as const
-
-/** One of a segment's indexes. */
-export interface SegmentIndex {
-  readonly type: IndexType
-  readonly target: DumpTarget
-  readonly exists: boolean
-  readonly use: IndexUse
-}
 
 /** The index files of a segment, whether they exist or not, in the order of `INDEX_TYPES`. */
 export function segmentIndexes(

@@ -2,18 +2,14 @@ import { dirname, resolve } from 'node:path'
 import { dataRootOf, type FileSystem, hasLiveWriter } from '../../storage/index.ts'
 import { dumpTargets } from '../locate/file-target.ts'
 import { findSegments, mapPaths, type SegmentFiles } from '../locate/segment-files.ts'
+import type { IndexType, SegmentIndex } from '../locate/segment-index.ts'
 import type { Source } from '../locate/source.ts'
 import { type DecoderChoice, withDecoder } from '../read/decoder-choice.ts'
 import { checkIndexes, type IndexCheck } from '../verify/indexes.ts'
 import { dumpEntries } from './entries.ts'
 import { dumpFile, type DumpPiece, dumpPieces, type FileDumpOptions, topicOf } from './file.ts'
 import type { DumpFormat } from './format.ts'
-import {
-  type IndexType,
-  segmentEntries,
-  type SegmentIndex,
-  segmentIndexes,
-} from './index-entries.ts'
+import { segmentEntries, segmentIndexes } from './index-entries.ts'
 import { type IndexRow, indexRows } from './index-rows.ts'
 
 /** A path or a file that could not be read. The others still are. */

@@ -5,10 +5,6 @@ import { parseLogConfig } from '../../storage/index.ts'
 
 /** Partitions that the first retention check of a broker empties, as it does in an old backup. */
 
-/** Kafka's first retention check comes after `log.initial.task.delay.ms`, 30 seconds by default. */
-export const EXPIRY_HINT =
-  'to keep them, start the broker with log.initial.task.delay.ms=86400000, and raise retention.ms of the topics within that day'
-
 /**
  * The time before which a broker deletes the records of a topic. Undefined if it deletes none for their age, or if the metadata
  * log does not have the topic. What `server.properties` sets is not known, so Kafka's default stands in for it.

@@ -1,6 +1,7 @@
 import { basename, dirname, join } from 'node:path'
 import { type FileSystem, foreignName, logFileName } from '../../storage/index.ts'
 import { METADATA_FOLDER, snapshotHint } from '../../internal-topics/metadata/log.ts'
+import { FROM_REPLICA_HINT } from '../hints.ts'
 import { remedyFor, rebuildOf } from './remedy.ts'
 import { namedIds } from './data-root.ts'
 import { heldBySnapshot } from './metadata-files.ts'
@@ -16,7 +17,6 @@ import {
   remedyOf,
 } from '../finding.ts'
 import { falseNames } from '../scan/false-names.ts'
-import { FROM_REPLICA_HINT } from '../scan/log-walk.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
 const UNKNOWN: LoadState = {

@@ -22,8 +22,8 @@ import {
   osErrorCode,
   segmentBases,
 } from '../../storage/index.ts'
-import type { TopicIdSource } from '../repair/side-files.ts'
 import { type FindingReporter, offsetsAre } from '../finding.ts'
+import type { TopicIdSource } from '../locate/topic-ids.ts'
 import { newestSnapshot, problemWith, readRecords } from './metadata-files.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'

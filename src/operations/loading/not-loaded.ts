@@ -1,6 +1,6 @@
 import type { KafkatsError } from '../../errors.ts'
 import type { FileSystem } from '../../storage/index.ts'
-import { RepairRefusedError } from '../repair/run.ts'
+import { RepairRefusedError } from './refusal.ts'
 import { remedyFor } from './remedy.ts'
 
 /**

@@ -19,3 +19,20 @@ export function isRefusal(error: unknown): error is KafkatsError {
   }
   return !(error instanceof StorageIoError && osErrorCode(error) !== undefined)
 }
+
+/** A directory is damaged in a way that the command does not repair; nothing was changed. */
+export class RepairRefusedError extends KafkatsError {
+  readonly reason: KafkatsError
+
+  constructor(message: string, reason: KafkatsError, hint: string) {
+    super(reason.code, `${message}: ${reason.message}`, {
+      kafkaError: reason.kafkaError,
+      file: reason.file,
+      position: reason.position,
+      offset: reason.offset,
+      hint,
+      cause: reason,
+    })
+    this.reason = reason
+  }
+}

@@ -2,17 +2,20 @@ import { basename, join, resolve } from 'node:path'
 import { CorruptBatchError, CorruptCheckpointError, type KafkatsError } from '../../errors.ts'
 import {
   type FileSystem,
+  LEADER_EPOCH_CHECKPOINT_NAME,
   LOG_SUFFIX,
   OverlayFileSystem,
   PARTITION_METADATA_NAME,
+  ROOT_CHECKPOINTS,
   SWAP_SUFFIX,
 } from '../../storage/index.ts'
 import {
-  isRebuiltSideFile,
+  knownTopicId,
   noTopicIdHint,
-  rebuildPartitionMetadata,
+  rewriteTopicId,
+  topicIdProblem,
   type TopicIdSource,
-} from '../repair/side-files.ts'
+} from '../locate/topic-ids.ts'
 import { topicIdsInLogs } from './metadata-log.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
@@ -100,7 +103,15 @@ function withTopicId(
   shown: string,
   topicIdOf = topicIdsInLogs(fs),
 ): { readonly overlay: FileSystem; readonly damage: KafkatsError | undefined } {
-  const target = { dir: resolve(shown), shown }
+  const dir = resolve(shown)
   const overlay = new OverlayFileSystem(fs)
-  return { overlay, damage: rebuildPartitionMetadata(target, overlay, new Map(), { topicIdOf }) }
+  if (topicIdProblem(fs, dir) === undefined) return { overlay, damage: undefined }
+  return { overlay, damage: rewriteTopicId(overlay, dir, knownTopicId(fs, dir, topicIdOf)) }
+}
+
+/** Whether `reindex` rebuilds a file of this name if it cannot be read. */
+function isRebuiltSideFile(name: string | undefined): boolean {
+  return [LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME, ...ROOT_CHECKPOINTS].some(
+    (each) => each === name,
+  )
 }

@@ -4,9 +4,9 @@ import {
   damagedRootFiles,
   PARTITION_METADATA_NAME,
 } from '../../storage/index.ts'
-import { mayFindTopicId, noTopicIdHint } from '../repair/side-files.ts'
 import type { PartitionPath } from './resolve-path.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
+import { mayFindTopicId, noTopicIdHint } from './topic-ids.ts'
 
 /**
  * Files beside the logs of partitions that cannot be read, one sentence each. A command that only looks does

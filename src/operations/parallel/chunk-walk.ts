@@ -1,8 +1,7 @@
 import { KafkatsError } from '../../errors.ts'
 import { LOG_OVERHEAD_BYTES, SIZE_POSITION } from '../../records/layout.ts'
 import type { FileSystem, OpenFile } from '../../storage/index.ts'
-import type { ChunkBoard, ChunkedLog, ChunkOutcome } from './chunks.ts'
-import type { BatchesAhead } from '../verify/log.ts'
+import type { BatchesAhead, ChunkBoard, ChunkedLog, ChunkOutcome } from './chunks.ts'
 import { checkChunk, type ChunkRange, headerBytesOf } from './prefix.ts'
 
 /** The longest time that the walk blocks before it handles messages and signals. */

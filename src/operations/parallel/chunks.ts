@@ -148,3 +148,12 @@ export class ChunkBoard {
 function wordOf(chunk: number): number {
   return FIRST_SLOT_WORD + (chunk % SLOTS) * WORDS_PER_SLOT
 }
+
+/** What other threads know of a log before the walk gets there. */
+export interface BatchesAhead {
+  /**
+   * The header of the batch at `position`, of a small control batch all of it, if its checksum is right (and, with
+   * `deep`, its records are intact); valid until the next call. Undefined if nothing is known; `pending`: ask again.
+   */
+  headerAt(position: number): Buffer | 'pending' | undefined
+}

@@ -1,6 +1,6 @@
 import { remedyFor, directRemedyFor, missingTopicIdHint, salvageHint } from '../loading/remedy.ts'
 import { isOfZooKeeper } from '../loading/data-root.ts'
-import { isRefusal } from '../loading/refusal.ts'
+import { isRefusal, RepairRefusedError } from '../loading/refusal.ts'
 import { tryLoading } from '../loading/trial.ts'
 import { WITHOUT_LOG_START } from '../finding.ts'
 import { basename, dirname, join } from 'node:path'
@@ -38,12 +38,12 @@ import {
   TXN_INDEX_SUFFIX,
   type VerifiedLogs,
 } from '../../storage/index.ts'
+import { noTopicIdHint } from '../locate/topic-ids.ts'
 import { type IdentitySources, rebuildMetaProperties } from './identity.ts'
 import { shownPath, type RepairFinding, type RepairResult, type RepairTarget } from './result.ts'
-import { RepairRefusedError, runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
+import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
 import {
   needsTopicId,
-  noTopicIdHint,
   rebuildEpochs,
   rebuildPartitionMetadata,
   rebuildRootCheckpoints,

@@ -1,7 +1,8 @@
 import { basename, dirname, join } from 'node:path'
-import { KafkatsError, PartitionLockedError, StorageIoError } from '../../errors.ts'
+import { PartitionLockedError, StorageIoError } from '../../errors.ts'
 import { fingerprint } from '../loading/fingerprint.ts'
 import { heldBySnapshot } from '../loading/metadata-files.ts'
+import { RepairRefusedError } from '../loading/refusal.ts'
 import { refuseStrangerInDataRoot } from '../locate/foreign-folder.ts'
 import {
   BackupFileSystem,
@@ -384,21 +385,4 @@ export function endOfBatches(
   let end: bigint | undefined
   for (const batch of believedHeaders(fs, path, startOf)) end = batch.lastOffset + 1n
   return end
-}
-
-/** A directory is damaged in a way that the command does not repair; nothing was changed. */
-export class RepairRefusedError extends KafkatsError {
-  readonly reason: KafkatsError
-
-  constructor(message: string, reason: KafkatsError, hint: string) {
-    super(reason.code, `${message}: ${reason.message}`, {
-      kafkaError: reason.kafkaError,
-      file: reason.file,
-      position: reason.position,
-      offset: reason.offset,
-      hint,
-      cause: reason,
-    })
-    this.reason = reason
-  }
 }

@@ -1,7 +1,7 @@
-import { basename, dirname, join } from 'node:path'
+import { basename, join } from 'node:path'
 import { parseUuid, ZERO_UUID } from '../../bytes/uuid.ts'
 import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
-import { CorruptCheckpointError, InvalidArgumentError } from '../../errors.ts'
+import { type CorruptCheckpointError, InvalidArgumentError } from '../../errors.ts'
 import {
   corruptionOf,
   dataRootOf,
@@ -9,7 +9,6 @@ import {
   type FileSystem,
   checkpointedName,
   isCheckpointedFolder,
-  isLivePartitionFolder,
   LEADER_EPOCH_CHECKPOINT_NAME,
   LeaderEpochs,
   LOG_SUFFIX,
@@ -17,17 +16,20 @@ import {
   parsePartitionFolder,
   PARTITION_METADATA_NAME,
   readOffsetCheckpoint,
-  readPartitionMetadata,
   RECOVERY_POINT_CHECKPOINT_NAME,
   ROOT_CHECKPOINTS,
   writeOffsetCheckpoint,
-  writePartitionMetadata,
 } from '../../storage/index.ts'
+import {
+  knownTopicId,
+  noTopicIdHint,
+  rewriteTopicId,
+  topicIdProblem,
+  topicIdsBeside,
+  type TopicIdSource,
+} from '../locate/topic-ids.ts'
 import { shownPath, type RepairFinding, type RepairTarget } from './result.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
-
-/** Topic ids from elsewhere, such as the metadata log of the log directory. */
-export type TopicIdSource = (root: string | undefined, topic: string) => string | undefined
 
 /** Where the topic id comes from that a damaged `partition.metadata` no longer names. */
 export interface TopicIds {
@@ -35,15 +37,6 @@ export interface TopicIds {
   readonly topicIdOf?: TopicIdSource | undefined
   /** Named by the user, for a topic whose id nothing else names. */
   readonly topicId?: string | undefined
-}
-
-/**
- * What to do about a `partition.metadata` that cannot be read if nothing in the log directory names the topic's id.
- *
- * @param shown the partition directory as the user named it
- */
-export function noTopicIdHint(shown: string): string {
-  return `"kafkats reindex ${shellQuoted(shown)} --topic-id ID" rebuilds it; "kafka-topics.sh --describe" shows the id, and if no cluster has the topic, remove the file`
 }
 
 const MAX_CHECKPOINT_BYTES = 64 * 1024 * 1024
@@ -79,27 +72,9 @@ export function rebuildRootCheckpoints(
   }
 }
 
-/** Whether `reindex` rebuilds a file of this name if it cannot be read. */
-export function isRebuiltSideFile(name: string | undefined): boolean {
-  return [LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME, ...ROOT_CHECKPOINTS].some(
-    (each) => each === name,
-  )
-}
-
 /** Whether the topic id of a partition has to be found elsewhere. */
 export function needsTopicId({ dir }: RepairTarget, fs: FileSystem = diskFileSystem): boolean {
   return topicIdProblem(fs, dir) !== undefined
-}
-
-/** What is wrong with the `partition.metadata` of a directory. A copy outside of a log directory may do without the file. */
-function topicIdProblem(fs: FileSystem, dir: string): string | undefined {
-  const path = join(dir, PARTITION_METADATA_NAME)
-  if (fs.exists(path)) {
-    const reason = corruptionOf(fs, path, readPartitionMetadata)
-    return reason === undefined ? undefined : `it cannot be read (${reason})`
-  }
-  const isNeeded = isLivePartitionFolder(basename(dir)) && dataRootOf(fs, dir) !== undefined
-  return isNeeded ? 'it is missing' : undefined
 }
 
 /**
@@ -116,11 +91,8 @@ export function rebuildPartitionMetadata(
   const problem = topicIdProblem(overlay, target.dir)
   if (problem === undefined) return undefined
   const topicId = knownTopicId(overlay, target.dir, topicIdOf) ?? given
-  if (topicId === undefined) {
-    const reason = corruptionOf(overlay, path, readPartitionMetadata)
-    return reason === undefined ? undefined : new CorruptCheckpointError(reason, { file: path })
-  }
-  writePartitionMetadata(overlay, path, { version: 0, topicId })
+  const damage = rewriteTopicId(overlay, target.dir, topicId)
+  if (topicId === undefined) return damage
   rebuilt.set(path, {
     file: shownPath(target, path),
     message: `${problem}, so it is rebuilt with topic id ${topicId}`,
@@ -196,17 +168,6 @@ function wholeLines(
   return kept
 }
 
-/** The id of a partition's topic by `topicIdOf`, or that of another partition of it in the same log directory. */
-function knownTopicId(
-  fs: FileSystem,
-  dir: string,
-  topicIdOf: TopicIdSource = () => undefined,
-): string | undefined {
-  const topic = parsePartitionFolder(basename(dir))?.topic
-  if (topic === undefined) return undefined
-  return topicIdOf(dataRootOf(fs, dir), topic) ?? siblingTopicId(fs, dir, topic)
-}
-
 /**
  * Refuses a topic id that was given if it is not that of the one topic which lacks its own.
  * @throws InvalidArgumentError
@@ -252,39 +213,4 @@ export function ensureTopicId(
     const other = known.find(({ id }) => id === topicId)
     if (other !== undefined) refuse(`topic ${other.topic} has it`, noTopicIdHint(target.shown))
   }
-}
-
-/** Whether something in the log directory may name the topic id of a partition, without a look into the metadata log. */
-export function mayFindTopicId(fs: FileSystem, dir: string): boolean {
-  const topic = parsePartitionFolder(basename(dir))?.topic
-  if (topic === undefined) return false
-  // Of the live partitions only that of the metadata log is in no checkpoint.
-  const hasMetadataLog = fs
-    .list(dirname(dir))
-    .some((name) => isLivePartitionFolder(name) && !isCheckpointedFolder(name))
-  return hasMetadataLog || siblingTopicId(fs, dir, topic) !== undefined
-}
-
-/** The one topic id that the other partitions of a topic in the same directory have. */
-function siblingTopicId(fs: FileSystem, dir: string, topic: string): string | undefined {
-  const ids = new Set(topicIdsBeside(fs, dir, (other) => other === topic).map(({ id }) => id))
-  const [id] = ids
-  return ids.size === 1 ? id : undefined
-}
-
-/** The topic ids that can be read of the other partitions in the same directory. */
-function topicIdsBeside(
-  fs: FileSystem,
-  dir: string,
-  concerns: (topic: string) => boolean,
-): readonly { readonly topic: string; readonly id: string }[] {
-  const parent = dirname(dir)
-  return fs.list(parent).flatMap((name) => {
-    const topic = parsePartitionFolder(name)?.topic
-    if (topic === undefined || !concerns(topic)) return []
-    if (!isLivePartitionFolder(name) || name === basename(dir)) return []
-    const path = join(parent, name, PARTITION_METADATA_NAME)
-    if (!fs.exists(path) || corruptionOf(fs, path, readPartitionMetadata) !== undefined) return []
-    return [{ topic, id: readPartitionMetadata(fs, path).topicId }]
-  })
 }

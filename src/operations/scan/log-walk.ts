@@ -20,15 +20,13 @@ import {
   searchBudget,
   type SearchBudget,
 } from '../../storage/index.ts'
+import { FROM_REPLICA_HINT } from '../hints.ts'
 
 /** Of a key and a value that are both null. */
 const LEGACY_LENGTHS_BYTES = 8
 const OFFSET_BYTES = 8
 const CRASH_HINT =
   'a crash or "preallocate" leaves such an end; "kafkats recover" truncates it, as a broker does'
-/** What to do where records are lost. */
-export const FROM_REPLICA_HINT =
-  'restore the segment from a replica or a backup, or copy all that can be read with "kafkats recover --salvage DIR"'
 
 /** What is wrong at a position at which a batch should begin. */
 export interface LogProblem {

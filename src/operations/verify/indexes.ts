@@ -1,6 +1,6 @@
+import type { IndexType, SegmentIndex } from '../locate/segment-index.ts'
 import { HeaderCheck } from '../scan/header-check.ts'
 import { dirname, join } from 'node:path'
-import type { IndexType, SegmentIndex } from '../dump/index-entries.ts'
 import type { SegmentFiles } from '../locate/segment-files.ts'
 import {
   ABORTED_TXN_BYTES,

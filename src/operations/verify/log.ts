@@ -13,6 +13,7 @@ import {
 import { RecordBatch } from '../../records/record-batch.ts'
 import { hasRightCrc, type OffsetBounds, type OpenFile } from '../../storage/index.ts'
 import { type FindingCode, type FindingReporter, offsetsAre } from '../finding.ts'
+import type { BatchesAhead } from '../parallel/chunks.ts'
 import { verifyBatchHeader, verifyControlBatch, verifyRecords } from '../scan/record-check.ts'
 import type { BatchPlace, HeaderCheck, OffsetProblem } from '../scan/header-check.ts'
 import {
@@ -66,15 +67,6 @@ export interface LogVisitor {
   damagedBatch(position: number): void
   /** From `position` to `end` nothing is known. */
   lostRange(position: number, end: number): void
-}
-
-/** What other threads know of a log before the walk gets there. */
-export interface BatchesAhead {
-  /**
-   * The header of the batch at `position`, of a small control batch all of it, if its checksum is right (and, with
-   * `deep`, its records are intact); valid until the next call. Undefined if nothing is known; `pending`: ask again.
-   */
-  headerAt(position: number): Buffer | 'pending' | undefined
 }
 
 export interface LogCheckOptions {

@@ -4,18 +4,13 @@ import {
   type OpenFile,
   TIME_INDEX_ENTRY_BYTES,
 } from '../../storage/index.ts'
+import type { BatchesAhead } from '../parallel/chunks.ts'
 import type { HeaderCheck } from '../scan/header-check.ts'
 import { likelyUnit, timestampText } from '../scan/segment-age.ts'
 import { type FindingReporter, offsetsAre, reportUnreadable } from '../finding.ts'
 import type { SegmentFiles } from './folder.ts'
 import { IndexEntries } from './entry-reader.ts'
-import {
-  checkLog,
-  type BatchesAhead,
-  type LogTotals,
-  type LogVisitor,
-  type SoundBatch,
-} from './log.ts'
+import { checkLog, type LogTotals, type LogVisitor, type SoundBatch } from './log.ts'
 import { OffsetIndexCheck } from './offset-index.ts'
 import type { PassedMarker } from './replay.ts'
 import { TimeIndexCheck } from './time-index.ts'

@@ -10,8 +10,7 @@ import type {
   VerifyUnit,
 } from './ahead.ts'
 import { ChunkWorker, LogChunks } from '../parallel/chunk-walk.ts'
-import { ChunkBoard } from '../parallel/chunks.ts'
-import type { BatchesAhead } from './log.ts'
+import { type BatchesAhead, ChunkBoard } from '../parallel/chunks.ts'
 import { planUnits, type VerifyPlan } from './plan.ts'
 import { workerEntry } from '../../platform/worker-entry.ts'
 import { verify, type VerifyOptions, type VerifyTotals } from './run.ts'

@@ -2,8 +2,9 @@ import fc from 'fast-check'
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, test } from 'vitest'
+import { RepairRefusedError } from '../../../src/operations/loading/refusal.ts'
 import { reindexPartition, type ReindexOptions } from '../../../src/operations/repair/reindex.ts'
-import { onDisk, RepairRefusedError } from '../../../src/operations/repair/run.ts'
+import { onDisk } from '../../../src/operations/repair/run.ts'
 import { repairTarget } from '../../../src/operations/repair/target.ts'
 import {
   diskFileSystem,
