@@ -5,6 +5,8 @@ import { nameLike } from './name-like.ts'
 /** The names that a public function may find among its options. */
 export interface OptionNames {
   readonly known: readonly string[]
+  /** Still taken, but never suggested. */
+  readonly deprecated?: readonly string[]
   /** Those that ask for something that the function does not do, each with what to do instead. */
   readonly refused: ReadonlyMap<string, string>
 }
@@ -19,10 +21,10 @@ export interface OptionNames {
 export function checkOptionNames(
   options: object,
   owner: string,
-  { known, refused }: OptionNames,
+  { known, deprecated = [], refused }: OptionNames,
 ): void {
   for (const [name, value] of Object.entries(options)) {
-    if (value === undefined || known.includes(name)) continue
+    if (value === undefined || known.includes(name) || deprecated.includes(name)) continue
     const message = `${owner} has no option ${name}`
     const lacking = nameLike(name, [...refused.keys()])
     const meant = lacking === undefined ? misspelled(name, known) : undefined

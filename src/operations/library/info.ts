@@ -1,3 +1,4 @@
+import type { OperationOptions } from '../operation.ts'
 import { type CheckedInfo, checkedInfoOf } from '../summary/info.ts'
 import { type ReadingOptions, withSource } from './source.ts'
 
@@ -7,7 +8,7 @@ import { type ReadingOptions, withSource } from './source.ts'
  */
 export function info(
   path: string | readonly string[],
-  options: ReadingOptions = {},
+  options: OperationOptions | ReadingOptions = {},
 ): Promise<CheckedInfo> {
   return withSource({ name: 'info', path, options }, (source) => checkedInfoOf(source, options))
 }

@@ -58,6 +58,7 @@ function namesOf(
   )
   return {
     known: known.split(' '),
+    deprecated: ['buckets', 'command', 'onLeftOut', 'takeFinding'],
     refused: new Map([...Object.entries({ ...OTHER_NAMES, ...others }), ...lacking]),
   }
 }

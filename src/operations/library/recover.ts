@@ -5,7 +5,7 @@ import { Source, type TopicChoice } from '../locate/source.ts'
 import { refuseStore } from '../mount/store-paths.ts'
 import { type OperationOptions, yieldToEventLoop } from '../operation.ts'
 import { repairEach, type RepairObservers } from '../repair/each.ts'
-import { recoverPartition } from '../repair/recover.ts'
+import { type RecoverOptions as PartitionOptions, recoverPartition } from '../repair/recover.ts'
 import type { RepairResult, RepairTarget } from '../repair/result.ts'
 import { onDisk } from '../repair/run.ts'
 import { startNotes } from '../repair/start-notes.ts'
@@ -26,6 +26,15 @@ export interface RecoverOptions extends OperationOptions, TopicChoice {
   readonly brokerIsStopped?: boolean | undefined
   /** Check from this offset on; by default from the checkpoint of the log directory, else from 0. */
   readonly recoveryPoint?: bigint | undefined
+  /**
+   * The other flags of the command, and its dialogue.
+   * @deprecated It stays because the declarations of a release had it.
+   * @internal
+   */
+  readonly command?: {
+    readonly options: Partial<PartitionOptions>
+    readonly observers: RepairObservers & Pick<OperationOptions, 'onNote'>
+  }
 }
 
 /**
@@ -39,13 +48,14 @@ export async function recover(
 ): Promise<RepairResult | readonly (RepairResult | PartitionError)[]> {
   const paths = checkedPaths('recover', path, options)
   for (const each of paths) refuseStore(each)
-  const source = new Source(diskFileSystem, paths, options)
+
   const { dryRun = false, backup = true, brokerIsStopped = false, acceptLoss = false } = options
-  const { backupDir, recoveryPoint, signal, onNote } = options
+  const { backupDir, recoveryPoint, signal, onNote, command } = options
+  const source = new Source(diskFileSystem, paths, { ...options, ...command?.observers })
   const given = { dryRun, backup, backupDir, brokerIsStopped, acceptLoss }
   const defaults = { config: {}, now: BigInt(Date.now()), threads: availableParallelism() }
-  const all = { ...onDisk({ ...given, ...defaults }), recoveryPoint }
-  const observers = { signal, between: progressOf(options) }
+  const all = { ...onDisk({ ...given, ...defaults }), recoveryPoint, ...command?.options }
+  const observers = { signal, between: progressOf(options), ...command?.observers }
   const results = await repairEach(source, all, recoverPartition, observers)
   if (onNote !== undefined) for (const text of startNotes(source, results)) onNote(text)
   return results

@@ -1,7 +1,14 @@
 import { listTopics, type ListTopicsOptions, type TopicSummary } from '../summary/topics.ts'
 import { type ReadingOptions, withSource } from './source.ts'
 
-export interface TopicsOptions extends ReadingOptions, ListTopicsOptions {}
+export interface TopicsOptions extends ReadingOptions, ListTopicsOptions {
+  /**
+   * Takes the number of Kafka's own topics that are not listed.
+   * @deprecated It stays because the declarations of a release had it.
+   * @internal
+   */
+  readonly onLeftOut?: (count: number) => void
+}
 
 /** The topics in the log directories of one node. Rejects with InvalidArgumentError for other paths. */
 export async function topics(
@@ -13,5 +20,6 @@ export async function topics(
   const found = await withSource(call, (source, onShownError) =>
     listTopics(source, { ...options, onError: onShownError }),
   )
+  options.onLeftOut?.(found.leftOut)
   return found.topics
 }

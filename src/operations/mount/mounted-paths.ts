@@ -108,7 +108,7 @@ export class MountedPaths implements Mounts {
 
   /** The disk with everything that the paths lead into. */
   fileSystem(): FileSystem {
-    return new MountedFileSystem(this.#tiered ?? this.#stores.fs, this)
+    return new ForwardingFileSystem(this.#tiered ?? this.#stores.fs, this)
   }
 
   /** The partitions of tiered storage that have been looked at, by the absolute paths of their directories. */
@@ -242,18 +242,5 @@ export class MountedPaths implements Mounts {
       `${shown} is not named topic-partition, so its objects cannot be found`,
       { file: shown },
     )
-  }
-}
-
-class MountedFileSystem extends ForwardingFileSystem {
-  readonly #mounts: Mounts
-
-  constructor(below: FileSystem, mounts: Mounts) {
-    super(below)
-    this.#mounts = mounts
-  }
-
-  override get mounts(): Mounts {
-    return this.#mounts
   }
 }

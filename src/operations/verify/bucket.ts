@@ -17,12 +17,25 @@ export interface BucketCheckOptions {
   readonly onFinding: (finding: Finding) => void
 }
 
+/** What `verify` adds for buckets and archives. */
+export interface BucketChecks {
+  verify(options: BucketCheckOptions): Generator<number, void, void>
+  shown(finding: Finding): Finding
+}
+
+export function bucketChecks(mounted: MountedPaths): BucketChecks {
+  return {
+    verify: (options) => verifyBuckets(mounted, options),
+    shown: (finding) => findingOfObject(mounted, finding),
+  }
+}
+
 /**
  * Checks what the walk over the partitions of tiered storage has not seen: whether each segment has all its objects, the segments that
  * the log does not use whole, and objects that nothing needs. Then it reports the links in archives, and the damage that all reading has
  * met. Call it after that walk.
  */
-export function* verifyBuckets(
+function* verifyBuckets(
   mounted: MountedPaths,
   options: BucketCheckOptions,
 ): Generator<number, void, void> {
@@ -66,7 +79,7 @@ export function* verifyBuckets(
 }
 
 /** A finding in a file of a remote segment names its object, and no command that would repair the file. */
-export function findingOfObject(mounted: MountedPaths, finding: Finding): Finding {
+function findingOfObject(mounted: MountedPaths, finding: Finding): Finding {
   const object = mounted.objectOf(finding.file)
   const { hint, ...others } = finding
   return {

@@ -8,6 +8,7 @@ import type { Source } from '../locate/source.ts'
 import type { OpenedSource } from '../mount/open-source.ts'
 import { type OperationOptions, walkToEnd } from '../operation.ts'
 import { THREADS_FROM_BYTES } from '../parallel/chunks.ts'
+import type { BucketChecks } from './bucket.ts'
 import { bytesToVerify } from './plan.ts'
 import { verify, type VerifyTotals } from './run.ts'
 import { verifyInThreads } from './threads.ts'
@@ -36,18 +37,18 @@ export async function verifySource(
   source: OpenedSource,
   options: VerifySourceOptions,
   takeFinding: (finding: Finding) => Promise<void> | undefined,
+  ownChecks?: BucketChecks,
 ): Promise<Omit<VerifyResult, 'findings'>> {
   const { deep = false, failOn = 'error', signal } = options
   if (source.topic !== undefined) source.noteAbsent()
   const { fs, mounted, chosenPaths: paths } = source
-  const buckets = mounted && (await import('./bucket.ts'))
+  const buckets = ownChecks ?? (mounted && (await import('./bucket.ts')).bucketChecks(mounted))
   let ok = true
   let taken: Promise<void> | undefined
   const ready = (): Promise<void> | undefined => taken
   const onFinding = (found: Finding): void => {
     if (isAtLeast(found.severity, failOn)) ok = false
-    taken =
-      takeFinding(mounted && buckets ? buckets.findingOfObject(mounted, found) : found) ?? taken
+    taken = takeFinding(buckets?.shown(found) ?? found) ?? taken
   }
   const startedAt = performance.now()
   const totalBytes = bytesToVerify(fs, paths)
@@ -58,8 +59,7 @@ export async function verifySource(
       ? verifyInThreads(paths, { deep, onFinding, threads })
       : verify(paths, { fileSystem: fs, deep, onFinding })
   const totals = await walkToEnd(walk, { ...options, totalBytes, ready })
-  if (mounted && buckets)
-    await walkToEnd(buckets.verifyBuckets(mounted, { deep, onFinding }), { signal, ready })
+  if (buckets !== undefined) await walkToEnd(buckets.verify({ deep, onFinding }), { signal, ready })
   return { ok, ...totals, seconds: Math.round(performance.now() - startedAt) / 1000 }
 }
 

@@ -11,14 +11,12 @@ import type {
 /** Another file system, every call of which is passed on. A subclass overrides what it needs. */
 export class ForwardingFileSystem implements FileSystem {
   protected readonly below: FileSystem
-
-  constructor(below: FileSystem) {
-    this.below = below
-  }
-
   /** @internal */
-  get mounts(): Mounts | undefined {
-    return this.below.mounts
+  readonly mounts?: Mounts | undefined
+
+  constructor(below: FileSystem, mounts = below.mounts) {
+    this.below = below
+    this.mounts = mounts
   }
 
   open(path: string, mode: OpenMode): OpenFile {
