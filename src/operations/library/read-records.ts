@@ -5,7 +5,6 @@ import type { DecodingOptions } from '../decode/decoding.ts'
 import type { Source } from '../locate/source.ts'
 import { yieldToEventLoop } from '../operation.ts'
 import { consume } from '../read/consume.ts'
-import { isDamage } from '../read/damage.ts'
 import { selectedSources } from '../read/folder-sources.ts'
 import { openSelected } from '../read/last-matches.ts'
 import {
@@ -16,7 +15,7 @@ import {
 } from '../read/record-json.ts'
 import type { SelectedBatch } from '../read/record-pass.ts'
 import { recordCallOf, recordRequestOf, type RecordsOptions } from './record-selection.ts'
-import { sourceOfCall } from './source.ts'
+import { passFailure, sourceOfCall } from './source.ts'
 
 /** Bytes in the chosen encoding. Under `utf8`, bytes that are not UTF-8 come as `{ base64 }`. */
 type EncodedBytes = string | { readonly base64: string } | null
@@ -66,7 +65,8 @@ export async function* readRecords(
   path: string | readonly string[],
   options: RecordsOptions = {},
 ): AsyncGenerator<DecodedRecordJson, void, void> {
-  const source = await sourceOfCall(recordCallOf('readRecords', path, options))
+  const call = recordCallOf('readRecords', path, options)
+  const source = await sourceOfCall(call)
   try {
     for await (const records of batchesOf(source, options)) {
       for (const record of records) {
@@ -74,7 +74,7 @@ export async function* readRecords(
         yield record
       }
     }
-    if (source.failure !== undefined && !isDamage(source.failure)) throw source.failure
+    passFailure(source, call)
   } catch (error) {
     throw error instanceof KafkatsError ? source.shownError(error) : error
   } finally {

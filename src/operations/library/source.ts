@@ -1,7 +1,6 @@
-import { KafkatsError } from '../../errors.ts'
+import { CorruptObjectError, KafkatsError } from '../../errors.ts'
 import { type OpenedSource, openSource } from '../mount/open-source.ts'
 import { type OperationOptions, passErrors, type SummaryOptions, walkToEnd } from '../operation.ts'
-import { isDamage } from '../read/damage.ts'
 import { checkedPaths, type FunctionName } from './options.ts'
 
 /** Options of every function that reads. Its paths may lead into archives, S3 and the buckets of tiered storage. */
@@ -39,6 +38,16 @@ export function sourceOfCall({ name, path, options, onDamage }: Call): Promise<O
   })
 }
 
+/** Reports a failed read that the operation did without. A call that skips damage or turns it into findings has dealt with that. */
+export function passFailure(
+  { failure }: OpenedSource,
+  { onDamage, onError }: Call & Pick<SummaryOptions, 'onError'>,
+): void {
+  const isDealtWith =
+    failure instanceof CorruptObjectError && onDamage !== undefined && onError === undefined
+  if (failure !== undefined && !isDealtWith) passErrors([failure], { onError })
+}
+
 /** Runs an operation on the source of a call. It rejects if a store has failed a read, unless `onError` takes that. */
 export async function withSource<T>(
   call: Call & Pick<SummaryOptions, 'onError'>,
@@ -54,10 +63,7 @@ export async function withSource<T>(
     })
   try {
     const result = await work(source, onError)
-    const { failure } = source
-    // Damage has been passed on or thrown where it was met.
-    if (failure !== undefined && !isDamage(failure) && !hasErrors)
-      passErrors([failure], { onError })
+    if (!hasErrors) passFailure(source, { ...call, onError })
     return result
   } catch (error) {
     throw error instanceof KafkatsError ? source.shownError(error) : error

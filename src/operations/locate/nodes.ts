@@ -16,7 +16,7 @@ export function needDataRoot(found: ResolvedPath): DataRootPath {
   if (found.kind === 'data-root') return found
   throw new InvalidArgumentError(`${found.shown} is not a log directory`, {
     file: found.shown,
-    hint: 'name the directory that holds the partition directories',
+    hint: 'name the directory that holds the partition directories; --topic NAME chooses among them',
   })
 }
 
