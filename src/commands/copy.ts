@@ -16,7 +16,7 @@ import { copyPartition, type CopiedPartition } from '../operations/copy/partitio
 import { sizeOfSources } from '../operations/read/record-source.ts'
 import { COMPRESSION_TYPES } from '../records/compression.ts'
 import { copyText } from '../render/copy-text.ts'
-import { copiedSources, copyEach } from '../operations/copy/each.ts'
+import { copiedSources, copyEach, copyToTopic } from '../operations/copy/each.ts'
 
 export default class Copy extends AppendCommand<AppendResult | readonly CopiedPartition[]> {
   static override baseFlags = ReadingCommand.baseFlags
@@ -133,12 +133,22 @@ to change a topic's number of partitions. If SOURCE holds several topics, only t
         const feed = recordsOf(sources, { ...reading, onProgress })
         if (cluster === undefined) {
           if (partition !== undefined) throw new InvalidArgumentError('--partition needs a cluster')
-          const target = { kind: 'root', root: destination ?? '', topic } as const
-          return this.appendTo(target, flags, partitioner, folderOptionsOf('copy', writing), feed)
+          this.interruption.hold()
+          const options = folderOptionsOf('copy', writing)
+          return copyToTopic(
+            { root: destination ?? '', topic, partitions: flags.partitions },
+            (root) =>
+              this.appendTo({ kind: 'root', root, topic }, flags, partitioner, options, feed),
+          )
         }
         const { appendToTopic } = await import('../operations/cluster/append.ts')
         return appendToTopic(cluster, topicOptionsOf(writing, cluster, partitioner), feed)
       })
+      if (outcome.failure !== undefined && [outcome.totals].flat().length > 0) {
+        this.note(
+          'the copy is incomplete; its records stay, and the same command would append them again',
+        )
+      }
       return this.report(outcome)
     }
     let before = 0

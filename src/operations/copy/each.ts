@@ -1,12 +1,20 @@
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { pendingSignals } from '../../concurrency/yield-every.ts'
 import { InvalidArgumentError } from '../../errors.ts'
-import { diskFileSystem } from '../../storage/index.ts'
+import {
+  diskFileSystem,
+  isDataRoot,
+  isFolder,
+  isValidTopicName,
+  parsePartitionFolder,
+  partitionFolderName,
+} from '../../storage/index.ts'
 import { isPartitionName } from '../locate/destination.ts'
 import { NewPartitions } from '../locate/new-partitions.ts'
 import { Source } from '../locate/source.ts'
 import type { PartitionName } from '../read/record-pass.ts'
 import { type RecordSource, sourcesOf } from '../read/record-source.ts'
+import type { AppendedTotals, AppendOutcome } from '../append/sink.ts'
 
 /** Where a copy is written, and the name that it gets. */
 export interface CopyPlace {
@@ -33,6 +41,38 @@ export async function copyEach<S extends PartitionName, T>(
     }
     created.finish()
     return copies
+  } finally {
+    created.close()
+  }
+}
+
+/**
+ * Fills a topic like {@link copyEach}, if it is new and not in a log directory. Otherwise it is an append, whose records stay.
+ * @param append writes the topic into the directory that it is given
+ */
+export async function copyToTopic(
+  to: { readonly root: string; readonly topic: string; readonly partitions: number | undefined },
+  append: (root: string) => Promise<AppendOutcome<AppendedTotals>>,
+): Promise<AppendOutcome<AppendedTotals>> {
+  const fs = diskFileSystem
+  const { root, topic, partitions = 0 } = to
+  const isNew =
+    !isFolder(fs, root) ||
+    (!isDataRoot(fs, root) &&
+      !fs.list(root).some((name) => parsePartitionFolder(name)?.topic === topic))
+  if (!isNew || partitions === 0 || !isValidTopicName(topic)) return append(root)
+  const dirs = Array.from({ length: partitions }, (_, n) =>
+    join(root, partitionFolderName(topic, n)),
+  )
+  const created = new NewPartitions(fs, dirs)
+  try {
+    const staged = dirs.map((dir) => created.begin(dir))
+    // An append creates the log of a partition that gets no record only if its directory is missing.
+    for (const dir of staged) fs.removeDirectory(dir)
+    const outcome = await append(dirname(staged[0] ?? ''))
+    if (outcome.failure !== undefined) return { ...outcome, totals: [] }
+    created.finish()
+    return outcome
   } finally {
     created.close()
   }

@@ -89,7 +89,8 @@ export async function copyPartition(
       const base = offsetOfFileName(name) ?? 0n
       log.roll(base > log.logEndOffset ? base : log.logEndOffset)
     }
-    segment = name
+    // Kafka would date a segment by its file if it had only the emptied first batch, and end lookups by time there.
+    if (batch === whole || batch.count !== 0) segment = name
     assignEpochs(batch.baseOffset)
     // A batch that was rebuilt from a message of format 0 or 1 has no leader epoch, and a follower needs one.
     if (batch.magic >= 2 && batch.partitionLeaderEpoch < 0)

@@ -5,6 +5,9 @@ import { namesText } from '../../internal-topics/placement/notes.ts'
 import { type FileSystem, isDataRoot, parseFileName } from '../../storage/index.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
+/** The directory in which partitions are written until they are complete. A process that is killed leaves it. */
+export const UNFINISHED_NAME = 'kafkats-unfinished'
+
 /** Enough for a volume, a backup of volumes, or a copy of `/var/lib/kafka/data`. */
 const MAX_DEPTH = 4
 /** A path such as `/` is not searched to its end. */
@@ -33,6 +36,12 @@ export function refuseRedpanda(path: string, names: readonly string[]): void {
  * @param shown the directory as the user named it
  */
 export function refuseVolume(fs: FileSystem, dir: string, shown: string): void {
+  if (fs.exists(join(dir, UNFINISHED_NAME))) {
+    throw new NotAPartitionError(`${shown} holds only an unfinished copy`, {
+      file: shown,
+      hint: 'wait for the command that writes it, or run that command again',
+    })
+  }
   const found = logDirectoriesBelow(fs, dir, shown).map(shellQuoted)
   if (found.length === 0) return
   throw new NotAPartitionError(`${shown} is neither a partition nor a log directory`, {

@@ -10,9 +10,7 @@ import {
   tryRemoveTree,
 } from '../../storage/index.ts'
 import { refuseNewStranger } from './foreign-folder.ts'
-
-/** The directory in which partitions are written until they are complete. A process that is killed leaves it. */
-const UNFINISHED_NAME = 'kafkats-unfinished'
+import { UNFINISHED_NAME } from './below.ts'
 
 /** Throws InvalidArgumentError unless the directory is absent or empty. What a killed command has left does not count. */
 export function requireEmpty(fs: FileSystem, dir: string): void {

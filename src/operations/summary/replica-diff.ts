@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import type { CorruptBatchError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
-import { type FileSystem, hasLiveWriter } from '../../storage/index.ts'
+import { batchFrom, type FileSystem, hasLiveWriter } from '../../storage/index.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 import { rootStateOf, type PartitionPath } from '../locate/resolve-path.ts'
 
@@ -126,7 +126,7 @@ class Comparison {
     if (batchA === undefined && batchB === undefined) return false
     if (batchA === undefined) this.#takeAlone(undefined, b)
     else if (batchB === undefined) this.#takeAlone(a, undefined)
-    else if (isSame(batchA, batchB)) {
+    else if (isSame(batchA, batchB) || a.isCutTo(batchB) || b.isCutTo(batchA)) {
       if (!this.#differs) {
         this.#common = { offset: batchA.lastOffset, epoch: batchA.partitionLeaderEpoch }
       }
@@ -196,6 +196,7 @@ class Side {
   readonly #walker: PartitionWalk
   readonly #fs: FileSystem
   readonly #partition: PartitionPath
+  readonly #logStartOffset: bigint
   readonly #onDamage: OnDamage
   readonly #ranges: { firstOffset: bigint; lastOffset: bigint }[] = []
   #isInRun = false
@@ -211,9 +212,10 @@ class Side {
     this.#fs = fs
     this.#partition = partition
     this.#onDamage = onDamage
+    this.#logStartOffset = rootStateOf(partition)?.logStartOffset ?? 0n
     this.#walker = new PartitionWalk(readOnlyContext(fs, partition.dir), {
       read: 'whole',
-      startOffset: rootStateOf(partition)?.logStartOffset ?? 0n,
+      startOffset: this.#logStartOffset,
     })
     this.#advance()
   }
@@ -252,6 +254,14 @@ class Side {
     if (hasLiveWriter(this.#fs, dir, root)) return
     const bytes = (this.#fs.stat(file)?.size ?? position) - position
     this.#onDamage({ file: basename(file), position, bytes, message })
+  }
+
+  /** Whether the other replica's batch is the part of this one's from the log start offset on, as `copy` writes it. */
+  isCutTo(other: Batch): boolean {
+    const { batch } = this
+    const start = this.#logStartOffset
+    if (batch === undefined || batch.baseOffset >= start || other.baseOffset !== start) return false
+    return isSame(batchFrom(batch, start), other)
   }
 
   /** Continues after a batch that both have. */

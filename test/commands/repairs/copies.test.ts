@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import Adopt from '../../../src/commands/adopt.ts'
 import Copy from '../../../src/commands/copy.ts'
+import Diff from '../../../src/commands/diff.ts'
 import Groups from '../../../src/commands/groups.ts'
 import Read from '../../../src/commands/read.ts'
 import Recover from '../../../src/commands/recover.ts'
@@ -36,6 +37,7 @@ const fillDisk = (): never => {
 
 describe.each([
   ['copy', Copy, []],
+  ['copy to a new topic', Copy, ['--topic=wider', '--partitions=30']],
   ['redact', Redact, ['--output']],
   ['adopt', Adopt, ['--into']],
 ] as const)('an unfinished %s', (_, command, flag) => {
@@ -50,7 +52,8 @@ describe.each([
       const stop = duringCopy(disturb)
       const run = await runCommand(command, argv)
       stop()
-      expect(run).toMatchObject({ exitStatus, stdout: '' })
+      expect(run).toMatchObject({ exitStatus })
+      expect(run.stdout).toMatch(/^(nothing appended\n)?$/)
       expect(run.stderr).toContain(cause)
       expect(readdirSync(folder)).toEqual([])
       await succeeds(command, ...argv)
@@ -64,6 +67,8 @@ describe.each([
     await succeeds(command, ...SOURCES, ...flag, folder)
     stop()
     expect(readdirSync(killed).filter((name) => !/unfinished$|-stray$/.test(name))).toEqual([])
+    if (command !== Adopt)
+      expect((await runCommand(Verify, [killed])).output).toContain('only an unfinished copy')
     await succeeds(command, ...SOURCES, ...flag, killed)
     expect(readdirSync(killed)).toEqual(readdirSync(folder))
   })
@@ -76,6 +81,7 @@ it('a copy begins at the log start offset, inside a batch too', async () => {
   ]
   mkdirSync(copy)
   expect(await succeeds(Copy, source, copy)).toContain('offsets 137 to 399')
+  await succeeds(Diff, source, copy)
   expect(await succeeds(Read, copy)).toBe(await succeeds(Read, source))
   await succeeds(Verify, copy, '--deep', '--fail-on=warning')
   expect(await succeeds(Recover, source, '--salvage', temporaryFolder())).toContain(
