@@ -11,7 +11,12 @@ export { groups, type GroupsOptions } from './library/groups.ts'
 export { info } from './library/info.ts'
 export type { OperationOptions, Progress } from './operation.ts'
 export type { ReadingOptions } from './library/source.ts'
-export { type DecodedRecordJson, type RecordJson, readRecords } from './library/read-records.ts'
+export {
+  type DecodedRecordJson,
+  type RecordJson,
+  type RecordOf,
+  readRecords,
+} from './library/read-records.ts'
 export type { RecordsOptions } from './library/record-selection.ts'
 export { recover, type RecoverOptions } from './library/recover.ts'
 export { topics, type TopicsOptions } from './library/topics.ts'

@@ -1,5 +1,4 @@
 import { InvalidArgumentError } from '../../errors.ts'
-import type { DecodingOptions } from '../decode/decoding.ts'
 import { columnKindsOf } from '../export/column-kinds.ts'
 import {
   EXPORT_FORMATS,
@@ -15,7 +14,7 @@ import { checkChoice } from './options.ts'
 import { recordCallOf, recordRequestOf, type RecordsOptions } from './record-selection.ts'
 import { withSource } from './source.ts'
 
-export interface ExportOptions extends RecordsOptions, DecodingOptions {
+export interface ExportOptions extends RecordsOptions {
   /** The file to write. */
   readonly output: string
   /** By default the one that the name of `output` ends with. */

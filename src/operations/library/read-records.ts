@@ -1,7 +1,6 @@
 import { KafkatsError } from '../../errors.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { parseJsonExact } from '../../text/exact-json.ts'
-import type { DecodingOptions } from '../decode/decoding.ts'
 import type { Source } from '../locate/source.ts'
 import { yieldToEventLoop } from '../operation.ts'
 import { consume } from '../read/consume.ts'
@@ -46,32 +45,30 @@ export interface DecodedRecordJson extends Omit<RecordJson, 'key' | 'value'> {
   readonly value: unknown
 }
 
-/** With a decoder, keys or values come decoded. One that cannot be decoded stays as it is, and `onNote` is told. */
-export function readRecords(
-  path: string | readonly string[],
-  options: RecordsOptions &
-    DecodingOptions &
-    ({ readonly valueDecoder: string } | { readonly keyDecoder: string }),
-): AsyncGenerator<DecodedRecordJson, void, void>
+/** What `readRecords` yields with these options. */
+export type RecordOf<O> = O extends
+  { readonly valueDecoder: string } | { readonly keyDecoder: string }
+  ? DecodedRecordJson
+  : RecordJson
+
 /**
  * The records of partition directories, segments or log directories, one partition after the other. One batch is in memory at a
  * time, and leaving the loop closes the files. At damage it throws after the records before it.
+ *
+ * With a decoder, keys or values come decoded. One that cannot be decoded stays as it is, and `onNote` is told.
  */
-export function readRecords(
+export async function* readRecords<O extends RecordsOptions = RecordsOptions>(
   path: string | readonly string[],
-  options?: RecordsOptions,
-): AsyncGenerator<RecordJson, void, void>
-export async function* readRecords(
-  path: string | readonly string[],
-  options: RecordsOptions = {},
-): AsyncGenerator<DecodedRecordJson, void, void> {
+  given?: O,
+): AsyncGenerator<RecordOf<O>, void, void> {
+  const options: RecordsOptions = given ?? {}
   const call = recordCallOf('readRecords', path, options)
   const source = await sourceOfCall(call)
   try {
     for await (const records of batchesOf(source, options)) {
       for (const record of records) {
         options.signal?.throwIfAborted()
-        yield record
+        yield record as RecordOf<O>
       }
     }
     passFailure(source, call)

@@ -10,7 +10,7 @@ import { checkChoice, type FunctionName } from './options.ts'
 import type { Call, ReadingOptions } from './source.ts'
 
 /** Which records are read, and how their bytes become text. The names are those of the flags of `kafkats read`. */
-export interface RecordsOptions extends ReadingOptions {
+export interface RecordsOptions extends ReadingOptions, DecodingOptions {
   /** Begin at this offset; at the log start by default. */
   readonly offset?: bigint | undefined
   /** Stop before this offset. */
@@ -54,7 +54,7 @@ export function recordCallOf(
 /** Throws InvalidArgumentError for an invalid option. */
 export async function recordRequestOf(
   source: Source,
-  options: RecordsOptions & DecodingOptions,
+  options: RecordsOptions,
 ): Promise<RecordRequest> {
   const { key, where, encoding = 'utf8', skipDamaged = false } = options
   const onNote = (text: string): void => source.note(text)
