@@ -23,7 +23,7 @@ export async function decodingOf(
     name: string | undefined,
     schema: string | undefined,
   ): Promise<DecoderFactory> | undefined =>
-    name === undefined
+    typeof name !== 'string'
       ? undefined
       : decoderOf(name, { schema, registry: options.schemaRegistry, onNote })
   const key = await create(options.keyDecoder, options.keySchema)

@@ -73,6 +73,8 @@ export function checkedPaths(
   if (options.partition !== undefined && options.topic === undefined) {
     throw new InvalidArgumentError('the option partition needs the option topic')
   }
+  if (typeof (options.partition ?? 0) !== 'number')
+    throw new InvalidArgumentError('the option partition must be a number')
   const paths = [path].flat()
   if (paths.length > 0 && paths.every((each) => typeof each === 'string' && each !== ''))
     return paths

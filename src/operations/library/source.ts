@@ -29,11 +29,14 @@ export interface Call {
 /** Checks the arguments of a call, and opens what they name. Close it. */
 export function sourceOfCall({ name, path, options, onDamage }: Call): Promise<OpenedSource> {
   const paths = checkedPaths(name, path, options)
-  const { topic, partition, remote, remoteKeys = {}, s3Endpoint, signal, onNote } = options
+  const { topic, partition, remote, remoteKeys, s3Endpoint, signal, onNote } = options
   signal?.throwIfAborted()
   return openSource(paths, {
-    ...{ topic, partition, remote, s3Endpoint, onNote, onDamage },
-    keyFiles: new Map(Object.entries(remoteKeys)),
+    ...{ topic, partition, onNote, onDamage },
+    // A program without types may pass null or false for none.
+    remote: remote || undefined,
+    s3Endpoint: s3Endpoint || undefined,
+    keyFiles: new Map(Object.entries(remoteKeys ?? {})),
     runWalk: (walk) => walkToEnd(walk, { signal }),
   })
 }

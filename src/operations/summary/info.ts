@@ -37,6 +37,7 @@ import { expiryText, expiryTimeOf } from '../loading/expiry.ts'
 import { offsetsOf } from './offsets.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
+import { checkTopicPlacement } from '../verify/topic-placement.ts'
 
 /** Values of facts, by what they measure. */
 export type Fact =
@@ -85,6 +86,7 @@ export async function checkedInfoOf(
     verify(paths, { fileSystem: fs, deep: false, onFinding: list.add.bind(list) }),
     options,
   )
+  checkTopicPlacement(source, list.add.bind(list))
   const worst = ['fatal', 'error', 'warning'].flatMap((severity) =>
     list.findings.filter((finding) => finding.severity === severity),
   )

@@ -12,6 +12,7 @@ import type { BucketChecks } from './bucket.ts'
 import { bytesToVerify } from './plan.ts'
 import { verify, type VerifyTotals } from './run.ts'
 import { verifyInThreads } from './threads.ts'
+import { checkTopicPlacement } from './topic-placement.ts'
 
 export interface VerifySourceOptions extends OperationOptions {
   /** Decompress and decode every record too. */
@@ -59,6 +60,7 @@ export async function verifySource(
       ? verifyInThreads(paths, { deep, onFinding, threads })
       : verify(paths, { fileSystem: fs, deep, onFinding })
   const totals = await walkToEnd(walk, { ...options, totalBytes, ready })
+  checkTopicPlacement(source, onFinding)
   if (buckets !== undefined) await walkToEnd(buckets.verify({ deep, onFinding }), { signal, ready })
   return { ok, ...totals, seconds: Math.round(performance.now() - startedAt) / 1000 }
 }

@@ -1,0 +1,36 @@
+import { basename } from 'node:path'
+import { parsePartitionFolder } from '../../storage/index.ts'
+import { type Finding, FindingReporter } from '../finding.ts'
+import { checkTwins } from '../loading/data-root.ts'
+import { metadataLogs } from '../loading/metadata-log.ts'
+import { checkPlacement } from '../loading/placement.ts'
+import { isChosen, type Source } from '../locate/source.ts'
+import { RootFiles } from './root.ts'
+import { groupBy } from '../../collections/group-by.ts'
+
+/** Reports the partitions of a chosen topic that a node has lost or has twice, which a walk over their directories cannot see. */
+export function checkTopicPlacement(source: Source, onFinding: (finding: Finding) => void): void {
+  if (source.topic === undefined) return
+  const { fs } = source
+  const logs = metadataLogs(fs)
+  const reporter = new FindingReporter((finding) => {
+    const partition = parsePartitionFolder(basename(finding.file))
+    if (partition !== undefined && isChosen(source, partition)) onFinding(finding)
+  })
+  const roots = source.chosen
+    .filter((found) => found.kind === 'data-root')
+    .map(({ shown, partitions }) => ({
+      files: new RootFiles(fs, shown, reporter, [], logs),
+      partitions,
+    }))
+    .filter(({ files }) => files.meta !== undefined)
+  // Only the ids decide here. `groupByNode` takes directories that share a partition for copies of each other.
+  const nodes = groupBy(roots, ({ files: { meta } }) => `${meta?.clusterId} ${meta?.nodeId}`)
+  for (const node of nodes.values()) {
+    const dirs = node.flatMap(({ partitions }) => partitions.map(({ shown }) => shown))
+    const disks = node.map(({ files }) => files)
+    checkTwins(dirs, reporter)
+    checkPlacement(fs, disks, logs, reporter)
+  }
+  reporter.flush()
+}
