@@ -40,6 +40,7 @@ export {
   writePartitionMetadata,
 } from './checkpoints/partition-metadata.ts'
 export {
+  MAX_CHECKPOINT_BYTES,
   CheckpointNumberError,
   encodeCheckpoint,
   parseInt32,

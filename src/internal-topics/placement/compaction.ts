@@ -3,11 +3,10 @@ import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   type ConfigProperties,
   type FileSystem,
+  MAX_CHECKPOINT_BYTES,
 } from '../../storage/index.ts'
 import type { ConfigValues } from '../metadata/image.ts'
 import { ifReadable } from './directories.ts'
-
-const MAX_CHECKPOINT_BYTES = 256 * 1024 * 1024
 
 /** What is known about the cleanup policy of a topic. */
 export interface CleanupFacts {

@@ -11,10 +11,8 @@ import {
 } from '../../storage/index.ts'
 import type { FindingCode, FindingReporter } from '../finding.ts'
 import type { SoundBatch } from './log.ts'
-import { TransactionHistory } from './transaction-history.ts'
+import { MAX_PRODUCERS, TransactionHistory } from './transaction-history.ts'
 
-/** More producers than this are not followed. */
-const MAX_PRODUCERS = 500_000
 const MAX_SEQUENCE = 0x7fffffff
 
 /** A producer as the log shows it so far. */

@@ -1,7 +1,7 @@
 import type { ProducerSnapshotEntry } from '../../storage/index.ts'
 
-/** The history of more producers than this is forgotten. */
-const MAX_PRODUCERS = 500_000
+/** More producers than this are not followed. */
+export const MAX_PRODUCERS = 500_000
 
 /**
  * What the batches and markers that have passed prove about transactions. It believes no snapshot, and so it holds in a log with

@@ -18,7 +18,7 @@ import { replaceFile } from '../files/file-operations.ts'
 const VERSION = 0
 
 /** A root with a million partitions stays below it. */
-const MAX_CHECKPOINT_BYTES = 256 * 1024 * 1024
+export const MAX_CHECKPOINT_BYTES = 256 * 1024 * 1024
 
 /** Each takes hundreds of bytes in memory, and may have four in the file. */
 const MAX_ENTRIES = 2_000_000
