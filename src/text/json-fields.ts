@@ -1,0 +1,157 @@
+import {
+  afterBlanks,
+  afterColon,
+  afterString,
+  afterValue,
+  BACKSLASH,
+  CLOSE_LIST,
+  CLOSE_OBJECT,
+  COMMA,
+  LETTER_F,
+  LETTER_N,
+  LETTER_T,
+  NOT_JSON,
+  numberAt,
+  OPEN_LIST,
+  OPEN_OBJECT,
+  QUOTE,
+  stringAt,
+} from './json-scan.ts'
+
+export type JsonKind = 'missing' | 'null' | 'true' | 'false' | 'number' | 'string' | 'nested'
+
+const NOTHING = Buffer.alloc(0)
+
+/**
+ * A JSON value, or a field in it. Name the wanted fields with {@link fieldAt}, and each {@link read} finds where they lie in the
+ * bytes. All other fields are only checked. As in JavaScript, the last of two equal names counts, and a list has a `length`.
+ */
+export class JsonField {
+  kind: JsonKind = 'missing'
+  readonly #name: string
+  /** The name in quotes. It is undefined if a difference in the bytes would not prove a difference in the names. */
+  readonly #nameBytes: Buffer | undefined
+  /** The place in a list that the name stands for, or -1. */
+  readonly #index: number
+  readonly #children: JsonField[] = []
+  #bytes: Buffer = NOTHING
+  #start = 0
+  #end = 0
+
+  constructor(name = '') {
+    const quoted = JSON.stringify(name)
+    this.#name = name
+    this.#nameBytes = /[\\\ufffd]/.test(quoted) ? undefined : Buffer.from(quoted)
+    this.#index = /^(?:0|[1-9]\d{0,8})$/.test(name) ? Number(name) : -1
+  }
+
+  fieldAt([name, ...rest]: readonly string[]): JsonField {
+    if (name === undefined) return this
+    let child = this.#children.find((each) => each.#name === name)
+    if (child === undefined) this.#children.push((child = new JsonField(name)))
+    return child.fieldAt(rest)
+  }
+
+  /** Returns false if the range is not JSON. The fields are valid as long as the bytes are. */
+  read(bytes: Buffer, start: number, end: number): boolean {
+    const after = this.#afterOwn(bytes, afterBlanks(bytes, start, end), end)
+    return after !== NOT_JSON && afterBlanks(bytes, after, end) === end
+  }
+
+  /** The text of a string, or any other value as it is written. */
+  text(): string {
+    return this.kind === 'string'
+      ? stringAt(this.#bytes, this.#start, this.#end)
+      : this.#bytes.toString('utf8', this.#start, this.#end)
+  }
+
+  /** The double that is nearest to a number. */
+  number(): number {
+    return numberAt(this.#bytes, this.#start, this.#end)
+  }
+
+  #forgetChildren(): void {
+    for (const child of this.#children) {
+      child.kind = 'missing'
+      if (child.#children.length > 0) child.#forgetChildren()
+    }
+  }
+
+  #afterOwn(bytes: Buffer, start: number, end: number): number {
+    const first = bytes[start] ?? 0
+    this.kind = kindOf(first)
+    this.#bytes = bytes
+    this.#start = start
+    if (this.#children.length > 0) {
+      this.#forgetChildren()
+      if (first === OPEN_OBJECT) return (this.#end = this.#afterObject(bytes, start, end))
+      if (first === OPEN_LIST) return (this.#end = this.#afterList(bytes, start, end))
+    }
+    return (this.#end = afterValue(bytes, start, end))
+  }
+
+  #afterObject(bytes: Buffer, start: number, end: number): number {
+    let at = afterBlanks(bytes, start + 1, end)
+    if (at < end && bytes[at] === CLOSE_OBJECT) return at + 1
+    for (;;) {
+      const nameEnd = afterString(bytes, at, end)
+      const value = afterColon(bytes, nameEnd, end)
+      if (value === NOT_JSON) return NOT_JSON
+      const child = this.#childNamed(bytes, at, nameEnd)
+      at = child === undefined ? afterValue(bytes, value, end) : child.#afterOwn(bytes, value, end)
+      if (at === NOT_JSON || (at = afterBlanks(bytes, at, end)) === end) return NOT_JSON
+      if (bytes[at] !== COMMA) return bytes[at] === CLOSE_OBJECT ? at + 1 : NOT_JSON
+      at = afterBlanks(bytes, at + 1, end)
+    }
+  }
+
+  #afterList(bytes: Buffer, start: number, end: number): number {
+    let at = afterBlanks(bytes, start + 1, end)
+    let count = 0
+    for (; at < end && bytes[at] !== CLOSE_LIST; count++) {
+      if (count > 0) {
+        if (bytes[at] !== COMMA) return NOT_JSON
+        at = afterBlanks(bytes, at + 1, end)
+      }
+      const child = this.#children.find((each) => each.#index === count)
+      at = child === undefined ? afterValue(bytes, at, end) : child.#afterOwn(bytes, at, end)
+      if (at === NOT_JSON) return NOT_JSON
+      at = afterBlanks(bytes, at, end)
+    }
+    const length = this.#children.find((each) => each.#name === 'length')
+    length?.read(Buffer.from(String(count)), 0, String(count).length)
+    return at < end ? at + 1 : NOT_JSON
+  }
+
+  #childNamed(bytes: Buffer, start: number, end: number): JsonField | undefined {
+    for (const child of this.#children) {
+      const name = child.#nameBytes
+      if (name !== undefined) {
+        let same = 1
+        while (same < name.length && bytes[start + same] === name[same]) same++
+        if (same === name.length) return child
+        if (bytes[start + same] !== BACKSLASH) continue
+      }
+      if (stringAt(bytes, start, end) === child.#name) return child
+    }
+    return undefined
+  }
+}
+
+function kindOf(firstByte: number): JsonKind {
+  switch (firstByte) {
+    case QUOTE:
+      return 'string'
+    case OPEN_OBJECT:
+    case OPEN_LIST:
+      return 'nested'
+    case LETTER_N:
+      return 'null'
+    case LETTER_T:
+      return 'true'
+    case LETTER_F:
+      return 'false'
+    default:
+      return 'number'
+  }
+}
