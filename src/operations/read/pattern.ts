@@ -1,0 +1,112 @@
+import { InvalidArgumentError } from '../../errors.ts'
+
+/** How the text of a pattern or a condition is taken. */
+export interface MatchOptions {
+  readonly ignoreCase?: boolean | undefined
+  /** Is told of what is valid, but was probably meant differently. */
+  readonly onNote?: ((text: string) => void) | undefined
+}
+
+/** The classes of POSIX as they are in the C locale, and the two that RE2 and Perl add. */
+const POSIX_CLASSES = new Map([
+  ['alnum', '0-9A-Za-z'],
+  ['alpha', 'A-Za-z'],
+  ['ascii', String.raw`\x00-\x7f`],
+  ['blank', String.raw`\t\x20-\x20`],
+  ['cntrl', String.raw`\x7f\x00-\x1f`],
+  ['digit', '0-9'],
+  ['graph', '!-~'],
+  ['lower', 'a-z'],
+  ['print', ' -~'],
+  ['punct', String.raw`!-/:-@\[-\x60{-~`],
+  ['space', String.raw` \t-\r`],
+  ['upper', 'A-Z'],
+  ['word', '_0-9A-Za-z'],
+  ['xdigit', '0-9A-Fa-f'],
+])
+
+const ESCAPE_OR_BRACKETS = /\\.|\[(?:\[:\^?\w+:\]|\\.|[^\]])*\]?/gs
+const ESCAPE_OR_CLASS = /\\.|\[:(\^?\w+):\]/gs
+/** Other dialects give these a meaning. Without the flag `u`, JavaScript only drops the backslash. */
+const FOREIGN_ESCAPE = /^\\[AEGHKNPQRXZaehpz<]$/
+
+/** Compiles a regular expression in JavaScript's syntax, with the classes of POSIX. Throws InvalidArgumentError. */
+export function parsePattern(text: string, { ignoreCase, onNote }: MatchOptions = {}): RegExp {
+  const source = text.replace(ESCAPE_OR_BRACKETS, (part) => withRanges(part, text))
+  const flags = ignoreCase === true ? 'i' : ''
+  const strict = compiled(source, `${flags}u`)
+  if (strict instanceof RegExp) return strict
+  // Many patterns escape characters that need no escape.
+  const lenient = compiled(source, flags)
+  if (!(lenient instanceof RegExp)) {
+    const hint = text.includes('(?i') ? '--ignore-case takes the place of (?i)' : undefined
+    throw invalid(text, lenient.message.replace(/^.*: /s, '').toLowerCase(), hint)
+  }
+  const foreign = source.match(/\\./gs)?.find((escape) => FOREIGN_ESCAPE.test(escape))
+  if (foreign !== undefined) {
+    onNote?.(`in "${text}", JavaScript takes ${foreign} for a plain ${foreign.slice(1)}`)
+  }
+  return lenient
+}
+
+function compiled(source: string, flags: string): RegExp | SyntaxError {
+  try {
+    const pattern = new RegExp(source, flags)
+    // V8 finds out that a pattern is too large only when it is first used.
+    pattern.test('')
+    return pattern
+  } catch (error) {
+    if (error instanceof SyntaxError) return error
+    throw error
+  }
+}
+
+function withRanges(brackets: string, text: string): string {
+  const [, alone] = /^\[:(\w+):\]$/.exec(brackets) ?? []
+  if (alone !== undefined) {
+    if (!POSIX_CLASSES.has(alone)) return brackets
+    throw invalid(text, `${brackets} is a class only inside brackets`, `write [${brackets}]`)
+  }
+  return brackets.replace(ESCAPE_OR_CLASS, (part, name: string | undefined) => {
+    const ranges = name === undefined ? part : POSIX_CLASSES.get(name)
+    if (ranges !== undefined) return ranges
+    const hint = `the classes are ${[...POSIX_CLASSES.keys()].join(', ')}`
+    throw invalid(text, `there is no class ${part}`, hint)
+  })
+}
+
+function invalid(text: string, cause: string, hint: string | undefined): InvalidArgumentError {
+  return new InvalidArgumentError(`"${text}" is not a regular expression: ${cause}`, {
+    hint: hint ?? "the syntax is JavaScript's, where a backslash makes a sign such as ( or * plain",
+  })
+}
+
+const TOKEN = /\\.|\[(?:\\.|[^\]])*\]|\{\d+,?\d*\}|./gsu
+/** A token that stands for its last character. Bytes that are not UTF-8 are read as U+FFFD, which is thus not in the bytes. */
+const PLAIN = /^(?:[^$()*+.?^|\ufffd\p{Cs}]|\\[ -/:-@[-`{-~])$/u
+const QUANTIFIER = /^(?:[*+?]|\{\d)/
+/** Such an escape goes on after its letter, as `\x41` does. */
+const LONG_ESCAPE = /^\\[\dPckpux]/
+
+/** Texts of which each match contains at least one; undefined if none are known. */
+export function literalsOf({ source, ignoreCase }: RegExp): readonly string[] | undefined {
+  if (ignoreCase) return undefined
+  const tokens: readonly string[] = source.match(TOKEN) ?? []
+  const literals: string[] = []
+  let longest = ''
+  let run = ''
+  let depth = 0
+  for (const [index, token] of [...tokens, '|'].entries()) {
+    if (LONG_ESCAPE.test(token)) return undefined
+    if (token === '(') depth++
+    if (token === ')') depth--
+    const isNeeded = depth === 0 && PLAIN.test(token) && !QUANTIFIER.test(tokens[index + 1] ?? '')
+    run = isNeeded ? run + token.replace(/^\\/, '') : ''
+    if (run.length > longest.length) longest = run
+    if (token !== '|' || depth > 0) continue
+    if (longest === '') return undefined
+    literals.push(longest)
+    longest = ''
+  }
+  return literals
+}
