@@ -68,6 +68,7 @@ export class RecordPrinter {
       if (this.#output.closed || this.#printed >= maxTotal) break
     }
     await this.#output.end()
+    selection.filter?.noteFindings((text) => this.#options.onNote(text, false))
   }
 
   /** True if more may come. */
@@ -84,6 +85,8 @@ export class RecordPrinter {
         onNote(text, isOfDamage)
       },
     })
+    // A reader that follows has no end at which it could be told.
+    if (selection.follow === true) selection.filter?.noteFindings((text) => onNote(text, false))
     return end === 'end'
   }
 

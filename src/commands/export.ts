@@ -22,6 +22,7 @@ import {
 } from '../operations/export/destination.ts'
 import { withFolderSources } from '../operations/read/folder-sources.ts'
 import { type RecordSource, sizeOfSources } from '../operations/read/record-source.ts'
+import { searching } from '../operations/read/searched-sources.ts'
 import { exportText, uncommittedNote } from '../render/export-text.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
 import { withSignal } from '../cli/signals.ts'
@@ -127,9 +128,10 @@ continues after the damage.`
         this.note(text)
       },
     }
-    const decoding = await decodingOf(decodersOf({ ...flags, ...columns.decoders }), (text) =>
+    const decoders = await decodingOf(decodersOf({ ...flags, ...columns.decoders }), (text) =>
       this.note(text),
     )
+    const decoding = searching(decoders, { ...options, latestPerKey: flags['latest-per-key'] })
     const run = async (sources: readonly RecordSource[]): Promise<ExportResult | undefined> => {
       const totalBytes = isWholeRange(flags) && !resume ? sizeOfSources(sources) : undefined
       const progress = { text: 'Exporting', totalBytes }
@@ -159,8 +161,13 @@ continues after the damage.`
       this.#noteUncommitted(result.uncommittedRecords)
       return result
     }
-    if (target === undefined) return withFolderSources(source, { ...options, decoding }, run)
+    const search: typeof run = async (sources) => {
+      const result = await run(sources)
+      options.selection.filter?.noteFindings((text) => this.note(text))
+      return result
+    }
+    if (target === undefined) return withFolderSources(source, { ...options, decoding }, search)
     const { withTopicSources } = await import('../operations/cluster/topic-sources.ts')
-    return withTopicSources(target, (sources) => run(decoding(sources)))
+    return withTopicSources(target, (sources) => search(decoding(sources)))
   }
 }

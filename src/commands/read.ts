@@ -18,6 +18,7 @@ import { withFolderSources } from '../operations/read/folder-sources.ts'
 import { mergedSource } from '../operations/read/merge.ts'
 import type { PartitionName } from '../operations/read/record-pass.ts'
 import type { RecordSource } from '../operations/read/record-source.ts'
+import { searching } from '../operations/read/searched-sources.ts'
 import { RECORD_FORMATS, recordFormat, type RecordFormat } from '../render/record-format.ts'
 
 export default class Read extends ReadingCommand {
@@ -110,7 +111,9 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
     }
     const encodings = encodingsOf(flags)
     const filter = filterOf(flags, encodings)
-    const isFiltered = (filter ?? flags.timestamp ?? flags['until-timestamp']) !== undefined
+    const latestPerKey = flags['latest-per-key']
+    const isFiltered =
+      latestPerKey || (filter ?? flags.timestamp ?? flags['until-timestamp']) !== undefined
     const formatOf = (place: PartitionName, label?: string): RecordFormat => {
       const own = withDecoder(encodings, flags.decoder, place.topic)
       return recordFormat(format, flags.template, { place, encodings: own, label, isFiltered })
@@ -130,7 +133,11 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
         this.note(text)
       },
     }
-    const decoding = await decodingOf(decodersOf(flags), (text) => this.note(text))
+    const decoding = searching(await decodingOf(decodersOf(flags), (text) => this.note(text)), {
+      ...options,
+      latestPerKey,
+      printedWith: (topic) => withDecoder(encodings, flags.decoder, topic).decoder,
+    })
     const print = async (sources: readonly RecordSource[]): Promise<void> => {
       const isOne = sources.length <= 1
       const order = flags.merge ?? (flags.follow ? 'time' : undefined)

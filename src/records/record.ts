@@ -313,6 +313,14 @@ export class RecordCursor {
     return true
   }
 
+  /**
+   * The buffer in which {@link keyStart} and {@link valueStart} count.
+   * @internal
+   */
+  get payload(): Buffer {
+    return this.#payload
+  }
+
   /** Whether the key has these bytes, without making a view of it. */
   hasKey(key: Uint8Array): boolean {
     const { keyStart } = this

@@ -50,7 +50,10 @@ const ORDERS: readonly Given[] = [
 
 async function offsets(argv: readonly string[]): Promise<string> {
   const run = await runCommand(Read, [...argv, '--template', '%o '])
-  expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
+  const stderr = argv.includes('--where')
+    ? 'Note: --where left out values that are not JSON, such as the one at offset 3 of orders-0\n'
+    : ''
+  expect(run).toMatchObject({ stderr, exitStatus: 0 })
   return run.stdout.trim()
 }
 
@@ -63,6 +66,11 @@ describe.each(COMPRESSION_TYPES)('records of a partition with %s', (compressionT
     [['--key', '6162', '--key-encoding', 'hex'], '4'],
     [['--key-regex', '^a'], '0 2 4'],
     [['--value-regex', 'Ada|JSON$'], '0 3'],
+    [['--value-regex', 'ada|json$', '-i'], '0 3'],
+    [['--key', 'AB', '-i'], '4'],
+    [['--key', '41', '--key-encoding', 'hex', '-i'], ''],
+    [['--header', 'Source=WEB', '-i'], '2'],
+    [['--where', 'customer.name IN (ADA) OR customer.name ~ ^b', '-i'], '0 1'],
     [['--tombstones'], '2'],
     [['--header', 'trace-id'], '2 3'],
     [['--header', 'trace-id='], '3'],

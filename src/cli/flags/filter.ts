@@ -1,7 +1,8 @@
 import { Args, Flags } from '@oclif/core'
 import { decodeText } from '../../operations/input/encoding.ts'
-import { parseCondition, parsePattern } from '../../operations/read/condition.ts'
-import { RecordFilter } from '../../operations/read/filter.ts'
+import { parseCondition } from '../../operations/read/condition-syntax.ts'
+import { RecordFilter, type Wanted, wantedText } from '../../operations/read/filter.ts'
+import { parsePattern } from '../../operations/read/pattern.ts'
 import { parseOffset } from './parse.ts'
 import type { Encoding } from './common.ts'
 import { printNote } from '../note.ts'
@@ -48,6 +49,11 @@ export const filterFlags = {
     multiple: true,
     multipleNonGreedy: true,
   }),
+  'ignore-case': Flags.boolean({
+    char: 'i',
+    summary: 'Ignore letter case in keys, headers, regular expressions and the values of --where.',
+    helpGroup: 'FILTER',
+  }),
   tombstones: Flags.boolean({
     summary: 'Select only records whose value is null.',
     helpGroup: 'FILTER',
@@ -71,6 +77,7 @@ interface FilterFlags {
   readonly 'value-regex'?: string | undefined
   readonly header?: readonly string[] | undefined
   readonly where?: readonly string[] | undefined
+  readonly 'ignore-case': boolean
   readonly tombstones: boolean
   readonly 'producer-id'?: bigint | undefined
   readonly transactional: boolean
@@ -82,22 +89,26 @@ export function filterOf(
   encodings: { readonly key: Encoding; readonly value: Encoding },
 ): RecordFilter | undefined {
   const { key, header = [], where = [], tombstones, transactional } = flags
+  const matching = { ignoreCase: flags['ignore-case'], onNote: printNote }
+  const wanted = (text: string, encoding: Encoding, what: string): Wanted =>
+    encoding === 'utf8' ? wantedText(text, matching.ignoreCase) : decodeText(text, encoding, what)
   const [keyPattern, valuePattern] = [flags['key-regex'], flags['value-regex']].map((text) =>
-    text === undefined ? undefined : parsePattern(text),
+    text === undefined ? undefined : parsePattern(text, matching),
   )
   return RecordFilter.from({
-    keys: key?.map((text) => decodeText(text, encodings.key, '--key')),
+    keys: key?.map((text) => wanted(text, encodings.key, '--key')),
     keyPattern,
     valuePattern,
     headers: header.map((text) => {
       const at = text.indexOf('=')
-      if (at === -1) return { name: Buffer.from(text), value: undefined }
-      const value = decodeText(text.slice(at + 1), encodings.value, `the value of --header ${text}`)
-      return { name: Buffer.from(text.slice(0, at)), value }
+      const name = wantedText(at === -1 ? text : text.slice(0, at), matching.ignoreCase)
+      if (at === -1) return { name, value: undefined }
+      const value = wanted(text.slice(at + 1), encodings.value, `the value of --header ${text}`)
+      return { name, value }
     }),
     producerId: flags['producer-id'],
     transactional,
     tombstones,
-    conditions: where.map((text) => parseCondition(text, printNote)),
+    conditions: where.map((text) => parseCondition(text, matching)),
   })
 }

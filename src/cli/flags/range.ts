@@ -42,11 +42,20 @@ export const rangeFlags = {
     helpGroup: 'RANGE',
     min: 0,
   }),
+  'latest-per-key': Flags.boolean({
+    summary:
+      'Select only the latest record of each key, unless it is a tombstone, and filter afterwards. --isolation then defaults to read_committed.',
+    helpGroup: 'RANGE',
+    exclusive: ['follow', 'resume', 'control'],
+  }),
   isolation: Flags.option({
     summary: 'Choose whether records of open and aborted transactions are included.',
     helpGroup: 'RANGE',
     options: ['read_uncommitted', 'read_committed'] as const,
-    default: 'read_uncommitted' as const,
+    default: ({ flags }) =>
+      Promise.resolve(
+        flags['latest-per-key'] ? ('read_committed' as const) : ('read_uncommitted' as const),
+      ),
   })(),
   merge: Flags.option({
     summary:

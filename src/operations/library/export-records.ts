@@ -42,10 +42,12 @@ export async function exportRecords(
   const { format = formatOfOutput(output) } = options
   checkChoice('format', format, EXPORT_FORMATS)
   if (force && resume) throw new InvalidArgumentError('force and resume exclude each other')
+  if (options.latestPerKey === true && resume)
+    throw new InvalidArgumentError('latestPerKey and resume exclude each other')
   if (parseS3Url(output) !== undefined) refuseStore(output)
   const result = await withSource(recordCallOf('exportRecords', path, options), async (source) => {
     const request = await recordRequestOf(source, options)
-    return withFolderSources(source, request, (sources) =>
+    const exported = await withFolderSources(source, request, (sources) =>
       exportToFile(sources, {
         ...request,
         ...{ path: output, format, force, resume, signal, yieldToEventLoop },
@@ -55,6 +57,8 @@ export async function exportRecords(
         onProgress: (doneBytes) => onProgress?.({ doneBytes, totalBytes: undefined }),
       }),
     )
+    request.selection.filter?.noteFindings(request.onNote)
+    return exported
   })
   if (result.interrupted === true) signal?.throwIfAborted()
   return result

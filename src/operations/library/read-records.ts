@@ -112,6 +112,7 @@ async function* batchesOf(
       pass.close()
     }
   }
+  selection.filter?.noteFindings(reading.onNote)
 }
 
 function jsonOf(

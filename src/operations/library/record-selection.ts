@@ -1,11 +1,12 @@
 import { InvalidArgumentError } from '../../errors.ts'
 import { decodingOf, type DecodingOptions } from '../decode/decoding.ts'
 import type { Source } from '../locate/source.ts'
-import { parseCondition } from '../read/condition.ts'
-import { RecordFilter } from '../read/filter.ts'
+import { parseCondition } from '../read/condition-syntax.ts'
+import { NO_FILTER, RecordFilter, wantedText } from '../read/filter.ts'
 import type { Decoding } from '../read/folder-sources.ts'
 import type { Encodings } from '../read/record-json.ts'
 import type { SourceSelection } from '../read/record-source.ts'
+import { searching } from '../read/searched-sources.ts'
 import { checkChoice, type FunctionName } from './options.ts'
 import type { Call, ReadingOptions } from './source.ts'
 
@@ -23,7 +24,11 @@ export interface RecordsOptions extends ReadingOptions, DecodingOptions {
   readonly key?: string | Uint8Array | undefined
   /** Only records whose JSON value fulfils this, such as `customer.id = 42`. */
   readonly where?: string | undefined
-  /** `read_uncommitted` by default, which includes open and aborted transactions. */
+  /** Letter case does not count in a `key` that is a string, and in the values of `where`. */
+  readonly ignoreCase?: boolean | undefined
+  /** Only the latest record of each key in each partition, unless it is a tombstone. `where` then selects among those. */
+  readonly latestPerKey?: boolean | undefined
+  /** `read_uncommitted` includes open and aborted transactions. It is the default, except with `latestPerKey`. */
   readonly isolation?: 'read_uncommitted' | 'read_committed' | undefined
   /** Continue after damage, and tell `onNote` what was left out. Without it the operation rejects there. */
   readonly skipDamaged?: boolean | undefined
@@ -57,6 +62,7 @@ export async function recordRequestOf(
   options: RecordsOptions,
 ): Promise<RecordRequest> {
   const { key, where, encoding = 'utf8', skipDamaged = false } = options
+  const { ignoreCase, latestPerKey, signal } = options
   const onNote = (text: string): void => source.note(text)
   for (const part of ['key', 'value'] as const) {
     if (options[`${part}Schema`] === undefined || options[`${part}Decoder`] !== undefined) continue
@@ -69,17 +75,19 @@ export async function recordRequestOf(
     endOffset: int64Option(options, 'untilOffset'),
     startTimestamp: int64Option(options, 'timestamp'),
     endTimestamp: int64Option(options, 'untilTimestamp'),
-    isolation: options.isolation,
+    isolation: options.isolation ?? (latestPerKey === true ? 'read_committed' : undefined),
     corrects: skipDamaged,
     filter: RecordFilter.from({
-      keys: key === undefined ? undefined : [Buffer.from(key)],
-      conditions: where === undefined ? [] : [parseCondition(where, onNote)],
-      headers: [],
-      transactional: false,
-      tombstones: false,
+      ...NO_FILTER,
+      keys:
+        key === undefined
+          ? undefined
+          : [typeof key === 'string' ? wantedText(key, ignoreCase) : Buffer.from(key)],
+      conditions: where === undefined ? [] : [parseCondition(where, { ignoreCase, onNote })],
     }),
   }
-  const decoding = await decodingOf(options, onNote)
+  const search = { selection, latestPerKey, skipDamaged, onNote, signal }
+  const decoding = searching(await decodingOf(options, onNote), search)
   const encodings = { key: encoding, value: encoding }
   return { decoding, selection, encodings, isLabelled: source.isList, skipDamaged, onNote }
 }

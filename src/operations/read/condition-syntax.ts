@@ -1,40 +1,67 @@
 import { InvalidArgumentError } from '../../errors.ts'
+import { type MatchOptions, parsePattern } from './pattern.ts'
 
 /**
  * The grammar of `--where`. docs/finding-records.md explains it to users.
  *
  *   condition   = conjunction { OR conjunction }
  *   conjunction = term { AND term }
- *   term        = "(" condition ")" | path operator value
+ *   term        = { NOT } ( "(" condition ")" | comparison )
+ *   comparison  = path ( operator value | IS [ NOT ] NULL | [ NOT ] IN "(" value { "," value } ")" )
  *   path        = [ "$" ] { .name | [index] | ["name"] }, or "." for the whole value
  *   operator    = "=" | "!=" | "<>" | "<" | "<=" | ">" | ">=" | "~"
  *   value       = 'text' | "text" | everything up to the next AND, OR or closing parenthesis
  */
 
-export type Operator = '=' | '!=' | '<' | '<=' | '>' | '>=' | '~'
+type Operator = '=' | '!=' | '<' | '<=' | '>' | '>=' | '~'
 
-export interface Comparison {
-  readonly kind: 'comparison'
-  readonly path: readonly string[]
-  readonly operator: Operator
+interface Path {
+  readonly names: readonly string[]
+  /** The path as it was written. */
+  readonly text: string
+}
+
+export interface Operand {
   /** The value without its quotes. */
   readonly text: string
   /** A value in quotes is always a text, never a number or `true`. */
   readonly isQuoted: boolean
 }
 
+export type Comparison = { readonly path: Path } & (
+  | { readonly kind: Exclude<Operator, '~'>; readonly operand: Operand }
+  | { readonly kind: '~'; readonly pattern: RegExp }
+  | { readonly kind: 'in'; readonly operands: readonly Operand[] }
+  | { readonly kind: 'null' }
+)
+
 export type Expression =
-  Comparison | { readonly kind: 'and' | 'or'; readonly parts: readonly Expression[] }
+  | Comparison
+  | { readonly kind: 'not'; readonly part: Expression }
+  | { readonly kind: 'and' | 'or'; readonly parts: readonly Expression[] }
+
+/** A parsed condition, which can be sent to a thread. */
+export interface Condition {
+  readonly expression: Expression
+  readonly ignoreCase: boolean
+  /**
+   * Present if the condition breaks the grammar, and all that follows its first operator was taken for one text. Only the records
+   * can tell `place = Portland, OR` from a mistake: if none of them meets `proof`, then `error` applies.
+   */
+  readonly doubt?: { readonly proof: Comparison; readonly error: InvalidArgumentError }
+}
 
 const MAX_DEPTH = 100
+const MAX_PATH_NAMES = 1000
 
 const QUOTED = String.raw`"(?:[^"\\]|\\.)*"|'(?:[^']|'')*'`
 const NAME = String.raw`[\p{L}\p{M}\p{N}_$@-]+`
 const PATH_PART = String.raw`\.?(?:(${NAME})|\[ *(\d+) *\]|\[ *(${QUOTED}) *\]|(${QUOTED}))`
 const OPERATOR = String.raw`==|=~|!=|<>|<=|>=|=|<|>|~`
-const SQL_WORDS = String.raw`is (?:not )?null|in ?\(|like ['"]|(?:IS|IN|LIKE|BETWEEN)\b`
+const NOT = '(?:[Nn]ot|NOT)'
+const SQL_WORDS = String.raw`[Ii]s\s+(?:${NOT}\s+)?(?:[Nn]ull|NULL)|(?:${NOT}\s+)?(?:[Ii]n\s*\(|like ['"]|(?:IS|IN|LIKE|BETWEEN)\b)`
 /** The beginning of a comparison. It tells the word "and" in a text from the one that joins two conditions. */
-const COMPARISON = String.raw`[\s(]*(?:(?:not|NOT)\s+)?[^\s=<>!~]+(?:\s*(?:${OPERATOR})|\s(?:${SQL_WORDS}))`
+const COMPARISON = String.raw`(?:[\s(]|${NOT}(?=[\s(]))*[^\s(=<>!~][^\s=<>!~]*(?:\s*(?:${OPERATOR})|\s+(?:${SQL_WORDS}))`
 
 const sticky = (source: string, flags = ''): RegExp => new RegExp(source, `suy${flags}`)
 
@@ -42,8 +69,16 @@ const TOKENS = {
   root: sticky(String.raw`\s*(?:\$(?!${NAME})\.?|\.(?=[\s=<>!~]))`),
   pathPart: sticky(PATH_PART),
   operator: sticky(String.raw`\s*(${OPERATOR})(?![=<>])\s*`),
+  firstOperator: sticky(String.raw`\s*(${OPERATOR})\s*(.*)`),
+  // Before an operator, "not" is the name of a field.
+  not: sticky(String.raw`\s*NOT(?=[\s(])(?!\s*(?:${OPERATOR}))`, 'i'),
+  isNull: sticky(String.raw`\s+IS\s+(NOT\s+)?NULL\b`, 'i'),
+  in: sticky(String.raw`\s+(NOT\s+)?IN\s*\(\s*`, 'i'),
+  bareItem: sticky('[^,()]*'),
+  comma: sticky(String.raw`\s*,\s*`),
   // The second form is for a quote that is written as in JavaScript, and not doubled as in SQL.
   quoted: sticky(String.raw`(?:${QUOTED})(?=[\s)&|]|$)|'(?:[^'\\]|\\.)*'`),
+  quotedItem: sticky(String.raw`(?:${QUOTED})(?=\s*[,)])|'(?:[^'\\]|\\.)*'`),
   and: sticky(String.raw`\s*(?:AND(?=[\s(]|$)|&&)`, 'i'),
   or: sticky(String.raw`\s*(?:OR(?=[\s(]|$)|\|\|)`, 'i'),
   valueEnd: sticky(
@@ -62,32 +97,63 @@ const DOUBTFUL_TEXT = /^[([{]|;$|\s(?:and|or|&&?|\|\|?)(?:\s|$)|^[+-]?\d+,\d[\d.
 
 /** What to write in place of the words of SQL that this grammar does not have. */
 const SQL_HINTS: readonly (readonly [RegExp, string])[] = [
-  [/\bis\s+(?:not\s+)?null\b/i, 'write "PATH = null" or "PATH != null"'],
-  [/\bin\s*\(/i, 'join the alternatives with OR, as in "status = paid OR status = sent"'],
   [/\bi?like\b|\bcontains\b/i, '~ takes a regular expression, as in "status ~ ^pa"'],
   [/\bbetween\b/i, 'write both ends, as in "n >= 1 AND n <= 9"'],
-  [/^[\s(]*(?:not\b|!)/i, 'there is no NOT; use !=, or the opposite operator'],
+  [/\sin\s*[[{'"]/i, 'a list is written as in "status IN (paid, sent)"'],
+  [/^[\s(]*!|!~/, 'write NOT before the comparison, as in "NOT status ~ ^pa"'],
 ]
 const QUOTE_HINT = 'put the value in quotes if it is a text'
 const GENERAL_HINT = `write PATH OP VALUE with one of = != < <= > >= ~, and join conditions with AND or OR, as in "items[0].price >= 9.5 AND status = 'paid'"`
 
-/**
- * Parses a condition. Throws InvalidArgumentError that names the cause.
- * @param onNote is told of a value that is valid, but was probably meant differently
- */
-export function parseExpression(text: string, onNote?: (text: string) => void): Expression {
-  return new ConditionParser(text, onNote).parse()
+/** Parses a condition. Throws InvalidArgumentError that names the cause, unless that is left to {@link Condition.doubt}. */
+export function parseCondition(text: string, options: MatchOptions = {}): Condition {
+  const { ignoreCase = false } = options
+  const notes: string[] = []
+  try {
+    const parser = new ConditionParser(text, { ignoreCase, onNote: (note) => notes.push(note) })
+    const expression = parser.parse()
+    for (const note of notes) options.onNote?.(note)
+    return { expression, ignoreCase }
+  } catch (error) {
+    if (!(error instanceof InvalidArgumentError)) throw error
+    const expression = asOneComparison(text, options)
+    if (expression === undefined) throw error
+    const proof: Comparison = 'operand' in expression ? { ...expression, kind: '=' } : expression
+    return { expression, ignoreCase, doubt: { proof, error } }
+  }
+}
+
+function asOneComparison(text: string, options: MatchOptions): Comparison | undefined {
+  try {
+    return new ConditionParser(text, options).parseAsOne()
+  } catch (error) {
+    if (error instanceof InvalidArgumentError) return undefined
+    throw error
+  }
 }
 
 class ConditionParser {
   readonly #text: string
-  readonly #onNote: ((text: string) => void) | undefined
+  readonly #options: MatchOptions
   #at = 0
   #depth = 0
 
-  constructor(text: string, onNote: ((text: string) => void) | undefined) {
+  constructor(text: string, options: MatchOptions) {
     this.#text = text.trim()
-    this.#onNote = onNote
+    this.#options = options
+  }
+
+  /** Takes all that follows the first operator for its value. */
+  parseAsOne(): Comparison | undefined {
+    const path = this.#path()
+    const [, written, text = ''] = this.#take(TOKENS.firstOperator) ?? []
+    if (written === undefined || text === '') return undefined
+    const operator = operatorOf(written)
+    // A match of one alternative would not prove that the others are meant as a pattern.
+    if (operator === '~' && text.includes('|')) return undefined
+    const comparison = this.#compared(path, operator, { text, isQuoted: false })
+    this.#noteText(text)
+    return comparison
   }
 
   parse(): Expression {
@@ -104,6 +170,12 @@ class ConditionParser {
   }
 
   #term(): Expression {
+    let isNegated = false
+    while (this.#take(TOKENS.not)) isNegated = !isNegated
+    return negatedIf(isNegated, this.#group())
+  }
+
+  #group(): Expression {
     if (!this.#take(TOKENS.open)) return this.#comparison()
     if (++this.#depth > MAX_DEPTH) throw this.#invalid(`it has over ${MAX_DEPTH} open parentheses`)
     const expression = this.#joined('or')
@@ -112,17 +184,40 @@ class ConditionParser {
     return expression
   }
 
-  #comparison(): Comparison {
+  #comparison(): Expression {
     const path = this.#path()
+    const isNull = this.#take(TOKENS.isNull)
+    if (isNull) return negatedIf(isNull[1] !== undefined, { kind: 'null', path })
+    const list = this.#take(TOKENS.in)
+    if (list) return negatedIf(list[1] !== undefined, { kind: 'in', path, operands: this.#list() })
     const [, written] = this.#take(TOKENS.operator) ?? []
     if (written === undefined) throw this.#expected('an operator')
-    const operator = ({ '==': '=', '=~': '~', '<>': '!=' }[written] ?? written) as Operator
-    const [quoted] = this.#take(TOKENS.quoted) ?? []
-    const text = quoted === undefined ? this.#bareValue(operator) : unquoted(quoted)
-    return { kind: 'comparison', path, operator, text, isQuoted: quoted !== undefined }
+    const operator = operatorOf(written)
+    return this.#compared(path, operator, this.#quoted(TOKENS.quoted) ?? this.#bareValue(operator))
   }
 
-  #path(): string[] {
+  #compared(path: Path, kind: Operator, operand: Operand): Comparison {
+    if (kind !== '~') return { kind, path, operand }
+    return { kind, path, pattern: parsePattern(operand.text, this.#options) }
+  }
+
+  #list(): Operand[] {
+    const operands: Operand[] = []
+    do {
+      const quoted = this.#quoted(TOKENS.quotedItem)
+      operands.push(quoted ?? this.#bare(this.#take(TOKENS.bareItem)?.[0] ?? '', '='))
+    } while (this.#take(TOKENS.comma))
+    if (!this.#take(TOKENS.close)) throw this.#expected('a comma or a closing parenthesis')
+    return operands
+  }
+
+  #quoted(token: RegExp): Operand | undefined {
+    const [quoted] = this.#take(token) ?? []
+    return quoted === undefined ? undefined : { text: unquoted(quoted), isQuoted: true }
+  }
+
+  #path(): Path {
+    const start = this.#at
     const hasRoot = this.#take(TOKENS.root) !== undefined
     if (!hasRoot) this.#take(TOKENS.blanks)
     const path: string[] = []
@@ -131,10 +226,11 @@ class ConditionParser {
       path.push(name ?? index?.replace(/^0+(?=\d)/, '') ?? unquoted(inBrackets ?? quoted))
     }
     if (path.length === 0 && !hasRoot) throw this.#expected('the name of a field')
-    return path
+    if (path.length > MAX_PATH_NAMES) throw this.#invalid(`a path has over ${MAX_PATH_NAMES} names`)
+    return { names: path, text: this.#text.slice(start, this.#at).trim() }
   }
 
-  #bareValue(operator: Operator): string {
+  #bareValue(operator: Operator): Operand {
     const start = this.#at
     // A regular expression may have parentheses of its own.
     for (let open = 0; this.#at < this.#text.length; this.#at++) {
@@ -144,14 +240,18 @@ class ConditionParser {
       else if (character === ')' && --open < 0 && this.#depth > 0) break
       else if (this.#peek(TOKENS.valueEnd)) break
     }
-    const value = this.#text.slice(start, this.#at).trim()
+    return this.#bare(this.#text.slice(start, this.#at), operator)
+  }
+
+  #bare(written: string, operator: Operator): Operand {
+    const value = written.trim()
     if (value === '') throw this.#expected('a value')
     if (/^["']/.test(value)) throw this.#invalid(`the quotes of ${value} do not close`)
     if (/^[`‘’‚“”„]/.test(value)) {
       throw this.#invalid(`${value} has other quotes than ' or "`, 'type straight quotes')
     }
     if (operator !== '~') this.#checkBareValue(value, operator)
-    return value
+    return { text: value, isQuoted: false }
   }
 
   #checkBareValue(value: string, operator: Operator): void {
@@ -166,9 +266,13 @@ class ConditionParser {
       const hint = `write a number as 1000 or 9.99, or ${QUOTE_HINT}`
       throw this.#invalid(`"${value}" is not a number`, hint)
     }
-    if (DOUBTFUL_TEXT.test(value)) {
-      this.#onNote?.(`--where compares with the text "${value}"; put it in quotes if that is meant`)
-    }
+    if (DOUBTFUL_TEXT.test(value)) this.#noteText(value)
+  }
+
+  #noteText(text: string): void {
+    this.#options.onNote?.(
+      `--where compares with the text "${text}"; put it in quotes if that is meant`,
+    )
   }
 
   #peek(token: RegExp): RegExpExecArray | undefined {
@@ -191,6 +295,14 @@ class ConditionParser {
   #invalid(cause: string, hint = GENERAL_HINT): InvalidArgumentError {
     return new InvalidArgumentError(`"${this.#text}" is not a condition: ${cause}`, { hint })
   }
+}
+
+function operatorOf(written: string): Operator {
+  return ({ '==': '=', '=~': '~', '<>': '!=' }[written] ?? written) as Operator
+}
+
+function negatedIf(isNegated: boolean, part: Expression): Expression {
+  return isNegated ? { kind: 'not', part } : part
 }
 
 /** Double quotes take the escapes of JSON. Other backslashes stay, because regular expressions and paths have them. */

@@ -1,138 +1,85 @@
-import { InvalidArgumentError } from '../../errors.ts'
-import { parseExpression, type Comparison, type Expression } from './condition-syntax.ts'
-import { compareDecimals, type Decimal, parseDecimal } from '../../text/decimal-order.ts'
+import { JsonField } from '../../text/json-fields.ts'
+import { BACKSLASH, CLOSE_OBJECT, OPEN_OBJECT } from '../../text/json-scan.ts'
+import { comparisonTest, isOnlyText } from './comparison.ts'
+import { ConditionFindings, type RecordPlace } from './condition-findings.ts'
+import type { Condition, Expression } from './condition-syntax.ts'
 
-/** A condition of `--where` on a JSON value, compiled. `condition-syntax.ts` has the grammar. */
-export interface Condition {
-  readonly text: string
-  /** Whether integers beyond 2^53 must keep their digits. */
-  readonly isExact: boolean
-  /** False if the bytes cannot be JSON that fulfils the condition. It costs a fraction of parsing them. */
-  mayHold(bytes: Buffer): boolean
-  holds(value: unknown): boolean
-}
+/** From this size on, a search for a text costs less than reading the JSON. */
+const TEXT_SEARCH_FROM_BYTES = 256
 
-type Test<T> = (value: T) => boolean
+/** The conditions of `--where`, compiled to run on the bytes of JSON values. `condition-syntax.ts` has the grammar. */
+export class ConditionTest {
+  readonly findings: ConditionFindings
+  readonly #root = new JsonField()
+  /** The fields that are compared, with their paths as they were written. */
+  readonly #fields = new Map<JsonField, string>()
+  readonly #holds: () => boolean
+  readonly #hasTexts: (value: Buffer) => boolean
 
-const BACKSLASH = 0x5c
-const DATE_OR_VERSION = /^\d+(?:[-/:T_]|\.\d+[.-])/
-const WORDS: Readonly<Record<string, boolean | null>> = { true: true, false: false, null: null }
+  /** @param known the {@link ConditionFindings.known} of the same conditions in another thread */
+  constructor(conditions: readonly Condition[], known?: Uint8Array) {
+    this.#holds = allOf(conditions.map((it) => this.#compile(it.expression, it.ignoreCase)))
+    const parts = conditions.filter((it) => !it.ignoreCase).map((it) => it.expression)
+    this.#hasTexts = textSearch({ kind: 'and', parts })
+    this.findings = new ConditionFindings(this.#fields, known)
+  }
 
-/**
- * Throws InvalidArgumentError, which shows how a condition is written.
- * @param onNote is told of a value that is valid, but was probably meant differently
- */
-export function parseCondition(text: string, onNote?: (text: string) => void): Condition {
-  const expression = parseExpression(text, onNote)
-  const hasTexts = compile(expression, textSearch)
-  return {
-    text,
-    isExact: /\d{16}/.test(text),
+  /** False if {@link holds} would be false for the value in this range, and would find nothing new in it. */
+  matters(bytes: Buffer, start: number, end: number): boolean {
+    if (this.#lacksTexts(bytes, start, end)) return false
+    if (!this.#root.read(bytes, start, end)) return !this.findings.hasUnparsed
+    return this.#holds() || this.findings.isNew()
+  }
+
+  /** Whether a value meets all conditions. The value counts for the findings. */
+  holds(value: Buffer, place: RecordPlace): boolean {
+    if (this.#lacksTexts(value, 0, value.length)) return false
+    if (!this.#root.read(value, 0, value.length)) {
+      this.findings.addUnparsed(place)
+      return false
+    }
+    this.findings.add(value)
+    return this.#holds()
+  }
+
+  /** An object that lacks a wanted text cannot match, whether it is valid or not. */
+  #lacksTexts(bytes: Buffer, start: number, end: number): boolean {
+    if (end - start < TEXT_SEARCH_FROM_BYTES || !this.findings.hasAllFields()) return false
+    if (bytes[start] !== OPEN_OBJECT || bytes[end - 1] !== CLOSE_OBJECT) return false
+    const value = bytes.subarray(start, end)
     // JSON can write any character of a text as an escape, which a search for the text would miss.
-    mayHold: (bytes) => hasTexts(bytes) || bytes.includes(BACKSLASH),
-    holds: compile(expression, (comparison) => {
-      const test = testOf(comparison)
-      return (value) => test(valueAt(value, comparison.path))
-    }),
+    return !this.#hasTexts(value) && !value.includes(BACKSLASH)
+  }
+
+  #compile(expression: Expression, ignoreCase: boolean): () => boolean {
+    if ('path' in expression) {
+      const field = this.#root.fieldAt(expression.path.names)
+      this.#fields.set(field, expression.path.text)
+      return comparisonTest(expression, field, ignoreCase)
+    }
+    if (expression.kind === 'not') {
+      const test = this.#compile(expression.part, ignoreCase)
+      return () => !test()
+    }
+    const tests = expression.parts.map((part) => this.#compile(part, ignoreCase))
+    return expression.kind === 'and' ? allOf(tests) : () => tests.some((test) => test())
   }
 }
 
-function compile<T>(expression: Expression, testOf: (comparison: Comparison) => Test<T>): Test<T> {
-  if (expression.kind === 'comparison') return testOf(expression)
-  const tests = expression.parts.map((part) => compile(part, testOf))
-  return expression.kind === 'and'
-    ? (value) => tests.every((test) => test(value))
-    : (value) => tests.some((test) => test(value))
+function allOf(tests: readonly (() => boolean)[]): () => boolean {
+  return () => tests.every((test) => test())
 }
 
 /** A field can equal a text only if the JSON contains that text. A number has many spellings, and so has no such test. */
-function textSearch(comparison: Comparison): Test<Buffer> {
-  const { operator, text } = comparison
-  const isText = operator === '=' && literalOf(comparison) === undefined
+function textSearch(expression: Expression): (value: Buffer) => boolean {
+  if ('parts' in expression) {
+    const tests = expression.parts.map(textSearch)
+    return expression.kind === 'and'
+      ? (value) => tests.every((test) => test(value))
+      : (value) => tests.some((test) => test(value))
+  }
+  if (expression.kind !== '=' || !isOnlyText(expression.operand)) return () => true
+  const wanted = Buffer.from(expression.operand.text)
   // Bytes that are not UTF-8 are read as the replacement character.
-  if (!isText || text.includes('\ufffd')) return () => true
-  const wanted = Buffer.from(text)
-  return (bytes) => bytes.includes(wanted)
-}
-
-function valueAt(value: unknown, path: readonly string[]): unknown {
-  let found = value
-  for (const part of path) {
-    if (typeof found !== 'object' || found === null || !Object.hasOwn(found, part)) return undefined
-    found = (found as Record<string, unknown>)[part]
-  }
-  return found
-}
-
-/** What a value without quotes stands for besides its text; undefined if it is only a text. */
-function literalOf({ text, isQuoted }: Comparison): number | bigint | boolean | null | undefined {
-  if (isQuoted) return undefined
-  const word = text.toLowerCase()
-  if (Object.hasOwn(WORDS, word)) return WORDS[word]
-  if (parseDecimal(text) === undefined) return undefined
-  const number = Number(text)
-  return /^[+-]?\d+$/.test(text) && !Number.isSafeInteger(number) ? BigInt(text) : number
-}
-
-function isNumber(value: unknown): value is number | bigint {
-  return typeof value === 'number' || typeof value === 'bigint'
-}
-
-/** @param decimal the number that `text` stands for, if it has no quotes */
-function orderOfString(value: string, text: string, decimal: Decimal | undefined): number {
-  if (decimal !== undefined) {
-    const held = parseDecimal(value)
-    if (held !== undefined) return compareDecimals(held, decimal)
-    // A date or a version comes after the number with which it begins, but "n/a" is neither more nor less than a number.
-    if (!DATE_OR_VERSION.test(value)) return Number.NaN
-  }
-  return value < text ? -1 : value > text ? 1 : 0
-}
-
-function testOf(comparison: Comparison): Test<unknown> {
-  const { operator, text } = comparison
-  const literal = literalOf(comparison)
-  const decimal = isNumber(literal) ? parseDecimal(text) : undefined
-  /** NaN for a field that cannot be compared with the value, so that every order is false. */
-  const order = (value: unknown): number => {
-    if (typeof value === 'string') return orderOfString(value, text, decimal)
-    if (!isNumber(value) || !isNumber(literal)) return Number.NaN
-    return value < literal ? -1 : value > literal ? 1 : 0
-  }
-  const isEqual: Test<unknown> = (value) =>
-    order(value) === 0 || (literal !== undefined && value === literal)
-  switch (operator) {
-    case '=':
-      return isEqual
-    case '!=':
-      return (value) => !isEqual(value)
-    case '<':
-      return (value) => order(value) < 0
-    case '<=':
-      return (value) => order(value) <= 0
-    case '>':
-      return (value) => order(value) > 0
-    case '>=':
-      return (value) => order(value) >= 0
-    case '~': {
-      const pattern = parsePattern(text)
-      return (value) =>
-        (typeof value === 'string' || typeof value === 'boolean' || isNumber(value)) &&
-        pattern.test(String(value))
-    }
-  }
-}
-
-/** A regular expression in JavaScript's syntax. Throws InvalidArgumentError. */
-export function parsePattern(source: string): RegExp {
-  try {
-    return new RegExp(source, 'u')
-  } catch {
-    try {
-      // Many patterns escape characters that need no escape.
-      return new RegExp(source)
-    } catch (error) {
-      throw new InvalidArgumentError(`"${source}" is not a regular expression`, { cause: error })
-    }
-  }
+  return wanted.includes('\ufffd') ? () => true : (value) => value.includes(wanted)
 }

@@ -48,5 +48,6 @@ export async function countRecords(
     }
     total += Math.min(count, maxRecords)
   }
+  selection.filter?.noteFindings((text) => void options.onNote(text, false))
   return total
 }

@@ -1,19 +1,28 @@
+import { isUtf8 } from 'node:buffer'
 import type { Batch } from '../../records/batch.ts'
-import type { LogRecord, RecordCursor } from '../../records/record.ts'
-import { parseCondition, type Condition } from './condition.ts'
-import { parseJsonExact } from '../../text/exact-json.ts'
+import type { LogRecord, RecordCursor, RecordHeader } from '../../records/record.ts'
+import { ConditionTest } from './condition.ts'
+import type { Condition } from './condition-syntax.ts'
+import { literalsOf } from './pattern.ts'
+
+/** Exact bytes, or a text in lower case that stands for itself in any letter case. */
+export type Wanted = Uint8Array | string
+
+export function wantedText(text: string, ignoreCase: boolean | undefined): Wanted {
+  return ignoreCase === true ? text.toLowerCase() : Buffer.from(text)
+}
 
 /** A header that a record must have. */
 export interface WantedHeader {
-  readonly name: Buffer
+  readonly name: Wanted
   /** Undefined: any value, and null. */
-  readonly value: Buffer | undefined
+  readonly value: Wanted | undefined
 }
 
-/** What a record must have to be selected; what is absent does not matter. */
+/** What a record must have to be selected, as plain data; what is absent does not matter. */
 export interface FilterOptions {
   /** The key is one of them. */
-  readonly keys?: readonly Buffer[] | undefined
+  readonly keys?: readonly Wanted[] | undefined
   readonly keyPattern?: RegExp | undefined
   readonly valuePattern?: RegExp | undefined
   readonly headers: readonly WantedHeader[]
@@ -25,123 +34,194 @@ export interface FilterOptions {
   readonly conditions: readonly Condition[]
 }
 
-/** A filter as plain data, for another thread. */
-export interface FilterMessage extends Omit<FilterOptions, 'conditions'> {
-  readonly conditions: readonly string[]
+export const NO_FILTER: FilterOptions = {
+  headers: [],
+  transactional: false,
+  tombstones: false,
+  conditions: [],
+}
+const ANY_KEY = { keys: undefined, keyPattern: undefined }
+const ANY_VALUE = { valuePattern: undefined, conditions: [] }
+
+/** A filter for another thread. */
+export interface FilterMessage extends FilterOptions {
+  readonly known: Uint8Array | undefined
 }
 
+/** A record of an internal topic as `read` prints it. A key or a pattern may match any of these forms, or the stored bytes. */
+export interface PrintedRecord {
+  readonly keys: readonly Buffer[]
+  readonly values: readonly Buffer[]
+  /** The value for conditions. */
+  readonly json: Buffer | null
+}
+
+export interface FilteredPartition {
+  readonly name: string
+  readonly printed?: ((record: LogRecord) => PrintedRecord | undefined) | undefined
+}
+
+/** Each literal takes a pass over the batch, so with more of them it costs less to ask the records. */
+const MAX_LITERALS = 8
+
 /**
- * Selects records by what is in them. It asks first what costs least: the header of a batch, then the lengths and the key of a
- * record, and decodes only what passes.
+ * Selects records by what is in them. It asks first what costs least: the header of a batch, then whether its bytes have the
+ * wanted texts at all, and then each record where it lies. Only what passes is decoded.
  */
 export class RecordFilter {
-  readonly #options: FilterOptions
-  readonly #isExact: boolean
+  readonly options: FilterOptions
+  readonly #test: ConditionTest | undefined
+  readonly #partition: FilteredPartition | undefined
+  /** The part of the options that the stored bytes decide. */
+  readonly #stored: FilterOptions
+  /** A selected record contains one text of each list. */
+  readonly #literals: readonly (readonly Buffer[])[]
 
-  constructor(options: FilterOptions) {
-    this.#options = options
-    this.#isExact = options.conditions.some(({ isExact }) => isExact)
+  /** @param test of the same conditions, whose findings the filter then shares */
+  constructor(options: FilterOptions, test?: ConditionTest, partition?: FilteredPartition) {
+    const { conditions } = (this.options = options)
+    this.#test = conditions.length === 0 ? undefined : (test ?? new ConditionTest(conditions))
+    this.#partition = partition
+    this.#stored = partition?.printed ? { ...options, ...ANY_KEY, ...ANY_VALUE } : options
+    this.#literals = [this.#stored.keyPattern, this.#stored.valuePattern]
+      .map((pattern) => (pattern && literalsOf(pattern)) ?? [])
+      .filter(({ length }) => length > 0 && length <= MAX_LITERALS)
+      .map((texts) => texts.map((text) => Buffer.from(text)))
   }
 
   /** Undefined if the options select all records. */
   static from(options: FilterOptions): RecordFilter | undefined {
-    const { keys, keyPattern, valuePattern, producerId, headers, conditions } = options
-    const isGiven =
-      options.tombstones ||
-      options.transactional ||
-      headers.length + conditions.length > 0 ||
-      (keys ?? keyPattern ?? valuePattern ?? producerId) !== undefined
-    return isGiven ? new RecordFilter(options) : undefined
+    return selectsAll(options) ? undefined : new RecordFilter(options)
   }
 
-  /** The filter of a message; its buffers have become plain bytes on their way. */
-  static of(message: FilterMessage): RecordFilter {
-    const { keys, headers, conditions } = message
-    return new RecordFilter({
-      ...message,
-      keys: keys?.map((key) => Buffer.from(key)),
-      headers: headers.map(({ name, value }) => ({
-        name: Buffer.from(name),
-        value: bufferOf(value),
-      })),
-      conditions: conditions.map((text) => parseCondition(text)),
-    })
+  static of({ known, ...options }: FilterMessage): RecordFilter {
+    return new RecordFilter(options, new ConditionTest(options.conditions, known))
   }
 
   get message(): FilterMessage {
-    const { conditions, ...others } = this.#options
-    return { ...others, conditions: conditions.map(({ text }) => text) }
+    return { ...this.#stored, known: this.#test?.findings.known }
+  }
+
+  inPartition(partition: FilteredPartition): RecordFilter {
+    return new RecordFilter(this.options, this.#test, partition)
   }
 
   /** What is left of the filter if keys, or values, are decoded later; undefined if nothing is. */
-  without(decoded: { readonly key: boolean; readonly value: boolean }): RecordFilter | undefined {
-    return RecordFilter.from({
-      ...this.#options,
-      ...(decoded.key && { keys: undefined, keyPattern: undefined }),
-      ...(decoded.value && { valuePattern: undefined, conditions: [] }),
-    })
+  without({
+    key,
+    value,
+  }: {
+    readonly key: boolean
+    readonly value: boolean
+  }): RecordFilter | undefined {
+    return this.#part({ ...this.options, ...(key && ANY_KEY), ...(value && ANY_VALUE) })
+  }
+
+  /** The part of the filter that takes all records of a key or none; undefined if it has no such part. */
+  ofKeys(): RecordFilter | undefined {
+    const { keys, keyPattern } = this.#stored
+    return this.#part({ ...NO_FILTER, keys, keyPattern })
+  }
+
+  #part(options: FilterOptions): RecordFilter | undefined {
+    return selectsAll(options) ? undefined : new RecordFilter(options, this.#test, this.#partition)
   }
 
   /** Whether it selects only values that are JSON. */
   get needsJson(): boolean {
-    return this.#options.conditions.length > 0
+    return this.#test !== undefined
+  }
+
+  /** Tells of values that were not JSON, and of fields that no record had. Call it after the search; it repeats nothing. */
+  noteFindings(onNote: (text: string) => void): void {
+    this.#test?.findings.note(onNote)
   }
 
   /** Whether a batch can hold such records, by its header. */
   acceptsHeader(batch: Batch): boolean {
-    const { producerId, transactional } = this.#options
+    const { producerId, transactional } = this.options
     if (transactional && !batch.isTransactional) return false
     return producerId === undefined || batch.producerId === producerId
   }
 
-  /** Whether the record at a cursor can be selected: false for most records, without decoding them. */
+  /** Whether a batch can hold such records, by its decompressed bytes. */
+  mayBeIn(bytes: Buffer): boolean {
+    return this.#literals.every((texts) => texts.some((text) => bytes.includes(text)))
+  }
+
+  /** Whether {@link accepts} has to see the record at a cursor. It decodes nothing, and adds no findings. */
   mayAccept(cursor: RecordCursor): boolean {
-    const { keys, keyPattern, valuePattern, headers, tombstones, conditions } = this.#options
-    if (tombstones && cursor.valueLength >= 0) return false
-    if (headers.length > 0 && cursor.headersCount === 0) return false
-    if (keys?.some((key) => cursor.hasKey(key)) === false) return false
-    if (keyPattern !== undefined && !matches(cursor.key(), keyPattern)) return false
-    if (valuePattern !== undefined && !matches(cursor.value(), valuePattern)) return false
+    const { keys, keyPattern, valuePattern, headers, tombstones, conditions } = this.#stored
+    const { payload, valueStart, valueLength } = cursor
+    if (tombstones && valueLength >= 0) return false
+    if (keys?.some((key) => hasKey(cursor, key)) === false) return false
+    if (headers.length > 0 && !hasHeaders(cursor.headers(), headers)) return false
+    if (keyPattern && !matchesAt(payload, cursor.keyStart, cursor.keyLength, keyPattern))
+      return false
+    if (valuePattern && !matchesAt(payload, valueStart, valueLength, valuePattern)) return false
     if (conditions.length === 0) return true
-    const value = cursor.value()
-    return value !== null && conditions.every((condition) => condition.mayHold(value))
+    return (
+      valueLength >= 0 &&
+      this.#test?.matters(payload, valueStart, valueStart + valueLength) === true
+    )
   }
 
   /** Whether a record is selected, if its batch is. */
   accepts(record: LogRecord): boolean {
-    const { keys, keyPattern, valuePattern, headers, tombstones, conditions } = this.#options
-    if (tombstones && record.value !== null) return false
-    if (keys?.some((key) => record.key?.equals(key)) === false) return false
-    if (!headers.every((header) => hasHeader(record, header))) return false
-    if (keyPattern !== undefined && !matches(record.key, keyPattern)) return false
-    if (valuePattern !== undefined && !matches(record.value, valuePattern)) return false
-    return conditions.length === 0 || this.#holds(record.value)
-  }
-
-  #holds(value: Buffer | null): boolean {
-    if (value === null) return false
-    const text = value.toString()
-    let json: unknown
-    try {
-      json = this.#isExact ? parseJsonExact(text) : JSON.parse(text)
-    } catch {
+    const { headers, tombstones } = this.options
+    if ((tombstones && record.value !== null) || !hasHeaders(record.headers, headers)) return false
+    const printed = this.#partition?.printed?.(record)
+    if (!this.#takesKey(record.key) && !printed?.keys.some((it) => this.#takesKey(it))) return false
+    if (!this.#takesValue(record.value) && !printed?.values.some((it) => this.#takesValue(it)))
       return false
-    }
-    return this.#options.conditions.every((condition) => condition.holds(json))
+    if (this.#test === undefined) return true
+    const json = printed?.json ?? record.value
+    const place = { offset: record.offset, partition: this.#partition?.name }
+    return json !== null && this.#test.holds(json, place)
+  }
+
+  #takesKey(key: Buffer | null): boolean {
+    const { keys, keyPattern } = this.options
+    return keys?.some((wanted) => isWanted(key, wanted)) !== false && matches(key, keyPattern)
+  }
+
+  #takesValue(value: Buffer | null): boolean {
+    return matches(value, this.options.valuePattern)
   }
 }
 
-function bufferOf(bytes: Uint8Array | undefined): Buffer | undefined {
-  return bytes && Buffer.from(bytes)
-}
-
-function hasHeader({ headers }: LogRecord, { name, value }: WantedHeader): boolean {
-  return headers.some(
-    (header) =>
-      header.key.equals(name) && (value === undefined || header.value?.equals(value) === true),
+function selectsAll(options: FilterOptions): boolean {
+  const { keys, keyPattern, valuePattern, producerId, headers, conditions } = options
+  return (
+    !options.tombstones &&
+    !options.transactional &&
+    headers.length + conditions.length === 0 &&
+    (keys ?? keyPattern ?? valuePattern ?? producerId) === undefined
   )
 }
 
-function matches(bytes: Buffer | null, pattern: RegExp): boolean {
-  return bytes !== null && pattern.test(bytes.toString())
+function isWanted(bytes: Buffer | null, wanted: Wanted): boolean {
+  if (bytes === null) return false
+  if (typeof wanted !== 'string') return bytes.equals(wanted)
+  return bytes.toString().toLowerCase() === wanted && isUtf8(bytes)
+}
+
+function hasKey(cursor: RecordCursor, key: Wanted): boolean {
+  return typeof key === 'string' ? isWanted(cursor.key(), key) : cursor.hasKey(key)
+}
+
+function hasHeaders(headers: readonly RecordHeader[], wanted: readonly WantedHeader[]): boolean {
+  return wanted.every(({ name, value }) =>
+    headers.some(
+      (it) => isWanted(it.key, name) && (value === undefined || isWanted(it.value, value)),
+    ),
+  )
+}
+
+function matches(bytes: Buffer | null, pattern: RegExp | undefined): boolean {
+  return pattern === undefined || (bytes !== null && pattern.test(bytes.toString()))
+}
+
+function matchesAt(bytes: Buffer, start: number, length: number, pattern: RegExp): boolean {
+  return length >= 0 && pattern.test(bytes.toString('utf8', start, start + length))
 }

@@ -1,4 +1,4 @@
-import { decodeInternalRecord } from '../../internal-topics/internal-records.ts'
+import { type DecodedRecord, decodeInternalRecord } from '../../internal-topics/internal-records.ts'
 import type { InternalDecoder } from '../../internal-topics/internal-topics.ts'
 import { isUtf8 } from 'node:buffer'
 import { ByteEscapes, TextBuffer } from '../../text/text-buffer.ts'
@@ -143,8 +143,14 @@ function decodedJson(
   decoder: InternalDecoder,
 ): { readonly key: string; readonly value: string } | undefined {
   const found = decodeInternalRecord(decoder, record)
-  if (found.kind !== 'record') return undefined
-  const { key, value } = found
+  return found.kind === 'record' ? internalRecordJson(found) : undefined
+}
+
+/** The same for a record that is decoded already. */
+export function internalRecordJson({ key, value }: Extract<DecodedRecord, { kind: 'record' }>): {
+  readonly key: string
+  readonly value: string
+} {
   if (key === undefined) {
     const text = value && `{"type":"${value.type}","version":${value.version},"data":${value.data}}`
     return { key: 'null', value: text ?? 'null' }

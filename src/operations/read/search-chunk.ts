@@ -6,7 +6,7 @@ import type { ChunkTask } from '../parallel/chunk-walk.ts'
 import { findStart, MAX_CHUNK_BATCH_BYTES } from '../parallel/prefix.ts'
 import { isDamage } from './damage.ts'
 import { type FilterMessage, RecordFilter } from './filter.ts'
-import { mayHoldSelected, selectedRecords } from './selected-records.ts'
+import { findCandidate, mayHoldSelected } from './selected-records.ts'
 import type { TimeRange } from './time-range.ts'
 
 /** What threads look for; plain data. */
@@ -82,14 +82,7 @@ function isWithoutSelected(
   if (!mayHoldSelected(batch, search)) return true
   try {
     const found = whole()
-    if (!(found instanceof RecordBatch)) return false
-    const cursor = found.cursor(search)
-    while (cursor.next()) {
-      if (!search.filter.mayAccept(cursor)) continue
-      const range = { ...search, startOffset: batch.baseOffset, onEnd: () => undefined }
-      return selectedRecords(found, range).next().done === true
-    }
-    return true
+    return found instanceof RecordBatch && findCandidate(found.cursor(search), search.filter) === -1
   } catch (error) {
     if (isDamage(error)) return false
     throw error

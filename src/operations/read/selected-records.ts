@@ -1,11 +1,8 @@
-import type { Batch, ReadRecordsOptions } from '../../records/batch.ts'
+import type { Batch } from '../../records/batch.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import type { LogRecord, RecordCursor } from '../../records/record.ts'
 import type { RecordFilter } from './filter.ts'
 import { isInTime, mayBeInTime, type TimeRange } from './time-range.ts'
-
-/** Up to this many records of a batch are held at once, so that none is given out before all have been checked. */
-const MAX_RECORDS_AT_ONCE = 65_536
 
 /** Which records of a batch to take. */
 export interface RecordRange extends TimeRange {
@@ -32,16 +29,19 @@ export function mayHoldSelected(
 
 /**
  * The selected records of a batch, the first of which comes only after all have been checked. Records that the filter refuses are
- * not decoded.
+ * not decoded, and a batch that lacks the texts of the filter is not divided into records at all.
  */
-export function* selectedRecords(
-  batch: Batch,
+export function selectedRecords(batch: Batch, range: RecordRange): Iterable<LogRecord> {
+  const records = checkedRecords(batch, range)
+  return records === NOTHING ? NOTHING : recordsInRange(records, range)
+}
+
+function* recordsInRange(
+  records: Iterable<LogRecord>,
   range: RecordRange,
 ): Generator<LogRecord, void, void> {
-  const { startOffset, endOffset, maxDecompressedBytes, filter } = range
-  const accepts =
-    filter === undefined ? undefined : (cursor: RecordCursor): boolean => filter.mayAccept(cursor)
-  for (const record of checkedRecords(batch, { maxDecompressedBytes, accepts })) {
+  const { startOffset, endOffset, filter } = range
+  for (const record of records) {
     if (record.offset < startOffset) continue
     if (endOffset !== undefined && record.offset >= endOffset) {
       range.onEnd()
@@ -53,18 +53,25 @@ export function* selectedRecords(
 
 const NOTHING: readonly LogRecord[] = []
 
-function checkedRecords(batch: Batch, options: ReadRecordsOptions): Iterable<LogRecord> {
+function checkedRecords(
+  batch: Batch,
+  { filter, maxDecompressedBytes }: RecordRange,
+): Iterable<LogRecord> {
+  const options = { maxDecompressedBytes }
   if (!(batch instanceof RecordBatch)) return [...batch.records(options)]
-  // What is compressed is not decompressed twice, unless its records are too many to hold.
-  const isCompressed = batch.compressionType !== 'none'
-  const { accepts } = options
-  if (isCompressed && accepts === undefined && batch.count <= MAX_RECORDS_AT_ONCE) {
-    return [...batch.records(options)]
-  }
-  const decompressed =
-    isCompressed && accepts !== undefined ? { accepts, payload: batch.payload(options) } : options
-  const cursor = batch.cursor(decompressed)
-  let isWanted = accepts === undefined
-  while (cursor.next()) isWanted ||= accepts?.(cursor) === true
-  return isWanted ? batch.records(decompressed) : NOTHING
+  const cursor = batch.cursor(options)
+  const first = filter === undefined ? 0 : findCandidate(cursor, filter)
+  if (first === -1) return NOTHING
+  while (cursor.next());
+  let index = -1
+  const accepts =
+    filter && ((at: RecordCursor) => ++index === first || (index > first && filter.mayAccept(at)))
+  return batch.records({ payload: cursor.payload, accepts })
+}
+
+/** Moves the cursor to the first record that the filter may accept, and returns its index, or -1 if there is none. */
+export function findCandidate(cursor: RecordCursor, filter: RecordFilter): number {
+  if (!filter.mayBeIn(cursor.payload)) return -1
+  for (let index = 0; cursor.next(); index++) if (filter.mayAccept(cursor)) return index
+  return -1
 }

@@ -1,4 +1,5 @@
 import { InvalidArgumentError, type KafkatsError } from '../../errors.ts'
+import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { isDamage } from '../read/damage.ts'
 import type { RecordFilter } from '../read/filter.ts'
 import type { SelectedBatch } from '../read/record-pass.ts'
@@ -56,7 +57,8 @@ export async function findMatches(
   for await (const { records } of batchesOf(source, selections, { damage, onNote })) {
     for (const { offset } of records()) found.add(offset, offset)
   }
-  if (found.runCount > 0 || filter?.needsJson !== true)
+  // Conditions see the values of an internal topic decoded.
+  if (found.runCount > 0 || filter?.needsJson !== true || isKafkasOwn(source.topic))
     return { offsets: found, damage, isUnparsed: false }
   const others = filter.without({ key: false, value: true })
   const tried = batchesOf(

@@ -9,6 +9,7 @@ import { type RepairOptions, type RepairOutcome, runRepair } from './run.ts'
 import { refuseTiered } from './tiered.ts'
 import { lowerCleanerCheckpoint, withWriter } from './writer-pass.ts'
 import { folderSource, type RecordSource } from '../read/record-source.ts'
+import { searching } from '../read/searched-sources.ts'
 import { targetCompaction } from './compacted.ts'
 import {
   emptyBatchNotes,
@@ -87,30 +88,43 @@ export async function prepareErasures(
 ): Promise<readonly PartitionErasure[]> {
   requireSelection(selection)
   const settingsOf = topicSettings(given.fs)
+  const { filter } = selection
+  const { decoded, onNote } = reading
+  const search = { selection: { filter, includesDeleted: true }, skipDamaged: false, onNote }
+  const logs = targets.filter(
+    ({ dir }) => segmentBases(SwapView.over(given.fs, dir), dir).length > 0,
+  )
+  const sources = searching(decoded, search)(logs.map((target) => folderSource(target)))
   const erasures: PartitionErasure[] = []
+  let isAllUnparsed = true
   for (const target of targets) {
     const options = { ...given, config: { ...settingsOf(target.dir), ...given.config } }
     refuseErasure(target, options)
-    const prepared = await prepare(target, selection, options, reading)
+    const searched = sources[logs.indexOf(target)]
+    const prepared = await prepare(target, searched, selection, options, onNote)
+    isAllUnparsed &&= prepared.isUnparsed
     erasures.push({
       ...target,
       erase: ({ dryRun }) => erasePartition(target, prepared, { ...options, dryRun }),
     })
   }
+  // The results themselves say that no value is JSON.
+  if (!isAllUnparsed) filter?.noteFindings(onNote)
   return erasures
 }
 
+/** @param searched undefined for a partition without segments */
 async function prepare(
   target: PartitionPath,
+  searched: RecordSource | undefined,
   selection: EraseSelection,
   options: RepairOptions,
-  reading: Reading,
+  onNote: Reading['onNote'],
 ): Promise<PreparedErasure> {
   const nothing = { offsets: new OffsetSet(), damage: [], isUnparsed: false, revivedKeys: [] }
-  if (segmentBases(SwapView.over(options.fs, target.dir), target.dir).length === 0) return nothing
+  if (searched === undefined) return nothing
   const source = folderSource(target)
-  const [searched = source] = reading.decoded([source])
-  const matches = await findMatches(searched, selection, reading.onNote)
+  const matches = await findMatches(searched, selection, onNote)
   const mayRevive = matches.offsets.runCount > 0 && targetCompaction(target, options) !== undefined
   return { ...matches, revivedKeys: mayRevive ? await revivedKeys(source, matches.offsets) : [] }
 }

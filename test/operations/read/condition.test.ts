@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { parseCondition } from '../../../src/operations/read/condition.ts'
+import { ConditionTest } from '../../../src/operations/read/condition.ts'
+import { parseCondition } from '../../../src/operations/read/condition-syntax.ts'
 
 const VALUES = [
   String.raw`{"n":5,"status":"paid","ok":true,"who":"O'Brien","a b":{"c":[1,2]},"title":"War and Peace"}`,
@@ -8,11 +9,18 @@ const VALUES = [
 ]
 
 /** The indexes of the values that a condition selects. */
-function selected(text: string, onNote: (note: string) => void): string {
-  const condition = parseCondition(text, onNote)
-  return VALUES.flatMap((json, index) =>
-    condition.mayHold(Buffer.from(json)) && condition.holds(JSON.parse(json)) ? [index] : [],
-  ).join('')
+function selected(text: string, onNote?: (note: string) => void, values = VALUES): string {
+  const condition = new ConditionTest([parseCondition(text, { onNote })])
+  const holds = (json: Buffer): boolean =>
+    condition.matters(json, 0, json.length) &&
+    condition.holds(json, { offset: 0n, partition: 't-0' })
+  return values.flatMap((json, index) => (holds(Buffer.from(json)) ? [index] : [])).join('')
+}
+
+/** Throws the error that a condition gets if no record has its text. */
+function parseStrictly(text: string): void {
+  const { doubt } = parseCondition(text)
+  if (doubt !== undefined) throw doubt.error
 }
 
 test.each([
@@ -49,8 +57,41 @@ test.each([
   ["title = 'War and Peace'", '0'],
   ['state = OR', '1'],
   ['at >= 2026-01-02 09:00', '1'],
+  ['"a b".c.length = 2', '0'],
+  ['ok IS NULL', '2'],
+  ['title is null', '12'],
+  ['title IS NOT NULL', '0'],
+  ['title != null', '012'],
+  ['status = paid and ok is not NULL', '0'],
+  ['n IN (5.0, .5)', '02'],
+  ["n IN ('5')", ''],
+  ['ok in(TRUE,null)', '02'],
+  ["who IN ('O''Brien', John Smith , 'a,b)')", '01'],
+  ['n > 1 and status not in (paid, sent)', '1'],
+  ['NOT n = 5 AND status = paid', '2'],
+  ['n > 0 and not ( not not n = 5 or ok = false)', '2'],
+  ['NOT title > A', '12'],
+  ['not != 1 AND note IS NULL', '012'],
 ])('%s selects %j', (text, expected) => {
   expect(selected(text, (note) => expect.fail(note))).toBe(expected)
+})
+
+test.each([
+  ['$ ~ 789$', ['1234567890123456789'], ['1234567890123456788']],
+  ['$ ~ 800$', ['800', '8e2'], ['1234567890123456789']],
+  ['$ ~ 50$', ['9.50'], ['9.5']],
+  ['$ > 1', ['1.000000000000000001', '1e999'], ['1.0', '0.999999999999999999']],
+  ['$ > 1e18', ['1000000000000000001'], ['1000000000000000000']],
+  ['$ = 12345678901234567.89', ['12345678901234567.890'], ['12345678901234567.88']],
+  ['$ = 9.99', ['9.9900000000000002', '999e-2'], ['9.991']],
+  [
+    '$ IN (7, 0, 9007199254740993)',
+    ['"007"', '-0', '9007199254740993'],
+    ['""', '9007199254740992'],
+  ],
+  ['NOT a.b = 1', ['{"a":{"b":1},"a":{}}', '7'], ['{"a":2,}', '{"a":2} x', '']],
+])('%s selects %j, and not %j', (text, taken, others) => {
+  expect(selected(text, undefined, [...taken, ...others])).toBe([...taken.keys()].join(''))
 })
 
 test.each([
@@ -85,21 +126,21 @@ test.each([
   ['(n = 5', 'a closing parenthesis is expected'],
   ['n = 5)', 'closes a parenthesis'],
   ['items[*].n = 5', 'an operator is expected at "[*].n = 5"'],
-  ['n > 1 and status in (a, b)', 'is not a condition'],
+  ['n IN ()', 'a value is expected'],
+  ['n IN (1, 2', 'a comma or a closing parenthesis is expected'],
+  [`${'a.'.repeat(5000)}a = 5`, 'over 1000 names'],
   [`${'('.repeat(5000)}n = 5`, 'over 100 open parentheses'],
 ])('%#: a condition is refused with its cause', (text, cause) => {
-  expect(() => parseCondition(text)).toThrow(cause)
+  expect(() => parseStrictly(text)).toThrow(cause)
 })
 
 test.each([
-  ["status IN ('a', 'b')", 'with OR'],
+  ["status IN ['a', 'b']", 'IN (paid, sent)'],
   ["status LIKE 'pa%'", 'regular expression'],
-  ['ok IS NOT NULL', '!= null'],
   ['n BETWEEN 1 AND 9', 'both ends'],
-  ['NOT n = 5', 'there is no NOT'],
-  ['status = paid and ok is null', '= null'],
+  ['!(n = 5)', 'write NOT'],
 ])('%s gets a hint that names our form', (text, hint) => {
-  expect(() => parseCondition(text)).toThrow(
+  expect(() => parseStrictly(text)).toThrow(
     expect.objectContaining({ hint: expect.stringContaining(hint) as string }),
   )
 })

@@ -5,8 +5,8 @@ import { symlinkSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { afterAll, expect, test } from 'vitest'
-import { parseCondition } from '../../../src/operations/read/condition.ts'
-import { RecordFilter, type FilterOptions } from '../../../src/operations/read/filter.ts'
+import { parseCondition } from '../../../src/operations/read/condition-syntax.ts'
+import { NO_FILTER, RecordFilter, type FilterOptions } from '../../../src/operations/read/filter.ts'
 import { sourcesOf, type SourceSelection } from '../../../src/operations/read/record-source.ts'
 import type { SearchCriteria } from '../../../src/operations/read/search-chunk.ts'
 import { SearchThreads } from '../../../src/operations/read/search-threads.ts'
@@ -16,12 +16,6 @@ import { sourceAt } from '../../support/folders/on-disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const FOLDERS = [...PARTITIONS.map(({ folder }) => folder), ...DAMAGES.map(({ before }) => before)]
-const NOTHING: FilterOptions = {
-  headers: [],
-  transactional: false,
-  tombstones: false,
-  conditions: [],
-}
 const FILTERS: readonly Partial<FilterOptions>[] = [
   { keys: [Buffer.from('customer-3')] },
   { keys: [Buffer.from('user-7')] },
@@ -33,6 +27,7 @@ const FILTERS: readonly Partial<FilterOptions>[] = [
   { producerId: 9n },
   { transactional: true },
   { conditions: [parseCondition('id > 3')] },
+  { conditions: [parseCondition('qty < 0 OR nowhere = 1')] },
 ]
 
 /** A thread that does nothing: the walk does all chunks itself. */
@@ -58,13 +53,14 @@ async function found(
   } finally {
     pass?.close()
   }
+  selection.filter?.noteFindings((text) => lines.push(text))
   return lines
 }
 
 const searches: SearchThreads[] = []
 afterAll(() => Promise.all(searches.map((threads) => threads.close())))
 
-test('a search ahead finds the same records and damage as a walk', async () => {
+test('a search ahead finds the same records, damage and notes as a walk', async () => {
   const chunkSizes = [4096, 20_000]
   const byChunk = chunkSizes.map((chunkBytes) => {
     const options = { totalBytes: () => 1, fromBytes: 0, threads: 2, chunkBytes, workerEntry: idle }
@@ -82,8 +78,8 @@ test('a search ahead finds the same records and damage as a walk', async () => {
         endOffset: fc.option(fc.bigInt(0n, 2000n), { nil: undefined }),
       }),
       async (folder, filter, threads, selection) => {
-        const all = { ...selection, filter: new RecordFilter({ ...NOTHING, ...filter }) }
-        expect(await found(folder, all, threads)).toEqual(await found(folder, all))
+        const all = () => ({ ...selection, filter: new RecordFilter({ ...NO_FILTER, ...filter }) })
+        expect(await found(folder, all(), threads)).toEqual(await found(folder, all()))
       },
     ),
     { numRuns: 30 },
@@ -107,7 +103,7 @@ test('a thread finds the ranges that hold no selected record', async () => {
     deep: false,
     chunkBytes: 16_384,
   })
-  const filter = new RecordFilter({ ...NOTHING, keys: [Buffer.from('nobody')] }).message
+  const filter = new RecordFilter({ ...NO_FILTER, keys: [Buffer.from('nobody')] }).message
   const criteria: SearchCriteria = {
     filter,
     control: false,

@@ -1,0 +1,130 @@
+import { compareDecimals, type Decimal, parseDecimal } from '../../text/decimal-order.ts'
+import type { JsonField } from '../../text/json-fields.ts'
+import type { Comparison, Operand } from './condition-syntax.ts'
+
+const DATE_OR_VERSION = /^\d+(?:[-/:T_]|\.\d+[.-])/
+const WORDS = ['true', 'false', 'null'] as const
+/** Any number of this many digits survives as a double. */
+const DOUBLE_KEEPS_DIGITS = 15
+/** Some programs print each double with this many digits, and so write 9.99 as 9.9900000000000002. */
+const DOUBLE_PRINTS_DIGITS = 17
+
+/** An operand with what it stands for besides its text. */
+interface Value {
+  readonly text: string
+  readonly word: (typeof WORDS)[number] | undefined
+  readonly decimal: Decimal | undefined
+  readonly number: number
+}
+
+type Fold = (text: string) => string
+
+function valueOf({ text, isQuoted }: Operand, fold: Fold): Value {
+  const decimal = isQuoted ? undefined : parseDecimal(text)
+  return {
+    text: fold(text),
+    word: isQuoted ? undefined : WORDS.find((word) => word === text.toLowerCase()),
+    decimal,
+    number: decimal === undefined ? Number.NaN : Number(text),
+  }
+}
+
+/** Whether only a string with just this text equals the operand. */
+export function isOnlyText(operand: Operand): boolean {
+  const { word, decimal } = valueOf(operand, String)
+  return word === undefined && decimal === undefined
+}
+
+/** Returns a test of what the field holds at the time of each call. */
+export function comparisonTest(
+  comparison: Comparison,
+  field: JsonField,
+  ignoreCase: boolean,
+): () => boolean {
+  const fold: Fold = ignoreCase ? (text) => text.toLowerCase() : (text) => text
+  if (comparison.kind === 'null') return () => field.kind === 'missing' || field.kind === 'null'
+  if (comparison.kind === '~') return () => matches(field, comparison.pattern)
+  if (comparison.kind === 'in') return listTest(field, comparison.operands, fold)
+  const value = valueOf(comparison.operand, fold)
+  switch (comparison.kind) {
+    case '=':
+      return () => equals(field, value, fold)
+    case '!=':
+      return () => !equals(field, value, fold)
+    case '<':
+      return () => order(field, value, fold) < 0
+    case '<=':
+      return () => order(field, value, fold) <= 0
+    case '>':
+      return () => order(field, value, fold) > 0
+    case '>=':
+      return () => order(field, value, fold) >= 0
+  }
+}
+
+/** A list may have thousands of ids, so a field is compared only with those that have its text or its nearest double. */
+function listTest(field: JsonField, operands: readonly Operand[], fold: Fold): () => boolean {
+  const candidates = new Map<string | number, Value[]>()
+  for (const operand of operands) {
+    const value = valueOf(operand, fold)
+    for (const key of new Set([value.text, value.word ?? value.number])) {
+      if (Number.isNaN(key)) continue
+      if (!candidates.has(key)) candidates.set(key, [])
+      candidates.get(key)?.push(value)
+    }
+  }
+  const has = (key: string | number): boolean =>
+    candidates.get(key)?.some((value) => equals(field, value, fold)) === true
+  return () => {
+    if (field.kind !== 'string') return has(field.kind === 'number' ? field.number() : field.kind)
+    const text = fold(field.text())
+    return has(text) || has(Number(text))
+  }
+}
+
+function equals(field: JsonField, value: Value, fold: Fold): boolean {
+  return field.kind === value.word || order(field, value, fold) === 0
+}
+
+/** NaN for a field that cannot be compared with the value, so that every order is false. */
+function order(field: JsonField, value: Value, fold: Fold): number {
+  if (field.kind === 'string') return orderOfString(field.text(), value, fold)
+  if (field.kind !== 'number' || value.decimal === undefined) return Number.NaN
+  const number = field.number()
+  if (number !== value.number) return number - value.number
+  const text = field.text()
+  return text === value.text ? 0 : orderOfDigits(text, value.decimal)
+}
+
+/** Orders two numbers that have the same nearest double. */
+function orderOfDigits(text: string, wanted: Decimal): number {
+  const held = parseDecimal(text) ?? wanted
+  const isSameDouble =
+    text.includes('.') &&
+    held.digits.length <= DOUBLE_PRINTS_DIGITS &&
+    wanted.digits.length <= DOUBLE_KEEPS_DIGITS
+  return isSameDouble ? 0 : compareDecimals(held, wanted)
+}
+
+function orderOfString(held: string, { text, decimal }: Value, fold: Fold): number {
+  if (decimal !== undefined) {
+    const number = parseDecimal(held)
+    if (number !== undefined) return compareDecimals(number, decimal)
+    // A date or a version comes after the number with which it begins, but "n/a" is neither more nor less than a number.
+    if (!DATE_OR_VERSION.test(held)) return Number.NaN
+  }
+  const folded = fold(held)
+  return folded === text ? 0 : folded < text ? -1 : 1
+}
+
+/** A number matches as it is written, and also in its shortest form if that is the same number, as 10 is for 10.0. */
+function matches(field: JsonField, pattern: RegExp): boolean {
+  const { kind } = field
+  if (kind === 'missing' || kind === 'null' || kind === 'nested') return false
+  const text = field.text()
+  if (pattern.test(text)) return true
+  if (kind !== 'number') return false
+  const shortest = String(field.number())
+  const decimal = pattern.test(shortest) ? parseDecimal(shortest) : undefined
+  return decimal !== undefined && orderOfDigits(text, decimal) === 0
+}

@@ -1,0 +1,106 @@
+import type { JsonField } from '../../text/json-fields.ts'
+
+export interface RecordPlace {
+  readonly offset: bigint
+  readonly partition: string | undefined
+}
+
+/** Places in {@link ConditionFindings.known}. One for each field follows them. */
+const UNPARSED = 0
+const PARSED = 1
+const FIELDS = 2
+
+const MAX_EXAMPLE_BYTES = 64 * 1024
+const MAX_EXAMPLE_NAMES = 8
+const MAX_NAME_LENGTH = 40
+
+/**
+ * Why conditions may select less than was meant: values that are not JSON, and fields that no value has.
+ *
+ * Only the pass adds findings, because threads also see records outside the selection. A thread leaves each batch to the pass that
+ * shows something new, so the notes do not depend on the number of threads.
+ */
+export class ConditionFindings {
+  /** A 1 for each thing that was seen, in memory that threads share. */
+  readonly known: Uint8Array
+  readonly #fields: readonly JsonField[]
+  readonly #paths: readonly string[]
+  readonly #noted = new Set<'unparsed' | 'missing'>()
+  #hasAllFields = false
+  #firstUnparsed: RecordPlace | undefined
+  #example = 'null'
+
+  constructor(fields: ReadonlyMap<JsonField, string>, known?: Uint8Array) {
+    this.#fields = [...fields.keys()]
+    this.#paths = [...fields.values()]
+    this.known = known ?? new Uint8Array(new SharedArrayBuffer(FIELDS + fields.size))
+  }
+
+  get hasUnparsed(): boolean {
+    return this.known[UNPARSED] === 1
+  }
+
+  hasAllFields(): boolean {
+    return (this.#hasAllFields ||= !this.known.includes(0, PARSED))
+  }
+
+  /** Whether the value that was just read would change the findings. */
+  isNew(): boolean {
+    if (this.hasAllFields()) return false
+    const { known } = this
+    return (
+      known[PARSED] === 0 ||
+      this.#fields.some(({ kind }, index) => kind !== 'missing' && known[FIELDS + index] === 0)
+    )
+  }
+
+  /** Takes in the value that was just read. */
+  add(value: Buffer): void {
+    if (!this.isNew()) return
+    if (value.length <= MAX_EXAMPLE_BYTES) this.#example = value.toString()
+    this.known[PARSED] = 1
+    for (const [index, { kind }] of this.#fields.entries()) {
+      if (kind !== 'missing') this.known[FIELDS + index] = 1
+    }
+  }
+
+  addUnparsed(place: RecordPlace): void {
+    this.#firstUnparsed ??= place
+    this.known[UNPARSED] = 1
+  }
+
+  /** Tells each kind of finding once, however often it is called. */
+  note(onNote: (text: string) => void): void {
+    for (const kind of ['unparsed', 'missing'] as const) {
+      if (this.#noted.has(kind)) continue
+      const text = kind === 'unparsed' ? this.#unparsedText() : this.#missingText()
+      if (text === undefined) continue
+      this.#noted.add(kind)
+      onNote(text)
+    }
+  }
+
+  #unparsedText(): string | undefined {
+    if (this.#firstUnparsed === undefined) return undefined
+    if (this.known[PARSED] === 0) {
+      return '--where selects nothing, because no searched value is JSON; --value-decoder reads Avro, Protobuf and other formats, and --value-regex searches text'
+    }
+    const { offset, partition = 'the log' } = this.#firstUnparsed
+    return `--where left out values that are not JSON, such as the one at offset ${offset} of ${partition}`
+  }
+
+  #missingText(): string | undefined {
+    if (this.known[PARSED] === 0 || this.hasAllFields()) return undefined
+    const missing = this.#paths.filter((_, index) => this.known[FIELDS + index] === 0)
+    return `no searched record has the field ${missing.join(' or ')}; a path of --where begins inside the value${namesText(JSON.parse(this.#example))}`
+  }
+}
+
+function namesText(example: unknown): string {
+  if (typeof example !== 'object' || example === null || Array.isArray(example)) return ''
+  const names = Object.keys(example)
+    .filter(({ length }) => length <= MAX_NAME_LENGTH)
+    .slice(0, MAX_EXAMPLE_NAMES)
+    .map((name) => JSON.stringify(name))
+  return names.length === 0 ? '' : `, with a name such as ${names.join(', ')}`
+}

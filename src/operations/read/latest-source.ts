@@ -1,0 +1,166 @@
+import { countWhile } from '../../collections/count-while.ts'
+import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
+import type { LogRecord } from '../../records/record.ts'
+import { yieldToEventLoop } from '../operation.ts'
+import { consume } from './consume.ts'
+import type { RecordFilter } from './filter.ts'
+import type { ReadEvent, SourcePass } from './record-pass.ts'
+import { derivedSource, type RecordSource, type SourceSelection } from './record-source.ts'
+
+export interface LatestOptions {
+  /** Its range decides which record of a key is the latest, even if the source is later opened with a smaller one. */
+  readonly selection: SourceSelection
+  readonly skipDamaged: boolean
+  readonly onNote: (text: string, isDamage: boolean) => void
+  readonly signal?: AbortSignal | undefined
+}
+
+/** The result of the first pass. */
+interface Choice {
+  /** In rising order. */
+  readonly offsets: BigInt64Array
+  readonly hasNotedDamage: boolean
+}
+
+/**
+ * A partition as a table: of each key, only the record with the highest offset. A deleted key is left out, unless the filter asks
+ * for tombstones. A first pass finds the offsets, and all later passes read the same ones.
+ *
+ * Without `skipDamaged`, damage is thrown before the first record, because any record may have a successor behind it.
+ */
+export function latestSource(source: RecordSource, options: LatestOptions): RecordSource {
+  let choice: Promise<Choice> | undefined
+  return derivedSource(source, {
+    open: (selection) =>
+      new LatestPass(
+        source,
+        selection,
+        (isWanted) => (choice ??= choose(source, selection.filter, options, isWanted)),
+      ),
+  })
+}
+
+async function choose(
+  source: RecordSource,
+  filter: RecordFilter | undefined,
+  { selection, skipDamaged, onNote, signal }: LatestOptions,
+  isWanted: () => boolean,
+): Promise<Choice> {
+  const { LatestOffsets } = await import('./latest-offsets.ts')
+  const latest = new LatestOffsets()
+  const wantsTombstones = filter?.options.tombstones === true
+  let keylessCount = 0
+  let hasNotedDamage = false
+  const pass = await source.open({ ...selection, last: undefined, filter: filter?.ofKeys() })
+  try {
+    const end = await consume(pass, source, {
+      ...{ skipDamaged, signal, yieldToEventLoop, onPassed: isWanted },
+      take: (selected) => {
+        for (const { key, value, offset } of selected.records()) {
+          if (key === null) keylessCount++
+          else latest.put(key, value !== null || wantsTombstones ? offset : -1n)
+        }
+        return isWanted()
+      },
+      onNote: (text, isDamage) => {
+        hasNotedDamage ||= isDamage
+        onNote(text, isDamage)
+      },
+    })
+    signal?.throwIfAborted()
+    if (end === 'stopped') return { offsets: new BigInt64Array(), hasNotedDamage }
+  } finally {
+    pass.close()
+  }
+  if (keylessCount > 0) {
+    const records = keylessCount === 1 ? 'a record' : `${keylessCount} records`
+    onNote(`--latest-per-key left out ${records} without a key in ${source.name}`, false)
+  }
+  return { offsets: latest.finish(), hasNotedDamage }
+}
+
+/** The first pass runs inside the first `next`, and not in `open`, so that `close` can end it. */
+class LatestPass implements SourcePass {
+  readonly #source: RecordSource
+  readonly #selection: SourceSelection
+  readonly #choose: (isWanted: () => boolean) => Promise<Choice>
+  #choice: Choice = { offsets: new BigInt64Array(), hasNotedDamage: false }
+  #pass: SourcePass | undefined
+  #isClosed = false
+
+  constructor(
+    source: RecordSource,
+    selection: SourceSelection,
+    choose: (isWanted: () => boolean) => Promise<Choice>,
+  ) {
+    this.#source = source
+    this.#selection = selection
+    this.#choose = choose
+  }
+
+  get isDone(): boolean {
+    return this.#pass?.isDone === true
+  }
+
+  next(): ReadEvent | undefined | Promise<ReadEvent | undefined> {
+    if (this.#pass === undefined) return this.#begin()
+    const event = this.#pass.next()
+    return event instanceof Promise ? event.then((it) => this.#chosen(it)) : this.#chosen(event)
+  }
+
+  async #begin(): Promise<ReadEvent | undefined> {
+    const { offsets } = (this.#choice = await this.#choose(() => !this.#isClosed))
+    const { last, ...selection } = this.#selection
+    if (offsets.length === 0 || last === 0) return undefined
+    const startAt = (last === undefined ? undefined : offsets.at(-last)) ?? selection.startAt
+    this.#pass = await this.#source.open({ ...selection, startAt })
+    if (!this.#isClosed) return this.next()
+    this.#pass.close()
+    return undefined
+  }
+
+  #chosen(event: ReadEvent | undefined): ReadEvent | undefined {
+    if (event === undefined || event.kind === 'passed') return event
+    if (event.kind !== 'batch') {
+      // What the first pass has reported is not reported again.
+      if (event.kind !== 'note' && !this.#choice.hasNotedDamage) return event
+      return event.kind === 'tail' ? undefined : { kind: 'passed', bytes: 0 }
+    }
+    const { batch } = event
+    const { offsets } = this.#choice
+    // A compressed message of an older format does not tell its first offset.
+    if (batch.magic >= MAGIC_VALUE_V2) {
+      const first = offsets[indexOf(offsets, batch.baseOffset)]
+      if (first === undefined || first > batch.lastOffset)
+        return { kind: 'passed', bytes: batch.sizeInBytes }
+    }
+    return { ...event, count: undefined, records: () => recordsAt(offsets, event.records()) }
+  }
+
+  refresh(): void {
+    // A table is not followed.
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#pass?.close()
+  }
+}
+
+/** The index of the first offset that is not below this one. */
+function indexOf(offsets: BigInt64Array, offset: bigint): number {
+  return countWhile(offsets.length, (index) => (offsets[index] ?? 0n) < offset)
+}
+
+function* recordsAt(
+  offsets: BigInt64Array,
+  records: Iterable<LogRecord>,
+): Generator<LogRecord, void, void> {
+  let index: number | undefined
+  for (const record of records) {
+    const { offset } = record
+    index ??= indexOf(offsets, offset)
+    while ((offsets[index] ?? offset) < offset) index++
+    if (offsets[index] === offset) yield record
+  }
+}

@@ -1,0 +1,100 @@
+import { decoderOfTopic, type InternalDecoder } from '../../internal-topics/internal-topics.ts'
+import { yieldToEventLoop } from '../operation.ts'
+import { countRecords } from './count.ts'
+import { type FilteredPartition, NO_FILTER, RecordFilter } from './filter.ts'
+import type { Decoding } from './folder-sources.ts'
+import { type LatestOptions, latestSource } from './latest-source.ts'
+import { derivedSource, type RecordSource } from './record-source.ts'
+
+export interface SearchOptions extends LatestOptions {
+  readonly latestPerKey?: boolean | undefined
+  /** The decoder with which the records of a topic are printed. Only `read` has one. */
+  readonly printedWith?: ((topic: string) => InternalDecoder | undefined) | undefined
+}
+
+/**
+ * Adds to a decoding what a search needs around it. The latest records are chosen by their stored keys, then they are decoded, and
+ * then they are filtered.
+ *
+ * Opening a source throws InvalidArgumentError for a condition whose doubtful text is in none of the sources of the first call.
+ */
+export function searching(decoding: Decoding, options: SearchOptions): Decoding {
+  const { filter } = options.selection
+  let settled: Promise<void> | undefined
+  return (stored) => {
+    const sources = decoding(
+      options.latestPerKey === true ? stored.map((it) => latestSource(it, options)) : stored,
+    )
+    if (filter === undefined) return sources
+    noteStoredBytes(stored, filter, options)
+    const settle = (): Promise<void> =>
+      (settled ??= settleDoubts(() => decoding(stored), filter, options))
+    return sources.map((source) => filteredSource(source, options, settle))
+  }
+}
+
+function filteredSource(
+  source: RecordSource,
+  options: SearchOptions,
+  before?: () => Promise<void>,
+): RecordSource {
+  return derivedSource(source, {
+    open: async (selection) => {
+      await before?.()
+      const filter = selection.filter?.inPartition(await partitionOf(source, options))
+      return source.open({ ...selection, filter })
+    },
+  })
+}
+
+async function partitionOf(
+  { name, topic }: RecordSource,
+  { printedWith, selection }: SearchOptions,
+): Promise<FilteredPartition> {
+  const decoder = (printedWith ?? decoderOfTopic)(topic)
+  const isPrinted = printedWith !== undefined
+  if (decoder === undefined || !(isPrinted || selection.filter?.needsJson)) return { name }
+  const { printedRecord } = await import('./printed-record.ts')
+  return { name, printed: (record) => printedRecord(record, decoder, isPrinted) }
+}
+
+/** A pattern such as `group` matches the name of a field in each decoded key, so `erase` would remove all commits for it. */
+function noteStoredBytes(
+  sources: readonly RecordSource[],
+  { options: { keyPattern, valuePattern } }: RecordFilter,
+  { printedWith, onNote }: SearchOptions,
+): void {
+  if (printedWith !== undefined || (keyPattern ?? valuePattern) === undefined) return
+  const internal = sources.find(({ topic }) => decoderOfTopic(topic) !== undefined)
+  if (internal === undefined) return
+  const text = `regular expressions see the stored bytes of ${internal.topic} here, as in read with --decoder none; --where sees the decoded value`
+  onNote(text, false)
+}
+
+/** A mistyped condition must be refused before anything is printed or erased, so the doubtful text is searched first. */
+async function settleDoubts(
+  sources: () => readonly RecordSource[],
+  filter: RecordFilter,
+  options: SearchOptions,
+): Promise<void> {
+  const { signal, selection } = options
+  const { maxDecompressedBytes, includesDeleted } = selection
+  for (const { doubt, ignoreCase } of filter.options.conditions) {
+    if (doubt === undefined) continue
+    const proof = new RecordFilter({
+      ...NO_FILTER,
+      conditions: [{ expression: doubt.proof, ignoreCase }],
+    })
+    const count = await countRecords(
+      sources().map((source) => filteredSource(source, options)),
+      {
+        selection: { filter: proof, maxDecompressedBytes, includesDeleted },
+        ...{ maxRecords: 1, maxTotal: 1, signal, yieldToEventLoop },
+        // The search itself reports damage.
+        ...{ skipDamaged: true, onNote: () => undefined, onError: () => undefined },
+      },
+    )
+    signal?.throwIfAborted()
+    if (count === 0) throw doubt.error
+  }
+}
