@@ -3,15 +3,25 @@
  * round. Ends with status 1 if the second build takes over 10 % more for a row, both by the lowest of each and by the
  * median of the rounds' ratios: one lucky run of a virtual machine moves the lowest, other work moves the median. Run by
  * `npm run bench:builds -- BEFORE AFTER`, two directories after `npm run build`. The rows of `bench:commands` are among
- * its rows; those that import Parquet need Python, because DuckDB writes their input.
+ * its rows; some need Python, or kcat and Java, because DuckDB or Kafka writes their input.
  */
 import { spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import {
+  closeSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  rmSync,
+} from 'node:fs'
+import { devNull, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { parseSize } from '../src/cli/flags/parse.ts'
 import { Inputs } from './commands/inputs.ts'
+import { Kafka } from './commands/kafka.ts'
 import { COMMAND_ROWS } from './commands/rows.ts'
 import { makePartition } from './peers/data.ts'
 import { median, threeDigits } from './peers/statistics.ts'
@@ -25,7 +35,9 @@ const METER = `data:text/javascript,process.on('exit',()=>{const{userCPUTime:u,s
 interface Row {
   readonly name: string
   /** Prepares what one run needs, and returns its arguments. */
-  readonly args: () => readonly string[]
+  readonly args: () => readonly string[] | Promise<readonly string[]>
+  /** The file that the command gets as its stdin. */
+  readonly stdin?: () => string | undefined
 }
 
 function emptied(dir: string): string {
@@ -46,7 +58,6 @@ function copyOfLogs(partition: string, copy: string): string {
 function rowsFor(partition: string, copy: string, size: string): readonly Row[] {
   const records = ['--record-size', '100', '--records-per-batch', '160', '--json']
   return [
-    { name: 'start', args: () => ['--version'] },
     { name: 'verify', args: () => ['verify', partition] },
     { name: 'verify-deep', args: () => ['verify', '--deep', partition] },
     { name: 'read', args: () => ['read', '--format', 'ndjson', partition] },
@@ -68,12 +79,14 @@ function rowsFor(partition: string, copy: string, size: string): readonly Row[] 
 }
 
 /** CPU seconds of the command, whose output goes nowhere. Throws if it fails. */
-function cpuOf(build: string, args: readonly string[]): number {
+function cpuOf(build: string, args: readonly string[], input = devNull): number {
+  const stdin = openSync(input, 'r')
   const program = join(build, 'bin/run.js')
   const { status, stderr } = spawnSync(process.execPath, ['--import', METER, program, ...args], {
-    stdio: ['ignore', 'ignore', 'pipe'],
+    stdio: [stdin, 'ignore', 'pipe'],
     encoding: 'utf8',
   })
+  closeSync(stdin)
   const seconds = Number(stderr.trimEnd().split('\n').at(-1))
   if (status !== 0 || !(seconds > 0)) {
     throw new Error(`${program} ${args.join(' ')} ended with status ${status}:\n${stderr}`)
@@ -102,6 +115,9 @@ for (const build of builds) {
     throw new Error(`${build} has no dist: run "npm run build" there first`)
 }
 const folder = mkdtempSync(join(tmpdir(), 'kafkats-builds-'))
+const kafkats = join(before, 'bin/run.js')
+const inputs = new Inputs({ dir: folder, rows: Number(values.rows), kafkats })
+const kafka = new Kafka(join(folder, 'kafka'), inputs)
 let slower = 0
 try {
   const partition = makePartition(join(folder, 'bench-0'), Number(parseSize(values.size)))
@@ -110,11 +126,10 @@ try {
   console.log(
     `${'row'.padEnd(16)} ${'before'.padStart(8)} ${'after'.padStart(8)}   ratio  median   (CPU seconds, lowest of ${values.runs}; median ratio)`,
   )
-  const kafkats = join(before, 'bin/run.js')
-  const inputs = new Inputs({ dir: folder, rows: Number(values.rows), kafkats })
-  const commands = COMMAND_ROWS.map(({ id, args }) => ({
+  const commands = COMMAND_ROWS.map(({ id, args, stdin }) => ({
     name: id,
-    args: () => args({ inputs, output: emptied(join(folder, 'output')) }),
+    stdin: () => stdin?.(inputs),
+    args: () => args({ inputs, kafka, output: emptied(join(folder, 'output')) }),
   }))
   for (const row of [...rowsFor(partition, copy, values.size), ...commands]) {
     if (only?.includes(row.name) === false) continue
@@ -122,7 +137,7 @@ try {
     for (let run = 0; run < Number(values.runs); run++) {
       const round: [number, number] = [Number.NaN, Number.NaN]
       for (const i of run % 2 === 0 ? ([0, 1] as const) : ([1, 0] as const)) {
-        round[i] = cpuOf(i === 0 ? before : after, row.args())
+        round[i] = cpuOf(i === 0 ? before : after, await row.args(), row.stdin?.())
       }
       rounds.push(round)
     }
@@ -137,6 +152,7 @@ try {
     )
   }
 } finally {
+  await kafka.stop()
   rmSync(folder, { recursive: true, force: true })
 }
 process.exitCode = slower > 0 ? 1 : 0

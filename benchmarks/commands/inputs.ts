@@ -1,12 +1,35 @@
+import avro from 'avsc'
 import { execFileSync } from 'node:child_process'
 import { appendFileSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { ZERO_UUID } from '../../src/bytes/uuid.ts'
+import { offsetRecord } from '../../src/internal-topics/groups/offset-record.ts'
+import { BatchBuilder } from '../../src/records/batch-builder.ts'
+import type { RecordInput } from '../../src/records/record.ts'
+import { Log } from '../../src/storage/log/log.ts'
 import { makePartition } from '../peers/data.ts'
 
 const DUCKDB = 'duckdb==2.0.1'
 const STATUSES = ['created', 'paid', 'shipped', 'cancelled']
 const NOTES = ['leave at the door', 'ring twice, then wait', 'gift', 'für Müller abgeben', 'none']
 const ROWS_PER_WRITE = 10_000
+const FIRST_TIME_MS = 1_767_225_600_000
+/** So many orders in Avro make a batch of about 16 KB. */
+const AVRO_RECORDS_PER_BATCH = 180
+/** Confluent's serializers put a zero and the id of the schema before a value. */
+const SCHEMA_ID = Buffer.of(0, 0, 0, 0, 1)
+const ORDER_SCHEMA: avro.Schema = {
+  type: 'record',
+  name: 'Order',
+  fields: [
+    { name: 'id', type: 'long' },
+    { name: 'customer', type: 'string' },
+    { name: 'status', type: 'string' },
+    { name: 'amount', type: 'double' },
+    { name: 'created', type: 'string' },
+    { name: 'note', type: 'string' },
+  ],
+}
 
 /** An order of six columns. The same index always gives the same order. */
 function orderOf(index: number) {
@@ -16,12 +39,28 @@ function orderOf(index: number) {
     customer: `customer-${mixed % 100_000}`,
     status: STATUSES[(mixed >>> 8) % STATUSES.length] ?? '',
     amount: ((mixed >>> 4) % 100_000) / 100,
-    created: new Date(1_767_225_600_000 + index * 37).toISOString(),
+    created: new Date(FIRST_TIME_MS + index * 37).toISOString(),
     note: NOTES[(mixed >>> 16) % NOTES.length] ?? '',
   }
 }
 
 type Order = ReturnType<typeof orderOf>
+
+/** The commits of 200 groups on 7 partitions. */
+function commitOf(index: number): RecordInput {
+  return offsetRecord(
+    { group: `group-${index % 200}`, topic: 'orders', partition: index % 7 },
+    {
+      offset: BigInt(index),
+      leaderEpoch: 0,
+      metadata: '',
+      commitTimestamp: BigInt(FIRST_TIME_MS + index),
+      expireTimestamp: -1n,
+      topicId: ZERO_UUID,
+      recordOffset: BigInt(index),
+    },
+  )
+}
 
 /** The files that the commands work on. Each is made on first use and kept in the directory for the next run. */
 export class Inputs {
@@ -47,6 +86,11 @@ export class Inputs {
     )
   }
 
+  /** The orders alone, as JSON lines. */
+  get values(): string {
+    return this.#text('values.ndjson', '', (order) => JSON.stringify(order))
+  }
+
   get csv(): string {
     const cell = (value: unknown) => (String(value).includes(',') ? JSON.stringify(value) : value)
     const header = `${Object.keys(orderOf(0)).join(',')}\n`
@@ -67,6 +111,30 @@ export class Inputs {
       run(this.kafkats(['append', join(path, 'orders-0'), this.lines, '-K', '\t']))
     })
     return join(root, 'orders-0')
+  }
+
+  get avroSchema(): string {
+    return this.#made('order.avsc', (path) => appendFileSync(path, JSON.stringify(ORDER_SCHEMA)))
+  }
+
+  /** The records of {@link partition} with their values in Avro. */
+  get avroPartition(): string {
+    const type = avro.Type.forSchema(ORDER_SCHEMA)
+    const root = this.#made('avro', (path) => {
+      this.#writeLog(join(path, 'orders-0'), AVRO_RECORDS_PER_BATCH, (index) => {
+        const order = orderOf(index)
+        const value = Buffer.concat([SCHEMA_ID, type.toBuffer(order)])
+        return { key: Buffer.from(order.customer), value }
+      })
+    })
+    return join(root, 'orders-0')
+  }
+
+  /** A log directory with an offset commit for each row, each in a batch of its own. */
+  get commits(): string {
+    return this.#made('commits', (path) => {
+      this.#writeLog(join(path, '__consumer_offsets-0'), 1, commitOf)
+    })
   }
 
   /** The rows and columns that an export of the partition has, for DuckDB to write them again. */
@@ -99,6 +167,20 @@ export class Inputs {
     return [python, '-c', script, sql]
   }
 
+  #writeLog(dir: string, recordsPerBatch: number, recordOf: (index: number) => RecordInput): void {
+    mkdirSync(dir, { recursive: true })
+    const log = Log.open(dir)
+    for (let first = 0; first < this.rows; first += recordsPerBatch) {
+      const builder = new BatchBuilder()
+      for (let index = first; index < Math.min(first + recordsPerBatch, this.rows); index++) {
+        builder.append(BigInt(FIRST_TIME_MS + first), recordOf(index))
+      }
+      const batch = builder.build()
+      if (batch !== undefined) log.appendAsLeader(batch, { leaderEpoch: 0 })
+    }
+    log.close()
+  }
+
   #text(name: string, header: string, lineOf: (order: Order) => string): string {
     return this.#made(name, (path) => {
       appendFileSync(path, header)
@@ -123,6 +205,7 @@ export class Inputs {
   }
 }
 
-function run([program = '', ...args]: readonly string[]): void {
+/** Runs a command whose output goes nowhere. Throws if it fails. */
+export function run([program = '', ...args]: readonly string[]): void {
   execFileSync(program, args, { stdio: ['ignore', 'ignore', 'inherit'] })
 }

@@ -2,38 +2,43 @@ import { join } from 'node:path'
 import { logFiles } from '../peers/data.ts'
 import { dumpLogArguments, kafkaClassPath } from '../peers/machine.ts'
 import type { Inputs } from './inputs.ts'
+import { type Batching, type Kafka, producing } from './kafka.ts'
 
 /** What a run of a command works with. */
 export interface Workplace {
   readonly inputs: Inputs
+  readonly kafka: Kafka
   /** An empty directory for what the run writes. */
   readonly output: string
 }
 
-/** A running Kafka. Each function returns the arguments that name the broker and a topic for kcat. */
-export interface Topics {
-  readonly empty: () => Promise<string[]>
-  readonly filled: () => Promise<string[]>
-}
+type Words = (place: Workplace) => string[] | Promise<string[]>
 
 /** A command that people type, and the program that does the same work. */
 export interface CommandRow {
   readonly id: string
   readonly work: string
-  readonly args: (place: Workplace) => string[]
+  readonly args: Words
+  /** The file that both programs get as their stdin. */
+  readonly stdin?: (inputs: Inputs) => string
+  /** Both programs print into a pipe that is read. Otherwise their output goes nowhere. */
+  readonly isPiped?: boolean
+  /** A short command runs so many times in each round. */
+  readonly times?: number
   readonly peer?: {
     readonly name: string
     /** A peer whose broker works beside it is compared by the clock, the others by CPU time. */
     readonly by: 'wall' | 'CPU'
     /** The target: kafkats takes at most so many times as long. */
     readonly atMost: number
-    readonly command: (place: Workplace, topics: Topics) => string[] | Promise<string[]>
+    readonly command: Words
   }
 }
 
+const CONDITION = 'amount > 999'
 const TEMPLATE = '%o %k %s\\n'
 /** By default kcat stops fetching for a second whenever its queue is full, and that wait would count against it. */
-const LARGE_QUEUE = [
+export const LARGE_QUEUE = [
   '-X',
   'queued.min.messages=10000000',
   '-X',
@@ -48,16 +53,36 @@ function exportTo(name: string, ...options: string[]): CommandRow['args'] {
   return ({ inputs, output }) => ['export', inputs.partition, '-o', join(output, name), ...options]
 }
 
-function kcatReading(name: string, ...format: string[]): NonNullable<CommandRow['peer']> {
+/** `read` takes the broker's own directory of the topic that kcat consumes. */
+function readingBesideKcat(
+  row: { readonly id: string; readonly work: string; readonly atMost: number },
+  batching: Batching,
+  format = { own: ['--template', TEMPLATE], kcat: ['-f', TEMPLATE] },
+): CommandRow {
   return {
-    name,
-    by: 'wall',
-    atMost: 1,
-    command: async ({ inputs }, topics) => {
-      const range = ['-o', 'beginning', '-c', String(inputs.rows)]
-      return ['kcat', '-C', '-q', ...(await topics.filled()), ...range, ...LARGE_QUEUE, ...format]
+    id: row.id,
+    work: row.work,
+    args: async ({ kafka }) => ['read', (await kafka.filled(batching)).partition, ...format.own],
+    isPiped: true,
+    peer: {
+      name: `\`kcat -C ${format.kcat[0]}\` from Kafka`,
+      by: 'wall',
+      atMost: row.atMost,
+      command: async ({ inputs, kafka }) => [
+        ...['kcat', '-C', '-q', ...(await kafka.filled(batching)).args],
+        ...['-o', 'beginning', '-c', String(inputs.rows), ...LARGE_QUEUE, ...format.kcat],
+      ],
     },
   }
+}
+
+/** Another command of kafkats as the peer. */
+function ownCommand(
+  name: string,
+  atMost: number,
+  args: (place: Workplace) => string[],
+): NonNullable<CommandRow['peer']> {
+  return { name, by: 'CPU', atMost, command: (place) => place.inputs.kafkats(args(place)) }
 }
 
 function duckdbCopying(
@@ -90,13 +115,14 @@ function importOf(
 export const COMMAND_ROWS: readonly CommandRow[] = [
   {
     id: 'append-lines',
-    work: '`append -K` of lines',
-    args: appendLines,
+    work: '`append -K` from stdin',
+    args: ({ output }) => ['append', join(output, 'orders-0'), '-K', '\t'],
+    stdin: (inputs) => inputs.lines,
     peer: {
       name: '`kcat -P` into Kafka',
       by: 'wall',
       atMost: 1,
-      command: async ({ inputs }, topics) => producing(await topics.empty(), inputs),
+      command: async ({ kafka }) => producing(await kafka.empty()),
     },
   },
   {
@@ -106,34 +132,89 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
       ...['append', join(output, 'orders-0'), inputs.ndjson],
       ...['--input', 'ndjson'],
     ],
-    peer: {
-      name: '`append -K` of lines',
-      by: 'CPU',
-      atMost: 2.5,
-      command: (place) => place.inputs.kafkats(appendLines(place)),
-    },
+    peer: ownCommand('`append -K` of lines', 2.5, appendLines),
   },
   importOf({ id: 'import-csv', what: 'CSV', atMost: 2.5 }, (inputs) => inputs.csv),
   importOf({ id: 'import-parquet', what: 'Parquet', atMost: 4 }, (inputs) => inputs.parquet()),
   importOf({ id: 'import-one-group', what: 'Parquet in one row group', atMost: 4 }, (inputs) =>
     inputs.parquet(inputs.rows),
   ),
+  readingBesideKcat(
+    { id: 'read-template', work: '`read --template`, batches of 16 KB', atMost: 0.8 },
+    'full',
+  ),
+  readingBesideKcat(
+    { id: 'read-single', work: '`read --template`, batches of 1 record', atMost: 1 },
+    'single',
+  ),
+  readingBesideKcat(
+    { id: 'read-lz4', work: '`read --template`, batches of 7, lz4', atMost: 1 },
+    'lz4',
+  ),
+  readingBesideKcat(
+    { id: 'read-zstd', work: '`read --template`, batches of 7, zstd', atMost: 1 },
+    'zstd',
+  ),
+  readingBesideKcat({ id: 'read-ndjson', work: '`read --format ndjson`', atMost: 1 }, 'full', {
+    own: ['--format', 'ndjson'],
+    kcat: ['-J'],
+  }),
   {
-    id: 'read-template',
-    work: '`read --template`',
-    args: ({ inputs }) => ['read', inputs.partition, '--template', TEMPLATE],
-    peer: kcatReading('`kcat -C -f`', '-f', TEMPLATE),
+    id: 'read-text',
+    work: '`read` as text',
+    args: ({ inputs }) => ['read', inputs.partition],
+    isPiped: true,
+    peer: ownCommand('the same fields by `--template`', 1.2, ({ inputs }) => [
+      'read',
+      inputs.partition,
+      '--template',
+      '%o %T %k %s\\n',
+    ]),
   },
   {
-    id: 'read-ndjson',
-    work: '`read --format ndjson`',
-    args: ({ inputs }) => ['read', inputs.partition, '--format', 'ndjson'],
-    peer: kcatReading('`kcat -C -J`', '-J'),
+    id: 'read-avro',
+    work: '`read` of Avro as NDJSON',
+    args: ({ inputs }) => [
+      ...['read', inputs.avroPartition, '--format', 'ndjson'],
+      ...['--value-decoder', 'avro', '--value-schema', inputs.avroSchema],
+    ],
+    isPiped: true,
+    peer: ownCommand('the same records in JSON', 1.5, ({ inputs }) => [
+      'read',
+      inputs.partition,
+      '--format',
+      'ndjson',
+    ]),
+  },
+  {
+    id: 'read-regex',
+    work: '`read --value-regex --count`, a rare word',
+    args: ({ inputs }) => ['read', inputs.partition, '--value-regex', 'customer-4242', '--count'],
+    peer: ownCommand('`verify`', 1.3, ({ inputs }) => ['verify', inputs.partition]),
   },
   {
     id: 'read-where',
-    work: '`read --where`',
-    args: ({ inputs }) => ['read', inputs.partition, '--where', 'customer = customer-42'],
+    work: '`read --where --count`',
+    args: ({ inputs }) => ['read', inputs.partition, '--where', CONDITION, '--count'],
+    peer: {
+      name: 'DuckDB, on JSON lines',
+      by: 'CPU',
+      atMost: 1.5,
+      command: ({ inputs }) =>
+        inputs.duckdb(`SELECT count(*) FROM '${inputs.values}' WHERE ${CONDITION}`),
+    },
+  },
+  {
+    id: 'read-one',
+    work: '`read -n 1`',
+    args: ({ inputs }) => ['read', inputs.partition, '-n', '1'],
+    times: 5,
+    peer: {
+      name: '`node -e 0`',
+      by: 'wall',
+      atMost: 3,
+      command: () => [process.execPath, '-e', '0'],
+    },
   },
   {
     id: 'export-csv',
@@ -154,6 +235,16 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
     id: 'export-decoded',
     work: '`export --value-as decoded`',
     args: exportTo('orders.parquet', '--value-as', 'decoded'),
+    peer: duckdbCopying(
+      { name: 'JSON lines to Parquet', format: 'parquet', atMost: 3 },
+      (inputs) => inputs.values,
+    ),
+  },
+  {
+    id: 'groups',
+    work: '`groups`, a commit for each row',
+    args: ({ inputs }) => ['groups', inputs.commits],
+    peer: ownCommand('`verify`', 2.5, ({ inputs }) => ['verify', inputs.commits]),
   },
   {
     id: 'redact',
@@ -175,8 +266,3 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
     },
   },
 ]
-
-/** The command with which kcat sends the lines to a topic. */
-export function producing(topic: readonly string[], inputs: Inputs): string[] {
-  return ['kcat', '-P', ...topic, '-K', '\t', '-l', inputs.lines]
-}

@@ -3,26 +3,33 @@
  * time; and, for the rows that have these peers, kcat, Java and Python.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { cpus, tmpdir } from 'node:os'
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
+import { cpus, devNull, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { kafkaClassPath } from '../peers/machine.ts'
 import { writeJson } from '../peers/measure.ts'
 import { fillPage, markdown, text } from '../peers/tables.ts'
-import { kafkaInstallation, RunningBroker } from '../serve/brokers.ts'
-import { createTopic } from '../serve/probe.ts'
 import { Inputs } from './inputs.ts'
+import { Kafka } from './kafka.ts'
 import { cellsOf, originOf, type CommandResults, type RowResult, type Run } from './results.ts'
-import { COMMAND_ROWS, producing, type CommandRow, type Topics } from './rows.ts'
+import { COMMAND_ROWS, type CommandRow } from './rows.ts'
 
 const HELP = `npm run build && npm run bench:commands -- [OPTIONS]
 
   --only NAME,NAME  only these rows: ${COMMAND_ROWS.map(({ id }) => id).join(', ')}
   --rows N          rows of the input [1000000]
   --runs N          rounds [3]
-  --no-peers        run kafkats alone
+  --no-peers        measure only kafkats
   --kafkats FILE    the program to measure [bin/run.js]
   --dir DIR         where the inputs are made and kept [in the directory for temporary files]
   --record          write benchmarks/commands/results.json and the table of docs/performance.md;
@@ -33,8 +40,7 @@ const HELP = `npm run build && npm run bench:commands -- [OPTIONS]
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const RECORDED = join(ROOT, 'benchmarks/commands/results.json')
 const PAGE = join(ROOT, 'docs/performance.md')
-/** Kafka's JVM compiles its hot paths during the first runs of a producer, so these are not measured. */
-const WARM_UP_RUNS = 3
+const INTO_PIPE = ['bash', '-o', 'pipefail', '-c', '"$@" | cat', 'bash']
 
 const { values } = parseArgs({
   options: {
@@ -50,14 +56,22 @@ const { values } = parseArgs({
   },
 })
 
-/** Runs a command whose output goes nowhere. Throws if it fails. */
-function timed(command: readonly string[]): Run {
+/** Runs one of the two commands of a row. Throws if it fails. */
+function timed(command: readonly string[], row: CommandRow, inputs: Inputs): Run {
+  const [program = '', ...args] = [
+    ...(row.isPiped === true ? INTO_PIPE : []),
+    ...['time', '-f', '\n%U %S %M', ...command],
+  ]
+  const stdin = openSync(row.stdin?.(inputs) ?? devNull, 'r')
   const from = performance.now()
-  const { status, stderr, error } = spawnSync('time', ['-f', '\n%U %S %M', ...command], {
-    stdio: ['ignore', 'ignore', 'pipe'],
+  const { status, stderr, error } = spawnSync(program, args, {
+    stdio: [stdin, 'ignore', 'pipe'],
     encoding: 'utf8',
+    // Node reads these certificates at every start, which would hide the start of kafkats.
+    env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined },
   })
   const wall = Math.round(performance.now() - from) / 1000
+  closeSync(stdin)
   if (status !== 0) throw new Error(`${command.join(' ')} failed:\n${error?.message ?? stderr}`)
   const lastLine = stderr.trimEnd().split('\n').at(-1) ?? ''
   const [user = NaN, system = NaN, kibibytes = NaN] = lastLine.split(' ').map(Number)
@@ -65,55 +79,27 @@ function timed(command: readonly string[]): Run {
   return { wall, CPU, megabytes: Math.round((kibibytes * 1024) / 1e6) }
 }
 
-/** A Kafka on loopback, started when a row first asks for a topic. */
-function kafkaIn(dir: string, inputs: Inputs): Topics & { readonly stop: () => Promise<void> } {
-  let broker: RunningBroker | undefined
-  let filled: string[] = []
-  let topics = 0
-  const newTopic = async (running: RunningBroker): Promise<string[]> => {
-    const name = `orders-${topics++}`
-    await createTopic(running, name)
-    return ['-b', running.bootstrap, '-t', name]
-  }
-  const started = async (): Promise<RunningBroker> => {
-    if (broker !== undefined) return broker
-    const installation = await kafkaInstallation(kafkaClassPath(), dir)
-    installation.prepare(join(dir, 'data'))
-    broker = await RunningBroker.start(installation, join(dir, 'data'))
-    for (let run = 0; run < WARM_UP_RUNS; run++) {
-      filled = await newTopic(broker)
-      timed(producing(filled, inputs))
-    }
-    timed(['kcat', '-C', '-q', '-e', ...filled])
-    return broker
-  }
-  return {
-    empty: async () => newTopic(await started()),
-    filled: () => started().then(() => filled),
-    stop: async () => broker?.end('SIGKILL'),
-  }
-}
-
 async function measure(chosen: readonly CommandRow[]): Promise<CommandResults> {
   const dir = resolve(values.dir)
   mkdirSync(dir, { recursive: true })
   const inputs = new Inputs({ dir, rows: Number(values.rows), kafkats: resolve(values.kafkats) })
   const work = mkdtempSync(join(dir, 'run-'))
-  const kafka = kafkaIn(join(work, 'kafka'), inputs)
-  const place = { inputs, output: join(work, 'output') }
-  const run = (command: readonly string[]): Run => {
+  const kafka = new Kafka(join(work, 'kafka'), inputs)
+  const place = { inputs, kafka, output: join(work, 'output') }
+  const run = (command: readonly string[], row: CommandRow): Run => {
     rmSync(place.output, { recursive: true, force: true })
     mkdirSync(place.output)
-    return timed(command)
+    return timed(command, row, inputs)
   }
   const results: Record<string, RowResult> = {}
   try {
-    for (const { id, args, peer } of chosen) {
+    for (const row of chosen) {
+      const { id, args, peer, times = 1 } = row
       const result = { rows: inputs.rows, kafkats: [] as Run[], peer: [] as Run[] }
-      for (let round = 0; round < Number(values.runs); round++) {
-        const other = values['no-peers'] ? undefined : await peer?.command(place, kafka)
-        result.kafkats.push(run(inputs.kafkats(args(place))))
-        if (other !== undefined) result.peer.push(run(other))
+      for (let round = 0; round < Number(values.runs) * times; round++) {
+        const other = values['no-peers'] ? undefined : await peer?.command(place)
+        result.kafkats.push(run(inputs.kafkats(await args(place)), row))
+        if (other !== undefined) result.peer.push(run(other, row))
       }
       console.error(id, JSON.stringify(result))
       results[id] = result
