@@ -398,10 +398,8 @@ export const GROUPS: readonly PeersGroup[] = [
     title: 'start-up',
     times: 4,
     cases: (bench) => ({
-      version: kafkats(bench, ['--version'], 0),
       node: program(bench, 'node -e 0', [process.execPath, '-e', '0'], 0),
       'dump-index': kafkats(bench, ['dump-index', SMALL_INDEX], statSync(SMALL_INDEX).size),
-      'kafka-version': dumpLog(bench, ['--version'], 0),
     }),
   },
   { id: 'lookup', title: 'random lookups', times: 4, cases: lookups },

@@ -102,12 +102,12 @@ describe('rows', () => {
     const cpu = (cpuSeconds: number): Sample[] => [sample(1, { cpuSeconds })]
     const of = results({
       'stream-drop': { 'kafkats-sendfile': cpu(0.3), 'kafkats-copy': cpu(0.5) },
-      start: { version: [sample(0.14)], node: [sample(0.1)] },
+      start: { 'dump-index': [sample(0.24)], node: [sample(0.1)] },
       stalled: { 'delay-sendfile': [sample(0.005)] },
     })
     expect(row('sendfile-cpu', of)).toEqual([0.6, true, 0.8 / 0.6])
-    expect(row('start-version', of)[0]).toBeCloseTo(40)
-    expect(row('start-version', of)[1]).toBe(false)
+    expect(row('start-dump-index', of)[0]).toBeCloseTo(140)
+    expect(row('start-dump-index', of)[1]).toBe(false)
     expect(row('stalled-readers', of)).toEqual([5, true, 2])
   })
 
