@@ -60,8 +60,11 @@ const PATH_PART = String.raw`\.?(?:(${NAME})|\[ *(\d+) *\]|\[ *(${QUOTED}) *\]|(
 const OPERATOR = String.raw`==|=~|!=|<>|<=|>=|=|<|>|~`
 const NOT = '(?:[Nn]ot|NOT)'
 const SQL_WORDS = String.raw`[Ii]s\s+(?:${NOT}\s+)?(?:[Nn]ull|NULL)|(?:${NOT}\s+)?(?:[Ii]n\s*\(|like ['"]|(?:IS|IN|LIKE|BETWEEN)\b)`
-/** The beginning of a comparison. It tells the word "and" in a text from the one that joins two conditions. */
-const COMPARISON = String.raw`(?:[\s(]|${NOT}(?=[\s(]))*[^\s(=<>!~][^\s=<>!~]*(?:\s*(?:${OPERATOR})|\s+(?:${SQL_WORDS}))`
+/**
+ * The beginning of a comparison. It tells the word "and" in a text from the one that joins two conditions. The path is bounded,
+ * because each "&&" of a text would otherwise be followed to the end.
+ */
+const COMPARISON = String.raw`(?:[\s(]|${NOT}(?=[\s(]))*[^\s(=<>!~][^\s=<>!~]{0,500}(?:\s*(?:${OPERATOR})|\s+(?:${SQL_WORDS}))`
 
 const sticky = (source: string, flags = ''): RegExp => new RegExp(source, `suy${flags}`)
 

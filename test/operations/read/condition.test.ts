@@ -94,6 +94,11 @@ test.each([
   expect(selected(text, undefined, [...taken, ...others])).toBe([...taken.keys()].join(''))
 })
 
+test('reads a text with very many signs that could join conditions', () => {
+  const text = 'a&&'.repeat(20_000)
+  expect(selected(`$ = ${text}`, undefined, [`"${text}"`])).toBe('0')
+})
+
 test.each([
   ['title = War and Peace', '0'],
   ['status = paid or open', ''],
