@@ -11,4 +11,28 @@ export const CODECS = {
   ZSTD: (bytes, size) => decompress('zstd', asBuffer(bytes), { maxBytes: size }),
   BROTLI: (bytes, size) => brotliDecompressSync(bytes, { maxOutputLength: Math.max(size, 1) }),
   LZ4_RAW: (bytes, size) => readLz4Block(asBuffer(bytes), size),
+  LZ4: (bytes, size) => readHadoopLz4(asBuffer(bytes), size) ?? readLz4Block(asBuffer(bytes), size),
 } as const satisfies Compressors
+
+/**
+ * Under the name LZ4, older releases of Arrow wrote a bare block, and Hadoop writes frames. A frame has its plain size and then
+ * blocks, each after its stored size; the sizes are big-endian uint32. Returns undefined for bytes that are not such frames.
+ */
+function readHadoopLz4(bytes: Buffer, size: number): Buffer | undefined {
+  const blocks: Buffer[] = []
+  let at = 0
+  let done = 0
+  const nextSize = (): number => ((at += 4) > bytes.length ? Infinity : bytes.readUInt32BE(at - 4))
+  while (at < bytes.length) {
+    const frameEnd = done + nextSize()
+    if (frameEnd > size) return undefined
+    while (done < frameEnd) {
+      const stored = nextSize()
+      if (at + stored > bytes.length) return undefined
+      const block = readLz4Block(bytes.subarray(at, (at += stored)), frameEnd - done)
+      blocks.push(block)
+      done += block.length
+    }
+  }
+  return Buffer.concat(blocks)
+}

@@ -1,20 +1,21 @@
-import type { ColumnMetaData, DecodedArray, PageHeader, SchemaTree } from 'hyparquet'
+import type { PageHeader, SchemaTree } from 'hyparquet'
 import { parquetHeader } from 'hyparquet/src/column.js'
 import { DEFAULT_PARSERS } from 'hyparquet/src/convert.js'
 import { getMaxDefinitionLevel } from 'hyparquet/src/schema.js'
+import { crc32 } from '../../../bytes/checksum.ts'
+import { InvalidArgumentError } from '../../../errors.ts'
 import { inMebibytes, MAX_PAGE_BYTES } from '../limits.ts'
 import { CODECS } from './codecs.ts'
-import { type Page, readDictionary, readerOf, readPage, type StoredPage } from './page.ts'
+import type { ValueAt } from './encodings.ts'
+import type { Chunk, ReadBytes } from './footer.ts'
+import { NO_LEVELS, type Page, readDictionary, readPage, type StoredPage } from './page.ts'
+import { readerOf, skipStruct } from './thrift.ts'
 import { type ColumnDecoder, conversionOf } from './values.ts'
-
-/** Reads bytes of the file; fewer where it ends. */
-export type ReadBytes = (position: number, length: number) => Uint8Array
 
 /** A page's header is tried with so many bytes first. Its statistics can make it longer. */
 const HEADER_BYTES = 1024
 const MAX_HEADER_BYTES = 64 * 1024 * 1024
 
-const NO_LEVELS = new Uint8Array(0)
 const NO_PAGE: Page = {
   entryCount: 0,
   repetitionLevels: NO_LEVELS,
@@ -34,20 +35,29 @@ export class ColumnCursor {
   #position: number
   /** Entries, null ones included, in the pages that have not been read. */
   #unread: number
-  #dictionary: DecodedArray | undefined
+  #dictionary: ValueAt | undefined
   #page = NO_PAGE
-  #entry = 0
+  /** Entries of the page whose levels have not been read. */
+  #left = 0
+  /** Of the next entry; -1 until its levels are read. */
+  #definitionLevel = -1
+  #repetitionLevel = 0
 
   /** @param schemaPath from the root of the schema to the column */
-  constructor(read: ReadBytes, chunk: ColumnMetaData, schemaPath: SchemaTree[]) {
+  constructor(read: ReadBytes, chunk: Chunk, schemaPath: SchemaTree[]) {
     const { element } = schemaPath.at(-1) ?? {}
-    if (element === undefined) throw new Error('a column is not in the schema')
-    const { type, codec, path_in_schema: pathInSchema } = chunk
+    if (element?.type === undefined) throw new Error('a column has no type')
+    const { codec } = chunk
+    if (codec === undefined || (codec !== 'UNCOMPRESSED' && !(codec in CODECS))) {
+      throw new InvalidArgumentError(`it is compressed with ${codec ?? 'an unknown codec'}, which is not supported`, {
+        hint: `write it again with ${Object.keys(CODECS).join(', ')} or no compression`,
+      })
+    }
     this.#read = read
     this.#decoder = {
-      type,
+      type: element.type,
       codec,
-      pathInSchema,
+      pathInSchema: [...chunk.path],
       element,
       schemaPath,
       parsers: DEFAULT_PARSERS,
@@ -56,38 +66,43 @@ export class ColumnCursor {
     }
     this.#convert = conversionOf(this.#decoder)
     this.#maxDefinitionLevel = getMaxDefinitionLevel(schemaPath)
-    // Some writers give 0 for a dictionary that is not there.
-    this.#position = Number(chunk.dictionary_page_offset) || Number(chunk.data_page_offset)
-    this.#unread = Number(chunk.num_values)
+    this.#position = chunk.position
+    this.#unread = chunk.entryCount
   }
 
   /** How many of the optional and repeated fields on the way to the next value are there. */
   get definitionLevel(): number {
-    if (this.#entry === this.#page.entryCount) this.#nextPage()
-    return this.#maxDefinitionLevel === 0 ? 0 : (this.#page.definitionLevels[this.#entry] ?? 0)
+    if (this.#definitionLevel === -1) this.#readLevels()
+    return this.#definitionLevel
   }
 
   /** Which of the repeated fields on that way the next value continues; 0 if it begins a row, and at the end. */
   get repetitionLevel(): number {
-    if (this.#entry === this.#page.entryCount) {
-      if (this.#unread <= 0) return 0
-      this.#nextPage()
+    if (this.#definitionLevel === -1) {
+      if (this.#left === 0 && this.#unread <= 0) return 0
+      this.#readLevels()
     }
-    return this.#page.repetitionLevels[this.#entry] ?? 0
+    return this.#repetitionLevel
   }
 
   /** The next value, or null. */
   take(): unknown {
     const isNull = this.definitionLevel < this.#maxDefinitionLevel
-    this.#entry++
+    this.#definitionLevel = -1
     if (isNull) return null
     const stored = this.#page.nextValue()
     if (stored === undefined) throw new Error('a page has fewer values than it says')
     return this.#convert === undefined ? stored : this.#convert(stored)
   }
 
+  #readLevels(): void {
+    if (this.#left === 0) this.#nextPage()
+    this.#left--
+    this.#definitionLevel = this.#page.definitionLevels.next()
+    this.#repetitionLevel = this.#page.repetitionLevels.next()
+  }
+
   #nextPage(): void {
-    this.#entry = 0
     for (this.#page = NO_PAGE; this.#page === NO_PAGE;) {
       if (this.#unread <= 0)
         throw new Error('a column has fewer values than its row group has rows')
@@ -96,7 +111,8 @@ export class ColumnCursor {
         this.#dictionary = readDictionary(stored, this.#decoder)
       else this.#page = readPage(stored, this.#decoder, this.#dictionary) ?? NO_PAGE
     }
-    this.#unread -= this.#page.entryCount
+    this.#left = this.#page.entryCount
+    this.#unread -= this.#left
   }
 
   #readPage(): StoredPage {
@@ -108,6 +124,10 @@ export class ColumnCursor {
     }
     const bytes = this.#read(this.#position, stored)
     if (bytes.length < stored) throw new Error('the file ends inside a page')
+    if (header.crc !== undefined && header.crc >>> 0 !== crc32(bytes)) {
+      const column = this.#decoder.pathInSchema.join('.')
+      throw new Error(`the page at byte ${this.#position} of the column ${column} is damaged: its checksum (CRC) differs`)
+    }
     this.#position += stored
     return { header, bytes }
   }
@@ -118,12 +138,12 @@ export class ColumnCursor {
       const canGrow = bytes.length === length && length < MAX_HEADER_BYTES
       const reader = readerOf(bytes)
       try {
+        skipStruct({ ...reader })
         const header = parquetHeader(reader)
-        if (canGrow && reader.offset >= length) continue
         this.#position += reader.offset
         return header
       } catch (error) {
-        if (!canGrow) throw error
+        if (!canGrow || !(error instanceof RangeError)) throw error
       }
     }
   }

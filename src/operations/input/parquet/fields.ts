@@ -1,8 +1,9 @@
 import type { SchemaTree } from 'hyparquet'
 import { isListLike, isMapLike } from 'hyparquet/src/schema.js'
 import { decodeVariantColumn } from 'hyparquet/src/variant.js'
+import { distinctNames } from '../names.ts'
 import type { ColumnCursor } from './column.ts'
-import { Entries, VARIANT_PARSERS } from './values.ts'
+import { Entries, isVariant, Items, VARIANT_PARSERS } from './values.ts'
 
 /** A field of the schema, which may be a list, a map or a struct. */
 export interface Field {
@@ -39,6 +40,12 @@ export function fieldOf(
   const kinds = own.slice(1).map(({ element }) => element.repetition_type)
   const definitionLevel = kinds.filter((kind) => kind !== 'REQUIRED').length
   const repetitionLevel = kinds.filter((kind) => kind === 'REPEATED').length
+  const items = new Items((use) => {
+    let index = 0
+    do use(content(), index++)
+    while (first?.repetitionLevel === repetitionLevel)
+  })
+  const isInVariant = path.some(isVariant)
   const take = (): unknown => {
     if (repetition !== 'REQUIRED' && (first?.definitionLevel ?? 0) < definitionLevel) {
       // Every column below has one entry for what is missing.
@@ -46,9 +53,10 @@ export function fieldOf(
       return repetition === 'REPEATED' ? [] : null
     }
     if (repetition !== 'REPEATED') return content()
-    const items = [content()]
-    while (first?.repetitionLevel === repetitionLevel) items.push(content())
-    return items
+    if (!isInVariant) return items
+    const all: unknown[] = []
+    items.forEach((item) => all.push(item))
+    return all
   }
   return { take, cursors }
 }
@@ -63,13 +71,13 @@ function contentOf(
   if (first === undefined) return undefined
   const isInside = (test: (node: SchemaTree) => boolean): boolean =>
     parent !== undefined && test(parent)
-  if (isMapLike(node)) return () => new Entries(first.take() as [unknown, unknown][])
+  if (isMapLike(node)) return () => new Entries(first.take() as Entries['entries'])
   if (isInside(isMapLike)) return () => [first.take(), second?.take()]
   if (isInside(isListLike) || (node.element.converted_type === 'LIST' && second === undefined))
     return first.take
-  const names = node.children.map(({ element }) => element.name)
+  const names = distinctNames(node.children.map(({ element }) => element.name))
   const struct = (): unknown =>
     Object.fromEntries(children.map((child, index) => [names[index] ?? '', child.take()]))
-  if (node.element.logical_type?.type !== 'VARIANT') return struct
+  if (!isVariant(node)) return struct
   return (): unknown => decodeVariantColumn(struct(), VARIANT_PARSERS)
 }

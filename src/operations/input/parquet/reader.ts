@@ -1,29 +1,25 @@
-import {
-  type FileMetaData,
-  parquetMetadataAsync,
-  parquetSchema,
-  type RowGroup,
-  type SchemaTree,
-} from 'hyparquet'
+import { type FileMetaData, parquetSchema, type SchemaTree } from 'hyparquet'
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { InvalidInputError, KafkatsError } from '../../../errors.ts'
 import { messageOf } from '../../../platform/system-errors.ts'
 import { JsonValue } from '../../decode/json-text.ts'
 import { MAX_COLUMNS } from '../limits.ts'
-import { atLine, type ParsedRecord, type RecordGroups } from '../record.ts'
+import { distinctNames } from '../names.ts'
+import { atLine, InvalidLineError, type ParsedRecord, type RecordGroups } from '../record.ts'
 import { type JsonMember, jsonMembersOf, RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
 import { Table, type TableOptions } from '../table.ts'
-import { CODECS } from './codecs.ts'
-import { ColumnCursor, type ReadBytes } from './column.ts'
+import { ColumnCursor } from './column.ts'
 import { type Field, fieldOf } from './fields.ts'
+import { type ReadBytes, readFooter, type RowGroup } from './footer.ts'
 import { FineTime } from './times.ts'
-import { isText, writeJson } from './values.ts'
+import { isText, isVariant, writeJson, WrittenJson } from './values.ts'
 
 const MAGIC = 'PAR1'
-/** After so many rows the batches are appended and signals are handled. */
+/** After so many rows or bytes the batches are appended and signals are handled. */
 const GROUP_ROWS = 2048
+const GROUP_BYTES = 4 * 1024 * 1024
 
 /**
  * The records of a Parquet file.
@@ -42,54 +38,48 @@ export async function* parquetRecords(
   try {
     const { size } = fstatSync(fd)
     const read: ReadBytes = (position, length) => {
+      if (!(position >= 0)) throw new RangeError(`a page begins at byte ${position}`)
       const bytes = new Uint8Array(Math.max(0, Math.min(length, size - position)))
       if (readSync(fd, bytes, 0, bytes.length, position) === bytes.length) return bytes
       throw new InvalidInputError(`${path} became shorter while it was read`, { file: path })
     }
-    const metadata = await metadataOf(path, size, read)
-    if (metadata.num_rows === 0n) return
-    const rows = new ParquetRows(path, metadata, options)
-    for (const group of metadata.row_groups) {
+    refuseOtherFile(path, size, read)
+    const { metadata, groups } = readFooter(read, size)
+    let rows: ParquetRows | undefined
+    // The footer's own count of rows is 0 in the files of some writers.
+    for (const [index, readGroup] of groups.entries()) {
+      const group = readGroup()
+      if (group.rowCount === 0) continue
+      rows ??= new ParquetRows(path, metadata, options)
       rows.beginGroup(group, read)
-      for (let left = Number(group.num_rows); left > 0; left -= GROUP_ROWS) {
-        yield rows.take(Math.min(left, GROUP_ROWS))
-        onProgress(Math.floor((size * rows.count) / Number(metadata.num_rows)))
+      while (rows.left > 0) {
+        yield rows.take()
+        onProgress(Math.floor((size * (index + 1 - rows.left / group.rowCount)) / groups.length))
         await nextTurn()
       }
     }
+  } catch (error) {
+    throw unreadable(path, error)
   } finally {
     closeSync(fd)
   }
 }
 
-async function metadataOf(path: string, size: number, read: ReadBytes): Promise<FileMetaData> {
+function refuseOtherFile(path: string, size: number, read: ReadBytes): void {
   if (size < 12 || Buffer.from(read(size - 4, 4)).toString('latin1') !== MAGIC) {
     throw new InvalidInputError(`${path} is not a Parquet file: it does not end with ${MAGIC}`, {
       file: path,
       hint: 'name its format with --format csv or --format ndjson',
     })
   }
-  const slice = (start: number, end = size): ArrayBuffer =>
-    read(start, end - start).buffer as ArrayBuffer
-  const metadata = await parquetMetadataAsync({ byteLength: size, slice }).catch(
-    (error: unknown) => {
-      throw unreadable(path, error)
-    },
-  )
-  const codec = metadata.row_groups
-    .flatMap(({ columns }) => columns.map(({ meta_data: data }) => data?.codec ?? 'UNCOMPRESSED'))
-    .find((name) => name !== 'UNCOMPRESSED' && !(name in CODECS))
-  if (codec === undefined) return metadata
-  throw new InvalidInputError(`${path} is compressed with ${codec}, which is not supported`, {
-    file: path,
-    hint: `write it again with ${Object.keys(CODECS).join(', ')} or no compression`,
-  })
 }
 
 /** The errors of the library are about the file. */
 function unreadable(path: string, error: unknown): unknown {
-  if (error instanceof InvalidInputError) return error
-  return new InvalidInputError(`${path} cannot be read as Parquet: ${messageOf(error)}`, {
+  if (error instanceof InvalidInputError || error instanceof InvalidLineError) return error
+  const isDamage = error instanceof RangeError || error instanceof TypeError
+  const reason = isDamage ? `it is damaged (${error.message})` : messageOf(error)
+  return new InvalidInputError(`${path} cannot be read as Parquet: ${reason}`, {
     file: path,
     cause: error,
     hint: error instanceof KafkatsError ? error.hint : undefined,
@@ -98,8 +88,9 @@ function unreadable(path: string, error: unknown): unknown {
 
 /** The rows of a file, one at a time. */
 class ParquetRows implements Row {
-  /** How many rows have been read. */
-  count = 0
+  /** Rows of the row group that have not been read. */
+  left = 0
+  #count = 0
   readonly #path: string
   readonly #schema: SchemaTree
   readonly #table: Table
@@ -107,19 +98,16 @@ class ParquetRows implements Row {
   readonly #isText: readonly boolean[]
   readonly #buffer = new RowBuffer()
   readonly #values: unknown[] = []
-  #fields: readonly Field[] = []
+  #fields: readonly Field['take'][] = []
 
   constructor(path: string, metadata: FileMetaData, options: TableOptions) {
     this.#path = path
-    try {
-      this.#schema = parquetSchema(metadata)
-      if (this.#schema.children.length > MAX_COLUMNS)
-        throw new Error(`it has more than ${MAX_COLUMNS} columns, which is the limit`)
-    } catch (error) {
-      throw unreadable(path, error)
-    }
+    this.#schema = parquetSchema(metadata)
+    if (this.#schema.children.length === 0) throw new Error('it has rows, but no columns')
+    if (this.#schema.children.length > MAX_COLUMNS)
+      throw new Error(`it has more than ${MAX_COLUMNS} columns, which is the limit`)
     const elements = this.#schema.children.map(({ element }) => element)
-    const names = elements.map(({ name }) => name)
+    const names = distinctNames(elements.map(({ name }) => name), options.onNote)
     this.#members = jsonMembersOf(names)
     this.#isText = elements.map(isText)
     try {
@@ -136,45 +124,44 @@ class ParquetRows implements Row {
   }
 
   beginGroup(group: RowGroup, read: ReadBytes): void {
-    // The chunks of a row group are in the order of the schema.
-    const chunks = group.columns.values()
+    const chunks = group.chunks.values()
     const cursorOf = (path: SchemaTree[]): ColumnCursor => {
-      const { meta_data: chunk, file_path: elsewhere } = chunks.next().value ?? {}
-      if (
-        chunk !== undefined &&
-        elsewhere === undefined &&
-        String(chunk.path_in_schema) === String(path.at(-1)?.path)
-      ) {
+      const chunk = chunks.next().value
+      if (chunk !== undefined && String(chunk.path) === String(path.at(-1)?.path))
         return new ColumnCursor(read, chunk, path)
-      }
-      throw unreadable(
-        this.#path,
-        new Error(`a row group lacks the column ${path.at(-1)?.path.join('.')}`),
-      )
+      throw new Error(`a row group lacks the column ${path.at(-1)?.path.join('.')}`)
     }
-    this.#fields = this.#schema.children.map((node) => fieldOf(node, [this.#schema], cursorOf))
+    this.left = group.rowCount
+    this.#fields = this.#schema.children.map((node) => {
+      const { take } = fieldOf(node, [this.#schema], cursorOf)
+      const isNested = node.element.repetition_type === 'REPEATED' || (node.children.length > 0 && !isVariant(node))
+      if (!isNested) return take
+      return () => {
+        const value = take()
+        return value === null ? null : new WrittenJson(this.#jsonOf(value))
+      }
+    })
   }
 
-  *take(count: number): Generator<ParsedRecord, void, void> {
-    for (let i = 0; i < count; i++) {
-      this.#next()
-      try {
-        yield this.#table.recordOf(this)
-      } catch (error) {
-        throw atLine(error, this.count)
-      }
+  *take(): Generator<ParsedRecord, void, void> {
+    for (let rows = 0, bytes = 0; this.left > 0 && rows < GROUP_ROWS && bytes < GROUP_BYTES; rows++) {
+      const record = this.#next()
+      bytes += record.value?.length ?? 0
+      yield record
     }
   }
 
-  #next(): void {
+  #next(): ParsedRecord {
     const fields = this.#fields
     this.#buffer.length = 0
-    this.count++
+    this.#count++
+    this.left--
     try {
       for (let column = 0; column < fields.length; column++)
-        this.#values[column] = fields[column]?.take()
+        this.#values[column] = fields[column]?.()
+      return this.#table.recordOf(this)
     } catch (error) {
-      throw unreadable(this.#path, error)
+      throw unreadable(this.#path, atLine(error, this.#count))
     }
   }
 
@@ -189,8 +176,12 @@ class ParquetRows implements Row {
   bytesOf(column: number): Uint8Array {
     const value = this.#values[column]
     if (value instanceof Uint8Array) return value
-    if (value instanceof JsonValue) return value.bytes
+    if (value instanceof JsonValue || value instanceof WrittenJson) return value.bytes
     if (typeof value === 'string' || value instanceof FineTime) return Buffer.from(value.toString())
+    return this.#jsonOf(value)
+  }
+
+  #jsonOf(value: unknown): Uint8Array {
     const start = this.#buffer.length
     writeJson(this.#buffer, value)
     return this.#buffer.since(start)

@@ -1,4 +1,4 @@
-import type { ParquetParsers, SchemaElement } from 'hyparquet'
+import type { ParquetParsers, SchemaElement, SchemaTree } from 'hyparquet'
 import { convert, DEFAULT_PARSERS } from 'hyparquet/src/convert.js'
 import { isUtf8 } from 'node:buffer'
 import { asBuffer } from '../../../bytes/views.ts'
@@ -30,13 +30,35 @@ export class Decimal {
   }
 }
 
+/** A list whose items are read from its columns while it is written, because there may be millions. It must be used exactly once. */
+export class Items<T = unknown> {
+  readonly forEach: (use: (item: T, index: number) => void) => void
+
+  constructor(forEach: Items<T>['forEach']) {
+    this.forEach = forEach
+  }
+}
+
 /** The entries of a map, which may have a key twice. */
 export class Entries {
-  readonly entries: readonly (readonly [key: unknown, value: unknown])[]
+  readonly entries: Items<readonly [key: unknown, value: unknown]>
 
   constructor(entries: Entries['entries']) {
     this.entries = entries
   }
+}
+
+/** A nested value that {@link writeJson} has written already. */
+export class WrittenJson {
+  readonly bytes: Uint8Array
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes
+  }
+}
+
+export function isVariant({ element }: SchemaTree): boolean {
+  return element.logical_type?.type === 'VARIANT'
 }
 
 /** Inside a VARIANT the library decodes the values, and knows only its own types. */
@@ -51,7 +73,7 @@ export const VARIANT_PARSERS: ParquetParsers = {
 /** Turns what a column stores into its value; undefined if that is the value already. */
 export function conversionOf(decoder: ColumnDecoder): ((stored: unknown) => unknown) | undefined {
   const { element, schemaPath } = decoder
-  const isInVariant = schemaPath.some((node) => node.element.logical_type?.type === 'VARIANT')
+  const isInVariant = schemaPath.some(isVariant)
   const own = isInVariant ? undefined : ownConversionOf(element)
   if (own !== undefined) return own as (stored: unknown) => unknown
   const types = [element.converted_type, element.logical_type?.type]
@@ -94,7 +116,7 @@ function ownConversionOf(element: SchemaElement): ((stored: never) => unknown) |
   }
   if (type === 'INT96') {
     const nanoseconds = (stored: bigint): bigint =>
-      ((stored >> 64n) - JULIAN_1970) * 86_400_000_000_000n + BigInt.asUintN(64, stored)
+      ((stored >> 64n) - JULIAN_1970) * 86_400_000_000_000n + BigInt.asIntN(64, stored)
     return (stored: bigint) => new FineTime(nanoseconds(stored), 9, true)
   }
   if (is('DATE')) return dateText
@@ -130,6 +152,7 @@ export function writeJson(target: RowBuffer, value: unknown): void {
       writeNumber(target, int64ToNumber(value))
     else target.ascii(jsonTextOf(value))
   } else if (value instanceof Uint8Array) writeBytes(target, value)
+  else if (value instanceof WrittenJson) target.bytes(value.bytes)
   else if (value instanceof Decimal) target.ascii(value.text)
   else if (value instanceof FineTime) {
     target.byte(QUOTE)
@@ -139,12 +162,12 @@ export function writeJson(target: RowBuffer, value: unknown): void {
     const json = isUtf8(value.bytes) ? compactJson(value.bytes) : undefined
     if (json === undefined) writeBytes(target, value.bytes)
     else target.bytes(json)
-  } else if (Array.isArray(value)) {
+  } else if (value instanceof Items || Array.isArray(value)) {
     target.ascii('[')
-    for (const [index, item] of value.entries()) {
+    value.forEach((item: unknown, index: number) => {
       if (index > 0) target.ascii(',')
       writeJson(target, item)
-    }
+    })
     target.ascii(']')
   } else writeObject(target, value instanceof Entries ? value.entries : Object.entries(value))
 }
@@ -171,7 +194,7 @@ function writeBytes(target: RowBuffer, bytes: Uint8Array): void {
 
 function writeObject(target: RowBuffer, entries: Entries['entries']): void {
   target.ascii('{')
-  for (const [index, [key, value]] of entries.entries()) {
+  entries.forEach(([key, value], index) => {
     if (index > 0) target.ascii(',')
     const start = target.length
     writeJson(target, key)
@@ -183,6 +206,6 @@ function writeObject(target: RowBuffer, entries: Entries['entries']): void {
     }
     target.ascii(':')
     writeJson(target, value)
-  }
+  })
   target.ascii('}')
 }

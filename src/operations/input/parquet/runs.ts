@@ -1,0 +1,61 @@
+import { readVarInt } from 'hyparquet/src/thrift.js'
+import { type Reader, readerOf } from './thrift.ts'
+
+/**
+ * Small numbers in Parquet's mix of run-length encoding and bit packing, one by one. The library unpacks a whole page, in which a few
+ * bytes of a sparse column stand for a million numbers. Each run begins with a varint:
+ *
+ *   count << 1            one number in whole bytes, which occurs `count` times
+ *   count / 8 << 1 | 1    `count` numbers of `width` bits, lowest bit first
+ *
+ * Parquet: parquet-format, Encodings.md
+ */
+export class Runs {
+  readonly #bytes: Uint8Array
+  readonly #reader: Reader
+  readonly #width: number
+  #left = 0
+  /** It is -1 in a packed run. */
+  #repeated = 0
+  #position = 0
+  #bit = 0
+
+  constructor(bytes: Uint8Array, width: number) {
+    if (width > 32) throw new Error(`a page has indexes of ${width} bits`)
+    this.#bytes = bytes
+    this.#reader = readerOf(bytes)
+    this.#width = width
+  }
+
+  next(): number {
+    if (this.#width === 0) return 0
+    while (this.#left === 0) this.#beginRun()
+    this.#left--
+    return this.#repeated === -1 ? this.#unpack() : this.#repeated
+  }
+
+  #beginRun(): void {
+    const reader = this.#reader
+    const header = readVarInt(reader)
+    const count = header >>> 1
+    const isPacked = (header & 1) === 1
+    this.#position = reader.offset
+    this.#bit = 0
+    this.#left = isPacked ? count * 8 : count
+    this.#repeated = isPacked ? -1 : this.#unpack()
+    reader.offset += isPacked ? count * this.#width : (this.#width + 7) >> 3
+  }
+
+  #unpack(): number {
+    const bytes = this.#bytes
+    const width = this.#width
+    const bit = this.#bit
+    let at = this.#position
+    let value = (bytes[at] ?? 0) >> bit
+    for (let done = 8 - bit; done < width; done += 8) value |= (bytes[++at] ?? 0) << done
+    if (at >= bytes.length) throw new Error('a page has fewer values than it says')
+    this.#position += (bit + width) >> 3
+    this.#bit = (bit + width) & 7
+    return (value << (32 - width)) >>> (32 - width)
+  }
+}

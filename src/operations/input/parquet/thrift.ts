@@ -1,0 +1,56 @@
+import { readVarInt, readZigZag } from 'hyparquet/src/thrift.js'
+
+/**
+ * Finds where the parts of a footer or a page header end, without decoding them. The library decodes all or nothing, and allocates
+ * whatever length a damaged list claims. All functions throw RangeError where the bytes end too early.
+ *
+ * Thrift: doc/specs/thrift-compact-protocol.md
+ */
+
+export interface Reader {
+  readonly view: DataView
+  offset: number
+}
+
+const [TRUE, FALSE, BYTE, INT16, INT32, INT64, DOUBLE, BINARY, LIST] = [1, 2, 3, 4, 5, 6, 7, 8, 9]
+const STRUCT = 12
+
+export function readerOf(bytes: Uint8Array): Reader {
+  return { view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length), offset: 0 }
+}
+
+/** @param takeList may pass over the list in a field itself, and then returns true */
+export function skipStruct(reader: Reader, takeList?: (field: number) => boolean): void {
+  for (let field = 0; ; ) {
+    const byte = reader.view.getUint8(reader.offset++)
+    const type = byte & 0x0f
+    if (type === 0) return
+    field = byte >> 4 === 0 ? readZigZag(reader) : field + (byte >> 4)
+    if (type !== LIST || takeList?.(field) !== true) skipValue(reader, type)
+  }
+}
+
+/** @param onItem called with the position at which each item begins */
+export function skipList(reader: Reader, onItem?: (position: number) => void): void {
+  const byte = reader.view.getUint8(reader.offset++)
+  const count = byte >> 4 === 15 ? readVarInt(reader) >>> 0 : byte >> 4
+  for (let item = 0; item < count; item++) {
+    onItem?.(reader.offset)
+    // In a list, a boolean takes a byte.
+    skipValue(reader, Math.max(byte & 0x0f, BYTE))
+  }
+}
+
+function skipValue(reader: Reader, type: number): void {
+  if (type === INT16 || type === INT32 || type === INT64) readVarInt(reader)
+  else if (type === STRUCT) skipStruct(reader)
+  else if (type === LIST) skipList(reader)
+  else if (type === BINARY) skipBytes(reader, readVarInt(reader) >>> 0)
+  else if (type === BYTE || type === DOUBLE) skipBytes(reader, type === BYTE ? 1 : 8)
+  else if (type !== TRUE && type !== FALSE) throw new Error('its metadata is damaged')
+}
+
+function skipBytes(reader: Reader, count: number): void {
+  reader.offset += count
+  if (reader.offset > reader.view.byteLength) throw new RangeError('a field ends after its struct')
+}
