@@ -51,6 +51,8 @@ export interface CharsetOptions {
   readonly charset?: string | undefined
   /** Called once if the text is not UTF-8 and is therefore read as Windows-1252. */
   readonly onWindows1252: () => void
+  /** Called once if the text is read as UTF-8, although Windows-1252 would make more sense of it. */
+  readonly onDoubt?: (() => void) | undefined
 }
 
 /** Bytes that are not text in the charset of the bytes before them. */
@@ -58,7 +60,7 @@ export class CharsetError extends InvalidArgumentError {}
 
 /**
  * Converts a text to UTF-8 without a byte order mark, chunk by chunk. A mark decides the charset, then the option. Without both, the
- * first character that is not ASCII decides between UTF-8 and Windows-1252, which is what Excel and Notepad save in the West.
+ * first character that is not valid in both decides between UTF-8 and Windows-1252, which is what Excel and Notepad save in the West.
  *
  * No character is ever replaced. `push` and `end` return the text before a fault and then throw {@link CharsetError}.
  */
@@ -127,8 +129,12 @@ export class Utf8Converter {
   }
 
   #guess(bytes: Buffer): void {
-    const first = bytes.findIndex((byte) => byte >= 0x80)
-    this.#isGuessed = !isUtf8(bytes.subarray(first, first + sequenceBytes(bytes[first] ?? 0)))
+    const telling = withoutWordEnds(bytes)
+    const first = telling.findIndex((byte) => byte >= 0x80)
+    const character = telling.subarray(first, first + sequenceBytes(telling[first] ?? 0))
+    this.#isGuessed = !isUtf8(first === -1 ? bytes : character)
+    if (first === -1 && !this.#isGuessed && RARE_IN_UTF8.test(bytes.toString('latin1')))
+      this.#options.onDoubt?.()
     this.#use(this.#isGuessed ? 'windows-1252' : 'utf-8')
     if (this.#isGuessed) this.#options.onWindows1252()
   }
@@ -141,7 +147,7 @@ export class Utf8Converter {
 
   *#decoded(bytes: Buffer, isLast: boolean): Generator<Buffer, void, void> {
     const mayBeMixed = this.#isGuessed && UTF8_PAIR.test(bytes.toString('latin1'))
-    const end = mayBeMixed ? findLine(bytes, (line) => !isAscii(line) && isUtf8(line)) : undefined
+    const end = mayBeMixed ? findLine(bytes, (line) => isUtf8(line) && !isAscii(withoutWordEnds(line))) : undefined
     let text: string
     try {
       // Without `stream`, some releases of Node decode Windows-1252 as ISO 8859-1, which has no euro sign.
@@ -158,6 +164,20 @@ export class Utf8Converter {
 
 /** How every character of UTF-8 outside ASCII begins, in bytes that are read as ISO 8859-1. */
 const UTF8_PAIR = /[\xc2-\xf4][\x80-\xbf]/
+
+/** The punctuation of Windows-1252 that can follow a word: an ellipsis, quotes, dashes, a no-break space and trade marks. */
+const PUNCTUATION = '[\\x85\\x91-\\x94\\x96\\x97\\x99\\xa0\\xab\\xae\\xb0\\xb2\\xb4\\xbb]'
+/** The ends of words such as `Spaß…`, `CAFÉ®` and `été…»` in Windows-1252 are valid UTF-8 too. */
+const WORD_END = new RegExp(
+  `(?:(?<=[A-Z])[\\xc4-\\xde]|(?<=[A-Za-z])(?:\\xdf|[\\xe0\\xe1\\xe8-\\xed]${PUNCTUATION}))${PUNCTUATION}`,
+  'g',
+)
+/** In UTF-8 these bytes begin phonetic signs, and scripts that hardly follow a Latin letter. */
+const RARE_IN_UTF8 = /[\xc9\xd6-\xdf]/
+
+function withoutWordEnds(bytes: Buffer): Buffer {
+  return Buffer.from(bytes.toString('latin1').replace(WORD_END, ''), 'latin1')
+}
 
 function isShortLine(bytes: Buffer): boolean {
   return bytes.at(-1) === NEWLINE && isAscii(bytes) && !bytes.includes(0)

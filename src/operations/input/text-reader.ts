@@ -37,6 +37,7 @@ export async function* asUtf8(
   const converter = new Utf8Converter({
     charset: options.charset,
     onWindows1252: () => options.onNote(note),
+    onDoubt: () => options.onNote(`${input.name} is read as UTF-8, but may be Windows-1252; --charset decides`),
   })
   for await (const chunk of input.chunks()) yield* converter.push(chunk)
   yield* converter.end()

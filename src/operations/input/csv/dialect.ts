@@ -4,7 +4,7 @@ import { inMebibytes, MAX_NAMES_BYTES } from '../limits.ts'
 import { InvalidLineError } from '../record.ts'
 import { CARRIAGE_RETURN, LINE_FEED } from '../text-reader.ts'
 import type { CsvSyntax } from './fields.ts'
-import { findHeader, fits } from './header.ts'
+import { findHeader, fits, isEvidentHeader, isProse } from './header.ts'
 import { sampleOf, type SampleRow } from './sample.ts'
 
 /** What the user says about a table of text. What is not said is found out. */
@@ -98,7 +98,7 @@ export function dialectOf(
         syntax,
         isLast && sample.length === bytes.length,
       )
-      const header = hasTitles ? findHeader(rows, chosen.length > 0 ? chosen : ['key', 'value']) : 0
+      const header = hasTitles ? findHeader(rows, chosen) : 0
       return { syntax, rows: rows.slice(header), titles: rows.slice(0, header), start, needsMore }
     },
   )
@@ -112,7 +112,7 @@ export function dialectOf(
       )
     }
   }
-  const best = bestOf(candidates, options.onNote)
+  const best = bestOf(withoutOutranked(candidates, chosen, options.onNote), options.onNote)
   if (best === undefined || given !== undefined || !hasBlanksAfterDelimiters(best)) return best
   options.onNote('the blanks after the delimiters are left out; --delimiter keeps them')
   return { ...best, syntax: { ...best.syntax, skipsBlanks: true } }
@@ -135,12 +135,45 @@ function afterPreamble(
   return { start: { position: position + preamble.length, line: line + 1 }, declared }
 }
 
+/** Leaves out the delimiters that take a line for a title although it is a plain header. The usual delimiter comes first. */
+function withoutOutranked(
+  candidates: readonly CsvDialect[],
+  chosen: readonly string[],
+  onNote: (text: string) => void,
+): readonly CsvDialect[] {
+  const lineOf = ({ rows }: CsvDialect): number => rows[0]?.line ?? 0
+  const headerLine = Math.min(...candidates.filter(showsDelimiter).map(lineOf))
+  const [usual] = candidates
+  const isOneColumn = usual?.titles.length === 0 && usual.rows.every(({ cells }) => cells.length === 1)
+  return candidates.filter((dialect) => {
+    const { titles: [title], rows, syntax } = dialect
+    if (title === undefined) return true
+    if (lineOf(dialect) > headerLine) return false
+    if (!isOneColumn || title.cells.length > 1 || bareQuotesOf(dialect) < bareQuotesOf(usual)) return true
+    if (isEvidentHeader(rows, chosen)) return true
+      onNote(`the table is read as one column, because line ${title.line} has no delimiter; if it is a title, give --delimiter ${delimiterNameOf(syntax)}`)
+    return false
+  })
+}
+
+/** Whether the delimiter is in the header, in the row below it, and in most other rows. */
+function showsDelimiter({ rows }: CsvDialect): boolean {
+  const [header, next] = rows
+  if (header === undefined || next === undefined || (isProse(header) && !isProse(next))) return false
+  const split = rows.filter(({ cells }) => cells.length > 1)
+  return header.extent > 1 && split[1] === next && split.length * 2 > rows.length
+}
+
+function bareQuotesOf({ rows }: CsvDialect): number {
+  return rows.reduce((sum, row) => sum + row.bareQuotes, 0)
+}
+
 /** Reasons to prefer one delimiter to another, the strongest first. The lower number is better. */
 const FAULTS: readonly ((dialect: CsvDialect) => number)[] = [
   misfitsOf,
   // A wrong delimiter may take the real header for a title, and then finds itself in the data.
   ({ titles }) => titles.length,
-  ({ rows }) => rows.reduce((sum, row) => sum + row.bareQuotes, 0),
+  bareQuotesOf,
   // "Price, net" is a name, and a tab is hardly part of one.
   (dialect) => Number(dialect.rows[0]?.cells.slice(1).some((name) => name.startsWith(' '))),
   ({ syntax }) => Number(syntax.delimiter !== 0x09),

@@ -8,19 +8,18 @@ const MAX_TITLE_ROWS = 30
 const DATA = /^(?:[-+]?[\d.,:/ -]*\d$|[{[].*["\d]|\S+@\S+\.\w+$|https?:|[\da-f]{8}-[\da-f]{4}-)/i
 
 /**
- * Which row of a sample names the columns. The rows above it are titles. It is the first row that the rows below it fit, unless a
- * later one has better reasons; without any such row it is the first one.
+ * Which row of a sample names the columns. It is the first one, unless a later row heads a table and all above it look like titles.
  *
- * @param wanted names of columns that the table is expected to have, in lower case
+ * @param chosen names of columns that the user gave, in lower case
  */
-export function findHeader(rows: readonly SampleRow[], wanted: readonly string[]): number {
-  const wantedIn = (index: number): number =>
-    wanted.filter((name) => rows[index]?.cells.some((cell) => cell.trim().toLowerCase() === name))
-      .length
-  if (wantedIn(0) > 0) return 0
-  const possible = [...rows.keys()].slice(0, MAX_TITLE_ROWS).filter((index) => heads(rows, index))
-  const named = possible.find((index) => wantedIn(index) === wanted.length)
-  const [first = 0] = possible
+export function findHeader(rows: readonly SampleRow[], chosen: readonly string[]): number {
+  if (wantedOf(chosen).some((name) => hasCell(rows[0], name))) return 0
+  const heading = [...rows.keys()].slice(0, MAX_TITLE_ROWS).filter((index) => heads(rows, index))
+  const [first = 0] = heading
+  const possible = heading.filter(
+    (index) => (index === first && rows[index]?.followsBlankLine === true) || followsTitles(rows, index),
+  )
+  const named = (chosen.length > 0 || first > 0 ? heading : possible).find((index) => hasWanted(rows[index], chosen))
   const hasNames = (index: number): boolean =>
     index + 1 < rows.length && !looksLikeData(rows[index])
   const likely = possible.find(
@@ -29,6 +28,49 @@ export function findHeader(rows: readonly SampleRow[], wanted: readonly string[]
   const isBelowTitles =
     first + 1 < rows.length && rows.slice(0, first).every((row) => filledIn(row) === 1)
   return named ?? likely ?? (isBelowTitles ? first : 0)
+}
+
+/** Whether more than its number of fields shows that the first of these rows is a header. */
+export function isEvidentHeader([header, ...below]: readonly SampleRow[], chosen: readonly string[]): boolean {
+  if (header === undefined) return false
+  if (hasWanted(header, chosen)) return true
+  if (header.followsBlankLine && below[0]?.followsBlankLine !== true && !isProse(header)) return true
+  const namesData = (name: string, column: number): boolean =>
+    name !== '' && !isData(name) && hasData(below, column) &&
+    below.every(({ cells: { [column]: cell = '' } }) => cell === '' || isData(cell))
+  return header.cells.some(namesData)
+}
+
+function wantedOf(chosen: readonly string[]): readonly string[] {
+  return chosen.length > 0 ? chosen : ['key', 'value']
+}
+
+function hasWanted(row: SampleRow | undefined, chosen: readonly string[]): boolean {
+  return wantedOf(chosen).every((name) => hasCell(row, name))
+}
+
+function hasCell(row: SampleRow | undefined, name: string): boolean {
+  return row?.cells.some((cell) => cell.trim().toLowerCase() === name) === true
+}
+
+/** A title is narrower than the header, or a sentence, or a label with a date that stands apart. */
+function followsTitles(rows: readonly SampleRow[], index: number): boolean {
+  const header = rows[index]
+  if (header === undefined) return false
+  const isLabel = ({ cells, extent }: SampleRow): boolean =>
+    extent === 2 && (cells[0]?.endsWith(':') === true || /\d[-./]\d+[-./]\d/.test(cells[1] ?? ''))
+  return rows.slice(0, index).every(
+    (row) =>
+      row.extent < header.extent ||
+      filledIn(row) * 2 <= filledIn(header) ||
+      (isProse(row) && !isProse(header)) ||
+      (header.followsBlankLine && isLabel(row)),
+  )
+}
+
+/** In a sentence, a blank follows each comma or semicolon. */
+export function isProse({ cells, extent }: SampleRow): boolean {
+  return extent > 1 && cells.slice(1, extent).every((cell) => cell.startsWith(' '))
 }
 
 /** Whether a row has as many fields as the header, but for empty ones at the end of either. */
@@ -62,9 +104,9 @@ function filledIn({ cells }: SampleRow): number {
 
 /** Whether a row has a cell that is hardly the name of a column. */
 export function looksLikeData(row: SampleRow | undefined): boolean {
-  return (
-    row?.cells.some(
-      (cell) => DATA.test(cell.trim()) || parseDateTime(cell.trim()) !== undefined,
-    ) === true
-  )
+  return row?.cells.some(isData) === true
+}
+
+function isData(cell: string): boolean {
+  return DATA.test(cell.trim()) || parseDateTime(cell.trim()) !== undefined
 }

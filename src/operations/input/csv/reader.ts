@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../../errors.ts'
+import { distinctNames } from '../names.ts'
 import { atLine, type ParsedRecord, quoted } from '../record.ts'
 import { type JsonMember, jsonMembersOf, RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
@@ -11,8 +12,6 @@ import { hasData, looksLikeData } from './header.ts'
 
 const CLOSE_OBJECT = 0x7d
 const BLANK = 0x20
-const HEADER_HINT =
-  '--skip-lines N passes over the lines above the names of the columns, and --no-header reads a table without names'
 
 /** Reads a table of text: CSV or TSV. */
 export class CsvReader implements TextReader {
@@ -140,15 +139,10 @@ class CsvRows implements Row {
     const { hasHeader = true, names: given, onNote } = this.#options
     const [first, ...below] = this.#dialect.rows
     const { count } = this.fields
-    const names = hasHeader
+    const written = hasHeader
       ? this.#names()
       : (given ?? Array.from({ length: count }, (_, column) => String(column + 1)))
-    const seen = new Set<string>()
-    const twice = names.find((name) => name !== undefined && seen.size === seen.add(name).size)
-    if (twice !== undefined)
-      throw new InvalidArgumentError(`two columns are named ${quoted(twice)}`, {
-        hint: HEADER_HINT,
-      })
+    const names = distinctNames(written, onNote)
     const recurs = (name: string, column: number): boolean =>
       name !== '' && below.filter(({ cells }) => cells[column] === name).length * 4 > below.length
     if (
