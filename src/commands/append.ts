@@ -21,6 +21,7 @@ import { appendToFolder } from '../operations/append/folder.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
 import { lineRecords, textRecords } from '../operations/input/formats.ts'
 import { Input } from '../operations/input/input.ts'
+import { allowsLargeRows } from '../operations/input/limits.ts'
 
 export default class Append extends AppendCommand {
   static override enableJsonFlag = true
@@ -95,6 +96,7 @@ only argument.`
     }
     const partitioner = await partitionerOf(flags.partitioner ?? 'murmur2')
     const headers = headersOf(flags)
+    const folderOptions = appendOptionsOf(flags)
     const input = Input.open(target.file)
     const options = { text: 'Appending', totalBytes: input.sizeInBytes }
     const outcome = await withProgress(options, async (onProgress) => {
@@ -102,7 +104,11 @@ only argument.`
       const reading = { charset: flags.charset, encodings: encodingsOf(flags), onNote }
       const groups =
         flags.input === 'ndjson'
-          ? textRecords(input, 'ndjson', { ...reading, columns: undefined })
+          ? textRecords(input, 'ndjson', {
+              ...reading,
+              columns: undefined,
+              hasLargeRows: allowsLargeRows(folderOptions.config),
+            })
           : lineRecords(input, {
               ...reading,
               isText: flags.input === 'text',
@@ -121,7 +127,6 @@ only argument.`
         const topicOptions = topicOptionsOf(flags, target.cluster, partitioner)
         return appendToTopic(target.cluster, topicOptions, lines)
       }
-      const folderOptions = appendOptionsOf(flags)
       if (target.kind === 'root' || flags.input !== 'batches') {
         return this.appendTo(target, flags, partitioner, folderOptions, lines)
       }

@@ -20,6 +20,7 @@ import {
   formatOfOutput,
   type ExportResult,
 } from '../operations/export/destination.ts'
+import { importCommandNote } from '../operations/input/import-command.ts'
 import { withFolderSources } from '../operations/read/folder-sources.ts'
 import { type RecordSource, sizeOfSources } from '../operations/read/record-source.ts'
 import { searching } from '../operations/read/searched-sources.ts'
@@ -92,9 +93,9 @@ continues after the damage.`
     return super.catch(withOutputHint(withSkipHint(error)))
   }
 
-  #noteUncommitted(records: number | null): void {
-    const text = uncommittedNote(records)
-    if (text !== undefined) this.note(text)
+  #noteAtEnd(uncommittedRecords: number | null, importNote: string | undefined): void {
+    for (const text of [uncommittedNote(uncommittedRecords), importNote])
+      if (text !== undefined) this.note(text)
   }
 
   override async run(): Promise<ExportResult | undefined> {
@@ -132,6 +133,7 @@ continues after the damage.`
       this.note(text),
     )
     const decoding = searching(decoders, { ...options, latestPerKey: flags['latest-per-key'] })
+    const importNote = importCommandNote(path, options, decodersOf(flags))
     const run = async (sources: readonly RecordSource[]): Promise<ExportResult | undefined> => {
       const totalBytes = isWholeRange(flags) && !resume ? sizeOfSources(sources) : undefined
       const progress = { text: 'Exporting', totalBytes }
@@ -148,7 +150,7 @@ continues after the damage.`
         const { uncommittedRecords } = await (isRedirected
           ? withProgress(progress, exporting)
           : exporting())
-        if (!stdout.closed) this.#noteUncommitted(uncommittedRecords)
+        if (!stdout.closed) this.#noteAtEnd(uncommittedRecords, importNote)
         return undefined
       }
       const result = await withProgress(progress, (onProgress) =>
@@ -158,7 +160,7 @@ continues after the damage.`
       )
       if (result.interrupted === true) this.setExitStatus(EXIT.failed)
       this.print(exportText(result))
-      this.#noteUncommitted(result.uncommittedRecords)
+      this.#noteAtEnd(result.uncommittedRecords, importNote)
       return result
     }
     const search: typeof run = async (sources) => {

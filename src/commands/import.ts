@@ -16,10 +16,12 @@ import { countRecords, dryRunFileSystem } from '../operations/append/dry-run.ts'
 import { recordFeed } from '../operations/append/feed.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
 import { openImport } from '../operations/input/import.ts'
-import { plural } from '../render/format.ts'
+import { allowsLargeRows } from '../operations/input/limits.ts'
+import { type PreviewRecord, withPreview } from '../operations/input/preview.ts'
+import { isPartitionName } from '../operations/locate/destination.ts'
+import { dryRunText, type ImportDryRun } from '../render/import-text.ts'
 
-export type ImportResult =
-  AppendResult | { readonly dryRun: true; readonly records: number } | { readonly error: ErrorJson }
+export type ImportResult = AppendResult | ImportDryRun | { readonly error: ErrorJson }
 
 export default class Import extends AppendCommand<ImportResult> {
   static override enableJsonFlag = true
@@ -30,17 +32,20 @@ gets new offsets. The output of "kcat -J", "rpk topic consume" and kafka-console
 
 For other tables, --key-column and --value-column name the keys and values. Without a column of values, each row \
 becomes a JSON value. The charset, delimiter, title rows and gzip are detected, and a note reports every guess and \
-every column that is left out.
+every column that is left out. --dry-run shows what was decided, and the first records.
+
+Several files are read in turn. A directory stands for the files below it, and a name such as region=eu, as Spark \
+and Hive write it, adds a column.
 
 If DIR is a log directory, each record returns to the partition that it was exported from, or with --topic goes to \
 that topic by its key. To import an export of several partitions into one, choose one with --from-partition or take \
 all with --merge.
 
-With --bootstrap-server and --topic, the records are sent to a running cluster, and FILE is the only argument. If a \
+With --bootstrap-server and --topic, the records are sent to a running cluster, and DIR is left out. If a \
 batch is rejected, earlier batches are kept and reported, and the exit status is 1.`
   static override examples = [
     {
-      description: 'Count the records that would be appended.',
+      description: 'Show the records that would be appended.',
       command:
         "printf 'key,value\\na,1\\nb,2\\n' | <%= config.bin %> import new/orders-0 --format csv --dry-run",
     },
@@ -61,30 +66,45 @@ batch is rejected, earlier batches are kept and reported, and the exit status is
       ignoreStdin: true,
     }),
     file: Args.string({
-      description: 'File of records; - or nothing reads stdin (not Parquet).',
+      description: 'Files or directories of records; - or nothing reads stdin (not Parquet).',
       ignoreStdin: true,
     }),
   }
+  static override strict = false
   static override flags = {
     ...importFlags,
     ...batchFlags,
     ...writeFlags,
     'dry-run': Flags.boolean({
-      summary: 'Read and check everything, append nothing.',
+      summary: 'Check everything and show the first records, but append nothing.',
       helpGroup: 'SAFETY',
     }),
     ...clusterFlags,
   }
 
   override async run(): Promise<ImportResult> {
-    const { args, flags } = await this.parse(Import)
-    const target = appendTargetOf(args, flags, { acceptsRoot: true })
+    const { argv, flags } = await this.parse(Import)
+    const words = argv as string[]
+    const [dir, file] = words
+    // A partition directory before the files is a second target, and not a directory of files.
+    const target = appendTargetOf(
+      { dir, file: isPartitionName(dir ?? '') ? file : undefined },
+      flags,
+      { acceptsRoot: true },
+    )
+    const folderOptions = folderOptionsOf('import', flags)
     const partitioner = await partitionerOf(flags.partitioner ?? 'murmur2')
     const onNote = (text: string): void => this.note(text)
-    const input = await openImport(target.file, { ...importOptionsOf(flags, target), onNote })
+    const input = await openImport(words.slice(target.kind === 'cluster' ? 0 : 1), {
+      ...importOptionsOf(flags, target),
+      hasLargeRows: allowsLargeRows(folderOptions.config),
+      onNote,
+    })
+    const firstRecords: PreviewRecord[] = []
+    const groups = flags['dry-run'] ? withPreview(input.groups, firstRecords) : input.groups
     const options = { text: 'Importing', totalBytes: input.sizeInBytes }
     const outcome = await withProgress(options, async (onProgress) => {
-      const feed = recordFeed(input.groups, {
+      const feed = recordFeed(groups, {
         signal: this.interruption.signal,
         now: () => nowOf(flags.now),
         onProgress: () => onProgress(input.doneBytes()),
@@ -92,13 +112,7 @@ batch is rejected, earlier batches are kept and reported, and the exit status is
       })
       if (target.kind !== 'cluster') {
         const fs = flags['dry-run'] ? dryRunFileSystem() : undefined
-        return this.appendTo(
-          target,
-          flags,
-          partitioner,
-          { ...folderOptionsOf('import', flags), fs },
-          feed,
-        )
+        return this.appendTo(target, flags, partitioner, { ...folderOptions, fs }, feed)
       }
       if (flags['dry-run']) {
         this.note('a dry run checks only the input; it does not ask the cluster')
@@ -108,16 +122,17 @@ batch is rejected, earlier batches are kept and reported, and the exit status is
       const topicOptions = topicOptionsOf(flags, target.cluster, partitioner)
       return appendToTopic(target.cluster, topicOptions, feed)
     }).finally(input.close)
-    if (typeof outcome === 'number') return this.#reportDryRun(outcome)
+    const found = { layout: input.decisions, firstRecords }
+    if (typeof outcome === 'number')
+      return this.#reportDryRun({ dryRun: true, records: outcome, ...found })
     if (!flags['dry-run']) return this.report(outcome)
     if (outcome.failure !== undefined) return { error: this.reportFailure(outcome.failure) }
-    return this.#reportDryRun(
-      [outcome.totals].flat().reduce((sum, { records }) => sum + records, 0),
-    )
+    const records = [outcome.totals].flat().reduce((sum, totals) => sum + totals.records, 0)
+    return this.#reportDryRun({ dryRun: true, records, ...found })
   }
 
-  #reportDryRun(records: number): ImportResult {
-    this.print(`${plural(records, 'record')} would be appended\n`)
-    return { dryRun: true, records }
+  #reportDryRun(result: ImportDryRun): ImportResult {
+    this.print(dryRunText(result, this.width))
+    return result
   }
 }

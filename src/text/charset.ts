@@ -13,6 +13,8 @@ const MARKS = [
 
 /** The first bytes of a text that show a byte order mark, or UTF-16 without one. */
 const START_BYTES = 4
+/** So much of a text is searched for a character that tells UTF-8 from Windows-1252. */
+const MAX_DOUBTFUL_BYTES = 2 * 1024 * 1024
 const NEWLINE = 0x0a
 const NO_BYTES = Buffer.alloc(0)
 
@@ -102,7 +104,15 @@ export class Utf8Converter {
     if (this.#charset === 'ascii' || this.#charset === 'utf-8') {
       const end = isLast ? bytes.length : endOfWholeCharacters(bytes)
       const whole = bytes.subarray(0, end)
-      if (this.#charset === 'ascii' && !isAscii(whole)) this.#guess(whole)
+      if (this.#charset === 'ascii' && !isAscii(whole)) {
+        // A whole line of a pipe must not wait for the next one.
+        const mayWait = !isLast && bytes.at(-1) !== NEWLINE && bytes.length < MAX_DOUBTFUL_BYTES
+        if (mayWait && isDoubtful(whole)) {
+          this.#held = bytes
+          return
+        }
+        this.#guess(whole)
+      }
       if (this.#decoder === undefined) {
         this.#held = bytes.subarray(end)
         yield* this.#checked(whole)
@@ -133,8 +143,7 @@ export class Utf8Converter {
     const first = telling.findIndex((byte) => byte >= 0x80)
     const character = telling.subarray(first, first + sequenceBytes(telling[first] ?? 0))
     this.#isGuessed = !isUtf8(first === -1 ? bytes : character)
-    if (first === -1 && !this.#isGuessed && RARE_IN_UTF8.test(bytes.toString('latin1')))
-      this.#options.onDoubt?.()
+    if (!this.#isGuessed && isDoubtful(bytes)) this.#options.onDoubt?.()
     this.#use(this.#isGuessed ? 'windows-1252' : 'utf-8')
     if (this.#isGuessed) this.#options.onWindows1252()
   }
@@ -147,7 +156,9 @@ export class Utf8Converter {
 
   *#decoded(bytes: Buffer, isLast: boolean): Generator<Buffer, void, void> {
     const mayBeMixed = this.#isGuessed && UTF8_PAIR.test(bytes.toString('latin1'))
-    const end = mayBeMixed ? findLine(bytes, (line) => isUtf8(line) && !isAscii(withoutWordEnds(line))) : undefined
+    const end = mayBeMixed
+      ? findLine(bytes, (line) => isUtf8(line) && !isAscii(withoutWordEnds(line)))
+      : undefined
     let text: string
     try {
       // Without `stream`, some releases of Node decode Windows-1252 as ISO 8859-1, which has no euro sign.
@@ -174,6 +185,10 @@ const WORD_END = new RegExp(
 )
 /** In UTF-8 these bytes begin phonetic signs, and scripts that hardly follow a Latin letter. */
 const RARE_IN_UTF8 = /[\xc9\xd6-\xdf]/
+
+function isDoubtful(bytes: Buffer): boolean {
+  return RARE_IN_UTF8.test(bytes.toString('latin1')) && isAscii(withoutWordEnds(bytes))
+}
 
 function withoutWordEnds(bytes: Buffer): Buffer {
   return Buffer.from(bytes.toString('latin1').replace(WORD_END, ''), 'latin1')

@@ -380,7 +380,12 @@ describe('import', () => {
     const dir = join(temporaryFolder(), 'dry-0')
     const argv = [dir, '--format', 'csv', '--dry-run', '--json']
     const run = await runCommand(Import, argv, { stdin: 'value\na\nb\n' })
-    expect(JSON.parse(run.stdout)).toEqual({ dryRun: true, records: 2 })
+    expect(JSON.parse(run.stdout)).toEqual({
+      dryRun: true,
+      records: 2,
+      layout: expect.objectContaining({ valueColumn: 'value' }) as unknown,
+      firstRecords: ['a', 'b'].map((value): unknown => expect.objectContaining({ value })),
+    })
     expect(existsSync(dir)).toBe(false)
   })
 

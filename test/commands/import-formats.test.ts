@@ -205,6 +205,43 @@ describe('lines', () => {
 })
 
 describe('import --dry-run', () => {
+  test('shows what was decided, and the first records', async () => {
+    const argv = [
+      join(temporaryFolder(), 'a-0'),
+      '--format',
+      'csv',
+      '--key-column',
+      'id',
+      '--dry-run',
+    ]
+    const stdin = 'id;name\n\x1b7;Ada\n;Bob\n9;Cy\n10;Di\n'
+    expect((await runCommand(Import, argv, { stdin })).stdout).toMatchInlineSnapshot(`
+      "format     csv
+      delimiter  semicolon
+      names      line 1
+      key        column "id"
+      value      the whole row as JSON
+      timestamp  the time of the import
+      headers    none
+
+      timestamp  key     value
+      ─────────  ──────  ─────────────────────────────
+      (now)      \\x1b7   {"id":"\\u001b7","name":"Ada"}
+      (now)      (null)  {"id":null,"name":"Bob"}
+      (now)      9       {"id":"9","name":"Cy"}
+
+      4 records would be appended
+      "
+    `)
+    expect(
+      JSON.parse((await runCommand(Import, [...argv, '--json'], { stdin })).stdout),
+    ).toMatchObject({
+      records: 4,
+      layout: { delimiter: 'semicolon', isWholeRow: true, keyColumn: 'id' },
+      firstRecords: [{ key: '\x1b7' }, { key: null }, { key: '9' }],
+    })
+  })
+
   test.each([
     ['a-0', ['--config', 'segment.bytes=oops'], 'value\n1\n'],
     ['a-0', ['--config', 'max.message.bytes=100'], `value\n${'x'.repeat(200)}\n`],
@@ -244,7 +281,10 @@ describe('import --dry-run', () => {
         ...config,
         '--dry-run',
       ])
-      expect(run).toMatchObject({ exitStatus: 0, stdout: '5,000 records would be appended\n' })
+      expect([run.exitStatus, run.stdout.split('\n\n').at(-1)]).toEqual([
+        0,
+        '5,000 records would be appended\n',
+      ])
     }
     expect(contents()).toEqual(before)
     expect(existsSync(join(root, 'fresh-0'))).toBe(false)

@@ -42,13 +42,11 @@ describe('a table is read as spreadsheets and scripts write it', () => {
   })
 })
 
-test.each([
-  ['id,name,id\n1,Ada,12.5\n', 1],
-  ['sep=;\nid;name;id\n1;Ada;12.5\n', 2],
-])('two columns of one name are refused: %j', async (table, line) => {
-  const { stderr } = await importOf(table)
-  expect(stderr).toContain(`line ${line}: two columns are named "id"`)
-  expect(stderr).toContain('--skip-lines N')
+test('columns of one name are numbered', async () => {
+  expect(await importOf('id,id_2,id,id\n1,2,3,4\n')).toEqual({
+    stderr: 'Note: columns that repeat a name are numbered: "id_3", "id_4"\n',
+    values: '{"id":"1","id_2":"2","id_3":"3","id_4":"4"}\n',
+  })
 })
 
 test('an error after empty lines and fields of several lines names its line', async () => {

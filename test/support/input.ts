@@ -1,9 +1,6 @@
 import { Readable } from 'node:stream'
-import {
-  type ImportFormat,
-  type TextOptions,
-  textRecords,
-} from '../../src/operations/input/formats.ts'
+import type { ImportFormat } from '../../src/operations/input/format-names.ts'
+import { type TextOptions, textRecords } from '../../src/operations/input/formats.ts'
 import { Input } from '../../src/operations/input/input.ts'
 import type { RecordGroups } from '../../src/operations/input/record.ts'
 

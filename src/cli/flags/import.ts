@@ -1,7 +1,8 @@
 import { Flags, type Interfaces } from '@oclif/core'
 import { parseDelimiter } from '../../operations/input/csv/dialect.ts'
 import { QUOTINGS } from '../../operations/input/csv/fields.ts'
-import { IMPORT_FORMATS } from '../../operations/input/formats.ts'
+import { DATE_ORDERS } from '../../operations/input/dates.ts'
+import { IMPORT_FORMATS } from '../../operations/input/format-names.ts'
 import type { ImportOptions } from '../../operations/input/import.ts'
 import type { PartitionChoice } from '../../operations/input/partitions.ts'
 import { commaList } from '../../text/comma-list.ts'
@@ -32,6 +33,18 @@ export const importFlags = {
     helpGroup: 'FORMAT',
     helpValue: 'NAME',
   }),
+  'date-order': Flags.option({
+    summary:
+      'Read a timestamp such as 01/02/2026 with the day or the month first [default: as other dates show].',
+    helpGroup: 'FORMAT',
+    options: DATE_ORDERS,
+  })(),
+  'time-of-day': Flags.option({
+    summary:
+      "Give Parquet's times of day as their number, or as text such as 13:05:00.000 [default: number].",
+    helpGroup: 'FORMAT',
+    options: ['number', 'text'] as const,
+  })(),
   'whole-row': Flags.boolean({
     summary: 'Make a JSON value of each row, even if it has a column named value.',
     helpGroup: 'FORMAT',
@@ -87,6 +100,8 @@ export function importOptionsOf(
   return {
     format: flags.format,
     charset: flags.charset,
+    dateOrder: flags['date-order'],
+    timeOfDay: flags['time-of-day'],
     encodings: encodingsOf(flags),
     columns: {
       key: flags['key-column'],

@@ -5,7 +5,7 @@ import { listed, quoted } from './record.ts'
 /** The fields of a record that a column can fill. */
 const FIELDS = [
   ...(['key', 'value', 'timestamp', 'headers', 'keyEncoding', 'valueEncoding'] as const),
-  ...(['topic', 'partition', 'isControl'] as const),
+  ...(['topic', 'partition', 'isControl', 'undecodedKey', 'undecodedValue'] as const),
 ] as const
 
 type Field = (typeof FIELDS)[number]
@@ -17,6 +17,7 @@ const CHOSEN_FIELDS = ['key', 'value', 'timestamp'] as const
 const OF_EXPORTS: ReadonlySet<string> = new Set(
   [...FIELDS, ...COLUMNS].map((name) => name.toLowerCase()),
 )
+const UNDECODED = { key: 'undecodedKey', value: 'undecodedValue' } as const
 const OF_KCAT = /^(?:tstype|broker|(?:key|value)_schema_id)$/
 const KCAT_NAMES: Partial<Record<Field, string>> = { value: 'payload', timestamp: 'ts' }
 
@@ -35,12 +36,30 @@ export interface Layout extends Readonly<Record<Field, number>> {
   readonly isWholeRow: boolean
   /** A key or value may be any JSON. In an export it is text, null or `{"base64":"…"}`, and anything else is a mistake. */
   readonly takesJson: boolean
+  /** All values are null, and only the absence of other columns says that this is meant. */
+  readonly hasKeysAlone: boolean
+  /** The column `offset`, if it is what shows that rows without values are records. */
+  readonly offset: number
+  /** Fields in which `{"base64":"…"}` is JSON like any other, because their column is not named `key` or `value`. */
+  readonly plainJson: readonly Field[]
+  /** Fields whose column is named in other letters, in a table of the user's own. It may mean something else. */
+  readonly guessed: readonly Field[]
   /** The columns whose contents reach no record. */
   readonly dropped: readonly string[]
 }
 
+const WHOLE_ROW = {
+  ...fieldsOf(() => -1),
+  isWholeRow: true,
+  takesJson: true,
+  hasKeysAlone: false,
+  offset: -1,
+  guessed: [],
+  dropped: [],
+}
+
 /**
- * Decides what the columns of a table are. A table with a column of values, or with nothing but the columns of an export, has a
+ * Decides what the columns of a table are. A table with a column of values, or with nothing but keys and their record fields, has a
  * record in each row. Of any other table the whole row becomes the value, and its other columns are data like the rest.
  *
  * Throws InvalidArgumentError for a chosen column that is missing, and for a field that is probably misspelt: a missing value is a
@@ -74,7 +93,8 @@ export function layoutOf(
       })
     }
     // The encodings of an export belong to its own keys and values.
-    if (field !== 'timestamp' && column !== columns[field]) columns[`${field}Encoding`] = -1
+    if (field !== 'timestamp' && column !== columns[field])
+      columns[`${field}Encoding`] = columns[UNDECODED[field]] = -1
     columns[field] = column
   }
   const used = new Set(Object.values(columns))
@@ -83,22 +103,45 @@ export function layoutOf(
     (name) => !OF_EXPORTS.has(name.toLowerCase()) && !(isKcat && OF_KCAT.test(name)),
   )
   const isChosen = choice?.key !== undefined || choice?.value !== undefined
-  if (
-    choice?.isWholeRow === true ||
-    (choice !== undefined && columns.value === -1 && (isChosen || foreign.length > 0))
-  ) {
+  const has = (...all: string[]): boolean => all.every((name) => lowerNames.includes(name))
+  // Any table may have a column such as "offset" or "sequence". Only together do they show records that were read from a log.
+  const isFromLog = has('timestamptype') || has('topic', 'partition', 'offset')
+  const hasOffsets = !isFromLog && has('offset', 'timestamp')
+  const hasData =
+    foreign.length > 0 ||
+    (!isFromLog && !hasOffsets && (unused.length > 0 || has('topic') !== has('partition')))
+  const lacksValues = choice !== undefined && columns.value === -1
+  const plainJson = (['key', 'value'] as const).filter(
+    (field) => !/^(?:key|value)$/i.test(choice?.[field] ?? field),
+  )
+  if (choice?.isWholeRow === true || (lacksValues && (isChosen || hasData))) {
     if (!isChosen && choice.isWholeRow !== true && foreign.length === 1)
       refuseMisspelt(foreign, ['value'], true)
-    const { key, timestamp, keyEncoding } = columns
-    const kept = { key, keyEncoding, ...(choice.timestamp !== undefined && { timestamp }) }
-    return { ...fieldsOf(() => -1), ...kept, isWholeRow: true, takesJson: true, dropped: [] }
+    const { key, timestamp, keyEncoding, undecodedKey } = columns
+    const kept = {
+      key,
+      keyEncoding,
+      undecodedKey,
+      ...(choice.timestamp !== undefined && { timestamp }),
+    }
+    return { ...WHOLE_ROW, ...kept, plainJson }
   }
   if (!isChosen) refuseIncomplete(columns, foreign, choice !== undefined)
-  const isExport = lowerNames.includes('offset')
+  const isExport = has('offset')
   const isLost = (name: string): boolean => !isExport || /^(?:key|value|timestamp)$/i.test(name)
   const lostTopic = columns.partition === -1 ? namesOf((column) => column === columns.topic) : []
   const dropped = [...new Set([...foreign, ...[...unused, ...lostTopic].filter(isLost)])]
-  return { ...columns, isWholeRow: false, takesJson: isChosen || isKcat, dropped }
+  const unnamed: Field[] = choice?.timestamp === undefined ? ['timestamp', 'headers'] : ['headers']
+  return {
+    ...columns,
+    isWholeRow: false,
+    takesJson: isChosen || isKcat,
+    hasKeysAlone: lacksValues && !isFromLog,
+    offset: lacksValues && hasOffsets ? find('offset') : -1,
+    plainJson,
+    guessed: unnamed.filter((field) => isChosen && !isKcat && !names.includes(field)),
+    dropped,
+  }
 }
 
 function fieldsOf(columnOf: (field: Field) => number): Record<Field, number> {

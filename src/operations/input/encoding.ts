@@ -2,9 +2,25 @@ import { asBuffer } from '../../bytes/views.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { Encoding } from '../read/record-json.ts'
 
+/** A large text is decoded in pieces, because a string has at most 512 MiB. */
+const PIECE_BYTES = 64 * 1024
+const PADDING = 0x3d
+
 /** The bytes that a text stands for, which is given as bytes itself. Throws as {@link decodeText}. */
 export function decodeBytes(text: Uint8Array, encoding: Encoding, what: string): Uint8Array {
-  return encoding === 'utf8' ? text : decodeText(asBuffer(text).toString('latin1'), encoding, what)
+  if (encoding === 'utf8') return text
+  const source = asBuffer(text)
+  if (source.length <= PIECE_BYTES) return decodeText(source.toString('latin1'), encoding, what)
+  if (source.subarray(0, -2).includes(PADDING))
+    throw new InvalidArgumentError(`${what} is not ${encoding}`)
+  const bytes = Buffer.allocUnsafe(Math.ceil(source.length * (encoding === 'hex' ? 0.5 : 0.75)))
+  let length = 0
+  for (let at = 0; at < source.length; at += PIECE_BYTES)
+    length += decodeText(source.toString('latin1', at, at + PIECE_BYTES), encoding, what).copy(
+      bytes,
+      length,
+    )
+  return bytes.subarray(0, length)
 }
 
 /** Bytes from text in `encoding`. Throws InvalidArgumentError, which begins with `what`. */

@@ -2,16 +2,13 @@ import { InvalidArgumentError, InvalidInputError } from '../../errors.ts'
 import { ConsoleReader, isConsoleOutput } from './console-consumer.ts'
 import type { CsvOptions } from './csv/dialect.ts'
 import { CsvReader } from './csv/reader.ts'
+import { formatOfName, type ImportFormat } from './format-names.ts'
 import type { Input } from './input.ts'
 import { JsonReader } from './json/reader.ts'
 import { LineReader, parseSeparator } from './lines.ts'
 import type { RecordGroups } from './record.ts'
 import type { TableOptions } from './table.ts'
 import { asUtf8, recordsIn } from './text-reader.ts'
-
-export const IMPORT_FORMATS = ['parquet', 'csv', 'tsv', 'json', 'ndjson', 'console'] as const
-
-export type ImportFormat = (typeof IMPORT_FORMATS)[number]
 
 export interface TextOptions extends TableOptions {
   /** From `parseCharset`; it is found out by default. */
@@ -20,7 +17,7 @@ export interface TextOptions extends TableOptions {
 }
 
 /** So many bytes at the start of an input show its format. */
-const FORMAT_BYTES = 512
+export const FORMAT_BYTES = 512
 
 /** How files begin that are mistaken for tables, in bytes that are read as ISO 8859-1. */
 const OTHER_FILES = [
@@ -34,13 +31,6 @@ const OTHER_FILES = [
 
 /** How `kcat -J` begins. */
 const KCAT = /^\{"topic":"[^"]*","partition":\d+,"offset":\d+,"(?:tstype|broker)"/
-
-/** The format that a file's name ends with. */
-export function formatOfName(path: string): ImportFormat | undefined {
-  const extension = /\.(\w+)(?:\.gz)?$/i.exec(path)?.[1]?.toLowerCase() ?? ''
-  const name = { jsonl: 'ndjson', tab: 'tsv' }[extension] ?? extension
-  return IMPORT_FORMATS.find((format) => format === name && format !== 'console')
-}
 
 /**
  * The format of an input, by what was given, by how it begins, or by its name. JSON is the format of all else.

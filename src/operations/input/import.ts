@@ -1,29 +1,28 @@
 import { Readable } from 'node:stream'
-import { InvalidArgumentError } from '../../errors.ts'
-import {
-  formatOf,
-  formatOfName,
-  type ImportFormat,
-  type TextOptions,
-  textRecords,
-} from './formats.ts'
-import { Input, isStdin } from './input.ts'
+import { InvalidInputError } from '../../errors.ts'
+import { type DateOrder, YearLastDates } from './dates.ts'
+import type { ImportDecisions } from './decisions.ts'
+import { type FileOptions, FileRecords, parquetFromPipe } from './file-records.ts'
+import { filesOf, type ImportFile } from './files.ts'
+import { formatOfName } from './format-names.ts'
+import { FORMAT_BYTES } from './formats.ts'
+import { Input } from './input.ts'
 import { type PartitionChoice, PartitionFilter, severalPartitions } from './partitions.ts'
 import { InvalidLineError, type ParsedRecord, type RecordGroups } from './record.ts'
 
 /** A pipe of up to this size is held in memory if it has to be read twice. */
 const MAX_HELD_BYTES = 16 * 1024 * 1024
 
-export interface ImportOptions extends TextOptions {
-  /** It is found out by default. */
-  readonly format: ImportFormat | undefined
+export interface ImportOptions extends FileOptions {
+  readonly dateOrder: DateOrder | undefined
   readonly partitions: PartitionChoice
 }
 
-/** The records of a file, opened. */
+/** The records of the files, opened. */
 export interface ImportInput {
   readonly groups: RecordGroups
-  /** Of a file, undefined for a pipe. */
+  readonly decisions: ImportDecisions
+  /** Of all files, undefined for a pipe. */
   readonly sizeInBytes: number | undefined
   /** How much of that has been read. */
   readonly doneBytes: () => number
@@ -31,45 +30,65 @@ export interface ImportInput {
 }
 
 /**
- * Opens a file of records, or stdin without a path, and reads its first record: input of another format is refused before
- * anything else is touched. Close the result.
+ * Opens files and directories of records, or stdin without a path, and reads the first record of each: input of another format is
+ * refused before anything else is touched. Close the result.
  *
  * Throws InvalidArgumentError for Parquet from a pipe, InvalidInputError and InvalidLineError for input that is not as promised.
  */
 export async function openImport(
-  path: string | undefined,
-  options: ImportOptions,
+  paths: readonly string[],
+  given: ImportOptions,
 ): Promise<ImportInput> {
-  if (options.format === 'parquet' && isStdin(path)) throw parquetFromPipe()
-  const input = Input.open(path)
+  const onNote = once(given.onNote)
+  const files = filesOf(paths, { ...given, onNote })
+  const options = {
+    ...given,
+    dates: new YearLastDates(given.dateOrder),
+    onNote,
+    namesFiles: files.length > 1,
+  }
+  const quiet = { ...options, onNote: (): void => undefined }
+  const piped = files.find(({ sizeInBytes }) => sizeInBytes === undefined)
+  if (options.format === 'parquet' && piped !== undefined) throw parquetFromPipe()
+  if (files.length > 1) await refuseUnlikeFiles(files, quiet)
+  const pipe = piped && Input.open(piped.path)
+  const name = pipe?.name ?? (paths.length > 1 ? 'the input' : paths.join())
+  const records = new FileRecords(files, options, pipe)
   try {
-    const format = await formatOf(input, options.format, options.csv)
-    const isFile = !isStdin(path) && input.sizeInBytes !== undefined
-    if (format === 'parquet' && !isFile) throw parquetFromPipe()
     const isOfOne = options.partitions.take === 'one-partition'
-    const again = isFile ? () => Input.open(path) : isOfOne ? await replayOf(input) : undefined
-    let parquetBytes: number | undefined
-    const all = recordsOf(input, format, options, (bytes) => (parquetBytes = bytes))
+    const replay = isOfOne && pipe !== undefined ? await replayOf(pipe) : undefined
     const { first, groups } = await withFirst(
-      chosen(all, new PartitionFilter(input.name, options.partitions)),
+      chosen(records.groups(), new PartitionFilter(name, options.partitions)),
     )
     if (isOfOne && first?.partition !== undefined) {
+      const canRepeat = pipe === undefined || replay !== undefined
       const isOne =
-        again !== undefined && (await isOnlyPartition(first.partition, again(), format, options))
-      if (!isOne) throw severalPartitions(input.name, first.partition, again !== undefined)
+        canRepeat && (await isOnlyPartition(first.partition, new FileRecords(files, quiet, replay)))
+      if (!isOne) throw severalPartitions(name, first.partition, canRepeat)
     }
-    const doneBytes = (): number => (format === 'parquet' ? (parquetBytes ?? 0) : input.doneBytes)
-    return { groups, sizeInBytes: input.sizeInBytes, doneBytes, close: () => input.close() }
+    const total = files.reduce((sum, { sizeInBytes = 0 }) => sum + sizeInBytes, 0)
+    return {
+      groups,
+      decisions: { files: files.length, ...records.decisions },
+      sizeInBytes: pipe === undefined ? total : pipe.sizeInBytes,
+      doneBytes: () => records.doneBytes,
+      close: () => records.close(),
+    }
   } catch (error) {
-    input.close()
-    throw (options.format ?? formatOfName(input.name) ?? 'ndjson') === 'ndjson'
+    records.close()
+    throw (options.format ?? formatOfName(name) ?? 'ndjson') === 'ndjson'
       ? withFormatHint(error)
       : error
   }
 }
 
-function parquetFromPipe(): InvalidArgumentError {
-  return new InvalidArgumentError('--format parquet needs FILE: it is read from its end')
+/** The files of one table would all give the same notes. */
+function once(onNote: (text: string) => void): (text: string) => void {
+  const noted = new Set<string>()
+  return (text) => {
+    if (!noted.has(text)) onNote(text)
+    noted.add(text)
+  }
 }
 
 /** JSON is the format of input that has no name. */
@@ -81,15 +100,29 @@ function withFormatHint(error: unknown): unknown {
   })
 }
 
-async function* recordsOf(
-  input: Input,
-  format: ImportFormat,
-  options: TextOptions,
-  onProgress: (doneBytes: number) => void = () => undefined,
-): RecordGroups {
-  if (format !== 'parquet') return yield* textRecords(input, format, options)
-  const { parquetRecords } = await import('./parquet/reader.ts')
-  yield* parquetRecords(input.name, options, onProgress)
+/** A part of a table that happens to have only keys must not become tombstones. */
+async function refuseUnlikeFiles(
+  files: readonly ImportFile[],
+  options: ImportOptions,
+): Promise<void> {
+  let ofRows: string | undefined
+  let ofRecords: string | undefined
+  for (const file of files) {
+    const records = new FileRecords([file], options)
+    const groups = records.groups()
+    const { first } = await withFirst(groups).finally(() => groups.return())
+    if (first === undefined) continue
+    if (records.decisions.isWholeRow === true) ofRows ??= file.path
+    else ofRecords ??= file.path
+    if (ofRows === undefined || ofRecords === undefined) continue
+    throw new InvalidInputError(
+      `${ofRecords} holds records, but ${ofRows} is a table without a column of values`,
+      {
+        file: file.path,
+        hint: 'import them one by one, or give --whole-row, which makes a JSON value of each row',
+      },
+    )
+  }
 }
 
 async function* chosen(groups: RecordGroups, filter: PartitionFilter): RecordGroups {
@@ -121,30 +154,22 @@ async function withFirst(
   return { first: undefined, groups }
 }
 
-/** A way to read a pipe a second time, if it may name partitions and is small. */
-async function replayOf(input: Input): Promise<(() => Input) | undefined> {
-  if (!/p\0?a\0?r\0?t\0?i\0?t/i.test((await input.start()).toString('latin1'))) return undefined
+/** The bytes of a pipe for a second reading, if it may name partitions and is small. */
+async function replayOf(input: Input): Promise<Input | undefined> {
+  if (!/p\0?a\0?r\0?t\0?i\0?t/i.test((await input.start(FORMAT_BYTES)).toString('latin1')))
+    return undefined
   const bytes = await input.start(MAX_HELD_BYTES)
-  return bytes.length < MAX_HELD_BYTES
-    ? () => new Input(input.name, Readable.from([bytes]))
-    : undefined
+  return bytes.length < MAX_HELD_BYTES ? new Input(input.name, Readable.from([bytes])) : undefined
 }
 
 /** Reads the input up to a record of another partition, because nothing may be appended if there is one. */
-async function isOnlyPartition(
-  name: string,
-  input: Input,
-  format: ImportFormat,
-  options: TextOptions,
-): Promise<boolean> {
+async function isOnlyPartition(name: string, records: FileRecords): Promise<boolean> {
   try {
-    for await (const group of recordsOf(input, format, { ...options, onNote: () => undefined })) {
+    for await (const group of records.groups()) {
       for (const { partition } of group) if (partition !== name) return false
     }
   } catch {
     // The import itself ends there, too, and reports it.
-  } finally {
-    input.close()
   }
   return true
 }

@@ -3,9 +3,12 @@ import { InvalidArgumentError } from '../../errors.ts'
 import { partitionNameOf } from '../export/partition-name.ts'
 import type { Encoding, Encodings } from '../read/record-json.ts'
 import { type ColumnChoice, type Layout, layoutOf } from './columns.ts'
+import { YearLastDates } from './dates.ts'
+import type { ImportDecisions } from './decisions.ts'
 import { decodeBytes } from './encoding.ts'
 import { exactBytesOf, parseHeaders } from './json/record-fields.ts'
 import { jsonKindOf } from './json/items.ts'
+import { type PathColumn, withPathColumns } from './path-columns.ts'
 import { type Headers, listed, NO_HEADERS, type ParsedRecord, quoted } from './record.ts'
 import type { Row } from './row.ts'
 import { timestampOf } from './timestamp.ts'
@@ -16,15 +19,27 @@ export interface TableOptions {
   readonly columns: ColumnChoice | undefined
   /** Of keys and values that are text, unless the table has columns that say it. */
   readonly encodings: Encodings
+  /** It keeps the order of day and month for the whole input. */
+  readonly dates?: YearLastDates | undefined
+  /** They are added to each row, unless it has a column of that name. */
+  readonly pathColumns?: readonly PathColumn[] | undefined
+  /** Rows of text may be as large as those of an export. */
+  readonly hasLargeRows?: boolean | undefined
   readonly onNote: (text: string) => void
+  readonly onDecided?: ((decisions: ImportDecisions) => void) | undefined
 }
 
 /** The fields that hold a name or a word are not read beyond this. */
 const MAX_WORD_BYTES = 1024
+const APOSTROPHE = 0x27
 
 /** Makes records of the rows of one table. All methods throw InvalidArgumentError. */
 export class Table {
-  readonly #layout: Layout
+  readonly dates: YearLastDates
+  #layout: Layout
+  readonly #names: readonly (string | undefined)[]
+  readonly #withPathColumns: ((row: Row) => Row) | undefined
+  #isAnnounced = false
   readonly #options: TableOptions
   readonly #headerEncoding: Encoding
   /** The last text of each column that seldom changes, so that it does not become a new string for each row. */
@@ -40,18 +55,49 @@ export class Table {
     options: TableOptions,
     headerEncoding: Encoding = 'utf8',
   ) {
-    this.#layout = layoutOf(names, options.columns)
+    const added = options.pathColumns?.filter(({ name }) => !names.includes(name)) ?? []
+    this.#names = [...names, ...added.map(({ name }) => name)]
+    this.#withPathColumns = added.length === 0 ? undefined : withPathColumns(names.length, added)
+    this.#layout = layoutOf(this.#names, options.columns)
+    this.dates = options.dates ?? new YearLastDates()
     this.#options = options
     this.#headerEncoding = headerEncoding
   }
 
-  /** The columns whose contents reach no record. */
-  get dropped(): readonly string[] {
-    return this.#layout.dropped
+  get layout(): Layout {
+    return this.#layout
   }
 
-  /** Tells the user that these columns reach no record. */
-  noteDropped(names = this.dropped): void {
+  hasColumn(name: string): boolean {
+    return this.#names.includes(name)
+  }
+
+  /** Tells the user what becomes of the columns, once. */
+  announce(dropped = this.#layout.dropped): void {
+    if (this.#isAnnounced) return
+    this.#isAnnounced = true
+    const { isWholeRow, hasKeysAlone, key, value, timestamp, headers } = this.#layout
+    const [keyColumn, valueColumn, timestampColumn, headersColumn] = [
+      key,
+      value,
+      timestamp,
+      headers,
+    ].map((column) => this.#names[column])
+    this.#options.onDecided?.({
+      isWholeRow,
+      keyColumn,
+      valueColumn,
+      timestampColumn,
+      headersColumn,
+    })
+    if (hasKeysAlone)
+      this.#options.onNote(
+        'a key without a column of values gets a null value, which deletes it from a compacted topic; --whole-row makes a JSON value of each row',
+      )
+    this.#noteDropped(dropped)
+  }
+
+  #noteDropped(names: readonly string[]): void {
     if (names.length === 0) return
     const what =
       names.length === 1 ? `the column ${listed(names)} is` : `the columns ${listed(names)} are`
@@ -60,11 +106,13 @@ export class Table {
     this.#options.onNote(`${what} left out; ${flag} keeps all columns, as a JSON value`)
   }
 
-  recordOf(row: Row): ParsedRecord {
+  recordOf(own: Row): ParsedRecord {
+    const row = this.#withPathColumns?.(own) ?? own
     const layout = this.#layout
     if (layout.isControl !== -1) this.#refuseControl(row)
+    if (layout.offset !== -1) this.#refuseOtherOffset(row)
     return {
-      timestamp: layout.timestamp === -1 ? undefined : timestampOf(row, layout.timestamp),
+      timestamp: layout.timestamp === -1 ? undefined : this.#timestampOf(row, layout.timestamp),
       key: this.#bytesOf(row, layout.key, layout.keyEncoding, 'key'),
       value: layout.isWholeRow
         ? row.json()
@@ -81,13 +129,21 @@ export class Table {
     field: 'key' | 'value',
   ): Uint8Array | null {
     const kind = column === -1 ? 'null' : row.kindOf(column)
-    if (kind === 'null') return null
+    if (kind === 'null') {
+      const undecoded = field === 'key' ? this.#layout.undecodedKey : this.#layout.undecodedValue
+      return undecoded === -1 || undecoded === column
+        ? null
+        : this.#bytesOf(row, undecoded, -1, field)
+    }
     const bytes = row.bytesOf(column)
-    if (kind === 'text')
-      return decodeBytes(bytes, this.#encodingOf(row, encodingColumn, field), field)
+    if (kind === 'text') {
+      const encoding = this.#encodingOf(row, encodingColumn, field)
+      // `export --escape-formulas` puts an apostrophe before base64 that begins with a plus.
+      const isEscaped = encoding === 'base64' && encodingColumn !== -1 && bytes[0] === APOSTROPHE
+      return decodeBytes(isEscaped ? bytes.subarray(1) : bytes, encoding, field)
+    }
     if (kind === 'bytes') return bytes
-    const isChosen = this.#options.columns?.[field] !== undefined
-    const exact = isChosen ? undefined : exactBytesOf(bytes, field)
+    const exact = this.#layout.plainJson.includes(field) ? undefined : exactBytesOf(bytes, field)
     if (exact !== undefined) return exact
     if (this.#layout.takesJson) return row.jsonOf?.(column) ?? bytes
     throw notBytes(bytes, field, this.#options.columns !== undefined)
@@ -101,10 +157,47 @@ export class Table {
     throw new InvalidArgumentError(`${quoted(word)} is not an encoding: give utf8, base64 or hex`)
   }
 
+  #timestampOf(row: Row, column: number): bigint | undefined {
+    try {
+      return timestampOf(row, column, this.dates)
+    } catch (error) {
+      this.#leaveOutGuessed('timestamp', error)
+      return undefined
+    }
+  }
+
   #headersOf(row: Row, column: number): Headers {
-    return row.kindOf(column) === 'null'
-      ? NO_HEADERS
-      : parseHeaders(row.bytesOf(column), this.#headerEncoding)
+    if (row.kindOf(column) === 'null') return NO_HEADERS
+    try {
+      return parseHeaders(row.bytesOf(column), this.#headerEncoding)
+    } catch (error) {
+      this.#leaveOutGuessed('headers', error)
+      return NO_HEADERS
+    }
+  }
+
+  /** Stops using a column that turns out not to be what its name suggested. For any other column it throws the error. */
+  #leaveOutGuessed(field: 'timestamp' | 'headers', error: unknown): void {
+    if (!(error instanceof InvalidArgumentError) || !this.#layout.guessed.includes(field))
+      throw error
+    const name = quoted(this.#names[this.#layout[field]] ?? '')
+    const hint = error.hint === undefined ? '' : `; ${error.hint}`
+    this.#options.onNote(
+      `${error.message}, so the column ${name} is left out from that row on${hint}`,
+    )
+    this.#options.onDecided?.({ [`${field}Column`]: undefined })
+    this.#layout = { ...this.#layout, [field]: -1 }
+  }
+
+  #refuseOtherOffset(row: Row): void {
+    const word = this.#wordOf(row, this.#layout.offset) ?? ''
+    if (/^\d*$/.test(word)) return
+    throw new InvalidArgumentError(
+      `there is no column of values, and ${quoted(word)} is not the offset of a record`,
+      {
+        hint: '--whole-row makes a JSON value of each row',
+      },
+    )
   }
 
   #partitionOf(row: Row): string | undefined {

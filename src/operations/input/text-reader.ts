@@ -23,7 +23,7 @@ export interface TextReader {
   /** The line at {@link position}, from 1. */
   readonly line: number
   /** {@link MAX_ROW_BYTES} by default. */
-  readonly maxRowBytes?: number
+  readonly maxRowBytes?: number | undefined
   /** What to say of a row that is too long. */
   readonly longRowHint?: string
 }
@@ -37,7 +37,8 @@ export async function* asUtf8(
   const converter = new Utf8Converter({
     charset: options.charset,
     onWindows1252: () => options.onNote(note),
-    onDoubt: () => options.onNote(`${input.name} is read as UTF-8, but may be Windows-1252; --charset decides`),
+    onDoubt: () =>
+      options.onNote(`${input.name} is read as UTF-8, but may be Windows-1252; --charset decides`),
   })
   for await (const chunk of input.chunks()) yield* converter.push(chunk)
   yield* converter.end()
@@ -45,7 +46,7 @@ export async function* asUtf8(
 
 /** Gives a reader the chunks of a text, in one buffer that is used again. Throws InvalidLineError for a row above the limit. */
 export async function* recordsIn(chunks: AsyncIterable<Buffer>, reader: TextReader): RecordGroups {
-  const { maxRowBytes = MAX_ROW_BYTES } = reader
+  const maxRowBytes = (): number => reader.maxRowBytes ?? MAX_ROW_BYTES
   let buffer: Buffer = Buffer.alloc(0)
   let length = 0
   /** The bytes at the start of the buffer that the reader has left. */
@@ -57,8 +58,8 @@ export async function* recordsIn(chunks: AsyncIterable<Buffer>, reader: TextRead
     length -= reader.position
     left = buffer.subarray(0, length)
     leftHasLines = left.includes(LINE_FEED)
-    if (length <= maxRowBytes) return
-    const message = `it has more than ${inMebibytes(maxRowBytes)}, the limit for a line or row`
+    if (length <= maxRowBytes()) return
+    const message = `it has more than ${inMebibytes(maxRowBytes())}, the limit for a line or row`
     throw new InvalidLineError(reader.line, message, undefined, reader.longRowHint)
   }
   try {
@@ -69,7 +70,7 @@ export async function* recordsIn(chunks: AsyncIterable<Buffer>, reader: TextRead
       // A long row is parsed again only when it may have ended or has grown fourfold, so that the time stays linear.
       const mayHaveEnded = !leftHasLines && chunk.includes(LINE_FEED)
       const isWorthIt = left.length <= SMALL_ROW_BYTES || length >= 4 * left.length || mayHaveEnded
-      if (isWorthIt || length > maxRowBytes) yield* read(false)
+      if (isWorthIt || length > maxRowBytes()) yield* read(false)
     }
   } catch (error) {
     if (!(error instanceof CharsetError)) throw error

@@ -1,6 +1,7 @@
 import { asBuffer } from '../../bytes/views.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { parseDateTime } from '../../text/date-time.ts'
+import type { YearLastDates } from './dates.ts'
 import { quoted } from './record.ts'
 import type { Row } from './row.ts'
 
@@ -11,7 +12,7 @@ const EXACT_DIGITS = 15
 const MAX_TIME_BYTES = 100
 
 /** The milliseconds since 1970 that a cell holds, as a number or as a date; undefined if it is empty. Throws InvalidArgumentError. */
-export function timestampOf(row: Row, column: number): bigint | undefined {
+export function timestampOf(row: Row, column: number, dates: YearLastDates): bigint | undefined {
   const kind = row.kindOf(column)
   if (kind === 'null') return undefined
   const typed = row.timeOf?.(column)
@@ -23,7 +24,7 @@ export function timestampOf(row: Row, column: number): bigint | undefined {
   // A spreadsheet rounds the numbers that it shows with an exponent, but JSON does not.
   if (kind === 'json' && /e/i.test(text) && Number.isSafeInteger(Number(text)))
     return BigInt(Number(text))
-  return parseTimestamp(text)
+  return parseTimestamp(text, dates)
 }
 
 function digitsOf(bytes: Uint8Array): number | undefined {
@@ -37,8 +38,8 @@ function digitsOf(bytes: Uint8Array): number | undefined {
   return value
 }
 
-function parseTimestamp(text: string): bigint | undefined {
-  const ms = parseDateTime(text)
+function parseTimestamp(text: string, dates: YearLastDates): bigint | undefined {
+  const ms = parseDateTime(text) ?? dates.parse(text)
   if (ms !== undefined) return BigInt(ms)
   // pandas writes NaT for a missing time, and adds .0 to the integers of a column with gaps.
   if (text === '' || text === 'NaT') return undefined
@@ -49,10 +50,8 @@ function parseTimestamp(text: string): bigint | undefined {
 }
 
 function hintFor(text: string): string {
-  const forms =
-    'milliseconds since 1970, or a date with the year first, such as 2026-01-31 12:00:00+01:00'
-  if (/^\d\d?[./-]\d\d?[./-]\d\d/.test(text))
-    return `the order of day and month is ambiguous; give ${forms}`
+  const forms = 'milliseconds since 1970, or a date such as 2026-01-31 12:00:00+01:00 or 31.01.2026'
+  if (/^\d\d?[./-]\d\d?[./-]\d\d\b/.test(text)) return `a year needs four digits; give ${forms}`
   if (/^\d[.,]\d+E\+\d+$/i.test(text))
     return 'a spreadsheet has rounded the number; format the column as text before you save it'
   return /^\d{10}\.\d+$/.test(text) ? `it looks like seconds; give ${forms}` : `give ${forms}`

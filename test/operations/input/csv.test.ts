@@ -180,7 +180,7 @@ describe('quotes', () => {
 })
 
 test.each([
-  ['01/02/2026', 'the order of day and month'],
+  ['01/02/26', 'a year needs four digits'],
   ['1.76723E+12', 'a spreadsheet has rounded'],
 ])('the time %s is refused with its cause', async (time, cause) => {
   await expect(read(`value,timestamp\nx,${time}\n`)).rejects.toMatchObject({

@@ -144,14 +144,22 @@ function withoutOutranked(
   const lineOf = ({ rows }: CsvDialect): number => rows[0]?.line ?? 0
   const headerLine = Math.min(...candidates.filter(showsDelimiter).map(lineOf))
   const [usual] = candidates
-  const isOneColumn = usual?.titles.length === 0 && usual.rows.every(({ cells }) => cells.length === 1)
+  const isOneColumn =
+    usual?.titles.length === 0 && usual.rows.every(({ cells }) => cells.length === 1)
   return candidates.filter((dialect) => {
-    const { titles: [title], rows, syntax } = dialect
+    const {
+      titles: [title],
+      rows,
+      syntax,
+    } = dialect
     if (title === undefined) return true
     if (lineOf(dialect) > headerLine) return false
-    if (!isOneColumn || title.cells.length > 1 || bareQuotesOf(dialect) < bareQuotesOf(usual)) return true
+    if (!isOneColumn || title.cells.length > 1 || bareQuotesOf(dialect) < bareQuotesOf(usual))
+      return true
     if (isEvidentHeader(rows, chosen)) return true
-      onNote(`the table is read as one column, because line ${title.line} has no delimiter; if it is a title, give --delimiter ${delimiterNameOf(syntax)}`)
+    onNote(
+      `the table is read as one column, because line ${title.line} has no delimiter; if it is a title, give --delimiter ${delimiterNameOf(syntax)}`,
+    )
     return false
   })
 }
@@ -159,7 +167,8 @@ function withoutOutranked(
 /** Whether the delimiter is in the header, in the row below it, and in most other rows. */
 function showsDelimiter({ rows }: CsvDialect): boolean {
   const [header, next] = rows
-  if (header === undefined || next === undefined || (isProse(header) && !isProse(next))) return false
+  if (header === undefined || next === undefined || (isProse(header) && !isProse(next)))
+    return false
   const split = rows.filter(({ cells }) => cells.length > 1)
   return header.extent > 1 && split[1] === next && split.length * 2 > rows.length
 }

@@ -17,9 +17,12 @@ export function findHeader(rows: readonly SampleRow[], chosen: readonly string[]
   const heading = [...rows.keys()].slice(0, MAX_TITLE_ROWS).filter((index) => heads(rows, index))
   const [first = 0] = heading
   const possible = heading.filter(
-    (index) => (index === first && rows[index]?.followsBlankLine === true) || followsTitles(rows, index),
+    (index) =>
+      (index === first && rows[index]?.followsBlankLine === true) || followsTitles(rows, index),
   )
-  const named = (chosen.length > 0 || first > 0 ? heading : possible).find((index) => hasWanted(rows[index], chosen))
+  const named = (chosen.length > 0 || first > 0 ? heading : possible).find((index) =>
+    hasWanted(rows[index], chosen),
+  )
   const hasNames = (index: number): boolean =>
     index + 1 < rows.length && !looksLikeData(rows[index])
   const likely = possible.find(
@@ -31,12 +34,18 @@ export function findHeader(rows: readonly SampleRow[], chosen: readonly string[]
 }
 
 /** Whether more than its number of fields shows that the first of these rows is a header. */
-export function isEvidentHeader([header, ...below]: readonly SampleRow[], chosen: readonly string[]): boolean {
+export function isEvidentHeader(
+  [header, ...below]: readonly SampleRow[],
+  chosen: readonly string[],
+): boolean {
   if (header === undefined) return false
   if (hasWanted(header, chosen)) return true
-  if (header.followsBlankLine && below[0]?.followsBlankLine !== true && !isProse(header)) return true
+  if (header.followsBlankLine && below[0]?.followsBlankLine !== true && !isProse(header))
+    return true
   const namesData = (name: string, column: number): boolean =>
-    name !== '' && !isData(name) && hasData(below, column) &&
+    name !== '' &&
+    !isData(name) &&
+    hasData(below, column) &&
     below.every(({ cells: { [column]: cell = '' } }) => cell === '' || isData(cell))
   return header.cells.some(namesData)
 }
@@ -59,13 +68,15 @@ function followsTitles(rows: readonly SampleRow[], index: number): boolean {
   if (header === undefined) return false
   const isLabel = ({ cells, extent }: SampleRow): boolean =>
     extent === 2 && (cells[0]?.endsWith(':') === true || /\d[-./]\d+[-./]\d/.test(cells[1] ?? ''))
-  return rows.slice(0, index).every(
-    (row) =>
-      row.extent < header.extent ||
-      filledIn(row) * 2 <= filledIn(header) ||
-      (isProse(row) && !isProse(header)) ||
-      (header.followsBlankLine && isLabel(row)),
-  )
+  return rows
+    .slice(0, index)
+    .every(
+      (row) =>
+        row.extent < header.extent ||
+        filledIn(row) * 2 <= filledIn(header) ||
+        (isProse(row) && !isProse(header)) ||
+        (header.followsBlankLine && isLabel(row)),
+    )
 }
 
 /** In a sentence, a blank follows each comma or semicolon. */

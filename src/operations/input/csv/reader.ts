@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../../errors.ts'
+import { MAX_LARGE_ROW_BYTES } from '../limits.ts'
 import { distinctNames } from '../names.ts'
 import { atLine, type ParsedRecord, quoted } from '../record.ts'
 import { type JsonMember, jsonMembersOf, RowBuffer } from '../row-buffer.ts'
@@ -17,6 +18,7 @@ const BLANK = 0x20
 export class CsvReader implements TextReader {
   position = 0
   line = 1
+  maxRowBytes: number | undefined
   readonly longRowHint = 'a quote may be left open; --quoting none takes all quotes for text'
   readonly #options: CsvOptions & TableOptions
   readonly #usualDelimiter: string
@@ -52,6 +54,8 @@ export class CsvReader implements TextReader {
     const { position, line } = dialect.rows[0] ?? dialect.start
     this.position = position
     this.line = line
+    const isExport = dialect.rows[0]?.cells.includes('timestampType') === true
+    if (isExport || this.#options.hasLargeRows === true) this.maxRowBytes = MAX_LARGE_ROW_BYTES
     if (dialect.titles.length > 0) {
       const title = quoted(dialect.titles[0]?.cells.find((cell) => cell !== '') ?? '')
       this.#options.onNote(
@@ -154,7 +158,12 @@ class CsvRows implements Row {
       )
     }
     const table = new Table(names, this.#options)
-    table.noteDropped()
+    table.announce()
+    this.#options.onDecided?.({
+      delimiter: delimiterNameOf(this.#dialect.syntax),
+      headerLine: hasHeader ? line : undefined,
+    })
+    for (const { cells } of below) table.dates.learn(cells[table.layout.timestamp]?.trim() ?? '')
     const used = names.findLastIndex((name) => name !== undefined) + 1
     const empty = [...names.keys()].filter((column) => column < used && names[column] === undefined)
     return {

@@ -1,11 +1,11 @@
 import { parse as parseLossless, stringify as stringifyLossless } from 'lossless-json'
 import { InvalidArgumentError } from '../../../errors.ts'
 import { compactJson } from '../../../text/compact-json.ts'
-import { inMebibytes, MAX_NAMES_BYTES } from '../limits.ts'
+import { inMebibytes, MAX_LARGE_ROW_BYTES, MAX_NAMES_BYTES } from '../limits.ts'
 import { atLine, type ParsedRecord } from '../record.ts'
 import { RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
-import { Table, type TableOptions } from '../table.ts'
+import type { Table, TableOptions } from '../table.ts'
 import { LINE_FEED, type TextReader } from '../text-reader.ts'
 import { asBuffer, Views } from '../../../bytes/views.ts'
 import {
@@ -19,15 +19,16 @@ import {
   OPEN_OBJECT,
   unexpectedAt,
 } from './items.ts'
+import { JsonTables } from './tables.ts'
 
 /** What came last outside the objects. */
 type Place = 'start' | '[' | 'object' | ',' | ']'
 
-/** The tables of so many sets of names are kept, if their names are short. */
-const MAX_TABLES = 1000
-const MAX_KEPT_NAMES_LENGTH = 4096
-/** Objects whose names are data could each have another column to note. */
-const MAX_NOTED_COLUMNS = 20
+/** So much of the input is searched for other fields before a key alone becomes a tombstone. */
+const LOOK_AHEAD_BYTES = 64 * 1024 * 1024
+/** Every object of an export has these fields within its first bytes. */
+const EXPORT_START = /"offset":\d+,"timestamp":-?\d+,"timestampType":/
+const EXPORT_START_BYTES = 512
 /** A byte order mark in UTF-8. Files that were joined have one where each of them began. */
 const MARK = Buffer.from('\ufeff')
 
@@ -35,11 +36,10 @@ const MARK = Buffer.from('\ufeff')
 export class JsonReader implements TextReader, Row {
   position = 0
   line = 1
-  readonly #options: TableOptions
+  maxRowBytes: number | undefined
   readonly #buffer = new RowBuffer()
   readonly #items = new JsonItems(this.#buffer)
-  readonly #tables = new Map<string, Table>()
-  readonly #noted = new Set<string>()
+  readonly #tables: JsonTables
   /** The table of the last object, and its names as they were written. The next object seldom has others. */
   #last: { readonly table: Table; readonly names: readonly Buffer[] } | undefined
   #views = new Views()
@@ -48,7 +48,8 @@ export class JsonReader implements TextReader, Row {
   #isList = false
 
   constructor(options: TableOptions) {
-    this.#options = options
+    this.#tables = new JsonTables(options)
+    if (options.hasLargeRows === true) this.maxRowBytes = MAX_LARGE_ROW_BYTES
   }
 
   *read(bytes: Buffer, isLast: boolean): Generator<ParsedRecord, void, void> {
@@ -59,9 +60,13 @@ export class JsonReader implements TextReader, Row {
         this.#end = this.#items.scan(this.#views, this.position)
         if (this.#end === INCOMPLETE && isLast)
           throw notJson('the input ends before the object does')
+        if (this.#end === INCOMPLETE && this.#isAtExport(bytes))
+          this.maxRowBytes = MAX_LARGE_ROW_BYTES
         if (this.#end === INCOMPLETE || !this.#isLineComplete(bytes, isLast)) return
         this.#buffer.length = 0
-        yield this.#table(bytes).recordOf(this)
+        const table = this.#table(bytes, isLast)
+        if (table === undefined) return
+        yield table.recordOf(this)
         this.#place = 'object'
         this.position = this.#end
         this.line += this.#items.lineFeeds
@@ -106,33 +111,44 @@ export class JsonReader implements TextReader, Row {
     return isLast
   }
 
-  #table(bytes: Buffer): Table {
-    const items = this.#items
-    if (this.#last !== undefined && hasNames(items, bytes, this.#last.names))
-      return this.#last.table
-    const written = Array.from({ length: items.count }, (_, item) =>
-      bytes.subarray(items.nameStarts[item], items.nameEnds[item]),
+  #isAtExport(bytes: Buffer): boolean {
+    return EXPORT_START.test(
+      bytes.toString('latin1', this.position, this.position + EXPORT_START_BYTES),
     )
-    if (written.reduce((sum, name) => sum + name.length, 0) > MAX_NAMES_BYTES) {
-      throw new InvalidArgumentError(
-        `its names have more than ${inMebibytes(MAX_NAMES_BYTES)}, which is the limit`,
-      )
-    }
-    const list = `[${written.join()}]`
-    const table = this.#tables.get(list) ?? this.#newTable(JSON.parse(list) as string[])
-    if (this.#tables.size < MAX_TABLES && list.length <= MAX_KEPT_NAMES_LENGTH)
-      this.#tables.set(list, table)
-    this.#last = { table, names: written.map((name) => Buffer.from(name)) }
+  }
+
+  #table(bytes: Buffer, isLast: boolean): Table | undefined {
+    if (this.#last !== undefined && hasNames(this.#items, bytes, this.#last.names))
+      return this.#last.table
+    return this.#otherTable(namesOf(this.#items, bytes), isLast)
+  }
+
+  #otherTable(names: readonly Buffer[], isLast: boolean): Table | undefined {
+    const table = this.#tables.next(`[${names.join()}]`, (test) => this.#someAhead(test, isLast))
+    this.#last = table && { table, names }
     return table
   }
 
-  #newTable(names: readonly string[]): Table {
-    const table = new Table(names, this.#options, this.#options.encodings.value)
-    if (this.#noted.size >= MAX_NOTED_COLUMNS) return table
-    const dropped = table.dropped.filter((name) => !this.#noted.has(name))
-    for (const name of dropped) this.#noted.add(name)
-    table.noteDropped(dropped)
-    return table
+  /** Whether the names of a later object pass the test; undefined until enough of the input is there. */
+  #someAhead(test: (names: string) => boolean, isLast: boolean): boolean | undefined {
+    const { bytes } = this.#views
+    if (!isLast && bytes.length - this.position < LOOK_AHEAD_BYTES) return undefined
+    const items = new JsonItems(this.#buffer)
+    let names: readonly Buffer[] = []
+    try {
+      for (let at = this.#end; ;) {
+        while (at < bytes.length && bytes[at] !== OPEN_OBJECT) at++
+        at = items.scan(this.#views, at)
+        if (at === INCOMPLETE) return false
+        if (hasNames(items, bytes, names)) continue
+        names = namesOf(items, bytes)
+        if (test(`[${names.join()}]`)) return true
+      }
+    } catch (error) {
+      // The import ends at that object, and reports it with its line.
+      if (error instanceof InvalidArgumentError) return false
+      throw error
+    }
   }
 
   kindOf(column: number): CellKind {
@@ -150,6 +166,18 @@ export class JsonReader implements TextReader, Row {
   json(): Uint8Array {
     return normalJson(this.#views.bytes.subarray(this.position, this.#end))
   }
+}
+
+/** Copies of the names of an object, as they are written. */
+function namesOf(items: JsonItems, bytes: Buffer): Buffer[] {
+  const names = Array.from({ length: items.count }, (_, item) =>
+    bytes.subarray(items.nameStarts[item], items.nameEnds[item]),
+  )
+  if (names.reduce((sum, name) => sum + name.length, 0) <= MAX_NAMES_BYTES)
+    return names.map((name) => Buffer.from(name))
+  throw new InvalidArgumentError(
+    `its names have more than ${inMebibytes(MAX_NAMES_BYTES)}, which is the limit`,
+  )
 }
 
 function hasNames(items: JsonItems, bytes: Buffer, names: readonly Buffer[]): boolean {

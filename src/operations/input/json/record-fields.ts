@@ -24,11 +24,21 @@ const HEADERS_HINT =
   'give JSON such as [["key","value"]], [{"key":"key","value":"value"}] or {"key":"value"}'
 /** No name that is looked for is longer. */
 const MAX_NAME_BYTES = 8
+/** What stands before or after the text of `{"base64":"…"}` is shorter, even if it is indented. */
+const WRAPPER_BYTES = 256
 
 /** The bytes of `{"base64":"…"}`, which is how an export writes what is not UTF-8; undefined for any other JSON. */
 export function exactBytesOf(json: Uint8Array, what: string): Uint8Array | undefined {
-  const text = /^\{\s*"base64"\s*:\s*"([^"]*)"\s*\}$/.exec(asBuffer(json).toString('latin1'))?.[1]
-  return text === undefined ? undefined : decodeText(text.replaceAll('\\/', '/'), 'base64', what)
+  const bytes = asBuffer(json)
+  const start = /^\{\s*"base64"\s*:\s*"/.exec(bytes.toString('latin1', 0, WRAPPER_BYTES))?.[0]
+    .length
+  if (start === undefined) return undefined
+  const end = bytes.indexOf('"', start)
+  if (!/^"\s*\}$/.test(bytes.toString('latin1', end, end + WRAPPER_BYTES))) return undefined
+  const text = bytes.subarray(start, end)
+  return text.includes('\\')
+    ? decodeText(text.toString('latin1').replaceAll('\\/', '/'), 'base64', what)
+    : decodeBytes(text, 'base64', what)
 }
 
 /**

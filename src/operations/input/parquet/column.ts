@@ -10,7 +10,7 @@ import type { ValueAt } from './encodings.ts'
 import type { Chunk, ReadBytes } from './footer.ts'
 import { NO_LEVELS, type Page, readDictionary, readPage, type StoredPage } from './page.ts'
 import { readerOf, skipStruct } from './thrift.ts'
-import { type ColumnDecoder, conversionOf } from './values.ts'
+import { type ColumnDecoder, conversionOf, type ValueOptions } from './values.ts'
 
 /** A page's header is tried with so many bytes first. Its statistics can make it longer. */
 const HEADER_BYTES = 1024
@@ -44,14 +44,17 @@ export class ColumnCursor {
   #repetitionLevel = 0
 
   /** @param schemaPath from the root of the schema to the column */
-  constructor(read: ReadBytes, chunk: Chunk, schemaPath: SchemaTree[]) {
+  constructor(read: ReadBytes, chunk: Chunk, schemaPath: SchemaTree[], options: ValueOptions) {
     const { element } = schemaPath.at(-1) ?? {}
     if (element?.type === undefined) throw new Error('a column has no type')
     const { codec } = chunk
     if (codec === undefined || (codec !== 'UNCOMPRESSED' && !(codec in CODECS))) {
-      throw new InvalidArgumentError(`it is compressed with ${codec ?? 'an unknown codec'}, which is not supported`, {
-        hint: `write it again with ${Object.keys(CODECS).join(', ')} or no compression`,
-      })
+      throw new InvalidArgumentError(
+        `it is compressed with ${codec ?? 'an unknown codec'}, which is not supported`,
+        {
+          hint: `write it again with ${Object.keys(CODECS).join(', ')} or no compression`,
+        },
+      )
     }
     this.#read = read
     this.#decoder = {
@@ -64,7 +67,7 @@ export class ColumnCursor {
       compressors: CODECS,
       utf8: false,
     }
-    this.#convert = conversionOf(this.#decoder)
+    this.#convert = conversionOf(this.#decoder, options)
     this.#maxDefinitionLevel = getMaxDefinitionLevel(schemaPath)
     this.#position = chunk.position
     this.#unread = chunk.entryCount
@@ -126,7 +129,9 @@ export class ColumnCursor {
     if (bytes.length < stored) throw new Error('the file ends inside a page')
     if (header.crc !== undefined && header.crc >>> 0 !== crc32(bytes)) {
       const column = this.#decoder.pathInSchema.join('.')
-      throw new Error(`the page at byte ${this.#position} of the column ${column} is damaged: its checksum (CRC) differs`)
+      throw new Error(
+        `the page at byte ${this.#position} of the column ${column} is damaged: its checksum (CRC) differs`,
+      )
     }
     this.#position += stored
     return { header, bytes }

@@ -38,9 +38,14 @@ export function valuesOf(
     case 'BYTE_STREAM_SPLIT':
       return each(fixedValues(joinedStreams(bytes, element), element))
     case 'DELTA_BINARY_PACKED': {
-      const List = element.type === 'INT32' ? Int32Array : BigInt64Array
+      // DuckDB writes a UINTEGER with 33 bits, of which the library keeps all only in 64.
+      const isWide = element.converted_type === 'UINT_32'
+      const List = element.type === 'INT32' && !isWide ? Int32Array : BigInt64Array
       const numbers = readDeltas<Int32Array | BigInt64Array>(readerOf(bytes), page.entryCount, List)
-      return each((index) => numbers[index])
+      const values = isWide
+        ? Int32Array.from(numbers as BigInt64Array, (wide) => Number(BigInt.asIntN(32, wide)))
+        : numbers
+      return each((index) => values[index])
     }
     case 'DELTA_LENGTH_BYTE_ARRAY':
       return afterLengths(bytes, page.entryCount)
@@ -60,7 +65,9 @@ export function dictionaryOf(bytes: Uint8Array, count: number, element: SchemaEl
     if (end > bytes.length) throw new Error('a dictionary has fewer values than it says')
   }
   return (index) =>
-    index < count ? views.of((starts[index] ?? 0) + LENGTH_BYTES, starts[index + 1] ?? 0) : undefined
+    index < count
+      ? views.of((starts[index] ?? 0) + LENGTH_BYTES, starts[index + 1] ?? 0)
+      : undefined
 }
 
 function each(valueAt: ValueAt): NextValue {
@@ -108,8 +115,12 @@ function byteArrays(bytes: Uint8Array): NextValue {
 }
 
 /** The page has the first byte of every value, then the second byte of every value, and so on. */
-function joinedStreams(bytes: Uint8Array, { type, type_length: length = 1 }: SchemaElement): Uint8Array {
-  const width = type === 'FIXED_LEN_BYTE_ARRAY' ? length : type === 'INT32' || type === 'FLOAT' ? 4 : 8
+function joinedStreams(
+  bytes: Uint8Array,
+  { type, type_length: length = 1 }: SchemaElement,
+): Uint8Array {
+  const width =
+    type === 'FIXED_LEN_BYTE_ARRAY' ? length : type === 'INT32' || type === 'FLOAT' ? 4 : 8
   const count = width > 0 ? Math.floor(bytes.length / width) : 0
   const joined = new Uint8Array(bytes.length)
   for (let index = 0, at = 0; index < count; index++)
@@ -123,7 +134,11 @@ function readDeltas<T extends Int32Array | BigInt64Array>(
   List: new (count: number) => T,
 ): T {
   const header = { ...reader }
-  const [blockSize, miniblocks, count] = [readVarInt(header), readVarInt(header), readVarInt(header)]
+  const [blockSize, miniblocks, count] = [
+    readVarInt(header),
+    readVarInt(header),
+    readVarInt(header),
+  ]
   if (blockSize <= 0 || miniblocks <= 0 || count > maxCount) throw new Error('a page is damaged')
   const numbers = new List(count)
   deltaBinaryUnpack(reader, count, numbers)

@@ -54,8 +54,14 @@ export function readPage(
     end = start + (length ?? asBuffer(page).readUInt32LE(end))
     return max === 0 ? NO_LEVELS : new Runs(page.subarray(start, end), 32 - Math.clz32(max))
   }
-  const repetitionLevels = levels(getMaxRepetitionLevel(schemaPath), second?.repetition_levels_byte_length)
-  const definitionLevels = levels(getMaxDefinitionLevel(schemaPath), second?.definition_levels_byte_length)
+  const repetitionLevels = levels(
+    getMaxRepetitionLevel(schemaPath),
+    second?.repetition_levels_byte_length,
+  )
+  const definitionLevels = levels(
+    getMaxDefinitionLevel(schemaPath),
+    second?.definition_levels_byte_length,
+  )
   const rest = page.subarray(end)
   const isCompressed = second !== undefined && second.is_compressed !== false
   const opened = { entryCount, repetitionLevels, definitionLevels }

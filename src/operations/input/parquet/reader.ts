@@ -11,10 +11,11 @@ import { type JsonMember, jsonMembersOf, RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
 import { Table, type TableOptions } from '../table.ts'
 import { ColumnCursor } from './column.ts'
+import { applyDescription, type Exported } from './exported.ts'
 import { type Field, fieldOf } from './fields.ts'
 import { type ReadBytes, readFooter, type RowGroup } from './footer.ts'
 import { FineTime } from './times.ts'
-import { isText, isVariant, writeJson, WrittenJson } from './values.ts'
+import { isText, isVariant, type ValueOptions, writeJson, WrittenJson } from './values.ts'
 
 const MAGIC = 'PAR1'
 /** After so many rows or bytes the batches are appended and signals are handled. */
@@ -31,7 +32,7 @@ const GROUP_BYTES = 4 * 1024 * 1024
  */
 export async function* parquetRecords(
   path: string,
-  options: TableOptions,
+  options: TableOptions & ValueOptions,
   onProgress: (doneBytes: number) => void,
 ): RecordGroups {
   const fd = openSync(path, 'r')
@@ -93,6 +94,10 @@ class ParquetRows implements Row {
   #count = 0
   readonly #path: string
   readonly #schema: SchemaTree
+  readonly #options: ValueOptions
+  readonly #exported: Exported
+  /** For each column, what a cell is that is neither text nor bytes. */
+  readonly #otherKinds: readonly CellKind[]
   readonly #table: Table
   readonly #members: readonly JsonMember[]
   readonly #isText: readonly boolean[]
@@ -100,14 +105,22 @@ class ParquetRows implements Row {
   readonly #values: unknown[] = []
   #fields: readonly Field['take'][] = []
 
-  constructor(path: string, metadata: FileMetaData, options: TableOptions) {
+  constructor(path: string, metadata: FileMetaData, options: TableOptions & ValueOptions) {
     this.#path = path
     this.#schema = parquetSchema(metadata)
     if (this.#schema.children.length === 0) throw new Error('it has rows, but no columns')
     if (this.#schema.children.length > MAX_COLUMNS)
       throw new Error(`it has more than ${MAX_COLUMNS} columns, which is the limit`)
+    this.#options = options
+    this.#exported = applyDescription(metadata, this.#schema, options.onNote)
+    this.#otherKinds = this.#schema.children.map((node) =>
+      this.#exported.decoded.has(node) ? 'bytes' : 'json',
+    )
     const elements = this.#schema.children.map(({ element }) => element)
-    const names = distinctNames(elements.map(({ name }) => name), options.onNote)
+    const names = distinctNames(
+      elements.map(({ name }) => name),
+      options.onNote,
+    )
     this.#members = jsonMembersOf(names)
     this.#isText = elements.map(isText)
     try {
@@ -115,7 +128,7 @@ class ParquetRows implements Row {
     } catch (error) {
       throw atLine(error, 1)
     }
-    this.#table.noteDropped()
+    this.#table.announce()
     if (metadata.schema.some((element) => element.logical_type?.type === 'VARIANT')) {
       options.onNote(
         'decimals inside a VARIANT column become doubles, which may change their last digits',
@@ -128,14 +141,16 @@ class ParquetRows implements Row {
     const cursorOf = (path: SchemaTree[]): ColumnCursor => {
       const chunk = chunks.next().value
       if (chunk !== undefined && String(chunk.path) === String(path.at(-1)?.path))
-        return new ColumnCursor(read, chunk, path)
+        return new ColumnCursor(read, chunk, path, this.#options)
       throw new Error(`a row group lacks the column ${path.at(-1)?.path.join('.')}`)
     }
     this.left = group.rowCount
     this.#fields = this.#schema.children.map((node) => {
       const { take } = fieldOf(node, [this.#schema], cursorOf)
-      const isNested = node.element.repetition_type === 'REPEATED' || (node.children.length > 0 && !isVariant(node))
-      if (!isNested) return take
+      const isNested =
+        node.element.repetition_type === 'REPEATED' ||
+        (node.children.length > 0 && !isVariant(node))
+      if (!isNested && !this.#exported.quoted.has(node)) return take
       return () => {
         const value = take()
         return value === null ? null : new WrittenJson(this.#jsonOf(value))
@@ -144,7 +159,11 @@ class ParquetRows implements Row {
   }
 
   *take(): Generator<ParsedRecord, void, void> {
-    for (let rows = 0, bytes = 0; this.left > 0 && rows < GROUP_ROWS && bytes < GROUP_BYTES; rows++) {
+    for (
+      let rows = 0, bytes = 0;
+      this.left > 0 && rows < GROUP_ROWS && bytes < GROUP_BYTES;
+      rows++
+    ) {
       const record = this.#next()
       bytes += record.value?.length ?? 0
       yield record
@@ -170,7 +189,7 @@ class ParquetRows implements Row {
     if (value === null || value === undefined) return 'null'
     if (value instanceof Uint8Array) return this.#isText[column] === true ? 'text' : 'bytes'
     if (typeof value === 'string' || value instanceof FineTime) return 'text'
-    return value instanceof JsonValue ? 'bytes' : 'json'
+    return value instanceof JsonValue ? 'bytes' : (this.#otherKinds[column] ?? 'json')
   }
 
   bytesOf(column: number): Uint8Array {

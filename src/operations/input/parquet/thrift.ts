@@ -21,7 +21,7 @@ export function readerOf(bytes: Uint8Array): Reader {
 
 /** @param takeList may pass over the list in a field itself, and then returns true */
 export function skipStruct(reader: Reader, takeList?: (field: number) => boolean): void {
-  for (let field = 0; ; ) {
+  for (let field = 0; ;) {
     const byte = reader.view.getUint8(reader.offset++)
     const type = byte & 0x0f
     if (type === 0) return

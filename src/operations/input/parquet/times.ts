@@ -66,3 +66,11 @@ export class FineTime {
     return asBuffer(textBuffer.since(0)).toString()
   }
 }
+
+/** A time of day such as `13:05:00.250`, from its count of units since midnight. A second has `digits` decimal places of them. */
+export function timeOfDayText(count: number, digits: number): string {
+  const seconds = Math.floor(count / 10 ** digits)
+  const clock = [seconds / 3600, (seconds / 60) % 60, seconds % 60]
+  const text = clock.map((part) => String(Math.floor(part)).padStart(2, '0')).join(':')
+  return `${text}.${String(count % 10 ** digits).padStart(digits, '0')}`
+}

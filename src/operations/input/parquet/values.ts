@@ -6,7 +6,7 @@ import { int64ToNumber } from '../../../bytes/int64.ts'
 import { compactJson } from '../../../text/compact-json.ts'
 import { JsonValue, jsonTextOf } from '../../decode/json-text.ts'
 import type { RowBuffer } from '../row-buffer.ts'
-import { dateText, FineTime } from './times.ts'
+import { dateText, FineTime, timeOfDayText } from './times.ts'
 
 /**
  * The values of Parquet with all their digits, and their JSON. The library makes doubles of decimals and milliseconds of all times,
@@ -70,11 +70,22 @@ export const VARIANT_PARSERS: ParquetParsers = {
   dateFromDays: dateText,
 }
 
+/** How the values of a file are shown where there is a choice. */
+export interface ValueOptions {
+  /** A time of day is the number of its units since midnight by default. */
+  readonly timeOfDay?: 'number' | 'text' | undefined
+}
+
+const DIGITS_OF_UNITS: Readonly<Record<string, number>> = { MILLIS: 3, MICROS: 6, NANOS: 9 }
+
 /** Turns what a column stores into its value; undefined if that is the value already. */
-export function conversionOf(decoder: ColumnDecoder): ((stored: unknown) => unknown) | undefined {
+export function conversionOf(
+  decoder: ColumnDecoder,
+  options: ValueOptions,
+): ((stored: unknown) => unknown) | undefined {
   const { element, schemaPath } = decoder
   const isInVariant = schemaPath.some(isVariant)
-  const own = isInVariant ? undefined : ownConversionOf(element)
+  const own = isInVariant ? undefined : ownConversionOf(element, options)
   if (own !== undefined) return own as (stored: unknown) => unknown
   const types = [element.converted_type, element.logical_type?.type]
   const isOfLibrary = isInVariant || types.some((type) => LIBRARY_TYPES.includes(type ?? ''))
@@ -91,20 +102,19 @@ export function isText({
   return converted === 'UTF8' || logical?.type === 'STRING'
 }
 
-function timeUnitOf({
-  converted_type: converted,
-  logical_type: logical,
-}: SchemaElement): string | undefined {
-  if (logical?.type === 'TIMESTAMP') return logical.unit
-  return converted?.startsWith('TIMESTAMP_') === true
-    ? converted.slice('TIMESTAMP_'.length)
-    : undefined
+function unitOf(type: 'TIME' | 'TIMESTAMP', element: SchemaElement): string | undefined {
+  const { converted_type: converted, logical_type: logical } = element
+  if (logical?.type === type) return logical.unit
+  return converted?.startsWith(`${type}_`) === true ? converted.slice(type.length + 1) : undefined
 }
 
-function ownConversionOf(element: SchemaElement): ((stored: never) => unknown) | undefined {
+function ownConversionOf(
+  element: SchemaElement,
+  options: ValueOptions,
+): ((stored: never) => unknown) | undefined {
   const { type, converted_type: converted, logical_type: logical } = element
   const is = (name: string): boolean => converted === name || logical?.type === name
-  const unit = timeUnitOf(element)
+  const unit = unitOf('TIMESTAMP', element)
   if (is('DECIMAL')) {
     const scale = logical?.type === 'DECIMAL' ? logical.scale : (element.scale ?? 0)
     return (stored: Uint8Array | bigint | number) =>
@@ -119,6 +129,9 @@ function ownConversionOf(element: SchemaElement): ((stored: never) => unknown) |
       ((stored >> 64n) - JULIAN_1970) * 86_400_000_000_000n + BigInt.asIntN(64, stored)
     return (stored: bigint) => new FineTime(nanoseconds(stored), 9, true)
   }
+  const digits = DIGITS_OF_UNITS[unitOf('TIME', element) ?? '']
+  if (digits !== undefined && options.timeOfDay === 'text')
+    return (count: bigint | number) => timeOfDayText(Number(count), digits)
   if (is('DATE')) return dateText
   if (is('INTERVAL')) return intervalOf
   const isUnsigned =

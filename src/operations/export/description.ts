@@ -1,0 +1,56 @@
+import type { KeyValue } from 'hyparquet'
+import { basename } from 'node:path'
+import type { ColumnType } from '../decode/column-type.ts'
+
+/**
+ * What a Parquet export says about its keys and values, so that `import` reads them back without flags. It is JSON in the file's
+ * metadata, under the key `kafkats`:
+ *
+ *   {"key":{"as":"utf8"},"value":{"as":"decoded","decoder":"json","jsonColumns":[["value","id"]]}}
+ *
+ * Columns of JSON text are listed here and keep the type of a string, because other programs treat Parquet's type JSON differently.
+ */
+export type Description = Readonly<Record<Part, PartDescription>>
+
+export interface PartDescription {
+  /** As `--key-as` or `--value-as`. */
+  readonly as: string
+  readonly decoder?: string | undefined
+  /** The paths in the schema of the strings that hold JSON. */
+  readonly jsonColumns?: readonly Path[] | undefined
+}
+
+type Part = 'key' | 'value'
+type Path = readonly string[]
+
+const METADATA_KEY = 'kafkats'
+
+export function writeDescription(
+  options: Readonly<Record<Part, string>> &
+    Readonly<Partial<Record<`${Part}Decoder`, string | undefined>>>,
+  types: Readonly<Record<Part, ColumnType>>,
+): KeyValue[] {
+  const describe = (part: Part): PartDescription => {
+    const as = options[part]
+    const given = options[`${part}Decoder`]
+    // The directory of a decoder module is of no use to whoever gets the file.
+    const decoder = given === undefined ? undefined : basename(given).toLowerCase()
+    if (as !== 'decoded') return { as, decoder }
+    return { as, decoder, jsonColumns: jsonColumnsOf(types[part], [part]) }
+  }
+  const description: Description = { key: describe('key'), value: describe('value') }
+  return [{ key: METADATA_KEY, value: JSON.stringify(description) }]
+}
+
+/** Returns undefined for a file that has none. Throws SyntaxError. */
+export function readDescription(metadata: readonly KeyValue[] = []): Description | undefined {
+  const text = metadata.find(({ key }) => key === METADATA_KEY)?.value
+  return text === undefined ? undefined : (JSON.parse(text) as Description)
+}
+
+function jsonColumnsOf(type: ColumnType, path: Path): Path[] {
+  if (type.kind === 'list') return jsonColumnsOf(type.item, [...path, 'list', 'element'])
+  if (type.kind !== 'record') return type.kind === 'json' ? [path] : []
+  if (type.fields.size === 0) return [path]
+  return [...type.fields].flatMap(([name, field]) => jsonColumnsOf(field, [...path, name]))
+}

@@ -1,0 +1,55 @@
+import { InvalidArgumentError } from '../../errors.ts'
+import { parseDateTime } from '../../text/date-time.ts'
+import { quoted } from './record.ts'
+
+export const DATE_ORDERS = ['dmy', 'mdy'] as const
+
+export type DateOrder = (typeof DATE_ORDERS)[number]
+
+const YEAR_LAST = /^(\d\d?)([./-]) ?(\d\d?)\2 ?(\d{4})(?:,?\s+(.+))?$/
+const TWELVE_HOURS = /^(0?[1-9]|1[0-2])(:[\d:.,]+)\s?([AP])M\b/i
+
+/** Reads dates with the year last, such as `31.12.2026` or `12/31/2026 1:05 PM`. All dates of an input have one order. */
+export class YearLastDates {
+  /** As it was given, or as the first date with a day above 12 has shown. */
+  order: DateOrder | undefined
+
+  constructor(order?: DateOrder) {
+    this.order = order
+  }
+
+  /** Takes the order from a text that is a date in only one order. */
+  learn(text: string): void {
+    if (this.order !== undefined) return
+    const possible = DATE_ORDERS.filter((order) => timeIn(order, text) !== undefined)
+    if (possible.length === 1) this.order = possible[0]
+  }
+
+  /** Milliseconds since 1970; undefined for any other text. Throws InvalidArgumentError if the order is unknown or does not fit. */
+  parse(text: string): number | undefined {
+    this.learn(text)
+    const time = this.order && timeIn(this.order, text)
+    if (time !== undefined) return time
+    const [dayFirst, monthFirst] = DATE_ORDERS.map((order) => timeIn(order, text))
+    if (dayFirst === monthFirst) return dayFirst
+    const first = this.order === 'dmy' ? 'day' : 'month'
+    throw new InvalidArgumentError(
+      `timestamp ${quoted(text)} ${this.order === undefined ? 'is ambiguous' : `is not a date with the ${first} first`}`,
+      {
+        hint: 'import takes the order of day and month from --date-order dmy or --date-order mdy, for all rows',
+      },
+    )
+  }
+}
+
+function timeIn(order: DateOrder, text: string): number | undefined {
+  const [, first, , second, year, clock = '0:00'] = YEAR_LAST.exec(text) ?? []
+  if (year === undefined) return undefined
+  const time = clock.replace(
+    TWELVE_HOURS,
+    (_, hour: string, rest: string, half: string) =>
+      `${(Number(hour) % 12) + (/p/i.test(half) ? 12 : 0)}${rest}`,
+  )
+  const [month, day] = order === 'dmy' ? [second, first] : [first, second]
+  return parseDateTime(`${year}-${month}-${day} ${time}`)
+}

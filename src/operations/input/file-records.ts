@@ -1,0 +1,89 @@
+import { InvalidArgumentError } from '../../errors.ts'
+import type { ImportDecisions } from './decisions.ts'
+import type { ImportFile } from './files.ts'
+import type { ImportFormat } from './format-names.ts'
+import { formatOf, type TextOptions, textRecords } from './formats.ts'
+import { Input } from './input.ts'
+import type { ValueOptions } from './parquet/values.ts'
+import { InvalidLineError, type ParsedRecord, type RecordGroups } from './record.ts'
+
+export interface FileOptions extends TextOptions, ValueOptions {
+  /** It is found out by default. */
+  readonly format: ImportFormat | undefined
+  /** An error names the file before the line. */
+  readonly namesFiles?: boolean | undefined
+}
+
+export function parquetFromPipe(): InvalidArgumentError {
+  return new InvalidArgumentError('--format parquet needs FILE: it is read from its end')
+}
+
+/** One pass over the records of files in any format. One file is open at a time. */
+export class FileRecords {
+  /** About the file that is being read. */
+  decisions: ImportDecisions = {}
+  readonly #files: readonly ImportFile[]
+  readonly #options: FileOptions
+  #input: Input | undefined
+  #earlierBytes = 0
+  #parquetBytes: number | undefined
+
+  /** @param pipe the contents of the only file, if that cannot be opened again */
+  constructor(files: readonly ImportFile[], options: FileOptions, pipe?: Input) {
+    this.#files = files
+    this.#options = options
+    this.#input = pipe
+  }
+
+  get doneBytes(): number {
+    return this.#earlierBytes + (this.#parquetBytes ?? this.#input?.doneBytes ?? 0)
+  }
+
+  async *groups(): RecordGroups {
+    for (const file of this.#files) {
+      try {
+        const groups = this.#groupsOf(file, (this.#input ??= Input.open(file.path)))
+        yield* this.#options.namesFiles === true ? namingFile(groups, file.path) : groups
+      } finally {
+        this.close()
+      }
+      this.#earlierBytes = this.doneBytes
+      this.#input = this.#parquetBytes = undefined
+    }
+  }
+
+  close(): void {
+    this.#input?.close()
+  }
+
+  async *#groupsOf({ path, sizeInBytes, pathColumns }: ImportFile, input: Input): RecordGroups {
+    const format = await formatOf(input, this.#options.format, this.#options.csv)
+    this.decisions = { format }
+    const onDecided = (more: ImportDecisions): void => void Object.assign(this.decisions, more)
+    const options = { ...this.#options, pathColumns, onDecided }
+    if (format !== 'parquet') return yield* textRecords(input, format, options)
+    if (sizeInBytes === undefined) throw parquetFromPipe()
+    const { parquetRecords } = await import('./parquet/reader.ts')
+    this.#parquetBytes = 0
+    yield* parquetRecords(path, options, (bytes) => (this.#parquetBytes = bytes))
+  }
+}
+
+async function* namingFile(groups: RecordGroups, file: string): RecordGroups {
+  const named = (error: unknown): unknown =>
+    error instanceof InvalidLineError
+      ? Object.assign(error, { file, message: `${file}, ${error.message}` })
+      : error
+  function* recordsOf(group: Iterable<ParsedRecord>): Generator<ParsedRecord, void, void> {
+    try {
+      yield* group
+    } catch (error) {
+      throw named(error)
+    }
+  }
+  try {
+    for await (const group of groups) yield recordsOf(group)
+  } catch (error) {
+    throw named(error)
+  }
+}

@@ -1,0 +1,107 @@
+import { readdirSync, statSync } from 'node:fs'
+import { basename, dirname, extname, join, relative, resolve, sep } from 'node:path'
+import { InvalidArgumentError } from '../../errors.ts'
+import { naturalOrder } from '../../text/natural-order.ts'
+import { formatOfName } from './format-names.ts'
+import { isStdin } from './input.ts'
+import { type PathColumn, pathColumnsOf } from './path-columns.ts'
+import { listed, quoted } from './record.ts'
+
+export interface ImportFile {
+  /** `-` for stdin. */
+  readonly path: string
+  /** Undefined for stdin and for a pipe, which can be read only once. */
+  readonly sizeInBytes: number | undefined
+  readonly pathColumns: readonly PathColumn[]
+}
+
+/** Spark and Hadoop write `_SUCCESS`, `_temporary` and `.part-0.crc` beside the data. */
+const NOT_DATA = /^(?:\.|_[^=]*$)/
+/** Delta Lake, Hudi and Iceberg keep the files of deleted and replaced rows, and only these logs tell which ones count. */
+const TABLE_LOG = /^_delta_log$|^\.hoodie$|^v?\d.*\.metadata\.json$/
+
+/**
+ * The files that the arguments of an import name, in order. A directory stands for the files below it, in the order of their names.
+ * Throws InvalidArgumentError.
+ *
+ * @param options.format if one is given, the names of the files in a directory need not show it
+ */
+export function filesOf(
+  paths: readonly string[],
+  options: { readonly format: string | undefined; readonly onNote: (text: string) => void },
+): ImportFile[] {
+  const files = (paths.length === 0 ? ['-'] : paths).flatMap((path): ImportFile[] => {
+    const stat = isStdin(path) ? undefined : statSync(path)
+    if (stat?.isFile() !== true && stat?.isDirectory() !== true)
+      return [{ path, sizeInBytes: undefined, pathColumns: [] }]
+    const [outer] = pathColumnsOf([[basename(resolve(path, stat.isFile() ? '..' : '.'))]]).flat()
+    if (outer !== undefined)
+      options.onNote(
+        `the column ${quoted(outer.name)} in the path is not added to the rows; name the table's directory to get it`,
+      )
+    return stat.isFile()
+      ? [{ path, sizeInBytes: stat.size, pathColumns: [] }]
+      : tableIn(path, options)
+  })
+  if (files.length > 1 && files.some(({ sizeInBytes }) => sizeInBytes === undefined))
+    throw new InvalidArgumentError('stdin or a pipe cannot be one of several files', {
+      hint: 'import it by itself',
+    })
+  return files
+}
+
+function tableIn(
+  directory: string,
+  { format, onNote }: Parameters<typeof filesOf>[1],
+): ImportFile[] {
+  const all = filesBelow(directory)
+  const named = all.filter((path) =>
+    format === undefined ? formatOfName(path) !== undefined : formatOfName(path) === format,
+  )
+  // Hive's files have names such as 000000_0.
+  const isPart = (path: string): boolean =>
+    /^(?:part-|\d)/.test(basename(path)) && extname(path.replace(/\.gz$/, '')) === ''
+  const taken = new Set(
+    format !== undefined && named.length === 0 ? all : [...named, ...all.filter(isPart)],
+  )
+  if (taken.size === 0) {
+    throw new InvalidArgumentError(
+      `${directory} is a directory without files of Parquet, CSV, TSV or JSON`,
+      {
+        hint: '--format reads files of other names, and "kafkats copy" copies a partition',
+      },
+    )
+  }
+  const others = all.filter((path) => !taken.has(path)).map((path) => relative(directory, path))
+  if (others.length > 0)
+    onNote(
+      `these files are left out, because their names do not show the format: ${listed(others)}`,
+    )
+  const paths = all.filter((path) => taken.has(path))
+  const columns = pathColumnsOf(paths.map((path) => relative(directory, dirname(path)).split(sep)))
+  return paths
+    .map((path, index) => ({
+      path,
+      sizeInBytes: statSync(path).size,
+      pathColumns: columns[index] ?? [],
+    }))
+    .filter(({ sizeInBytes }) => sizeInBytes > 0)
+}
+
+function filesBelow(directory: string): string[] {
+  return readdirSync(directory)
+    .sort(naturalOrder)
+    .flatMap((name) => {
+      const path = join(directory, name)
+      if (TABLE_LOG.test(name)) {
+        throw new InvalidArgumentError(
+          `${path} shows a table of Delta Lake, Hudi or Iceberg, whose files also hold deleted rows`,
+          {
+            hint: 'write its current rows as plain Parquet, or name the files to import',
+          },
+        )
+      }
+      if (NOT_DATA.test(name)) return []
+      return statSync(path).isDirectory() ? filesBelow(path) : path
+    })
+}

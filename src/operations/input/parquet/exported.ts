@@ -1,0 +1,47 @@
+import type { FileMetaData, SchemaTree } from 'hyparquet'
+import { readDescription } from '../../export/description.ts'
+import { isText } from './values.ts'
+
+/** What the description of an export adds to its schema. */
+export interface Exported {
+  /** Columns of decoded keys or values. Whatever type they have, their JSON is the key or value. */
+  readonly decoded: Set<SchemaTree>
+  /** Of those, the columns of texts that were strings of JSON, and get their quotes again. */
+  readonly quoted: Set<SchemaTree>
+}
+
+/** Reads what a file of `export` says about itself, and gives its columns of JSON text that type in the schema. */
+export function applyDescription(
+  metadata: FileMetaData,
+  schema: SchemaTree,
+  onNote: (text: string) => void,
+): Exported {
+  const exported: Exported = { decoded: new Set(), quoted: new Set() }
+  const description = readDescription(metadata.key_value_metadata)
+  for (const part of ['key', 'value'] as const) {
+    const column = findNode(schema, [part])
+    if (description === undefined || column === undefined) continue
+    const { as, decoder = 'json', jsonColumns = [] } = description[part]
+    if (decoder !== 'json' && (decoder !== 'string' || as === 'json'))
+      onNote(
+        `the ${part}s were exported with the decoder ${decoder}, so they are imported as text or JSON, and not as their original bytes`,
+      )
+    if (as !== 'decoded') continue
+    for (const path of jsonColumns) {
+      const element = findNode(schema, path)?.element
+      if (element !== undefined && isText(element))
+        Object.assign(element, { converted_type: 'JSON', logical_type: undefined })
+    }
+    exported.decoded.add(column)
+    if (/^json(?:.?schema)?$/.test(decoder) && isText(column.element)) exported.quoted.add(column)
+  }
+  return exported
+}
+
+/** Another program may have kept the description and changed the columns. */
+function findNode(schema: SchemaTree, path: readonly string[]): SchemaTree | undefined {
+  return path.reduce<SchemaTree | undefined>(
+    (node, name) => node?.children.find(({ element }) => element.name === name),
+    schema,
+  )
+}

@@ -1,0 +1,57 @@
+import type { ImportDecisions } from '../operations/input/decisions.ts'
+import type { PreviewRecord } from '../operations/input/preview.ts'
+import { escapeLine } from '../text/escape.ts'
+import { formatTime, plural } from './format.ts'
+import { renderTable } from './table.ts'
+
+/** What `import --dry-run` has found. */
+export interface ImportDryRun {
+  readonly dryRun: true
+  readonly records: number
+  readonly layout: ImportDecisions
+  readonly firstRecords: readonly PreviewRecord[]
+}
+
+const MAX_CELL_LENGTH = 200
+
+export function dryRunText({ records, layout, firstRecords }: ImportDryRun, width: number): string {
+  const total = `${plural(records, 'record')} would be appended\n`
+  if (firstRecords.length === 0) return total
+  const rows = firstRecords.map(({ timestamp, key, value }) => [
+    timestamp === null ? '(now)' : formatTime(timestamp),
+    cellOf(key),
+    cellOf(value),
+  ])
+  const table = renderTable({ head: ['timestamp', 'key', 'value'], rows, width })
+  return `${layoutText(layout)}\n${table.trimEnd()}\n\n${total}`
+}
+
+function layoutText(layout: ImportDecisions): string {
+  const column = (name: string | undefined, otherwise: string): string =>
+    name === undefined ? otherwise : `column "${escapeLine(name)}"`
+  const facts = {
+    files: layout.files === 1 ? undefined : layout.files,
+    format: layout.format,
+    delimiter: layout.delimiter,
+    names: layout.headerLine && `line ${layout.headerLine}`,
+    ...(layout.isWholeRow !== undefined && {
+      key: column(layout.keyColumn, 'null'),
+      value: column(
+        layout.valueColumn,
+        layout.isWholeRow ? 'the whole row as JSON' : 'null (a tombstone)',
+      ),
+      timestamp: column(layout.timestampColumn, 'the time of the import'),
+      headers: column(layout.headersColumn, 'none'),
+    }),
+  }
+  return Object.entries(facts)
+    .map(([name, fact]) => (fact === undefined ? '' : `${name.padEnd(11)}${fact}\n`))
+    .join('')
+}
+
+function cellOf(bytes: PreviewRecord['key']): string {
+  if (bytes === null) return '(null)'
+  const characters = [...(typeof bytes === 'string' ? bytes : JSON.stringify(bytes))]
+  const start = escapeLine(characters.slice(0, MAX_CELL_LENGTH).join(''))
+  return characters.length > MAX_CELL_LENGTH ? `${start}…` : start
+}

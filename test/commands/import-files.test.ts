@@ -1,0 +1,132 @@
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { parquetMetadata } from 'hyparquet'
+import { ByteWriter, parquetWriteBuffer, ParquetWriter } from 'hyparquet-writer'
+import { compressSync } from 'lz4-napi'
+import { describe, expect, test } from 'vitest'
+import Import from '../../src/commands/import.ts'
+import Read from '../../src/commands/read.ts'
+import { FIXTURES } from '../support/fixtures.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { runCommand } from '../support/run-command.ts'
+
+/** Writes the files, and imports the `named` ones or their directory. */
+async function imported(
+  files: Readonly<Record<string, string | Uint8Array>>,
+  { named = ['.'], flags = [] }: { readonly named?: string[]; readonly flags?: string[] } = {},
+): Promise<{ readonly values: string[]; readonly stderr: string }> {
+  const table = temporaryFolder()
+  for (const [name, contents] of Object.entries(files)) {
+    mkdirSync(dirname(join(table, name)), { recursive: true })
+    writeFileSync(join(table, name), contents)
+  }
+  const dir = join(temporaryFolder(), 'new-0')
+  const { stderr } = await runCommand(Import, [
+    dir,
+    ...named.map((name) => join(table, name)),
+    ...flags,
+  ])
+  const { stdout } = await runCommand(Read, [dir, '--template', '%s\\n'])
+  return { values: stdout.split('\n').slice(0, -1), stderr }
+}
+
+const columnData = [{ name: 'id', data: [1] }]
+const ONE_ROW = { values: ['{"id":1}'], stderr: '' }
+
+describe('a directory', () => {
+  test.each([
+    ['parquet', new Uint8Array(parquetWriteBuffer({ columnData })), '1'],
+    ['json', '{"id":1}', '1'],
+    ['csv', 'id\n1\n', '"1"'],
+  ])('of %s has the columns of its paths', async (format, part, id) => {
+    const files = {
+      [`day=10/zip=__HIVE_DEFAULT_PARTITION__/part-0.${format}`]: part,
+      [`day=9/zip=7/part-0.${format}`]: part,
+      [`day=9/zip=a%2Fb/part-0.${format}`]: part,
+      [`_temporary/part-0.${format}`]: part,
+      'day=9/.part-0.crc': 'x',
+      _SUCCESS: '',
+    }
+    expect(await imported(files)).toEqual({
+      values: ['"day":9,"zip":"7"', '"day":9,"zip":"a/b"', '"day":10,"zip":null'].map(
+        (rest) => `{"id":${id},${rest}}`,
+      ),
+      stderr: '',
+    })
+    expect((await imported(files, { flags: ['--value-column', 'day'] })).values).toEqual([
+      '9',
+      '9',
+      '10',
+    ])
+  })
+
+  test.each([
+    [{ 'a.json': '{"id":1}', '_delta_log/0.json': '{}' }, 'Delta Lake'],
+    [{ 'a.json': '{"key":"a"}', 'b.json': '{"key":"b","id":1}' }, 'a.json holds records, but'],
+    [{ 'a.json': '{"id":1}', 'b.json': 'id' }, 'b.json, line 1: this is not JSON'],
+    [
+      { 'a.csv': 'partition,value\nt-0,x', 'b.csv': 'partition,value\nt-1,y' },
+      'several partitions',
+    ],
+    [{ 'README.md': 'x' }, 'a directory without files of'],
+  ])('is refused before anything is appended: %j', async (files, cause) => {
+    expect(await imported(files)).toEqual({
+      values: [],
+      stderr: expect.stringContaining(cause) as string,
+    })
+  })
+})
+
+test('several files are read in the order given, without the columns of their paths', async () => {
+  const files = { 'day=2/a.csv': 'value\n2\n', 'day=1/a.json': '{"value":"1"}' }
+  const { values, stderr } = await imported(files, { named: Object.keys(files) })
+  expect(values).toEqual(['2', '1'])
+  expect(stderr.match(/the column "day" in the path is not added/g)).toHaveLength(1)
+})
+
+describe('Parquet', () => {
+  const checked = (): Buffer => readFileSync(join(FIXTURES, 'parquet', 'pyarrow-checksums.parquet'))
+
+  test('may repeat a name, and has times of day as numbers or text', async () => {
+    const files = { 'a.parquet': checked() }
+    expect((await imported(files)).values).toEqual([
+      '{"at":47100250,"at_2":47100250000000,"text":"pay 100"}',
+    ])
+    expect((await imported(files, { flags: ['--time-of-day', 'text'] })).values).toEqual([
+      '{"at":"13:05:00.250","at_2":"13:05:00.250000000","text":"pay 100"}',
+    ])
+  })
+
+  test('is refused if a page has a wrong checksum', async () => {
+    const bytes = checked()
+    bytes.write('pay 900', bytes.indexOf('pay 100'))
+    expect(await imported({ 'a.parquet': bytes })).toEqual({
+      values: [],
+      stderr: expect.stringContaining('of the column text is damaged: its checksum') as string,
+    })
+  })
+
+  test('may count no rows in its footer', async () => {
+    const writer = new ByteWriter()
+    const file = new ParquetWriter({
+      writer,
+      schema: parquetMetadata(parquetWriteBuffer({ columnData })).schema,
+    })
+    await file.write({ columnData })
+    file.num_rows = 0n
+    await file.finish()
+    expect(await imported({ 'a.parquet': writer.getBytes() })).toEqual(ONE_ROW)
+  })
+
+  const block = (page: Uint8Array): Buffer => compressSync(Buffer.from(page)).subarray(4)
+  const sizeOf = ({ length }: Uint8Array): Buffer => Buffer.of(0, 0, 0, length)
+  const frame = (page: Uint8Array): Buffer => {
+    const blocks = [block(page.subarray(0, 2)), block(page.subarray(2))]
+    return Buffer.concat([sizeOf(page), ...blocks.flatMap((each) => [sizeOf(each), each])])
+  }
+
+  test.each([block, frame])('may have the older LZ4 as a $name', async (LZ4) => {
+    const file = parquetWriteBuffer({ columnData, codec: 'LZ4', compressors: { LZ4 } })
+    expect(await imported({ 'a.parquet': new Uint8Array(file) })).toEqual(ONE_ROW)
+  })
+})

@@ -1,0 +1,139 @@
+import { describe, expect, test } from 'vitest'
+import { YearLastDates } from '../../../src/operations/input/dates.ts'
+import { readText } from '../../support/input.ts'
+
+async function valuesOf(...input: Parameters<typeof readText>): Promise<(string | null)[]> {
+  return (await readText(...input)).records.map(({ value }) => value && value.toString())
+}
+
+describe('line 1 is the header', () => {
+  test.each([
+    ['csv', 'team,2025\nred,Ada\n,\ngreen,Ed\ngold,Gus\n', '{"2025":"Ada","team":"red"}'],
+    ['csv', 'team,2025\n\nred,Ada\ngreen,Ed\n', '{"2025":"Ada","team":"red"}'],
+    ['csv', 'word,next\nlock,door\nkey,value\na,b\n', '{"word":"lock","next":"door"}'],
+    ['tsv', 'city\nAustin, TX\nDenver, CO\n', '{"city":"Austin, TX"}'],
+    ['tsv', 'price\n1,50\n2,75\n', '{"price":"1,50"}'],
+    ['csv', 'tags\na|b\nc|d\n', '{"tags":"a|b"}'],
+  ] as const)('of the %s %j', async (format, text, first) => {
+    expect((await valuesOf(text, format))[0]).toBe(first)
+  })
+
+  test.each([
+    ['name;city;price\nAda;Bonn;1,50\nBob;Ulm;2,75\nSum;4,25\n', 4],
+    ['name,city,note\nAda,Bonn\nBob,Ulm\nCy,Kiel\n', 2],
+  ])('although %j has short rows', async (text, line) => {
+    await expect(readText(text, 'csv')).rejects.toThrow(`line ${line}: it has 2 fields`)
+  })
+
+  test.each([
+    'People\nname;age\nAda;36\n',
+    'People\n\nname;city\nAda;Bonn\n',
+    'People;\nname;city\nAda;Bonn\n',
+  ])('unless it is evidently a title, as in %j', async (text) => {
+    expect(await valuesOf(text, 'csv')).toEqual([expect.stringContaining('"name":"Ada"')])
+  })
+})
+
+describe('a tombstone', () => {
+  test.each(['offset', 'sequence', 'topic', 'partition', 'producerId'])(
+    'does not come from the columns key and %s',
+    async (name) => {
+      expect(await valuesOf(`key,${name}\na,1\n`, 'csv')).toEqual([`{"key":"a","${name}":"1"}`])
+    },
+  )
+
+  test('does not come from the offset of a time zone', async () => {
+    await expect(readText('key,timestamp,offset\na,5,+01:00\n', 'csv')).rejects.toThrow(
+      'not the offset of a record',
+    )
+  })
+
+  test.each([
+    ['csv', 'key,timestamp\na,5\n', [null], 1],
+    ['ndjson', '{"key":"a"}\n{"key":"b","value":"x"}\n{"key":"c"}', [null, 'x', null], 1],
+    ['ndjson', '{"topic":"t","key":"a","timestamp":5,"partition":0,"offset":0}', [null], 0],
+  ] as const)(
+    'comes from keys and their record fields: %s %j',
+    async (format, text, values, notes) => {
+      expect(await valuesOf(text, format)).toEqual(values)
+      expect((await readText(text, format)).notes).toHaveLength(notes)
+    },
+  )
+
+  test.each([
+    [['{"key":"a","owner":"x"}', '{"key":"b"}', '{"key":"c","value":"1"}']],
+    [[...Array<string>(500).fill('{"key":"b"}'), '{"key":"a","owner":"x"}']],
+  ])('does not come from an object that lacks an optional field (%#)', async (lines) => {
+    expect(await valuesOf(lines.join('\n'), 'ndjson', { chunkBytes: 100 })).toEqual(lines)
+    expect(await valuesOf(`[${lines.join()}]`, 'json')).toEqual(lines)
+  })
+
+  test('is not appended before an object that does not fit the records', async () => {
+    const text = '{"key":"a","value":"1"}\n{"key":"b"}\n{"key":"c","owner":"x"}'
+    await expect(readText(text, 'ndjson')).rejects.toThrow('line 2: it has no "value" field')
+  })
+})
+
+test('{"base64"} is bytes in the column of values, whether it is named or not', async () => {
+  const text = '{"value":{"base64":"aGk="},"body":{"base64":"aGk="}}'
+  expect(await valuesOf(text, 'ndjson', { columns: { value: 'value' } })).toEqual(['hi'])
+  expect(await valuesOf(text, 'ndjson', { columns: { value: 'body' } })).toEqual([
+    '{"base64":"aGk="}',
+  ])
+})
+
+test.each(['Timestamp', 'Headers'])(
+  'a column %s that holds something else is left out',
+  async (name) => {
+    const { records, notes } = await readText(`${name},body\nsoon,a\nlate,b\n`, 'csv', {
+      columns: { value: 'body' },
+    })
+    expect(records).toHaveLength(2)
+    expect(notes).toEqual([expect.stringContaining(`the column "${name}" is left out`)])
+  },
+)
+
+describe('dates with the year last', () => {
+  async function timesOf(texts: readonly string[], dates?: YearLastDates): Promise<string[]> {
+    const table = `value,timestamp\n${texts.map((text) => `x,"${text}"\n`).join('')}`
+    const { records } = await readText(table, 'csv', { dates })
+    return records.map(({ timestamp }) => new Date(Number(timestamp)).toISOString().slice(0, 16))
+  }
+
+  test.each([
+    ['31.12.2026', '2026-12-31T00:00'],
+    ['12/31/2026, 12:05:00 AM', '2026-12-31T00:05'],
+    ['12/31/2026 1:05 pm', '2026-12-31T13:05'],
+    ['31-1-2026 13:05 +01:00', '2026-01-31T12:05'],
+    ['2/2/2026', '2026-02-02T00:00'],
+  ])('%s', async (text, time) => {
+    expect(await timesOf([text])).toEqual([time])
+  })
+
+  test('take their order from the flag or from another row, and are refused otherwise', async () => {
+    expect(await timesOf(['01/02/2026'], new YearLastDates('mdy'))).toEqual(['2026-01-02T00:00'])
+    expect((await timesOf(['01/02/2026', '13/02/2026']))[0]).toBe('2026-02-01T00:00')
+    await expect(timesOf(['01/02/2026'])).rejects.toThrow(
+      'line 2: timestamp "01/02/2026" is ambiguous',
+    )
+    await expect(timesOf(['13/02/2026', '02/13/2026'])).rejects.toThrow(
+      'not a date with the day first',
+    )
+  })
+})
+
+describe('Windows-1252 that happens to be valid UTF-8', () => {
+  const table = (lines: readonly string[]): Buffer =>
+    Buffer.from(`value\n${lines.join('\n').replace('…', '\x85')}`, 'latin1')
+
+  test.each([[['Grüße', 'Spaß…']], [['Spaß…', 'Grüße']], [['CAFÉ®', 'thé']]])(
+    'is no mixture: %j',
+    async (lines) => {
+      expect(await valuesOf(table(lines), 'csv')).toEqual(lines)
+    },
+  )
+
+  test('gets a note if nothing else shows the charset', async () => {
+    expect((await readText(table(['Spaß…']), 'csv')).notes.join()).toContain('may be Windows-1252')
+  })
+})
