@@ -14,7 +14,7 @@ typedef void *napi_value;
 typedef void *napi_callback_info;
 typedef napi_value (*napi_callback)(napi_env, napi_callback_info);
 
-enum { NAPI_OK = 0, NAPI_UINT8_ARRAY = 1 };
+enum { NAPI_OK = 0, NAPI_UINT8_ARRAY = 1, NAPI_INT32_ARRAY = 5 };
 
 /* NODE_API declares a function, and TAKE makes it ready to be called. */
 #if defined(_WIN32)

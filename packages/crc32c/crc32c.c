@@ -3,6 +3,9 @@
  *
  * The module is one function, `crc32c(bytes: Uint8Array, initial: number): number`; `initial` is the sum of what came
  * before, or 0. On a processor without the instructions the module is an empty object.
+ *
+ * Its property `countMatches(bytes: Uint8Array, claims: Int32Array, count: number): number` checks many short ranges in
+ * one call. A claim is a start, an end and a sum. It returns how many claims hold before the first that does not.
  */
 
 #include "../node-api.h"
@@ -94,6 +97,7 @@ static int is_supported(void) {
 
 NODE_API(napi_get_value_uint32, napi_env, napi_value, u32 *);
 NODE_API(napi_create_uint32, napi_env, u32, napi_value *);
+NODE_API(napi_set_named_property, napi_env, napi_value, const char *, napi_value);
 
 static napi_value crc32c(napi_env env, napi_callback_info info) {
   napi_value arguments[2], result = 0;
@@ -111,15 +115,40 @@ static napi_value crc32c(napi_env env, napi_callback_info info) {
   return result;
 }
 
+static napi_value count_matches(napi_env env, napi_callback_info info) {
+  napi_value arguments[3], result = 0;
+  size given = 3, length, words;
+  void *bytes, *claims;
+  int type, claims_type;
+  u32 count, held = 0;
+  if (napi_get_cb_info(env, info, &given, arguments, 0, 0) != NAPI_OK ||
+      napi_get_typedarray_info(env, arguments[0], &type, &length, &bytes, 0, 0) != NAPI_OK ||
+      napi_get_typedarray_info(env, arguments[1], &claims_type, &words, &claims, 0, 0) != NAPI_OK ||
+      type != NAPI_UINT8_ARRAY || claims_type != NAPI_INT32_ARRAY ||
+      napi_get_value_uint32(env, arguments[2], &count) != NAPI_OK || count > words / 3) {
+    napi_throw_type_error(env, 0, "countMatches takes a Uint8Array, an Int32Array and how many claims that holds");
+    return 0;
+  }
+  for (const u32 *claim = claims; held < count; held++, claim += 3) {
+    u32 start = claim[0], end = claim[1];
+    if (start > end || end > length || ~update(~0u, (const u8 *)bytes + start, end - start) != claim[2]) break;
+  }
+  napi_create_uint32(env, held, &result);
+  return result;
+}
+
 EXPORT napi_value napi_register_module_v1(napi_env env, napi_value exports) {
-  napi_value function = 0;
+  napi_value function = 0, counter = 0;
   if (!is_supported()) return exports;
   TAKE(napi_create_function);
   TAKE(napi_get_cb_info);
   TAKE(napi_get_typedarray_info);
   TAKE(napi_get_value_uint32);
   TAKE(napi_create_uint32);
+  TAKE(napi_set_named_property);
   TAKE(napi_throw_type_error);
   napi_create_function(env, "crc32c", 6, crc32c, 0, &function);
+  napi_create_function(env, "countMatches", 12, count_matches, 0, &counter);
+  napi_set_named_property(env, function, "countMatches", counter);
   return function;
 }

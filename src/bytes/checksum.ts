@@ -11,7 +11,11 @@ import { packagedFile } from '../platform/packaged-files.ts'
  * and computes a known sum right. benchmarks/checksum.bench.ts measures where each one wins.
  */
 
-type Crc = (input: Uint8Array, initial: number) => number
+interface Crc {
+  (input: Uint8Array, initial: number): number
+  /** Only our own module has it. */
+  readonly countMatches?: typeof countMatchesInTurn
+}
 
 /** From this many bytes on the native code is faster. */
 export const NATIVE_FROM_BYTES = 192
@@ -70,6 +74,26 @@ export function crc32c(bytes: Uint8Array, initial = 0): number {
   if (bytes.length < NATIVE_FROM_BYTES) return crc32cjs.buf(bytes, initial) >>> 0
   largeCrc32c ??= firstSound(CRC32C)
   return largeCrc32c[1](bytes, initial)
+}
+
+/** A claim about a range of bytes has so many numbers: its start, its end and its CRC-32C. */
+export const CLAIM_WORDS = 3
+
+/**
+ * How many of `count` claims hold before the first that does not. A native call costs more than the sum of a short range, so this
+ * makes one call for all.
+ */
+export function countCrc32cMatches(bytes: Uint8Array, claims: Int32Array, count: number): number {
+  largeCrc32c ??= firstSound(CRC32C)
+  return (largeCrc32c[1].countMatches ?? countMatchesInTurn)(bytes, claims, count)
+}
+
+/** {@link countCrc32cMatches} on a machine for which our native module is not built. */
+export function countMatchesInTurn(bytes: Uint8Array, claims: Int32Array, count: number): number {
+  for (let held = 0, at = 0; held < count; held++, at += CLAIM_WORDS) {
+    if ((crc32c(bytes.subarray(claims[at], claims[at + 1])) | 0) !== claims[at + 2]) return held
+  }
+  return count
 }
 
 /** CRC-32 (IEEE) of `bytes` as an unsigned number; `initial` continues an earlier sum. */

@@ -5,6 +5,8 @@ import { createRequire } from 'node:module'
 import { describe, expect, it } from 'vitest'
 import {
   checksumImplementation,
+  countCrc32cMatches,
+  countMatchesInTurn,
   crc32,
   crc32c,
   NATIVE_FROM_BYTES,
@@ -103,5 +105,28 @@ describe('checksums', () => {
       changed.writeUInt8(changed.readUInt8(100) ^ (1 << bit), 100)
       expect(crc32c(changed)).not.toBe(sum)
     }
+  })
+})
+
+describe.each([countCrc32cMatches, countMatchesInTurn])('$name', (countMatches) => {
+  it('counts the claims before the first false one', () => {
+    const bytes = sample(1000)
+    const ranges = fc.array(fc.tuple(fc.nat(500), fc.nat(500)))
+    fc.assert(
+      fc.property(ranges, fc.nat(12), (all, wrong) => {
+        const claims = all.flatMap(([start, length], index) => {
+          const sum = crc32cjs.buf(bytes.subarray(start, start + length))
+          return [start, start + length, index === wrong ? sum ^ 1 : sum]
+        })
+        expect(countMatches(bytes, Int32Array.from(claims), all.length)).toBe(
+          Math.min(wrong, all.length),
+        )
+      }),
+    )
+  })
+
+  it('believes no claim about bytes that are not there', () => {
+    const bytes = sample(100)
+    expect(countMatches(bytes.subarray(0, 99), Int32Array.of(0, 100, crc32c(bytes)), 1)).toBe(0)
   })
 })
