@@ -3,6 +3,8 @@ import { loadPackage, resolvePackage } from '../platform/lazy-packages.ts'
 import { UnsupportedCompressionError } from '../errors.ts'
 
 const require = createRequire(import.meta.url)
+/** `require` looks a loaded module up by its path, which takes longer than to decompress a small batch. */
+const libraries = new Map<string, unknown>()
 
 /** The path of a codec's package, or of a file beside its entry. Throws {@link UnsupportedCompressionError}. */
 export function resolveCodecLibrary(name: string): string {
@@ -15,7 +17,12 @@ export function resolveCodecLibrary(name: string): string {
  * has no binary for this platform.
  */
 export function loadCodecLibrary(name: string): unknown {
-  return attempt(name, () => loadPackage(name))
+  if (!libraries.has(name))
+    libraries.set(
+      name,
+      attempt(name, () => loadPackage(name)),
+    )
+  return libraries.get(name)
 }
 
 /**
@@ -26,7 +33,7 @@ export function loadOwnCodecModule(path: string): unknown {
   const shared = require.cache[path]
   Reflect.deleteProperty(require.cache, path)
   try {
-    return loadCodecLibrary(path)
+    return attempt(path, () => loadPackage(path))
   } finally {
     if (shared === undefined) Reflect.deleteProperty(require.cache, path)
     else require.cache[path] = shared

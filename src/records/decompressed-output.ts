@@ -62,7 +62,9 @@ export class DecompressedOutput {
       this.#whole = undefined
     }
     // node:zlib returns a view of a whole chunk; kept as it is, a stream of tiny pieces would hold far more than the limit.
-    const mostlyUnused = piece.buffer.byteLength > 2 * piece.length
+    const memoryBytes = piece.buffer.byteLength
+    const isOnlySmall = at === 0 && memoryBytes <= Buffer.poolSize
+    const mostlyUnused = memoryBytes > 2 * piece.length && !isOnlySmall
     this.#pieces.push(mostlyUnused ? Buffer.from(piece) : piece)
     if (++this.#keptCount % JOINED_PIECES === 0) this.#joinSmall()
   }
@@ -79,7 +81,7 @@ export class DecompressedOutput {
     if (this.#whole !== undefined) return this.#whole.subarray(0, this.#length)
     const [first] = this.#pieces
     if (first !== undefined && this.#pieces.length === 1) {
-      return asBuffer(first)
+      return Buffer.isBuffer(first) ? first : asBuffer(first)
     }
     return Buffer.concat(this.#pieces, this.#length)
   }

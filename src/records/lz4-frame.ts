@@ -35,6 +35,10 @@ const SMALLEST_SIZE_CODE = 4
 /** Each further byte of a match length represents at most 255 bytes. */
 const MAX_EXPANSION = 255
 
+/** Up to this size, adding up the lengths in a block is faster than setting aside memory that it does not fill. */
+const MEASURED_BLOCK_BYTES = 4096
+const MIN_MATCH_BYTES = 4
+
 /** Level 9 is Kafka's name for its fast compressor; the others ask for its slower, denser one. */
 export const LZ4_LEVELS = { min: 1, max: 17, default: 9 } as const
 
@@ -201,7 +205,30 @@ function readBlock(
 export function readLz4Block(data: Buffer, maxBytes: number): Buffer {
   const sized = Buffer.allocUnsafe(4 + data.length)
   // The library sets this much aside, so many tiny blocks must not each ask for a full one.
-  sized.writeUInt32LE(Math.min(maxBytes, data.length * MAX_EXPANSION), 0)
+  const most =
+    data.length <= MEASURED_BLOCK_BYTES ? contentBytes(data) : data.length * MAX_EXPANSION
+  sized.writeUInt32LE(Math.min(maxBytes, most), 0)
   data.copy(sized, 4)
   return lz4().uncompressSync(sized)
+}
+
+/**
+ * What a block decompresses to, if it is valid. Each of its sequences has a token with two lengths of 4 bits, the literals, and the
+ * distance of a match in 2 bytes. A length of 15 continues in further bytes, and the last sequence has no match.
+ */
+function contentBytes(block: Buffer): number {
+  let total = 0
+  for (let at = 0; at < block.length;) {
+    const token = block[at++] ?? 0
+    let literals = token >>> 4
+    if (literals === 15)
+      for (let byte = 255; byte === 255; literals += byte) byte = block[at++] ?? 0
+    total += literals
+    at += literals + 2
+    if (at > block.length) break
+    let match = token & 15
+    if (match === 15) for (let byte = 255; byte === 255; match += byte) byte = block[at++] ?? 0
+    total += match + MIN_MATCH_BYTES
+  }
+  return total
 }
