@@ -3,6 +3,11 @@ export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 }
 
+/** The same memory as a DataView. */
+export function asDataView(bytes: Uint8Array): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+}
+
 /**
  * Makes views of the parts of a buffer. `subarray` asks the buffer for its memory each time, which takes longer than to copy a
  * record.

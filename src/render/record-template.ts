@@ -42,7 +42,10 @@ const TOKENS: Readonly<Record<string, TemplateWriter>> = {
 /** Throws {@link InvalidArgumentError} for a token that does not exist. */
 export function compileTemplate(text: string): TemplateWriter {
   const parts: TemplateWriter[] = []
-  const literal = (bytes: Buffer): void => void parts.push((out) => out.bytes(bytes))
+  const literal = (bytes: Buffer): void => {
+    const [first = 0] = bytes
+    parts.push(bytes.length === 1 ? (out) => out.byte(first) : (out) => out.bytes(bytes))
+  }
   for (let at = 0; at < text.length;) {
     const percent = text.indexOf('%', at)
     const end = percent === -1 ? text.length : percent

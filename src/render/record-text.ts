@@ -11,6 +11,7 @@ import {
 import type { LogRecord } from '../records/record.ts'
 import type { Encoding, Encodings } from '../operations/read/record-json.ts'
 import { escapeByte, escapeData, escapeText } from '../text/escape.ts'
+import { endOfVisibleUtf8 } from '../text/visible-utf8.ts'
 import { ByteRange, RecordView, type RecordContext } from '../operations/read/record-view.ts'
 
 /**
@@ -78,12 +79,27 @@ function writeBytes(out: TextBuffer, range: ByteRange, encoding: Encoding): void
   const { source, start, end, length } = range
   if (encoding === 'utf8' && length >= 0 && length < LARGE_BYTES) {
     const before = out.length
-    if (out.escaped(source, start, end, BYTE_ESCAPES)) return
+    if (writeUtf8(out, source, start, end)) return
     out.truncate(before)
+    if (!isUtf8(source.subarray(start, end))) {
+      out.escaped(source, start, end, BYTE_ESCAPES)
+      return
+    }
   }
   const bytes = range.toBuffer()
   if (bytes !== null && length >= LARGE_BYTES) out.large(largeText(bytes, encoding))
   else out.text(bytesToText(bytes, encoding))
+}
+
+/** Copies the runs that need no escape. Returns false at a byte that is not UTF-8, or at a character beyond ASCII that needs one. */
+function writeUtf8(out: TextBuffer, source: Buffer, start: number, end: number): boolean {
+  for (let at = out.plainRun(source, start, end); at < end;) {
+    const visibleEnd = endOfVisibleUtf8(source, at, end)
+    if (visibleEnd > at) out.bytes(source, at, visibleEnd)
+    else if (!out.escaped(source, at, at + 1, BYTE_ESCAPES)) return false
+    at = out.plainRun(source, Math.max(visibleEnd, at + 1), end)
+  }
+  return true
 }
 
 /** {@link bytesToText} in pieces. */

@@ -27,26 +27,29 @@ export function plainTextBytes(bytes: Buffer, withQuotes = false): number {
     const words = new Int32Array(bytes.buffer, bytes.byteOffset + aligned, count)
     while (at < aligned && isPlain(bytes[at] ?? 0, withQuotes)) at++
     if (at < aligned) return at
-    const also = withQuotes ? BACKSLASHES : QUOTES
     let i = 0
-    for (; i < count; i++) {
-      const word = words[i] ?? 0
-      const backslash = word ^ BACKSLASHES
-      const quote = word ^ also
-      const found =
-        word | // from 0x80 on
-        (word + LOW_BITS) | // 0x7f, if no byte is from 0x80 on
-        ((word - BLANKS) & ~word) |
-        ((backslash - LOW_BITS) & ~backslash) |
-        ((quote - LOW_BITS) & ~quote)
-      if ((found & HIGH_BITS) !== 0) break
-    }
+    while (i < count && isPlainWord(words[i] ?? 0, withQuotes)) i++
     at += i * 4
   }
   while (at < length && isPlain(bytes[at] ?? 0, withQuotes)) at++
   return at
 }
 
-function isPlain(byte: number, withQuotes: boolean): boolean {
+/** {@link isPlain} of all four bytes. */
+export function isPlainWord(word: number, withQuotes: boolean): boolean {
+  const backslash = word ^ BACKSLASHES
+  const quote = withQuotes ? backslash : word ^ QUOTES
+  // A carry or a borrow can mark a plain byte too, but it comes only from a byte that is not plain.
+  const found =
+    word | // from 0x80 on
+    (word + LOW_BITS) | // 0x7f
+    (word - BLANKS) |
+    (backslash - LOW_BITS) |
+    (quote - LOW_BITS)
+  return (found & HIGH_BITS) === 0
+}
+
+/** Whether {@link plainTextBytes} counts a byte. */
+export function isPlain(byte: number, withQuotes: boolean): boolean {
   return byte >= 0x20 && byte < DELETE && byte !== BACKSLASH && (withQuotes || byte !== QUOTE)
 }

@@ -1,6 +1,7 @@
 import { grownBuffer } from '../bytes/grown-buffer.ts'
 import { int64ToNumber } from '../bytes/int64.ts'
-import { plainTextBytes } from './plain-text.ts'
+import { asDataView } from '../bytes/views.ts'
+import { isPlain, isPlainWord, plainTextBytes } from './plain-text.ts'
 
 const CAPACITY = 16 * 1024
 /** A buffer that grew beyond this for one large value is given back when it is cleared. */
@@ -9,7 +10,7 @@ const BILLION = 1e9
 /** Such as `\\u001f`. */
 const LONGEST_ESCAPE = 6
 const ESCAPED_AT_ONCE = 4096
-/** Up to this many bytes a loop copies faster than a call into the runtime does. */
+/** Up to this many bytes a loop over them is faster than making a DataView. */
 const SHORT_BYTES = 40
 /** From this many bytes on it pays to look for plain text by words, and to copy it whole. */
 const LONG_BYTES = 256
@@ -35,6 +36,10 @@ export class ByteEscapes {
  */
 export class TextBuffer {
   #buffer = Buffer.allocUnsafeSlow(CAPACITY)
+  #words = asDataView(this.#buffer)
+  /** Records come from few buffers, so the DataView of the last one is kept. */
+  #source: Buffer = this.#buffer
+  #sourceWords = this.#words
   #length = 0
   /** What comes before the byte at `at`. */
   #large: { readonly at: number; readonly pieces: Iterable<string | Buffer> }[] = []
@@ -47,9 +52,21 @@ export class TextBuffer {
   #reserve(bytes: number): number {
     const at = this.#length
     this.#length = at + bytes
-    if (this.#length > this.#buffer.length)
-      this.#buffer = grownBuffer(this.#buffer, at, this.#length)
+    if (this.#length > this.#buffer.length) this.#use(grownBuffer(this.#buffer, at, this.#length))
     return at
+  }
+
+  #use(buffer: Buffer<ArrayBuffer>): void {
+    this.#buffer = buffer
+    this.#words = asDataView(buffer)
+  }
+
+  #wordsOf(source: Buffer): DataView {
+    if (source !== this.#source) {
+      this.#source = source
+      this.#sourceWords = asDataView(source)
+    }
+    return this.#sourceWords
   }
 
   /** One byte. */
@@ -74,10 +91,39 @@ export class TextBuffer {
 
   /** Bytes, unchanged: UTF-8, or bytes to be printed as they are. */
   bytes(source: Buffer, start = 0, end = source.length): void {
-    let at = this.#reserve(end - start)
+    const length = end - start
+    let at = this.#reserve(length)
     const buffer = this.#buffer
-    if (end - start > SHORT_BYTES) source.copy(buffer, at, start, end)
-    else for (let i = start; i < end; i++) buffer[at++] = source[i] ?? 0
+    if (length >= LONG_BYTES) source.copy(buffer, at, start, end)
+    else if (length > SHORT_BYTES || (length >= 8 && source === this.#source)) {
+      const from = this.#wordsOf(source)
+      const to = this.#words
+      for (let i = 0; i < length; i += 8) {
+        // The last step overlaps the one before.
+        const step = Math.min(i, length - 8)
+        to.setInt32(at + step, from.getInt32(start + step, true), true)
+        to.setInt32(at + step + 4, from.getInt32(start + step + 4, true), true)
+      }
+    } else for (let i = start; i < end; i++) buffer[at++] = source[i] ?? 0
+  }
+
+  /** Copies bytes as long as they are printable ASCII other than the backslash, and returns the index of the first other byte. */
+  plainRun(source: Buffer, start: number, end: number): number {
+    const shift = this.#reserve(end - start) - start
+    let at = start
+    if (end - start > SHORT_BYTES || source === this.#source) {
+      const from = this.#wordsOf(source)
+      const to = this.#words
+      for (; at + 4 <= end; at += 4) {
+        const word = from.getInt32(at, true)
+        if (!isPlainWord(word, true)) break
+        to.setInt32(at + shift, word, true)
+      }
+    }
+    const buffer = this.#buffer
+    for (; at < end && isPlain(source[at] ?? 0, true); at++) buffer[at + shift] = source[at] ?? 0
+    this.#length = at + shift
+    return at
   }
 
   /**
@@ -180,7 +226,9 @@ export class TextBuffer {
   clear(): void {
     this.#length = 0
     this.#large = []
-    if (this.#buffer.length > KEPT_CAPACITY) this.#buffer = Buffer.allocUnsafeSlow(CAPACITY)
+    if (this.#buffer.length > KEPT_CAPACITY) this.#use(Buffer.allocUnsafeSlow(CAPACITY))
+    this.#source = this.#buffer
+    this.#sourceWords = this.#words
   }
 }
 
