@@ -1,3 +1,5 @@
+import { int32At } from './int32.ts'
+
 const bits = new BigInt64Array(1)
 const halves = new Int32Array(bits.buffer)
 const [LOW, HIGH] = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1 ? [0, 1] : [1, 0]
@@ -16,14 +18,14 @@ export function int64ToNumber(value: bigint): number {
  * Throws a RangeError if 8 bytes do not follow, like that.
  */
 export function int64At(bytes: Buffer, at: number): bigint {
-  halves[HIGH] = bytes.readInt32BE(at)
-  halves[LOW] = bytes.readInt32BE(at + 4)
+  halves[HIGH] = int32At(bytes, at)
+  halves[LOW] = int32At(bytes, at + 4)
   return bits[0] ?? 0n
 }
 
 /** The same as a number, rounded beyond ±2^53. */
 export function int64NumberAt(bytes: Buffer, at: number): number {
-  return bytes.readInt32BE(at) * 0x1_0000_0000 + bytes.readUInt32BE(at + 4)
+  return int32At(bytes, at) * 0x1_0000_0000 + (int32At(bytes, at + 4) >>> 0)
 }
 
 /** Writes an int64, big-endian, in less than half the time of `writeBigInt64BE`. Throws a RangeError for a value that does not fit, as that does. */

@@ -1,10 +1,20 @@
+import { int32At } from '../bytes/int32.ts'
 import { int64At } from '../bytes/int64.ts'
 import { CorruptBatchError, InvalidRecordError, type Place } from '../errors.ts'
 import { LOG_OVERHEAD_BYTES, MAGIC_POSITION, OFFSET_POSITION, SIZE_POSITION } from './layout.ts'
 
 /** What the views of all magics share: the first fields of the header and the checksum. See {@link Batch}. */
 export abstract class BatchView {
-  readonly buffer: Buffer
+  /**
+   * The batch lies in it from {@link start} to {@link end}.
+   * @internal
+   */
+  readonly source: Buffer
+  /** @internal */
+  start = 0
+  /** @internal */
+  end = 0
+  #buffer: Buffer | undefined
   readonly #file: string | undefined
   readonly #position: number | undefined
 
@@ -13,9 +23,26 @@ export abstract class BatchView {
    * @param file and `position` where it begins, for errors
    */
   constructor(buffer: Buffer, file?: string, position?: number) {
-    this.buffer = buffer
+    this.source = buffer
+    this.end = buffer.length
+    this.#buffer = buffer
     this.#file = file
     this.#position = position
+  }
+
+  /**
+   * Narrows a new view to a range of its buffer. A Buffer for that range costs more than the rest of a small batch, so it is made on first use.
+   * @internal
+   */
+  within(start: number, end: number): this {
+    this.start = start
+    this.end = end
+    this.#buffer = undefined
+    return this
+  }
+
+  get buffer(): Buffer {
+    return (this.#buffer ??= this.source.subarray(this.start, this.end))
   }
 
   /** Size of the smallest batch of this magic, including the 12 bytes before it. */
@@ -24,20 +51,20 @@ export abstract class BatchView {
   abstract computeCrc(): number
 
   get place(): Place {
-    const offset = int64At(this.buffer, OFFSET_POSITION)
+    const offset = int64At(this.source, this.start + OFFSET_POSITION)
     return { file: this.#file, position: this.#position, offset }
   }
 
   get magic(): number {
-    return this.buffer.readInt8(MAGIC_POSITION)
+    return this.source.readInt8(this.start + MAGIC_POSITION)
   }
 
   get sizeInBytes(): number {
-    return LOG_OVERHEAD_BYTES + this.buffer.readInt32BE(SIZE_POSITION)
+    return LOG_OVERHEAD_BYTES + int32At(this.source, this.start + SIZE_POSITION)
   }
 
   get isComplete(): boolean {
-    return this.buffer.length >= this.sizeInBytes
+    return this.end - this.start >= this.sizeInBytes
   }
 
   isValid(): boolean {

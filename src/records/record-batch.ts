@@ -1,4 +1,5 @@
 import { crc32c } from '../bytes/checksum.ts'
+import { int32At } from '../bytes/int32.ts'
 import { int64At } from '../bytes/int64.ts'
 import { MAX_INT32 } from '../bytes/limits.ts'
 import { BatchView } from './batch-view.ts'
@@ -23,7 +24,12 @@ import {
   TIMESTAMP_TYPE_MASK,
   TRANSACTIONAL_MASK,
 } from './layout.ts'
-import { compressionTypeForId, decompress, type CompressionType } from './compression.ts'
+import {
+  COMPRESSION_TYPES,
+  compressionTypeForId,
+  decompress,
+  type CompressionType,
+} from './compression.ts'
 import { RecordCursor, type LogRecord } from './record.ts'
 
 export interface BatchAttributes {
@@ -65,7 +71,7 @@ export class RecordBatch extends BatchView implements Batch {
   }
 
   get baseOffset(): bigint {
-    return int64At(this.buffer, OFFSET_POSITION)
+    return int64At(this.source, this.start + OFFSET_POSITION)
   }
 
   /** Wraps at 64 bits, as in Kafka; only a damaged batch comes there. */
@@ -74,48 +80,50 @@ export class RecordBatch extends BatchView implements Batch {
   }
 
   get lastOffsetDelta(): number {
-    return this.buffer.readInt32BE(LAST_OFFSET_DELTA_POSITION)
+    return int32At(this.source, this.start + LAST_OFFSET_DELTA_POSITION)
   }
 
   get partitionLeaderEpoch(): number {
-    return this.buffer.readInt32BE(PARTITION_LEADER_EPOCH_POSITION)
+    return int32At(this.source, this.start + PARTITION_LEADER_EPOCH_POSITION)
   }
 
   get crc(): number {
-    return this.buffer.readUInt32BE(CRC_POSITION)
+    return this.source.readUInt32BE(this.start + CRC_POSITION)
   }
 
   /** All 16 bits; only the lower 8 mean something. */
   get attributes(): number {
-    return this.buffer.readInt16BE(ATTRIBUTES_POSITION)
+    return this.source.readInt16BE(this.start + ATTRIBUTES_POSITION)
   }
 
-  get #flags(): number {
-    return this.buffer[LOW_ATTRIBUTES_POSITION] ?? 0
+  /** This is a method because Node 20 calls into its runtime for each use of a private getter. */
+  #flags(): number {
+    return this.source[this.start + LOW_ATTRIBUTES_POSITION] ?? 0
   }
 
   get compressionId(): number {
-    return this.#flags & COMPRESSION_MASK
+    return this.#flags() & COMPRESSION_MASK
   }
 
   get compressionType(): CompressionType {
-    return compressionTypeForId(this.compressionId, this.place)
+    const id = this.compressionId
+    return COMPRESSION_TYPES[id] ?? compressionTypeForId(id, this.place)
   }
 
   get timestampType(): TimestampType {
-    return (this.#flags & TIMESTAMP_TYPE_MASK) === 0 ? 'CreateTime' : 'LogAppendTime'
+    return (this.#flags() & TIMESTAMP_TYPE_MASK) === 0 ? 'CreateTime' : 'LogAppendTime'
   }
 
   get isTransactional(): boolean {
-    return (this.#flags & TRANSACTIONAL_MASK) !== 0
+    return (this.#flags() & TRANSACTIONAL_MASK) !== 0
   }
 
   get isControl(): boolean {
-    return (this.#flags & CONTROL_MASK) !== 0
+    return (this.#flags() & CONTROL_MASK) !== 0
   }
 
   get hasDeleteHorizon(): boolean {
-    return (this.#flags & DELETE_HORIZON_MASK) !== 0
+    return (this.#flags() & DELETE_HORIZON_MASK) !== 0
   }
 
   get deleteHorizonMs(): bigint | undefined {
@@ -123,27 +131,27 @@ export class RecordBatch extends BatchView implements Batch {
   }
 
   get baseTimestamp(): bigint {
-    return int64At(this.buffer, BASE_TIMESTAMP_POSITION)
+    return int64At(this.source, this.start + BASE_TIMESTAMP_POSITION)
   }
 
   get maxTimestamp(): bigint {
-    return int64At(this.buffer, MAX_TIMESTAMP_POSITION)
+    return int64At(this.source, this.start + MAX_TIMESTAMP_POSITION)
   }
 
   get producerId(): bigint {
-    return int64At(this.buffer, PRODUCER_ID_POSITION)
+    return int64At(this.source, this.start + PRODUCER_ID_POSITION)
   }
 
   get hasProducerId(): boolean {
-    return ((this.buffer[PRODUCER_ID_POSITION] ?? 0) & 0x80) === 0 // not negative
+    return ((this.source[this.start + PRODUCER_ID_POSITION] ?? 0) & 0x80) === 0 // not negative
   }
 
   get producerEpoch(): number {
-    return this.buffer.readInt16BE(PRODUCER_EPOCH_POSITION)
+    return this.source.readInt16BE(this.start + PRODUCER_EPOCH_POSITION)
   }
 
   get baseSequence(): number {
-    return this.buffer.readInt32BE(BASE_SEQUENCE_POSITION)
+    return int32At(this.source, this.start + BASE_SEQUENCE_POSITION)
   }
 
   get lastSequence(): number {
@@ -154,7 +162,7 @@ export class RecordBatch extends BatchView implements Batch {
   }
 
   get count(): number {
-    return this.buffer.readInt32BE(RECORDS_COUNT_POSITION)
+    return int32At(this.source, this.start + RECORDS_COUNT_POSITION)
   }
 
   computeCrc(): number {
@@ -171,11 +179,7 @@ export class RecordBatch extends BatchView implements Batch {
     const bytes = this.compressedPayload()
     const type = this.compressionType
     if (type === 'none') return bytes
-    const { maxDecompressedBytes } = options
-    return decompress(type, bytes, {
-      place: this.place,
-      ...(maxDecompressedBytes === undefined ? {} : { maxBytes: maxDecompressedBytes }),
-    })
+    return decompress(type, bytes, { place: this.place, maxBytes: options.maxDecompressedBytes })
   }
 
   /** A cursor over the records; cheaper than {@link records} if only lengths and deltas matter. */

@@ -67,10 +67,11 @@ export interface RecordBounds {
  * left. Errors are {@link InvalidRecordError}.
  */
 export class RecordCursor {
-  readonly #payload: Buffer
-  readonly #place: Place | { readonly place: Place }
-  readonly #count: number
-  #at: number
+  #payload: Buffer
+  #place: Place | { readonly place: Place }
+  #count = 0
+  #at = 0
+  #end = 0
   #read = 0
 
   /** Size of the current record with its length field. */
@@ -101,9 +102,28 @@ export class RecordCursor {
    */
   constructor(payload: Buffer, count: number, place: Place | { readonly place: Place }, start = 0) {
     this.#payload = payload
+    this.#place = place
+    this.reset(payload, count, place, start, payload.length)
+  }
+
+  /**
+   * Begins again, with the records from `start` to `end`. A new cursor costs more than reading a record.
+   * @internal
+   */
+  reset(
+    payload: Buffer,
+    count: number,
+    place: Place | { readonly place: Place },
+    start: number,
+    end: number,
+  ): void {
+    this.#payload = payload
     this.#count = count
     this.#place = place
     this.#at = start
+    this.#end = end
+    this.#read = 0
+    this.#headersSoFar = 0
     if (count < 0) throw this.#error(`the batch counts ${count} records`)
   }
 
@@ -193,20 +213,19 @@ export class RecordCursor {
   /** Moves to the next record; false after the last one, having checked that no byte is left. */
   next(): boolean {
     if (this.#read === this.#count) {
-      if (this.#count > 0 && this.#at !== this.#payload.length) {
-        throw this.#error(
-          `${this.#payload.length - this.#at} bytes follow the last of ${this.#count} records`,
-        )
+      if (this.#count > 0 && this.#at !== this.#end) {
+        throw this.#error(`${this.#end - this.#at} bytes follow the last of ${this.#count} records`)
       }
       return false
     }
-    if (this.#nextPlain()) return true
+    return this.#nextPlain() || this.#nextOfAnyKind()
+  }
+
+  #nextOfAnyKind(): boolean {
     const start = this.#at
-    const length = this.#varint(this.#payload.length)
-    if (length < 0 || length > this.#payload.length - this.#at) {
-      throw this.#broken(
-        `its length is ${length} bytes where ${this.#payload.length - this.#at} are left`,
-      )
+    const length = this.#varint(this.#end)
+    if (length < 0 || length > this.#end - this.#at) {
+      throw this.#broken(`its length is ${length} bytes where ${this.#end - this.#at} are left`)
     }
     const end = this.#at + length
     if (length === 0) throw this.#broken('it is empty')
@@ -250,7 +269,7 @@ export class RecordCursor {
     const start = this.#at
     let at = start
     // Nothing before the key's bytes is compared with `end`: it is at most 9 bytes, and `at` is compared after the key.
-    if (payload.length - start < 16) return false
+    if (this.#end - start < 16) return false
     let byte = payload[at++] ?? 0
     let length = byte
     if (byte >= 0x80) {
@@ -260,7 +279,7 @@ export class RecordCursor {
     }
     if ((length & 1) !== 0) return false
     const end = at + (length >>> 1)
-    if (end > payload.length) return false
+    if (end > this.#end) return false
     at++ // attributes
     byte = payload[at++] ?? 0
     let timestampDelta = byte
@@ -345,7 +364,10 @@ export class RecordCursor {
   }
 
   headers(): readonly RecordHeader[] {
-    if (this.headersCount === 0) return NO_HEADERS
+    return this.headersCount === 0 ? NO_HEADERS : this.#readHeaders()
+  }
+
+  #readHeaders(): readonly RecordHeader[] {
     const after = this.#at
     this.#at = this.headersStart
     const headers: RecordHeader[] = []

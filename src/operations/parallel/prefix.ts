@@ -127,7 +127,10 @@ class SoundnessCheck {
 
   isSound(batch: Batch): boolean {
     const { magic, crc } = batch
-    if (magic < 0 || magic > MAGIC_VALUE_V2 || crc !== this.#scanner.computeCrc(batch)) return false
+    if (magic < 0 || magic > MAGIC_VALUE_V2) return false
+    const scanner = this.#scanner
+    const isProven = scanner.isRecordBatch && scanner.provesCrc()
+    if (!isProven && crc !== scanner.computeCrc(batch)) return false
     if (!this.#deep) return true
     // Only the walk knows other counts.
     if (!(batch instanceof RecordBatch) || batch.count < 0) return false

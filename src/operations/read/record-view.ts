@@ -1,6 +1,12 @@
-import { int64ToNumber } from '../../bytes/int64.ts'
+import { int64NumberAt } from '../../bytes/int64.ts'
 import { NO_SEQUENCE, type Batch } from '../../records/batch.ts'
 import { readControlRecordType } from '../../records/control-record.ts'
+import {
+  BASE_TIMESTAMP_POSITION,
+  MAX_TIMESTAMP_POSITION,
+  OFFSET_POSITION,
+  RECORD_BATCH_OVERHEAD,
+} from '../../records/layout.ts'
 import { incrementSequence, RecordBatch } from '../../records/record-batch.ts'
 import { RecordCursor, type LogRecord, type RecordHeader } from '../../records/record.ts'
 import type { SelectedBatch } from './record-pass.ts'
@@ -22,15 +28,15 @@ export interface RecordContext {
 export function contextOf(batch: Batch, key: Buffer | null): RecordContext {
   const { timestampType, partitionLeaderEpoch, producerId, producerEpoch } = batch
   const { isTransactional, isControl } = batch
-  return {
+  const context = {
     timestampType,
     partitionLeaderEpoch,
     producerId,
     producerEpoch,
     isTransactional,
     isControl,
-    ...(isControl && { controlType: readControlRecordType(key, batch.place) }),
   }
+  return isControl ? { ...context, controlType: readControlRecordType(key, batch.place) } : context
 }
 
 const NOTHING = Buffer.alloc(0)
@@ -112,14 +118,18 @@ export class RecordView {
 /** Returns the next record, which is valid until the next call, and undefined after the last one. */
 export type NextView = () => RecordView | undefined
 
-/** The selected records of a batch. Like `records()`, it throws for a damaged record before it returns the first one. */
-export function viewsOf({ batch, count, payload, records }: SelectedBatch): NextView {
+/**
+ * The selected records of a batch. Like `records()`, it throws for a damaged record before it returns the first one.
+ * @param reused saves a reader of many batches the objects for each; the views of the batch before are then no longer valid
+ */
+export function viewsOf(
+  { batch, count, payload, records }: SelectedBatch,
+  reused = new ViewsInPlace(),
+): NextView {
   const isWhole = count !== undefined && count > 0 && payload !== undefined
-  const inPlace =
-    isWhole && batch instanceof RecordBatch && !batch.isControl
-      ? viewsInPlace(batch, payload())
-      : undefined
-  return inPlace ?? viewsOfRecords(batch, records())
+  const isInPlace =
+    isWhole && batch instanceof RecordBatch && !batch.isControl && reused.open(batch, payload)
+  return isInPlace ? reused.next : viewsOfRecords(batch, records())
 }
 
 /** Views of records that are objects already. */
@@ -134,29 +144,64 @@ export function viewsOfRecords(batch: Batch, records: Iterable<LogRecord>): Next
   }
 }
 
-/** Undefined for the rare batch whose offsets or timestamps need bigints, or whose records lie outside of its offsets. */
-function viewsInPlace(batch: RecordBatch, payload: Buffer): NextView | undefined {
-  const { count, lastOffsetDelta, baseSequence } = batch
-  const hasOwnTimes = batch.timestampType === 'CreateTime'
-  const baseOffset = int64ToNumber(batch.baseOffset)
-  const baseTimestamp = int64ToNumber(hasOwnTimes ? batch.baseTimestamp : batch.maxTimestamp)
-  if (Math.abs(baseOffset) > MAX_BASE || Math.abs(baseTimestamp) > MAX_BASE) return undefined
-  for (const check = new RecordCursor(payload, count, batch); check.next();) {
-    const { offsetDelta, bigTimestampDelta } = check
-    if (offsetDelta < 0 || offsetDelta > lastOffsetDelta || bigTimestampDelta !== undefined) {
-      return undefined
+/** Shows the records of one batch after another where they lie, with one cursor and one view. */
+export class ViewsInPlace {
+  readonly #cursor = new RecordCursor(NOTHING, 0, {})
+  #view: RecordView | undefined
+  #source: Buffer = NOTHING
+  #baseOffset = 0
+  #baseTimestamp = 0
+  #baseSequence = NO_SEQUENCE
+  #hasOwnTimes = true
+  /** The check has left the cursor at the only record of the batch. */
+  #isAtNext = false
+
+  /** Checks all records. Returns false for the rare batch whose offsets or timestamps need bigints, or whose records lie outside of its offsets. */
+  open(batch: RecordBatch, payload: () => Buffer): boolean {
+    const { count, lastOffsetDelta } = batch
+    const isPlain = batch.compressionId === 0 && batch.end - batch.start === batch.sizeInBytes
+    const source = isPlain ? batch.source : payload()
+    const start = isPlain ? batch.start + RECORD_BATCH_OVERHEAD : 0
+    const end = isPlain ? batch.end : source.length
+    if (!this.#readHeader(batch)) return false
+    const cursor = this.#cursor
+    for (cursor.reset(source, count, batch, start, end); cursor.next();) {
+      const { offsetDelta, bigTimestampDelta } = cursor
+      if (offsetDelta < 0 || offsetDelta > lastOffsetDelta || bigTimestampDelta !== undefined)
+        return false
     }
+    this.#source = source
+    this.#isAtNext = count === 1
+    if (count > 1) cursor.reset(source, count, batch, start, end)
+    return true
   }
-  const cursor = new RecordCursor(payload, count, batch)
-  const view = new RecordView(contextOf(batch, null))
-  return () => {
-    if (!cursor.next()) return undefined
-    view.offset = baseOffset + cursor.offsetDelta
-    view.timestamp = hasOwnTimes ? baseTimestamp + cursor.timestampDelta : baseTimestamp
-    view.key.set(payload, cursor.keyStart, cursor.keyLength)
-    view.value.set(payload, cursor.valueStart, cursor.valueLength)
+
+  #readHeader(batch: RecordBatch): boolean {
+    const { source, start } = batch
+    const context = contextOf(batch, null)
+    this.#view ??= new RecordView(context)
+    this.#view.context = context
+    this.#hasOwnTimes = context.timestampType === 'CreateTime'
+    const timeAt = this.#hasOwnTimes ? BASE_TIMESTAMP_POSITION : MAX_TIMESTAMP_POSITION
+    this.#baseOffset = int64NumberAt(source, start + OFFSET_POSITION)
+    this.#baseTimestamp = int64NumberAt(source, start + timeAt)
+    this.#baseSequence = batch.baseSequence
+    return Math.abs(this.#baseOffset) <= MAX_BASE && Math.abs(this.#baseTimestamp) <= MAX_BASE
+  }
+
+  readonly next: NextView = () => {
+    const cursor = this.#cursor
+    const view = this.#view
+    if (view === undefined || !(this.#isAtNext || cursor.next())) return undefined
+    this.#isAtNext = false
+    const { offsetDelta } = cursor
+    view.offset = this.#baseOffset + offsetDelta
+    view.timestamp = this.#baseTimestamp + (this.#hasOwnTimes ? cursor.timestampDelta : 0)
+    view.key.set(this.#source, cursor.keyStart, cursor.keyLength)
+    view.value.set(this.#source, cursor.valueStart, cursor.valueLength)
     view.headers = cursor.headers()
-    if (baseSequence >= 0) view.sequence = incrementSequence(baseSequence, cursor.offsetDelta)
+    view.sequence =
+      this.#baseSequence < 0 ? NO_SEQUENCE : incrementSequence(this.#baseSequence, offsetDelta)
     return view
   }
 }

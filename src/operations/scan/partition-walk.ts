@@ -110,14 +110,18 @@ export class PartitionWalk {
   readonly #context: SegmentContext
   readonly #options: PartitionWalkOptions
   #bases: readonly bigint[]
-  #index: number
+  #index = 0
   #segment: LogSegment | undefined
   #log: LogWalk | undefined
+  /** The base offset, the name and the path of the current `.log` file. */
+  #base = 0n
+  #name = ''
+  #file = ''
   #check: HeaderCheck | undefined
   /** Byte position of the next batch in the current segment. */
   #position: number
   /** The smallest offset that a batch after the last one can have. */
-  #minOffset: bigint
+  #minOffset = 0n
   /** Where {@link unread} returns to. */
   #last: { readonly position: number; readonly minOffset: bigint } | undefined
   /** What follows the damage that was returned last, in order. */
@@ -134,24 +138,21 @@ export class PartitionWalk {
       throw new NotAPartitionError(`${context.dir} holds no .log file`, { file: context.dir })
     }
     const from = options.fromSegment ?? options.startOffset
-    this.#index = Math.max(
-      this.#bases.findLastIndex((base) => base <= from),
-      0,
-    )
-    this.#minOffset = this.#base
+    const index = this.#bases.findLastIndex((base) => base <= from)
+    this.#enter(Math.max(index, 0))
     this.#position = this.#startPosition()
-  }
-
-  get #base(): bigint {
-    return this.#bases[this.#index] ?? 0n
   }
 
   get #isLast(): boolean {
     return this.#index === this.#bases.length - 1
   }
 
-  get #file(): string {
-    return join(this.#context.dir, logFileName(this.#base))
+  #enter(index: number): void {
+    this.#index = index
+    this.#base = this.#bases[index] ?? 0n
+    this.#minOffset = this.#base
+    this.#name = logFileName(this.#base)
+    this.#file = join(this.#context.dir, this.#name)
   }
 
   #startPosition(): number {
@@ -274,7 +275,7 @@ export class PartitionWalk {
     return {
       kind: 'batch',
       batch: isWhole ? log.whole(batch) : batch,
-      segment: logFileName(this.#base),
+      segment: this.#name,
       position,
     }
   }
@@ -316,9 +317,7 @@ export class PartitionWalk {
     this.#raiseMinOffset(batch.lastOffset)
     this.#waiting = [
       { kind: 'corrected', file: this.#file, position, correction },
-      ...(isSelected
-        ? [{ kind: 'batch', batch, segment: logFileName(this.#base), position } as const]
-        : []),
+      ...(isSelected ? [{ kind: 'batch', batch, segment: this.#name, position } as const] : []),
     ]
     return { kind: 'damage', error }
   }
@@ -402,9 +401,8 @@ export class PartitionWalk {
     const { toSegment } = this.#options
     if (next === undefined || (toSegment !== undefined && next >= toSegment)) return false
     this.#closeSegment()
-    this.#index++
+    this.#enter(this.#index + 1)
     this.#position = 0
-    this.#minOffset = next
     return true
   }
 

@@ -1,3 +1,4 @@
+import { int32At } from '../../bytes/int32.ts'
 import {
   CompressionFailedError,
   CorruptBatchError,
@@ -41,7 +42,7 @@ function sayOf(batch: Batch, file: string, reporter: FindingReporter): Say {
 /** Checks what needs only the header. */
 export function verifyBatchHeader(batch: Batch, file: string, reporter: FindingReporter): void {
   if (batch instanceof RecordBatch) {
-    if (!isOrdinary(batch.buffer)) verifyV2Header(batch, sayOf(batch, file, reporter))
+    if (!isOrdinary(batch)) verifyV2Header(batch, sayOf(batch, file, reporter))
   } else if (batch instanceof LegacyBatch && legacyCodec(batch) >= COMPRESSION_TYPES.length - 1) {
     sayOf(
       batch,
@@ -58,21 +59,21 @@ export function verifyBatchHeader(batch: Batch, file: string, reporter: FindingR
  * Whether a header needs no closer check, by its plain numbers: true for most batches. Reading the same
  * fields as bigint costs as much as the checksum of a kilobyte.
  */
-function isOrdinary(header: Buffer): boolean {
-  const attributes = header.readInt16BE(ATTRIBUTES_POSITION)
-  const delta = header.readInt32BE(LAST_OFFSET_DELTA_POSITION)
-  const count = header.readInt32BE(RECORDS_COUNT_POSITION)
+function isOrdinary({ source, start }: RecordBatch): boolean {
+  const attributes = source.readInt16BE(start + ATTRIBUTES_POSITION)
+  const delta = int32At(source, start + LAST_OFFSET_DELTA_POSITION)
+  const count = int32At(source, start + RECORDS_COUNT_POSITION)
   if ((attributes & (UNUSED_ATTRIBUTES | DELETE_HORIZON_BIT)) !== 0) return false
   if ((attributes & CODEC_BITS) >= COMPRESSION_TYPES.length) return false
   if (count <= 0 || delta < 0 || count > delta + 1) return false
-  if (header.readInt32BE(PARTITION_LEADER_EPOCH_POSITION) < 0) return false
-  const producerEpoch = header.readInt16BE(PRODUCER_EPOCH_POSITION)
-  const baseSequence = header.readInt32BE(BASE_SEQUENCE_POSITION)
-  const high = header.readInt32BE(PRODUCER_ID_POSITION)
+  if (int32At(source, start + PARTITION_LEADER_EPOCH_POSITION) < 0) return false
+  const producerEpoch = source.readInt16BE(start + PRODUCER_EPOCH_POSITION)
+  const baseSequence = int32At(source, start + BASE_SEQUENCE_POSITION)
+  const high = int32At(source, start + PRODUCER_ID_POSITION)
   if (high >= 0) {
     return producerEpoch >= 0 && (attributes & CONTROL_BIT) === 0 && baseSequence >= 0
   }
-  const isNone = high === -1 && header.readInt32BE(PRODUCER_ID_POSITION + 4) === -1
+  const isNone = high === -1 && int32At(source, start + PRODUCER_ID_POSITION + 4) === -1
   return isNone && producerEpoch >= -1 && baseSequence >= -1 && !(attributes & TRANSACTIONAL_BIT)
 }
 

@@ -1,10 +1,10 @@
 import { crc32, crc32c } from '../../bytes/checksum.ts'
+import { int32At } from '../../bytes/int32.ts'
 import { CorruptBatchError } from '../../errors.ts'
 import { type Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import {
   ATTRIBUTES_POSITION,
-  CRC_POSITION,
   HEADER_SIZE_UP_TO_MAGIC,
   LEGACY_CRC_FROM,
   LEGACY_HEADER_V1_BYTES,
@@ -15,6 +15,8 @@ import {
   RECORD_BATCH_OVERHEAD,
   SIZE_POSITION,
 } from '../../records/layout.ts'
+import { endOfProvenBatches } from '../../records/proven-batches.ts'
+import { RecordBatch } from '../../records/record-batch.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import {
   acquireIoBuffer,
@@ -78,6 +80,8 @@ export class BatchScanner {
   #lastMagic = 0
   #lastHeaderBytes = 0
   #lastAt = 0
+  /** The batches from the one passed last up to this index of the window have their checksums. */
+  #provenEnd = 0
   #readBytes = FIRST_READ_BYTES
   #position: number
   #prefetchedTo = 0
@@ -99,6 +103,7 @@ export class BatchScanner {
   /** Continues at another position, where a batch must begin. */
   seek(position: number): void {
     this.#position = position
+    this.#provenEnd = 0
   }
 
   /** Before {@link next}, so that it seldom waits for the disk itself. @returns never rejects; undefined if there is nothing to wait for */
@@ -125,7 +130,7 @@ export class BatchScanner {
     const hop = this.#wholeBytes === 0 && this.#lastSize >= HOP_FROM_BYTES
     const at = this.#ensure(position, HEADER_SIZE_UP_TO_MAGIC, hop)
     const window = this.#bytes()
-    const sizeField = window.readInt32BE(at + SIZE_POSITION)
+    const sizeField = int32At(window, at + SIZE_POSITION)
     if (sizeField < MIN_SIZE_FIELD) {
       throw new CorruptBatchError(
         `a batch has size field ${sizeField}, but the minimum is ${MIN_SIZE_FIELD}`,
@@ -170,10 +175,11 @@ export class BatchScanner {
    */
   provesCrc(): boolean {
     if (this.#position > this.#windowEnd) return false
-    const window = this.#bytes()
     const at = this.#lastAt
-    const computed = crc32c(window.subarray(at + ATTRIBUTES_POSITION, at + this.#lastSize))
-    return computed === window.readUInt32BE(at + CRC_POSITION)
+    if (at >= this.#provenEnd) {
+      this.#provenEnd = endOfProvenBatches(this.#bytes(), at, this.#windowEnd - this.#windowStart)
+    }
+    return at < this.#provenEnd
   }
 
   /**
@@ -188,6 +194,9 @@ export class BatchScanner {
     }
     const window = this.#bytes()
     const at = this.#lastAt
+    if (this.isRecordBatch && this.#position <= this.#windowEnd) {
+      return new RecordBatch(window, this.#name, position).within(at, at + size)
+    }
     const headerBytes = this.#lastHeaderBytes
     // An incomplete batch keeps its own header: reading the rest of it moves the window.
     const view =
@@ -256,20 +265,25 @@ export class BatchScanner {
    */
   #ensure(position: number, length: number, hop: boolean, wanted = length): number {
     if (position < this.#windowStart || position + length > this.#windowEnd) {
-      const start = hop ? position : position - (position % PAGE_BYTES)
-      const most = hop ? HOP_WINDOW_BYTES : this.#nextReadBytes(position - start + length)
-      const to = Math.min(this.end, Math.max(this.#readTo, position + wanted))
-      const read = this.#file.read(this.#bytes(), 0, Math.min(most, to - start), start)
-      this.#windowStart = start
-      this.#windowEnd = start + read
-      if (position + length > this.#windowEnd) {
-        throw new CorruptBatchError(
-          `the file became shorter while it was read: ${this.#windowEnd} bytes of ${this.end}`,
-          { file: this.#name, position },
-        )
-      }
+      this.#fill(position, length, hop, wanted)
     }
     return position - this.#windowStart
+  }
+
+  #fill(position: number, length: number, hop: boolean, wanted: number): void {
+    this.#provenEnd = 0
+    const start = hop ? position : position - (position % PAGE_BYTES)
+    const most = hop ? HOP_WINDOW_BYTES : this.#nextReadBytes(position - start + length)
+    const to = Math.min(this.end, Math.max(this.#readTo, position + wanted))
+    const read = this.#file.read(this.#bytes(), 0, Math.min(most, to - start), start)
+    this.#windowStart = start
+    this.#windowEnd = start + read
+    if (position + length > this.#windowEnd) {
+      throw new CorruptBatchError(
+        `the file became shorter while it was read: ${this.#windowEnd} bytes of ${this.end}`,
+        { file: this.#name, position },
+      )
+    }
   }
 
   /** At least `needed`, which fits into the window. */
