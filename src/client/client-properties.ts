@@ -1,11 +1,11 @@
 import { CorruptCheckpointError, InvalidConfigError } from '../errors.ts'
 import { systemAuthorities } from '../platform/system-authorities.ts'
-import { parseProperties } from '../storage/index.ts'
 import { jaasOptions } from '../text/jaas.ts'
-import { readSmallFile, readTextFile } from '../text/text-file.ts'
-import type { ClientSettings, GivenLogin, GivenSettings } from './client-settings.ts'
+import type { ClientSettings, GivenSettings } from './client-settings.ts'
+import { readConfigFile } from './config-file.ts'
+import { ConfigValues, type Setting } from './config-values.ts'
 import { PASSWORD_MECHANISMS, type PasswordLogin, type TokenLogin } from './credentials.ts'
-import { authoritiesOf, certificateOf, type Setting } from './key-stores.ts'
+import { authoritiesOf, certificatesOf } from './key-stores.ts'
 import { tokenLoginOf } from './oauth.ts'
 
 const PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
@@ -17,8 +17,8 @@ const MAX_TIMEOUT_MS = 0x7fffffff
 export type ClientProperties = { [Name in keyof ClientSettings]?: ClientSettings[Name] | undefined }
 
 /**
- * Reads the file that Kafka's tools take with `--command-config`. Like them it passes over the settings that it has no use for. No error
- * shows a password or a key.
+ * Reads the file that Kafka's tools take with `--command-config`, or kcat with `-F`. Where a file has Java's and librdkafka's name for a
+ * setting, Java's counts. One note names the settings that are ignored and could matter. No message shows a password or a key.
  *
  * Kafka: clients/CommonClientConfigs.java, common/config/SslConfigs.java, common/config/SaslConfigs.java
  * @param given what goes before the file; the result includes it
@@ -29,7 +29,7 @@ export async function readClientProperties(
   given: GivenSettings,
 ): Promise<ClientProperties> {
   try {
-    return await interpret(parseProperties(textOf(file)), given)
+    return await interpret(file, given)
   } catch (error) {
     if (!(error instanceof InvalidConfigError || error instanceof CorruptCheckpointError))
       throw error
@@ -37,56 +37,57 @@ export async function readClientProperties(
   }
 }
 
-/** Java reads one byte as a character. That would hide the first setting behind a byte order mark, and all of them in UTF-16. */
-function textOf(file: string): string {
-  const text = readSmallFile(file).toString('latin1')
-  return /^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)/.test(text) || text.includes('\0')
-    ? readTextFile(file)
-    : text
-}
-
-async function interpret(
-  values: ReadonlyMap<string, string>,
-  given: GivenSettings,
-): Promise<ClientProperties> {
-  const get: Setting = (name) => {
-    const value = values.get(name)?.trim()
-    if (values.has('config.providers') && /\$\{[^}]+:[^}]*\}/.test(value ?? '')) {
-      throw new InvalidConfigError(
-        `${name} refers to config.providers, which kafkats does not support`,
-        {
-          hint: 'write the value itself into the file',
-        },
-      )
-    }
-    return value === '' ? undefined : value
-  }
+async function interpret(file: string, given: GivenSettings): Promise<ClientProperties> {
+  const values = new ConfigValues(readConfigFile(file))
+  const { get } = values
   const protocol = get('security.protocol')?.toUpperCase() ?? 'PLAINTEXT'
   if (!PROTOCOLS.includes(protocol)) {
     throw new InvalidConfigError(`security.protocol is not one of ${PROTOCOLS.join(', ')}`)
   }
   const hasTls = protocol.endsWith('SSL') || given.tls === true || given.tlsCa !== undefined
   const hasSasl = protocol.startsWith('SASL_') || given.sasl !== undefined
-  return {
-    ...(hasTls && {
-      tlsCa: given.tlsCa ?? (await authoritiesOf(get)) ?? systemAuthorities(),
-      certificate: await certificateOf(get),
-      checksHostName: values.get('ssl.endpoint.identification.algorithm')?.trim() !== '',
-    }),
-    sasl: hasSasl ? await loginOf(get, given.sasl) : undefined,
+  const jaas = hasSasl && given.sasl === undefined ? get(JAAS) : undefined
+  const options = new ConfigValues(jaas === undefined ? new Map() : jaasOptions(jaas, JAAS))
+  const properties = {
+    ...(hasTls && (await tlsOf(values, given))),
+    sasl: hasSasl ? await loginOf(values, options, given) : undefined,
+    isolation: values.choice('isolation.level', ['read_uncommitted', 'read_committed']),
     retryTimeoutMs: timeoutOf(get, 'default.api.timeout.ms'),
     requestTimeoutMs: timeoutOf(get, 'request.timeout.ms'),
     isIdempotent: get('enable.idempotence')?.toLowerCase() !== 'false',
   }
+  const ignored = [...values.ignored(), ...options.ignored()]
+  if (ignored.length > 0) given.onNote?.(`kafkats ignores ${ignored.join(', ')} in ${file}`)
+  return properties
 }
 
+async function tlsOf(values: ConfigValues, { tlsCa }: GivenSettings): Promise<ClientProperties> {
+  const { get } = values
+  // What a flag overrides needs no note.
+  if (tlsCa !== undefined) for (const prefix of ['ssl.truststore.', 'ssl.ca.']) values.takeAll(prefix)
+  const authorities = tlsCa ?? (await authoritiesOf(get)) ?? systemAuthorities()
+  const [certificate, ...otherCertificates] = await certificatesOf(get)
+  const isUnchecked = /^(false|f|0)$/i.test(get('enable.ssl.certificate.verification') ?? '')
+  return {
+    tlsCa: authorities,
+    certificate,
+    otherCertificates,
+    checksCertificate: tlsCa !== undefined || !isUnchecked,
+    checksHostName: values.choice('ssl.endpoint.identification.algorithm', ['', 'none']) === undefined,
+  }
+}
+
+/** @param options of `sasl.jaas.config` */
 async function loginOf(
-  get: Setting,
-  given: GivenLogin | undefined,
+  values: ConfigValues,
+  options: ConfigValues,
+  { sasl: given }: GivenSettings,
 ): Promise<PasswordLogin | TokenLogin> {
-  const name = get('sasl.mechanism')
+  const { get } = values
+  const name = get('sasl.mechanism') ?? get('sasl.mechanisms')
   const mechanism = PASSWORD_MECHANISMS.find((each) => each === name)
   if (given !== undefined) {
+    values.takeAll('sasl.')
     return { ...given, mechanism: given.mechanism ?? mechanism ?? 'SCRAM-SHA-512' }
   }
   if (mechanism === undefined && name !== 'OAUTHBEARER') {
@@ -98,13 +99,18 @@ async function loginOf(
       hint: `it supports ${PASSWORD_MECHANISMS.join(', ')} and OAUTHBEARER`,
     })
   }
-  const jaas = get(JAAS)
-  const options = jaas === undefined ? new Map<string, string>() : jaasOptions(jaas, JAAS)
   if (mechanism === undefined) return tokenLoginOf(get, options)
-  const [user, password] = [options.get('username'), options.get('password')]
+  const user = options.exact('username') ?? get('sasl.username')
+  const password = options.exact('password') ?? get('sasl.password')
   if (user === undefined || password === undefined) {
+    const hasJaas = get(JAAS) !== undefined
+    if (!hasJaas && (user ?? password ?? get('sasl.mechanisms')) !== undefined) {
+      throw new InvalidConfigError(`sasl.${user === undefined ? 'username' : 'password'} is missing`, {
+        hint: 'add it to the file, or give --sasl-user and --sasl-password-file',
+      })
+    }
     throw new InvalidConfigError(
-      `${JAAS} ${jaas === undefined ? 'is missing' : 'lacks username or password'}`,
+      `${JAAS} ${hasJaas ? 'lacks username or password' : 'is missing'}`,
       {
         hint: 'it has the form MODULE required username="…" password="…"; or give --sasl-user and --sasl-password-file',
       },

@@ -2,7 +2,7 @@ import type { ClientCredentials, PasswordLogin } from './credentials.ts'
 
 /** What the flags of a command say about connecting. They go before the file. */
 export interface GivenSettings {
-  /** A `client.properties` of Kafka's tools. */
+  /** A `client.properties` of Kafka's tools, or a file of kcat. */
   readonly propertiesFile?: string | undefined
   /** Connect with TLS even without {@link tlsCa}. */
   readonly tls?: boolean | undefined
@@ -10,6 +10,10 @@ export interface GivenSettings {
   readonly tlsCa?: Buffer | undefined
   readonly sasl?: GivenLogin | undefined
   readonly retryTimeoutMs?: number | undefined
+  /** Called with the settings of the file that are ignored. */
+  readonly onNote?: ((text: string) => void) | undefined
+  /** What these settings have been resolved to. The file may be a pipe, which can be read only once. */
+  readonly resolved?: ClientSettings | undefined
 }
 
 export interface GivenLogin extends Pick<PasswordLogin, 'user' | 'password'> {
@@ -21,6 +25,8 @@ export interface GivenLogin extends Pick<PasswordLogin, 'user' | 'password'> {
 export interface ClientSettings extends ClientCredentials {
   /** How long a request is repeated after its first failure. */
   readonly retryTimeoutMs: number
+  /** The `isolation.level` of the file. */
+  readonly isolation?: 'read_uncommitted' | 'read_committed' | undefined
   /** How long one response may take. */
   readonly requestTimeoutMs: number
   /** Batches carry a producer id and a sequence, by which a broker recognizes one that is sent again. */

@@ -34,6 +34,10 @@ export interface Credentials {
 /** How a client connects and logs in to a node. */
 export interface ClientCredentials extends Pick<Credentials, 'tlsCa'> {
   readonly certificate?: ClientCertificate | undefined
+  /** The rest of a keystore with several keys. They are tried if a node rejects {@link certificate}. */
+  readonly otherCertificates?: readonly ClientCertificate[] | undefined
+  /** False takes any certificate. */
+  readonly checksCertificate?: boolean | undefined
   /** False takes a trusted certificate for any host. */
   readonly checksHostName?: boolean | undefined
   readonly sasl?: PasswordLogin | TokenLogin | undefined

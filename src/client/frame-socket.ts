@@ -39,7 +39,7 @@ export class FrameSocket {
 
   /** @param timeoutMs how long connecting may take */
   constructor({ host, port }: HostPort, credentials: ClientCredentials, timeoutMs: number) {
-    const { tlsCa, certificate, checksHostName = true } = credentials
+    const { tlsCa, certificate, checksCertificate = true, checksHostName = true } = credentials
     const address = { host, port, autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT_MS }
     this.#socket =
       tlsCa === undefined
@@ -49,6 +49,7 @@ export class FrameSocket {
             secureContext: secureContextOf(tlsCa, certificate),
             // An ingress tells the brokers behind it apart by this name (SNI). RFC 6066 allows no IP address there.
             ...(isIP(host) === 0 && { servername: host.replace(/\.$/, '') }),
+            ...(!checksCertificate && { rejectUnauthorized: false }),
             ...(!checksHostName && { checkServerIdentity: () => undefined }),
           })
     this.connected = this.#expect(timeoutMs, 0)

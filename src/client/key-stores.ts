@@ -1,15 +1,20 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
+import { existsSync, readdirSync, statSync } from 'node:fs'
+import { join } from 'node:path'
 import { InvalidConfigError } from '../errors.ts'
 import { isSystemError, messageOf, systemErrorReason } from '../platform/system-errors.ts'
-import { type PemBlock, pemBlock, pemBlocks, pemText } from '../text/pem.ts'
+import { type PemBlock, pemBlock, pemBlocks } from '../text/pem.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
-import { readSmallFile, readTextFile } from '../text/text-file.ts'
+import { decodeText, readSmallFile } from '../text/text-file.ts'
+import type { Setting } from './config-values.ts'
 import type { ClientCertificate } from './credentials.ts'
 
-/** Returns the value of a setting; undefined if it is missing or empty. */
-export type Setting = (name: string) => string | undefined
-
-type Store = 'ssl.truststore' | 'ssl.keystore'
+/** What a group of settings holds or names. */
+interface Store {
+  /** The prefix of the settings, such as `ssl.keystore`. */
+  readonly name: string
+  readonly blocks: readonly PemBlock[]
+}
 
 /** The first bytes of Java's own formats, JKS and JCEKS. */
 const JAVA_STORE = /^(feedfeed|cececece)/
@@ -17,30 +22,48 @@ const JAVA_STORE = /^(feedfeed|cececece)/
 const ASN1 = /^308[0-4]/
 
 /**
- * The authorities of the `ssl.truststore.` settings as PEM; undefined without them.
+ * The authorities of the `ssl.truststore.` settings, or else of librdkafka's, as PEM; undefined without them.
  *
  * Kafka: common/security/ssl/DefaultSslEngineFactory.java
  * @throws InvalidConfigError
  */
-export async function authoritiesOf(get: Setting): Promise<Buffer | undefined> {
-  const blocks = await blocksOf(get, 'ssl.truststore', ['certificates'])
-  if (blocks === undefined) return undefined
-  const certificates = certificatesIn(blocks, 'ssl.truststore')
-  return Buffer.from(certificates.map(String).join(''))
+export async function authoritiesOf(
+  get: Setting,
+  ofLibrdkafka = 'ssl.ca',
+): Promise<Buffer | undefined> {
+  const store =
+    (await storeOf(get, 'ssl.truststore', ['certificates'])) ??
+    // With this word librdkafka looks for the authorities of the system.
+    (get(`${ofLibrdkafka}.location`) === 'probe'
+      ? undefined
+      : await storeOf(get, ofLibrdkafka, ['pem']))
+  return store && Buffer.from([...new Set(certificatesIn(store).map(String))].join(''))
 }
 
 /**
- * The certificate and key of the `ssl.keystore.` settings; undefined without them.
+ * Each usable key of the `ssl.keystore.` settings, or else of librdkafka's, with its certificate; none without those settings.
  * @throws InvalidConfigError
  */
-export async function certificateOf(get: Setting): Promise<ClientCertificate | undefined> {
-  const blocks = await blocksOf(get, 'ssl.keystore', ['key', 'certificate.chain'])
-  if (blocks === undefined) return undefined
-  const key = keyIn(blocks, get('ssl.key.password'))
-  const certificates = certificatesIn(blocks, 'ssl.keystore')
+export async function certificatesOf(get: Setting): Promise<ClientCertificate[]> {
+  const keystore = await storeOf(get, 'ssl.keystore', ['key', 'certificate.chain'])
+  const keys = keystore ?? (await storeOf(get, 'ssl.key', ['pem']))
+  if (keys === undefined) return []
+  const usable = keysIn(keys, get('ssl.key.password'))
+  const store = keystore ?? (await storeOf(get, 'ssl.certificate', ['pem']))
+  if (store === undefined) throw new InvalidConfigError('ssl.certificate.location is missing')
+  const certificates = certificatesIn(store)
+  const found = usable.flatMap((key) => certificateOf(key, certificates) ?? [])
+  if (found.length > 0) return found
+  throw new InvalidConfigError(`${store.name} has no certificate for its key`)
+}
+
+function certificateOf(
+  key: KeyObject,
+  certificates: readonly X509Certificate[],
+): ClientCertificate | undefined {
   // OpenSSL needs the client's own certificate first, and a store has any order.
   const own = certificates.find((each) => each.checkPrivateKey(key))
-  if (own === undefined) throw new InvalidConfigError('ssl.keystore has no certificate for its key')
+  if (own === undefined) return undefined
   const chain = [own]
   for (let last: X509Certificate | undefined = own; last !== undefined;) {
     const issued: X509Certificate = last
@@ -54,17 +77,23 @@ export async function certificateOf(get: Setting): Promise<ClientCertificate | u
 }
 
 /** @param inline the settings that hold PEM themselves */
-async function blocksOf(
+async function storeOf(
   get: Setting,
-  store: Store,
+  name: string,
   inline: readonly string[],
-): Promise<readonly PemBlock[] | undefined> {
-  const texts = inline.flatMap((name) => get(`${store}.${name}`) ?? [])
-  const location = get(`${store}.location`)
-  if (location === undefined) return texts.length === 0 ? undefined : texts.flatMap(pemBlocks)
+): Promise<Store | undefined> {
+  const texts = inline.flatMap((each) => get(`${name}.${each}`) ?? [])
+  const location = get(`${name}.location`)
+  if (location !== undefined) return { name, blocks: await blocksAt(location, get, name) }
+  return texts.length === 0 ? undefined : { name, blocks: texts.flatMap(pemBlocks) }
+}
+
+async function blocksAt(location: string, get: Setting, store: string): Promise<PemBlock[]> {
   const place = `${store}.location: ${location}`
   let bytes: Buffer
   try {
+    if (store.endsWith('.ca') && statSync(location).isDirectory())
+      return blocksOfDirectory(location)
     bytes = readSmallFile(location)
   } catch (error) {
     if (!isSystemError(error)) throw error
@@ -78,7 +107,7 @@ async function blocksOf(
       hint: `convert it with "keytool -importkeystore -srckeystore ${from} -destkeystore ${to} -deststoretype PKCS12", and name the new file there; Kafka's tools read that too`,
     })
   }
-  if (!ASN1.test(start)) return pemBlocks(readTextFile(location))
+  if (!ASN1.test(start)) return pemBlocks(decodeText(bytes, location))
   const password = get(`${store}.password`)
   try {
     return await blocksOfPkcs12(bytes, password ?? '')
@@ -88,6 +117,13 @@ async function blocksOf(
       : 'it is neither PKCS#12 nor PEM'
     throw new InvalidConfigError(`${place} cannot be opened: ${reason}`)
   }
+}
+
+/** OpenSSL finds the authorities of a directory by the links that `openssl rehash` makes, and trusts no other file there. */
+function blocksOfDirectory(dir: string): PemBlock[] {
+  return readdirSync(dir)
+    .filter((name) => /^[0-9a-f]{8}\.\d+$/.test(name) && existsSync(join(dir, name)))
+    .flatMap((name) => pemBlocks(readSmallFile(join(dir, name)).toString('latin1')))
 }
 
 /** Node's own reader refuses a store without a key, as every truststore is, and the ciphers of Java 8. */
@@ -108,25 +144,30 @@ async function blocksOfPkcs12(bytes: Buffer, password: string): Promise<PemBlock
     })
 }
 
-function certificatesIn(blocks: readonly PemBlock[], store: Store): X509Certificate[] {
+function certificatesIn({ name, blocks }: Store): X509Certificate[] {
   const found = blocks.filter(({ label }) => label.endsWith('CERTIFICATE'))
-  if (found.length === 0) throw new InvalidConfigError(`${store} holds no certificate`)
+  if (found.length === 0) throw new InvalidConfigError(`${name} holds no certificate`)
   try {
     return found.map(({ text }) => new X509Certificate(text))
   } catch {
-    throw new InvalidConfigError(`${store} holds a certificate that cannot be read`)
+    throw new InvalidConfigError(`${name} holds a certificate that cannot be read`)
   }
 }
 
-function keyIn(blocks: readonly PemBlock[], passphrase: string | undefined): KeyObject {
-  const key = pemText(blocks.filter(({ label }) => label.endsWith('PRIVATE KEY')).slice(0, 1))
-  if (key === '') throw new InvalidConfigError('ssl.keystore holds no private key')
-  try {
-    return createPrivateKey({ key, passphrase: passphrase ?? '' })
-  } catch {
-    const reason = key.includes('ENCRYPTED')
-      ? `ssl.key.password is ${passphrase === undefined ? 'missing' : 'wrong'}`
-      : 'it is damaged'
-    throw new InvalidConfigError(`the private key of ssl.keystore cannot be read: ${reason}`)
-  }
+/** A key that cannot be read is left out if there is another, because each may have its own password. */
+function keysIn({ name, blocks }: Store, passphrase: string | undefined): KeyObject[] {
+  const texts = blocks.filter(({ label }) => label.endsWith('PRIVATE KEY')).map(({ text }) => text)
+  if (texts.length === 0) throw new InvalidConfigError(`${name} holds no private key`)
+  const keys = texts.flatMap((key) => {
+    try {
+      return createPrivateKey({ key, passphrase: passphrase ?? '' })
+    } catch {
+      return []
+    }
+  })
+  if (keys.length > 0) return keys
+  const reason = texts.some((key) => key.includes('ENCRYPTED'))
+    ? `ssl.key.password is ${passphrase === undefined ? 'missing' : 'wrong'}`
+    : 'it is damaged'
+  throw new InvalidConfigError(`the private key of ${name} cannot be read: ${reason}`)
 }

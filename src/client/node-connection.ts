@@ -4,6 +4,7 @@ import { nextTurn, performance } from '../platform/timers.ts'
 import { readResponse, readResponseInSteps, writeRequest } from '../protocol/frame.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 import { formatHostPort, type HostPort } from '../text/host-port.ts'
+import { withAcceptedCertificate } from './certificate-choice.ts'
 import type { ClientCredentials } from './credentials.ts'
 import {
   API_VERSIONS,
@@ -72,11 +73,22 @@ export class NodeConnection {
    * @param signal its abort closes the connection, also while it is being opened
    * @throws BrokerUnreachableError, BrokerRefusedError for a login that was rejected
    */
-  static async open(
+  static open(
     at: Address,
     credentials: ClientCredentials,
     timeoutMs = TIMEOUT_MS,
     signal?: AbortSignal,
+  ): Promise<NodeConnection> {
+    return withAcceptedCertificate(credentials, (chosen) =>
+      NodeConnection.#open(at, chosen, timeoutMs, signal),
+    )
+  }
+
+  static async #open(
+    at: Address,
+    credentials: ClientCredentials,
+    timeoutMs: number,
+    signal: AbortSignal | undefined,
   ): Promise<NodeConnection> {
     const address = formatHostPort(at)
     const connectMs = Math.min(Math.max(timeoutMs, TIMEOUT_MS), MAX_CONNECT_MS)

@@ -3,13 +3,14 @@ import { BrokerUnreachableError, InvalidConfigError } from '../errors.ts'
 import { basicAuthorization, type HttpRequest, httpRequest } from './http-request.ts'
 import { systemErrorReason } from '../platform/system-errors.ts'
 import { wallClockMs } from '../platform/timers.ts'
+import { commaList } from '../text/comma-list.ts'
 import { readTextFile } from '../text/text-file.ts'
+import type { ConfigValues, Setting } from './config-values.ts'
 import type { TokenLogin } from './credentials.ts'
-import { authoritiesOf, type Setting } from './key-stores.ts'
+import { authoritiesOf } from './key-stores.ts'
 import { refusal } from './refusal.ts'
 
 const ENDPOINT = 'sasl.oauthbearer.token.endpoint.url'
-const EXTENSION = 'extension_'
 /** Kafka's defaults of `sasl.login.retry.backoff.max.ms` and `sasl.login.refresh.window.factor`. */
 const RETRY_TIMEOUT_MS = 10_000
 const RENEW_AFTER = 0.8
@@ -26,31 +27,33 @@ const DEFAULT_LIFETIME_S = 60
  */
 export async function tokenLoginOf(
   get: Setting,
-  options: ReadonlyMap<string, string>,
+  options: ConfigValues,
 ): Promise<TokenLogin> {
-  const url = endpointOf(get(ENDPOINT) ?? options.get('oauth.token.endpoint.uri'))
-  const extensions = new Map(
-    [...options]
-      .filter(([name]) => name.startsWith(EXTENSION))
-      .map(([name, value]) => [name.slice(EXTENSION.length), value]),
-  )
-  const login = { mechanism: 'OAUTHBEARER', extensions } as const
-  if (url.protocol === 'file:') {
-    return { ...login, token: () => Promise.resolve(readTextFile(fileURLToPath(url)).trim()) }
+  const login = { mechanism: 'OAUTHBEARER', extensions: extensionsOf(get, options) } as const
+  const endpoint = get(ENDPOINT) ?? options.exact('oauth.token.endpoint.uri')
+  if (endpoint === undefined) {
+    const file = options.get('oauth.access.token.location')
+    if (file !== undefined) return { ...login, token: tokenIn(file) }
+    const token = options.get('oauth.access.token')
+    if (token !== undefined) return { ...login, token: () => Promise.resolve(token) }
   }
-  const find = (setting: string, option: string, ofStrimzi: string): string | undefined =>
-    get(`sasl.oauthbearer.${setting}`) ?? options.get(option) ?? options.get(`oauth.${ofStrimzi}`)
+  const url = endpointOf(endpoint)
+  if (url.protocol === 'file:') return { ...login, token: tokenIn(fileURLToPath(url)) }
+  // Strimzi and librdkafka have the same name behind their prefixes.
+  const find = (setting: string, option: string, name: string): string | undefined =>
+    get(`sasl.oauthbearer.${setting}`) ?? options.exact(option) ?? options.exact(`oauth.${name}`) ?? get(`sasl.oauthbearer.${name}`)
   const id = find('client.credentials.client.id', 'clientId', 'client.id')
   const secret = find('client.credentials.client.secret', 'clientSecret', 'client.secret')
   const scope = find('scope', 'scope', 'scope')
+  const audience = options.get('oauth.audience')
   if (id === undefined || secret === undefined) {
     throw new InvalidConfigError('the id or the secret of the client is missing for OAUTHBEARER', {
-      hint: 'give clientId="…" and clientSecret="…" in sasl.jaas.config; kafkats has only the grant client_credentials',
+      hint: 'give clientId="…" and clientSecret="…" in sasl.jaas.config, or sasl.oauthbearer.client.id and .secret; kafkats has only the grant client_credentials',
     })
   }
   const isEncoded = get('sasl.oauthbearer.header.urlencode')?.toLowerCase() === 'true'
   const encoded = (text: string): string => (isEncoded ? encodeURIComponent(text) : text)
-  const form = { grant_type: 'client_credentials', ...(scope !== undefined && { scope }) }
+  const form = { grant_type: 'client_credentials', ...(scope !== undefined && { scope }), ...(audience !== undefined && { audience }) }
   const request = {
     headers: {
       accept: 'application/json',
@@ -58,11 +61,25 @@ export async function tokenLoginOf(
       'content-type': 'application/x-www-form-urlencoded',
     },
     body: new URLSearchParams(form).toString(),
-    // As in Kafka, the endpoint has its own truststore among the options.
-    ca: await authoritiesOf((name) => options.get(name) ?? options.get(`oauth.${name}`)),
+    // As in Kafka, the endpoint has its own truststore among the options. librdkafka has `https.ca.` for it.
+    ca: await authoritiesOf((name) => options.exact(name) ?? options.exact(`oauth.${name}`) ?? (name.startsWith('https.') ? get(name) : undefined), 'https.ca'),
     retryTimeoutMs: RETRY_TIMEOUT_MS,
   }
   return { ...login, token: cached(() => requestToken(url, request, secret)) }
+}
+
+function extensionsOf(get: Setting, options: ConfigValues): Map<string, string> {
+  const listed = commaList(get('sasl.oauthbearer.extensions') ?? '').map((pair) => {
+    const [, name, value = ''] = /^([^=]+)=(.*)$/.exec(pair) ?? []
+    if (name !== undefined) return [name, value] as const
+    throw new InvalidConfigError('sasl.oauthbearer.extensions is not a list of NAME=VALUE')
+  })
+  return new Map([...listed, ...options.takeAll('oauth.sasl.extension.'), ...options.takeAll('extension_')])
+}
+
+/** The file is read for each login, because another program renews the token in it. */
+function tokenIn(file: string): () => Promise<string> {
+  return () => Promise.resolve(readTextFile(file).trim())
 }
 
 function endpointOf(text: string | undefined): URL {

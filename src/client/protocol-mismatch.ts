@@ -2,18 +2,14 @@ import { isIP } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { ERROR_CODES } from '../error-codes.ts'
 import { BrokerUnreachableError, type KafkatsError } from '../errors.ts'
-import { errorCodeOf, messageOf } from '../platform/system-errors.ts'
-import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
+import { messageOf } from '../platform/system-errors.ts'
 import { formatHostPort } from '../text/host-port.ts'
 import type { ClientCredentials } from './credentials.ts'
 import { SASL_HANDSHAKE } from './exchanges.ts'
-import { ClosedByNodeError } from './frame-socket.ts'
 import { type Address, NodeConnection } from './node-connection.ts'
-import { certificateProblem } from './unreachable.ts'
+import { certificateProblem, isCertificateProblem, isDropped } from './unreachable.ts'
 
 const PROBE_MS = 2000
-/** How a connection ends that the other side has accepted and then could not understand. */
-const DROPPED = /^(ECONNRESET|EPIPE|EPROTO|ERR_SSL_)/
 
 type Mismatch = readonly [problem: string, hint: string]
 
@@ -29,11 +25,8 @@ export async function protocolMismatch(
   failure: KafkatsError,
 ): Promise<KafkatsError | undefined> {
   const { cause } = failure
-  const isDropped =
-    cause instanceof ClosedByNodeError ||
-    cause instanceof MalformedMessageError ||
-    DROPPED.test(errorCodeOf(cause) ?? '')
-  const mismatch = isDropped ? await mismatchAt(address, credentials) : undefined
+  const isUnexplained = isDropped(failure) && !isCertificateProblem(failure)
+  const mismatch = isUnexplained ? await mismatchAt(address, credentials) : undefined
   if (mismatch === undefined) return undefined
   const [problem, hint] = mismatch
   return new BrokerUnreachableError(`${formatHostPort(address)} ${problem}`, { cause, hint })
@@ -43,8 +36,8 @@ async function mismatchAt(
   address: Address,
   credentials: ClientCredentials,
 ): Promise<Mismatch | undefined> {
-  const { tlsCa, checksHostName, certificate, sasl } = credentials
-  const node = await tryToOpen(address, { tlsCa, checksHostName, certificate })
+  const { tlsCa, sasl } = credentials
+  const node = await tryToOpen(address, { ...credentials, sasl: undefined })
   if (node !== undefined) {
     const mismatch = sasl === undefined ? await loginExpected(node) : undefined
     await node.close()
@@ -96,7 +89,13 @@ function tlsAt({ host, port }: Address): Promise<'none' | 'spoken' | 'asks for a
       socket.destroy()
     })
     socket.setTimeout(PROBE_MS, () => socket.destroy())
-    socket.on('error', (error) => resolve(messageOf(error).includes('alert') ? 'spoken' : 'none'))
+    socket.on('error', (error) => {
+      const message = messageOf(error)
+      // TLS 1.2 ends the handshake itself for lack of a certificate.
+      if (/alert (handshake failure|bad certificate)/.test(message))
+        resolve('asks for a certificate')
+      else resolve(message.includes('alert') ? 'spoken' : 'none')
+    })
     socket.on('close', () => resolve('none'))
   })
 }

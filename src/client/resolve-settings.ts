@@ -10,7 +10,8 @@ const REQUEST_TIMEOUT_MS = 30_000
  * @throws InvalidConfigError, InvalidArgumentError for a file that cannot be used
  */
 export async function resolveSettings(given: GivenSettings): Promise<ClientSettings> {
-  const { propertiesFile: file, sasl } = given
+  const { propertiesFile: file, sasl, resolved } = given
+  if (resolved !== undefined) return resolved
   const found =
     file === undefined
       ? {}

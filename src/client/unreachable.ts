@@ -2,7 +2,9 @@ import { BrokerUnreachableError, KafkatsError } from '../errors.ts'
 import { errorCodeOf, messageOf, systemErrorReason } from '../platform/system-errors.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 import type { ClientCredentials } from './credentials.ts'
+import { ClosedByNodeError } from './frame-socket.ts'
 
+const DROPPED = /^(ECONNRESET|EPIPE|EPROTO|ERR_SSL_)/
 const UNTRUSTED = /SELF_SIGNED_CERT|^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|^CERT_(SIGNATURE|UNTRUSTED)/
 /** The alerts with which a node turns down a client's certificate, or the lack of one. */
 const CERTIFICATE_ALERT =
@@ -28,6 +30,15 @@ function reasonOf(error: unknown): string {
   // OpenSSL puts its reason between an error number and a place in its source.
   const [, ofTls] = /:SSL routines:[^:]*:([^:]+):/.exec(messageOf(error)) ?? []
   return ofTls === undefined ? systemErrorReason(error) : `TLS failed with "${ofTls}"`
+}
+
+/** Whether the node has accepted a connection, and then ended it or answered in another protocol. */
+export function isDropped({ cause }: KafkatsError): boolean {
+  return (
+    cause instanceof ClosedByNodeError ||
+    cause instanceof MalformedMessageError ||
+    DROPPED.test(errorCodeOf(cause) ?? '')
+  )
 }
 
 /** Whether the two sides could not agree on certificates. Another attempt does not change that. */
@@ -66,6 +77,7 @@ function tlsProblem(
 /** What to say when a node turns down the client's side of the TLS handshake. */
 export function certificateProblem({
   certificate,
+  otherCertificates: others = [],
 }: ClientCredentials): readonly [problem: string, hint: string] {
   return certificate === undefined
     ? [
@@ -73,7 +85,7 @@ export function certificateProblem({
         'name the certificate and its key with ssl.keystore.location in the file of --command-config',
       ]
     : [
-        'rejected the client certificate',
+        `rejected the client certificate${others.length === 0 ? '' : `s of all ${others.length + 1} keys in the keystore`}`,
         "the certificate must be valid now, and signed by a CA in the broker's truststore",
       ]
 }

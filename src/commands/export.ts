@@ -3,7 +3,7 @@ import { fstatSync } from 'node:fs'
 import { EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { withSkipHint } from '../cli/errors.ts'
-import { clusterFlags, clusterTargetOf, needOneTarget } from '../cli/flags/cluster.ts'
+import { clusterFlags, consumerOf, needOneTarget } from '../cli/flags/cluster.ts'
 import { columnFlags, columnsOf } from '../cli/flags/columns.ts'
 import { encodingFlags, encodingsOf } from '../cli/flags/common.ts'
 import { decoderFlags, decodersOf } from '../cli/flags/value-decoder.ts'
@@ -99,9 +99,9 @@ continues after the damage.`
   }
 
   override async run(): Promise<ExportResult | undefined> {
-    const { argv, flags } = await this.parse(Export)
+    const { argv, flags, metadata } = await this.parse(Export)
     const source = await this.open(argv, flags, { skipsDamage: flags['skip-damaged'] === true })
-    const target = clusterTargetOf(flags)
+    const { target, isolation } = await consumerOf(flags, metadata)
     needOneTarget(argv.length, target)
     const empty = emptyRangeNote(flags)
     if (empty !== undefined) this.note(empty)
@@ -117,7 +117,7 @@ continues after the damage.`
       parquet: columns.parquet,
       escapeFormulas: flags['escape-formulas'],
       encodings,
-      selection: { ...selectionOf(flags), filter: filterOf(flags, encodings) },
+      selection: { ...selectionOf(flags), isolation, filter: filterOf(flags, encodings) },
       isLabelled: source.isList,
       merge: flags.merge,
       maxRecords: flags['max-records'] ?? Infinity,

@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core'
 import { EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { withSkipHint } from '../cli/errors.ts'
-import { clusterFlags, clusterTargetOf, needOneTarget } from '../cli/flags/cluster.ts'
+import { clusterFlags, consumerOf, needOneTarget } from '../cli/flags/cluster.ts'
 import { encodingFlags, encodingsOf } from '../cli/flags/common.ts'
 import { decoderFlag } from '../cli/flags/decoder.ts'
 import { decoderFlags, decodersOf } from '../cli/flags/value-decoder.ts'
@@ -88,7 +88,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
   }
 
   override async run(): Promise<void> {
-    const { argv, flags } = await this.parse(Read)
+    const { argv, flags, metadata } = await this.parse(Read)
     const named = await this.open(argv, flags, {
       skipsDamage: flags['skip-damaged'] === true,
       // A search by time needs the manifests of all earlier segments anyway.
@@ -101,7 +101,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
         { hint: 'read that without --follow, and then follow the directory of the broker' },
       )
     }
-    const target = clusterTargetOf(flags)
+    const { target, isolation } = await consumerOf(flags, metadata)
     needOneTarget(argv.length, target)
     const empty = emptyRangeNote(flags)
     if (empty !== undefined) this.note(empty)
@@ -121,7 +121,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
     // An invalid template is refused before anything is opened.
     formatOf({ name: '', topic: target?.topic ?? '', partition: 0 })
     const options = {
-      selection: { ...selectionOf(flags), filter, follow: flags.follow },
+      selection: { ...selectionOf(flags), isolation, filter, follow: flags.follow },
       maxRecords: flags['max-records'] ?? Infinity,
       maxTotal: flags['max-messages'] ?? Infinity,
       skipDamaged: flags['skip-damaged'],

@@ -21,6 +21,11 @@ export function parseHostPort(text: string): HostPort {
   return { host, port: number }
 }
 
+/** Drops the `SASL_SSL://` or other name of a listener before an address. As in Kafka's Java client, that does not choose the protocol. */
+export function withoutListener(text: string): string {
+  return text.replace(/^[\w.-]+:\/\//, '')
+}
+
 export function isHostPort(text: string): boolean {
   return HOST_PORT.test(text)
 }

@@ -23,7 +23,12 @@ export function isGzip(bytes: Uint8Array): boolean {
  * @param onNote called if the charset had to be guessed
  */
 export function readTextFile(path: string, onNote?: (text: string) => void): string {
-  const bytes = unzipped(readSmallFile(path), path)
+  return decodeText(readSmallFile(path), path, onNote)
+}
+
+/** {@link readTextFile} for a file that has been read already, because a pipe can be read only once. */
+export function decodeText(content: Buffer, path: string, onNote?: (text: string) => void): string {
+  const bytes = unzipped(content, path)
   const converter = new Utf8Converter({
     onWindows1252: () => onNote?.(`${path} is not UTF-8, so it is read as Windows-1252`),
   })

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { createPrivateKey } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { connect, createServer, type Socket } from 'node:net'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { createServer as createTlsServer, type TlsOptions } from 'node:tls'
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { resolveSettings } from '../../src/client/resolve-settings.ts'
@@ -118,11 +118,51 @@ describe('TLS', () => {
         'ssl.key.password=pw',
       ],
     ],
+    [
+      "librdkafka's files",
+      () => [`ssl.certificate.location=${rsa.certFile}`, `ssl.key.location=${rsa.keyFile}`],
+    ],
   ])('shows a client certificate from %s', async (_, keystore) => {
     const { port } = await ingress(mutual())
     const truststore = `ssl.truststore.location=${pkcs12(ec, '-nokeys')}`
     const lines = ['security.protocol=SSL', truststore, 'ssl.truststore.password=changeit']
     expect((await append(port, [...lines, ...keystore()])).output).toMatch(APPENDED)
+  })
+
+  it.each(['TLSv1.2', 'TLSv1.3'] as const)(
+    'finds the key of a store that the broker accepts, in %s',
+    async (maxVersion) => {
+      const lines = [
+        ...trusting(),
+        ...inStore(saved([ec.key, ec.cert, rsa.key, rsa.cert].join(''))),
+      ]
+      const accepting = async (ca: Buffer): Promise<CommandRun> =>
+        append((await ingress({ requestCert: true, ca, maxVersion })).port, lines)
+      for (const { cert } of [ec, rsa]) expect((await accepting(cert)).output).toMatch(APPENDED)
+      const { stderr } = await accepting(makeCertificate(temporaryFolder()).cert)
+      expect(stderr).toContain('rejected the client certificates of all 2 keys')
+    },
+  )
+
+  const hashed = (): string => {
+    const dir = dirname(saved(ec.cert, 'ca.pem'))
+    execFileSync('openssl', ['rehash', dir])
+    return dir
+  }
+  it.each([
+    [() => `ssl.ca.location=${saved(ec.cert, 'ä\\user.pem')}`, APPENDED],
+    [() => `ssl.ca.location=${hashed()}`, APPENDED],
+    [() => `ssl.ca.pem=${String(ec.cert).replaceAll('\n', '\\n')}`, APPENDED],
+    [() => `ssl.ca.pem=${continued(ec.cert)}`, APPENDED],
+    [() => 'enable.ssl.certificate.verification=false', APPENDED],
+    [() => 'enable.ssl.certificate.verification=true', /not trusted/],
+    [() => 'ssl.ca.location=probe', /not trusted/],
+    [() => `ssl.ca.location=${rsa.certFile}`, /not trusted/],
+  ])('trusts what a file of librdkafka trusts (%#)', async (line, output) => {
+    const key = [`ssl.key.location=${saved(encrypted())}`, 'ssl.key.password=pw']
+    const lines = ['security.protocol=ssl', `ssl.certificate.location=${rsa.certFile}`, ...key]
+    const { port } = await ingress(mutual())
+    expect((await append(port, [...lines, line()])).output).toMatch(output)
   })
 
   it('checks the name of the host unless the file turns that off', async () => {
@@ -135,8 +175,10 @@ describe('TLS', () => {
     execFileSync('openssl', made, { stdio: 'ignore' })
     const { port } = await ingress({ cert: readFileSync(cert), key: readFileSync(key) })
     expect((await append(port, [], '--tls-ca', cert)).stderr).toContain('for another name')
-    const off = ['ssl.endpoint.identification.algorithm=']
-    expect((await append(port, off, '--tls-ca', cert)).output).toMatch(APPENDED)
+    for (const value of ['', 'none']) {
+      const off = [`ssl.endpoint.identification.algorithm=${value}`]
+      expect((await append(port, off, '--tls-ca', cert)).output).toMatch(APPENDED)
+    }
   })
 
   it.each([
@@ -151,6 +193,11 @@ describe('TLS', () => {
     ['ssl.key.password is missing', () => inStore(saved(`${String(encrypted())}`))],
     ['cannot be read: no such file', () => inStore(join(temporaryFolder(), 'none'))],
     ['config.providers', () => ['config.providers=env', 'ssl.keystore.location=${env:A}']],
+    ['ssl.certificate.location is missing', () => [`ssl.key.location=${rsa.keyFile}`]],
+    [
+      'sasl.username is missing',
+      () => ['security.protocol=sasl_ssl', 'sasl.mechanisms=PLAIN', 'sasl.password=s3cret'],
+    ],
     ['GSSAPI', () => ['security.protocol=SASL_SSL']],
     ['cannot be read', () => [...login('PLAIN'), 'sasl.jaas.config=M required password="s3cret']],
     ['endpoint.url is missing', () => login('OAUTHBEARER')],
@@ -178,6 +225,62 @@ describe('SASL', () => {
       expect(run.output).toMatch(APPENDED)
     },
   )
+
+  it.each(['', '\ufeff'])(
+    'takes the password of a kcat.conf as it is written (%#)',
+    async (mark) => {
+      const password = 'ä\\user #1\\'
+      const port = await broker({ sasl: { users: [{ name: 'a=b', password }] } })
+      const lines = [
+        `${mark}# kcat`,
+        'security.protocol=sasl_plaintext\r',
+        `sasl.password=${password}`,
+        'sasl.username=a\\=b',
+        'sasl.mechanisms=SCRAM-SHA-256',
+      ]
+      expect((await append(port, lines)).output).toMatch(APPENDED)
+    },
+  )
+
+  const jaas = (options: string): string[] => [
+    `sasl.jaas.config=M required ${options} oauth.sasl.extension.pool="7";`,
+  ]
+  it.each([
+    [
+      "Strimzi's audience",
+      (url: string) =>
+        jaas(
+          `oauth.token.endpoint.uri="${url}" oauth.client.id="app" oauth.client.secret="s3cret" oauth.audience="kafka"`,
+        ),
+      ['grant_type=client_credentials&audience=kafka'],
+    ],
+    ["Strimzi's token", () => jaas('oauth.access.token="eyA"'), []],
+    ["Strimzi's file", () => jaas(`oauth.access.token.location="${saved('eyA\n')}"`), []],
+    [
+      "librdkafka's names",
+      (url: string) =>
+        [
+          'method=oidc',
+          `token.endpoint.url=${url}`,
+          'client.id=app',
+          'client.secret=s3cret',
+          'scope=a',
+          'extensions=pool=7',
+        ].map((line) => `sasl.oauthbearer.${line}`),
+      ['grant_type=client_credentials&scope=a'],
+    ],
+  ])('logs in with OAuth and %s', async (_, lines, expected) => {
+    const { server, requests } = tokenEndpoint('app', 's3cret')
+    const own = lines(`http://127.0.0.1:${await listenForTest(server)}`)
+    const propertiesFile = saved(
+      ['security.protocol=SASL_PLAINTEXT', 'sasl.mechanism=OAUTHBEARER', ...own].join('\n'),
+    )
+    const settings = await resolveSettings({ propertiesFile, onNote: (text) => expect.fail(text) })
+    const { port, logins } = await fakeNode({ 17: 1, 36: 2 })
+    await (await NodeConnection.open({ host: '127.0.0.1', port }, settings)).close()
+    expect(logins.join().replaceAll('\x01', '|')).toMatch(/auth=Bearer ey[\w.-]+\|pool=7\|/)
+    expect(requests).toEqual(expected)
+  })
 
   const oauth = (port: number, secret: string): string =>
     saved(
@@ -208,6 +311,22 @@ describe('SASL', () => {
     expect(stderr).toContain('issued no token: 401 invalid_client')
     expect(stderr).not.toContain('s3cret')
   })
+})
+
+it.each(['PLAINTEXT', 'SASL_SSL', 'my-listener'])('takes addresses after %s://', async (name) => {
+  const address = `${name}://127.0.0.1:${await broker()}`
+  const argv = ['--bootstrap-server', `${address}, ${address}`, '--topic', 't']
+  expect((await runCommand(Append, argv, { stdin: 'a\n' })).output).toMatch(APPENDED)
+})
+
+it('names in one note the ignored settings that could matter', async () => {
+  const harmless = ['linger.ms=5', 'acks=all', 'ssl.truststore.type=JKS', 'compression.type=none']
+  const others = ['sasl.password=s3cret', 'transactional.id=a', 'isolation.level=committed']
+  const run = await append(await broker(), [...harmless, ...others])
+  expect(run.stdout).toMatch(APPENDED)
+  expect(run.stderr).toMatch(
+    /^Note: kafkats ignores sasl.password, transactional.id, isolation.level in\s.*client.properties\n$/,
+  )
 })
 
 describe('a message names the cause', () => {

@@ -1,9 +1,11 @@
-import { readdirSync } from 'node:fs'
+import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { startBroker, type Broker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
@@ -34,6 +36,24 @@ async function compare(name: string, argv: readonly string[]): Promise<string> {
   expect(local.exitStatus).toBe(0)
   return local.stdout
 }
+
+it.each([Read, Export])(
+  'takes isolation.level from the file, unless a flag is given (%#)',
+  async (command) => {
+    const file = join(temporaryFolder(), 'client.properties')
+    writeFileSync(file, 'isolation.level=read_committed\ngroup.id=a')
+    const topic = ['--bootstrap-server', `127.0.0.1:${broker.address.port}`, '--topic', 'payments']
+    const run = (...argv: string[]): Promise<CommandRun> =>
+      runCommand(command, [...topic, '--format', 'ndjson', ...argv])
+    const [all, ofFile] = [await run(), await run('--command-config', file)]
+    expect(ofFile.stdout).toBe((await run('--isolation', 'read_committed')).stdout)
+    expect(ofFile.stdout).not.toBe(all.stdout)
+    expect(ofFile.stderr.match(/ignores group.id/g)).toHaveLength(1)
+    expect((await run('--command-config', file, '--isolation', 'read_uncommitted')).stdout).toBe(
+      all.stdout,
+    )
+  },
+)
 
 describe('a topic is read as its directory is', () => {
   it.each(PARTITIONS)('%s, all of it', async (name) => {

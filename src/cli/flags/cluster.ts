@@ -1,10 +1,11 @@
-import { Flags } from '@oclif/core'
+import { Flags, type Interfaces } from '@oclif/core'
 import { InvalidArgumentError } from '../../errors.ts'
 import { commaList } from '../../text/comma-list.ts'
-import { isHostPort } from '../../text/host-port.ts'
+import { isHostPort, withoutListener } from '../../text/host-port.ts'
 import { pemBlocks, pemText } from '../../text/pem.ts'
 import { readTextFile } from '../../text/text-file.ts'
 import { printNote } from '../note.ts'
+import type { RangeSelection } from './range.ts'
 import { topicFlags } from './topic.ts'
 
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
@@ -53,7 +54,7 @@ const loginFlagsFor = (...addresses: AddressFlag[]) => ({
 /** How a client connects to the nodes that one of `addresses` names. */
 const clientFlagsFor = (...addresses: AddressFlag[]) => ({
   'command-config': Flags.string({
-    summary: "Connect with the configs in this client.properties, as Kafka's tools do.",
+    summary: 'Connect with the configs in this client.properties or kcat.conf.',
     helpValue: 'FILE',
     helpGroup: 'CLUSTER',
     ...beside(addresses),
@@ -194,6 +195,23 @@ export function clusterTargetOf(flags: ClusterFlags): ClusterTarget | undefined 
   return { ...connectionOf(bootstrap, flags), topic, partition }
 }
 
+/**
+ * {@link clusterTargetOf} for a command that reads records. Unless `--isolation` is given, the `isolation.level` of the file counts.
+ * @param parsed tells which flags have their default
+ */
+export async function consumerOf(
+  flags: ClusterFlags & Pick<RangeSelection, 'isolation'>,
+  parsed: Interfaces.ParserOutput['metadata'],
+): Promise<{ readonly target: ClusterTarget | undefined } & Pick<RangeSelection, 'isolation'>> {
+  const named = clusterTargetOf(flags)
+  if (named === undefined || parsed.flags['isolation']?.setFromDefault !== true) {
+    return { target: named, isolation: flags.isolation }
+  }
+  const { resolvedTarget } = await import('../../operations/cluster/resolved-target.ts')
+  const target = await resolvedTarget(named)
+  return { target, isolation: target.resolved.isolation ?? flags.isolation }
+}
+
 /** The cluster that {@link summaryFlags} name; undefined for paths. Throws InvalidArgumentError unless exactly one of the two is named. */
 export function connectionInsteadOf(
   paths: readonly unknown[],
@@ -212,7 +230,7 @@ export function connectionOf(
   flags: ConnectionFlags,
   flag: AddressFlag = 'bootstrap-server',
 ): Connection {
-  const addresses = commaList(bootstrap)
+  const addresses = commaList(bootstrap).map(withoutListener)
   if (addresses.length === 0 || !addresses.every(isHostPort)) {
     throw new InvalidArgumentError(
       `"${bootstrap}" is not the address of a ${flag === 'bootstrap-server' ? 'broker' : 'controller'}: give --${flag} HOST:PORT`,

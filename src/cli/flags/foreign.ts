@@ -42,7 +42,7 @@ export const FOREIGN_FLAGS: readonly ForeignFlag[] = [
   renamed('topic', '-t'),
   renamed('partition', '-p'),
   renamed('max-messages', '-c'),
-  renamed('command-config', '--consumer.config', '--producer.config'),
+  renamed('command-config', '-F', '--consumer.config', '--producer.config'),
   renamed('isolation', '--isolation-level'),
   renamed('schema-registry', '-r'),
   renamed('compression', '-z', '--compression-codec'),
@@ -101,7 +101,7 @@ const HINTS: readonly (readonly [names: string, needs: string | undefined, hint:
     `--template '%k:%s\\n' chooses what is printed, and --value-decoder decodes values`,
   ],
   [
-    '-X -F --consumer-property --command-property',
+    '-X --consumer-property --command-property',
     'sasl-user',
     "--command-config FILE takes the properties of Kafka's clients; --tls-ca, --sasl-user and --sasl-password-file also say how to connect",
   ],

@@ -5,7 +5,7 @@ import type { BrokerSettings } from '../../server/index.ts'
 import { readTextFile } from '../../text/text-file.ts'
 import { controllerCredentialsOf, credentialsOf } from '../flags/cluster.ts'
 import { SINGLE_NODE_FLAGS, type serveFlags } from '../flags/serve.ts'
-import { parseHostPort } from '../../text/host-port.ts'
+import { parseHostPort, withoutListener } from '../../text/host-port.ts'
 import { parseConfig } from '../flags/parse.ts'
 import { printNote } from '../note.ts'
 
@@ -25,7 +25,7 @@ export async function settingsOf(
   const isLogin = credentials.tlsCa !== undefined || credentials.sasl !== undefined
   const own: BrokerSettings = {
     ...{ dir, listen, advertise, nodeId, rack, ...(await secretsOf(flags)) },
-    controllers: flags['bootstrap-controller']?.split(',').map(parseHostPort),
+    controllers: flags['bootstrap-controller']?.split(',').map(withoutListener).map(parseHostPort),
     brokerConfig: parseConfig(flags['broker-config'] ?? []),
     allowAnonymous: flags['allow-anonymous'],
     ...((isLogin || file === undefined) && { credentials }),

@@ -1,0 +1,73 @@
+import { InvalidConfigError } from '../errors.ts'
+
+/** Returns the value of a setting; undefined if it is missing or empty. */
+export type Setting = (name: string) => string | undefined
+
+/** These settings decide about security, or about which records a client reads or writes, and how. The others only tune it. */
+const COULD_MATTER = [
+  /^(ssl|sasl|security|oauth|https)\./,
+  /^(audience|interceptor\.classes|plugin\.library\.paths|schema\.registry\.url)$/,
+  /^(topic\.)?(group\.id|auto\.offset\.reset|isolation\.level|(key|value)\.deserializer)$/,
+  /^(topic\.)?(transactional\.id|compression\.(type|codec)|partitioner(\.class|\.ignore\.keys)?|(key|value)\.serializer)$/,
+]
+/** These ask for what kafkats does anyway. They are matched against `name=value`. */
+const HARMLESS = [
+  /^[^=]*=$/,
+  /^(oauth\.)?ssl\.((key|trust)store\.(type|password)|key\.password)=/,
+  /^(oauth\.)?ssl\.endpoint\.identification\.algorithm=https$/i,
+  /^ssl\.(protocol=|enabled\.protocols=.*TLSv1\.2)/,
+  /^(sasl|oauth)\.[^=]*\.(ms|seconds|factor|jitter)=/,
+  /^sasl\.login\.callback\.handler\.class=(org\.apache\.kafka|io\.strimzi)\./,
+  /^sasl\.oauthbearer\.method=oidc$/i,
+  /^[^=]*serializer=org\.apache\.kafka\.common\.serialization\.(String|Byte)/,
+  /^(topic\.)?(auto\.offset\.reset=(earliest|smallest|beginning)|compression\.\w+=none)$/,
+]
+
+/** The settings of a client's file or the options of its login module. It remembers which were used, so that the others can be named. */
+export class ConfigValues {
+  readonly #values: ReadonlyMap<string, string>
+  readonly #used = new Set<string>()
+
+  constructor(values: ReadonlyMap<string, string>) {
+    this.#values = values
+  }
+
+  /** Throws InvalidConfigError for a value that a config provider would fill in. */
+  readonly get: Setting = (name) => {
+    const value = this.exact(name)?.trim()
+    if (this.#values.has('config.providers') && /\$\{[^}]+:[^}]*\}/.test(value ?? '')) {
+      throw new InvalidConfigError(
+        `${name} refers to config.providers, which kafkats does not support`,
+        { hint: 'write the value itself into the file' },
+      )
+    }
+    return value === '' ? undefined : value
+  }
+
+  /** Returns the value with its blanks, even if it is empty. */
+  exact(name: string): string | undefined {
+    this.#used.add(name)
+    return this.#values.get(name)
+  }
+
+  /** A value that is none of the choices counts as ignored. */
+  choice<T extends string>(name: string, choices: readonly T[]): T | undefined {
+    const found = choices.find((each) => each === this.#values.get(name)?.trim().toLowerCase())
+    if (found !== undefined) this.#used.add(name)
+    return found
+  }
+
+  /** Uses all settings whose names begin with a prefix, and returns them without it. */
+  takeAll(prefix: string): [name: string, value: string][] {
+    const names = [...this.#values.keys()].filter((name) => name.startsWith(prefix))
+    return names.map((name) => [name.slice(prefix.length), this.exact(name) ?? ''])
+  }
+
+  /** Returns the names of the settings that were not used and that could matter. */
+  ignored(): string[] {
+    return [...this.#values]
+      .filter(([name]) => !this.#used.has(name) && COULD_MATTER.some((each) => each.test(name)))
+      .filter(([name, value]) => !HARMLESS.some((each) => each.test(`${name}=${value.trim()}`)))
+      .map(([name]) => name)
+  }
+}
