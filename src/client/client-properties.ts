@@ -64,7 +64,8 @@ async function interpret(file: string, given: GivenSettings): Promise<ClientProp
 async function tlsOf(values: ConfigValues, { tlsCa }: GivenSettings): Promise<ClientProperties> {
   const { get } = values
   // What a flag overrides needs no note.
-  if (tlsCa !== undefined) for (const prefix of ['ssl.truststore.', 'ssl.ca.']) values.takeAll(prefix)
+  if (tlsCa !== undefined)
+    for (const prefix of ['ssl.truststore.', 'ssl.ca.']) values.takeAll(prefix)
   const authorities = tlsCa ?? (await authoritiesOf(get)) ?? systemAuthorities()
   const [certificate, ...otherCertificates] = await certificatesOf(get)
   const isUnchecked = /^(false|f|0)$/i.test(get('enable.ssl.certificate.verification') ?? '')
@@ -73,7 +74,8 @@ async function tlsOf(values: ConfigValues, { tlsCa }: GivenSettings): Promise<Cl
     certificate,
     otherCertificates,
     checksCertificate: tlsCa !== undefined || !isUnchecked,
-    checksHostName: values.choice('ssl.endpoint.identification.algorithm', ['', 'none']) === undefined,
+    checksHostName:
+      values.choice('ssl.endpoint.identification.algorithm', ['', 'none']) === undefined,
   }
 }
 
@@ -81,7 +83,7 @@ async function tlsOf(values: ConfigValues, { tlsCa }: GivenSettings): Promise<Cl
 async function loginOf(
   values: ConfigValues,
   options: ConfigValues,
-  { sasl: given }: GivenSettings,
+  { sasl: given, onNote }: GivenSettings,
 ): Promise<PasswordLogin | TokenLogin> {
   const { get } = values
   const name = get('sasl.mechanism') ?? get('sasl.mechanisms')
@@ -99,15 +101,18 @@ async function loginOf(
       hint: `it supports ${PASSWORD_MECHANISMS.join(', ')} and OAUTHBEARER`,
     })
   }
-  if (mechanism === undefined) return tokenLoginOf(get, options)
+  if (mechanism === undefined) return tokenLoginOf(get, options, onNote)
   const user = options.exact('username') ?? get('sasl.username')
   const password = options.exact('password') ?? get('sasl.password')
   if (user === undefined || password === undefined) {
     const hasJaas = get(JAAS) !== undefined
     if (!hasJaas && (user ?? password ?? get('sasl.mechanisms')) !== undefined) {
-      throw new InvalidConfigError(`sasl.${user === undefined ? 'username' : 'password'} is missing`, {
-        hint: 'add it to the file, or give --sasl-user and --sasl-password-file',
-      })
+      throw new InvalidConfigError(
+        `sasl.${user === undefined ? 'username' : 'password'} is missing`,
+        {
+          hint: 'add it to the file, or give --sasl-user and --sasl-password-file',
+        },
+      )
     }
     throw new InvalidConfigError(
       `${JAAS} ${hasJaas ? 'lacks username or password' : 'is missing'}`,

@@ -2,22 +2,33 @@ import http from 'node:http'
 import https from 'node:https'
 import { text } from 'node:stream/consumers'
 import { Retries } from '../concurrency/retries.ts'
-import { systemAuthorities } from '../platform/system-authorities.ts'
-import { errorCodeOf, isSystemError, messageOf } from '../platform/system-errors.ts'
+import { type HttpRoutes, ProxyError } from '../platform/http-routes.ts'
+import {
+  errorCodeOf,
+  isSystemError,
+  messageOf,
+  systemErrorReason,
+} from '../platform/system-errors.ts'
 
 export interface HttpRequest {
+  readonly url: URL
   readonly headers: Readonly<Record<string, string>>
   /** With a body the request is a POST, and without one a GET. */
   readonly body?: string | undefined
-  /** PEM of the authorities to trust; those of the system by default. */
-  readonly ca?: Buffer | undefined
+}
+
+export interface HttpOptions {
+  readonly routes: HttpRoutes
   /** How long a request is repeated after its first failure. */
   readonly retryTimeoutMs: number
 }
 
-export interface HttpResponse {
+export interface HttpResponse<Q> {
+  /** The alternative that was answered. */
+  readonly request: Q
   readonly status: number
   readonly statusText: string
+  readonly body: string
   /** The fields of the body; none unless that is a JSON object. */
   readonly json: Readonly<Record<string, unknown>>
 }
@@ -27,31 +38,44 @@ const MAX_REDIRECTS = 5
 /** What OpenSSL makes of a response in plain HTTP. */
 const NO_TLS = /wrong version number|packet length too long/
 
-let authorities: Buffer | undefined
-
 /**
- * Sends a request to a schema registry or a token endpoint. It is repeated after a failed connection and after the statuses 408, 429
- * and 5xx. When the time for that is over, the last response is returned or the last error of Node is thrown.
+ * Sends a request to a schema registry or a token endpoint. After a failed connection and after the statuses 408, 429 and 5xx, the
+ * next alternative is tried, and after the last one the first again. When the time for that is over, the last response is returned.
+ *
+ * @param alternatives the same request for each server that can answer it
+ * @throws Error with the reasons, if no server has responded
  */
-export async function httpRequest(url: URL, request: HttpRequest): Promise<HttpResponse> {
-  const retries = new Retries(request.retryTimeoutMs)
+export async function httpRequest<Q extends HttpRequest>(
+  alternatives: readonly Q[],
+  { routes, retryTimeoutMs }: HttpOptions,
+): Promise<HttpResponse<Q>> {
+  const retries = new Retries(retryTimeoutMs)
   for (;;) {
-    let response: http.IncomingMessage
-    let body: string
-    try {
-      response = await followRedirects(url, request)
-      body = await text(response)
-    } catch (error) {
-      if (isOfNetwork(error) && (await retries.pause())) continue
-      if (!NO_TLS.test(messageOf(error))) throw error
-      const message = 'it does not answer with TLS; the URL of such a server begins with http://'
-      throw new Error(message, { cause: error })
+    const errors: unknown[] = []
+    let last: HttpResponse<Q> | undefined
+    let pauseMs = 0
+    for (const request of alternatives) {
+      try {
+        const response = await followRedirects(request, routes)
+        const { statusCode: status = 0, statusMessage: statusText = '', headers } = response
+        const body = await text(response)
+        last = { request, status, statusText, body, json: fieldsOf(body) }
+        if (status !== 408 && status !== 429 && status < 500) return last
+        pauseMs = 1000 * Number(headers['retry-after']) || 0
+      } catch (error) {
+        errors.push(error)
+      }
     }
-    const { statusCode: status = 0, statusMessage: statusText = '', headers } = response
-    const isBusy = status === 408 || status === 429 || status >= 500
-    if (isBusy && (await retries.pause(1000 * Number(headers['retry-after']) || 0))) continue
-    return { status, statusText, json: fieldsOf(body) }
+    if ((last !== undefined || errors.some(isOfNetwork)) && (await retries.pause(pauseMs))) continue
+    if (last !== undefined) return last
+    throw new Error([...new Set(errors.map(reasonOf))].join('; '), { cause: errors[0] })
   }
+}
+
+function reasonOf(error: unknown): string {
+  if (NO_TLS.test(messageOf(error)))
+    return 'it does not answer with TLS; the URL of such a server begins with http://'
+  return error instanceof ProxyError ? error.message : systemErrorReason(error)
 }
 
 export function basicAuthorization(user: string, password: string): string {
@@ -66,10 +90,19 @@ function isOfNetwork(error: unknown): boolean {
 }
 
 /** Only a GET follows them, and its login goes to no other server. */
-async function followRedirects(url: URL, request: HttpRequest): Promise<http.IncomingMessage> {
+async function followRedirects(
+  request: HttpRequest,
+  routes: HttpRoutes,
+): Promise<http.IncomingMessage> {
+  const { url } = request
   const anonymous = { ...request, headers: { accept: request.headers['accept'] ?? '*/*' } }
   for (let [at, left] = [url, MAX_REDIRECTS]; ; left--) {
-    const response = await send(at, at.origin === url.origin ? request : anonymous)
+    const next = { ...(at.origin === url.origin ? request : anonymous), url: at }
+    const response = await routes.send({
+      url: at,
+      send: (agent) => send(next, agent),
+      messageOf: (message) => message,
+    })
     const { statusCode = 0, headers } = response
     const isMoved = statusCode >= 300 && statusCode < 400 && request.body === undefined
     if (!isMoved || headers.location === undefined || left === 0) return response
@@ -78,14 +111,14 @@ async function followRedirects(url: URL, request: HttpRequest): Promise<http.Inc
   }
 }
 
-function send(url: URL, { headers, body, ca }: HttpRequest): Promise<http.IncomingMessage> {
+function send(
+  { url, headers, body }: HttpRequest,
+  agent: http.Agent,
+): Promise<http.IncomingMessage> {
   const method = body === undefined ? 'GET' : 'POST'
-  const options = { method, headers, timeout: RESPONSE_TIMEOUT_MS }
+  const options = { method, headers, agent, timeout: RESPONSE_TIMEOUT_MS }
   return new Promise((resolve, reject) => {
-    const sent =
-      url.protocol === 'https:'
-        ? https.request(url, { ...options, ca: ca ?? (authorities ??= systemAuthorities()) })
-        : http.request(url, options)
+    const sent = (url.protocol === 'https:' ? https : http).request(url, options)
     sent.on('response', resolve).on('error', reject)
     sent.on('timeout', () => sent.destroy(Object.assign(new Error(), { code: 'ETIMEDOUT' })))
     sent.end(body)

@@ -1,7 +1,8 @@
 import { fileURLToPath } from 'node:url'
 import { BrokerUnreachableError, InvalidConfigError } from '../errors.ts'
 import { basicAuthorization, type HttpRequest, httpRequest } from './http-request.ts'
-import { systemErrorReason } from '../platform/system-errors.ts'
+import { HttpRoutes } from '../platform/http-routes.ts'
+import { messageOf } from '../platform/system-errors.ts'
 import { wallClockMs } from '../platform/timers.ts'
 import { commaList } from '../text/comma-list.ts'
 import { readTextFile } from '../text/text-file.ts'
@@ -28,6 +29,7 @@ const DEFAULT_LIFETIME_S = 60
 export async function tokenLoginOf(
   get: Setting,
   options: ConfigValues,
+  onNote?: (text: string) => void,
 ): Promise<TokenLogin> {
   const login = { mechanism: 'OAUTHBEARER', extensions: extensionsOf(get, options) } as const
   const endpoint = get(ENDPOINT) ?? options.exact('oauth.token.endpoint.uri')
@@ -41,7 +43,10 @@ export async function tokenLoginOf(
   if (url.protocol === 'file:') return { ...login, token: tokenIn(fileURLToPath(url)) }
   // Strimzi and librdkafka have the same name behind their prefixes.
   const find = (setting: string, option: string, name: string): string | undefined =>
-    get(`sasl.oauthbearer.${setting}`) ?? options.exact(option) ?? options.exact(`oauth.${name}`) ?? get(`sasl.oauthbearer.${name}`)
+    get(`sasl.oauthbearer.${setting}`) ??
+    options.exact(option) ??
+    options.exact(`oauth.${name}`) ??
+    get(`sasl.oauthbearer.${name}`)
   const id = find('client.credentials.client.id', 'clientId', 'client.id')
   const secret = find('client.credentials.client.secret', 'clientSecret', 'client.secret')
   const scope = find('scope', 'scope', 'scope')
@@ -53,19 +58,30 @@ export async function tokenLoginOf(
   }
   const isEncoded = get('sasl.oauthbearer.header.urlencode')?.toLowerCase() === 'true'
   const encoded = (text: string): string => (isEncoded ? encodeURIComponent(text) : text)
-  const form = { grant_type: 'client_credentials', ...(scope !== undefined && { scope }), ...(audience !== undefined && { audience }) }
+  const form = {
+    grant_type: 'client_credentials',
+    ...(scope !== undefined && { scope }),
+    ...(audience !== undefined && { audience }),
+  }
   const request = {
+    url,
     headers: {
       accept: 'application/json',
       authorization: basicAuthorization(encoded(id), encoded(secret)),
       'content-type': 'application/x-www-form-urlencoded',
     },
     body: new URLSearchParams(form).toString(),
-    // As in Kafka, the endpoint has its own truststore among the options. librdkafka has `https.ca.` for it.
-    ca: await authoritiesOf((name) => options.exact(name) ?? options.exact(`oauth.${name}`) ?? (name.startsWith('https.') ? get(name) : undefined), 'https.ca'),
-    retryTimeoutMs: RETRY_TIMEOUT_MS,
   }
-  return { ...login, token: cached(() => requestToken(url, request, secret)) }
+  // As in Kafka, the endpoint has its own truststore among the options. librdkafka has `https.ca.` for it.
+  const ca = await authoritiesOf(
+    (name) =>
+      options.exact(name) ??
+      options.exact(`oauth.${name}`) ??
+      (name.startsWith('https.') ? get(name) : undefined),
+    'https.ca',
+  )
+  const routes = new HttpRoutes({ authorities: ca && (() => ca), onNote })
+  return { ...login, token: cached(() => requestToken(request, routes, secret)) }
 }
 
 function extensionsOf(get: Setting, options: ConfigValues): Map<string, string> {
@@ -74,7 +90,11 @@ function extensionsOf(get: Setting, options: ConfigValues): Map<string, string> 
     if (name !== undefined) return [name, value] as const
     throw new InvalidConfigError('sasl.oauthbearer.extensions is not a list of NAME=VALUE')
   })
-  return new Map([...listed, ...options.takeAll('oauth.sasl.extension.'), ...options.takeAll('extension_')])
+  return new Map([
+    ...listed,
+    ...options.takeAll('oauth.sasl.extension.'),
+    ...options.takeAll('extension_'),
+  ])
 }
 
 /** The file is read for each login, because another program renews the token in it. */
@@ -114,13 +134,21 @@ function cached(request: () => Promise<Token>): () => Promise<string> {
   return () => (current === undefined || wallClockMs() >= renewAtMs ? (current = renew()) : current)
 }
 
-async function requestToken(url: URL, request: HttpRequest, secret: string): Promise<Token> {
+async function requestToken(
+  request: HttpRequest,
+  routes: HttpRoutes,
+  secret: string,
+): Promise<Token> {
+  const { url } = request
+  const options = { routes, retryTimeoutMs: RETRY_TIMEOUT_MS }
   const endpoint = `the token endpoint ${url.origin}${url.pathname}`
   const hint = `check ${ENDPOINT}`
-  const { status, statusText, json } = await httpRequest(url, request).catch((error: unknown) => {
-    const message = `${endpoint} cannot be reached: ${systemErrorReason(error)}`
-    throw new BrokerUnreachableError(message, { hint })
-  })
+  const { status, statusText, json } = await httpRequest([request], options).catch(
+    (error: unknown) => {
+      const message = `${endpoint} cannot be reached: ${messageOf(error)}`
+      throw new BrokerUnreachableError(message, { hint })
+    },
+  )
   const { access_token: value, expires_in: seconds, error, error_description: description } = json
   if (status === 200 && typeof value === 'string') {
     return { value, lifetimeMs: 1000 * (Number(seconds) || DEFAULT_LIFETIME_S) }

@@ -1,11 +1,11 @@
 import { BrokerUnreachableError, KafkatsError } from '../errors.ts'
+import { isUntrusted } from '../platform/system-authorities.ts'
 import { errorCodeOf, messageOf, systemErrorReason } from '../platform/system-errors.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 import type { ClientCredentials } from './credentials.ts'
 import { ClosedByNodeError } from './frame-socket.ts'
 
 const DROPPED = /^(ECONNRESET|EPIPE|EPROTO|ERR_SSL_)/
-const UNTRUSTED = /SELF_SIGNED_CERT|^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|^CERT_(SIGNATURE|UNTRUSTED)/
 /** The alerts with which a node turns down a client's certificate, or the lack of one. */
 const CERTIFICATE_ALERT =
   /alert (bad certificate|certificate \w+|unknown ca|unsupported certificate)/
@@ -51,7 +51,7 @@ function tlsProblem(
   credentials: ClientCredentials,
 ): readonly [problem: string, hint?: string] | undefined {
   const [code, message] = [errorCodeOf(error) ?? '', messageOf(error)]
-  if (UNTRUSTED.test(code)) {
+  if (isUntrusted(code)) {
     return [
       `has a certificate that is not trusted: ${message}`,
       'name the CA certificate that signed it with --tls-ca, or with ssl.truststore.location in a file',

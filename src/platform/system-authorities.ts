@@ -21,6 +21,13 @@ export function systemAuthorities(): Buffer {
   return Buffer.from([...tls.rootCertificates, ...stored, bundle, textOf(extra)].join('\n'))
 }
 
+/** Whether the code of an error says that no trusted authority has signed a certificate. */
+export function isUntrusted(code: string): boolean {
+  return /SELF_SIGNED_CERT|^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|^CERT_(SIGNATURE|UNTRUSTED)/.test(
+    code,
+  )
+}
+
 function textOf(path: string | undefined): string {
   try {
     return path === undefined ? '' : readFileSync(path, 'latin1')

@@ -1,16 +1,20 @@
 import { once } from 'node:events'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import { CorruptObjectError, type KafkatsError, StoreError } from '../errors.ts'
+import { isUntrusted } from '../platform/system-authorities.ts'
 import { messageOf } from '../platform/system-errors.ts'
 import { workerEntry } from '../platform/worker-entry.ts'
 import { mayBlock, WouldBlock } from '../storage/index.ts'
-import type {
-  S3Failure,
-  S3Listing,
-  S3Outcome,
-  S3Range,
-  S3Request,
-  S3WorkerData,
+import {
+  INCOMPLETE_LISTING,
+  type S3Failure,
+  type S3Listing,
+  type S3Message,
+  type S3Options,
+  type S3Outcome,
+  type S3Range,
+  type S3Request,
+  type S3WorkerData,
 } from './s3-messages.ts'
 import {
   AccessDeniedError,
@@ -32,7 +36,11 @@ const LOGIN_FAILURES = [
   'InvalidToken',
 ]
 const CREDENTIALS_HINT =
-  'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a profile of ~/.aws with AWS_PROFILE'
+  'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a profile of ~/.aws with AWS_PROFILE; a public bucket needs only --no-sign-request'
+
+interface S3StoreOptions extends S3Options {
+  readonly onNote: (text: string) => void
+}
 
 interface Call {
   outcome: S3Outcome | undefined
@@ -47,6 +55,7 @@ interface Call {
 export class S3Store implements Store {
   readonly isOverNetwork = true
   readonly #bucket: string
+  readonly #options: S3StoreOptions
   readonly #worker: Worker
   readonly #port: MessagePort
   readonly #signal = new Int32Array(new SharedArrayBuffer(4))
@@ -55,19 +64,26 @@ export class S3Store implements Store {
   #lastId = 0
   #death: S3Outcome | undefined
 
-  private constructor(bucket: string, endpoint: string | undefined) {
+  private constructor(bucket: string, options: S3StoreOptions) {
+    const { s3Endpoint, noSignRequest } = options
     const { port1, port2 } = new MessageChannel()
-    const workerData: S3WorkerData = { bucket, endpoint, port: port2, signal: this.#signal }
+    const workerData: S3WorkerData = {
+      bucket,
+      options: { s3Endpoint, noSignRequest },
+      port: port2,
+      signal: this.#signal,
+    }
     const entry = workerEntry('s3')
     this.#bucket = bucket
-    this.#port = port1.on('message', (message: [number, S3Outcome]) => this.#settle(...message))
+    this.#options = options
+    this.#port = port1.on('message', (message: S3Message) => this.#receive(message))
     this.#worker = new Worker(entry, { name: 's3', workerData, transferList: [port2] })
     this.#worker.on('error', (error) => this.#die(messageOf(error)))
   }
 
   /** Makes no request yet. Close it. */
-  static async open(bucket: string, endpoint: string | undefined): Promise<S3Store> {
-    const store = new S3Store(bucket, endpoint)
+  static async open(bucket: string, options: S3StoreOptions): Promise<S3Store> {
+    const store = new S3Store(bucket, options)
     try {
       await once(store.#worker, 'message')
     } catch (cause) {
@@ -126,7 +142,8 @@ export class S3Store implements Store {
     }
     return () => {
       const outcome = this.#waitFor(call)
-      if ('failure' in outcome) throw errorOf(request.kind, this.nameOf(key), outcome.failure)
+      if ('failure' in outcome)
+        throw errorOf(request.kind, this.nameOf(key), outcome.failure, this.#options)
       return outcome.result as T
     }
   }
@@ -135,12 +152,17 @@ export class S3Store implements Store {
     for (let silentSlices = 0; call.outcome === undefined;) {
       const seen = Atomics.load(this.#signal, 0)
       const received = receiveMessageOnPort(this.#port)
-      if (received !== undefined) this.#settle(...(received.message as [number, S3Outcome]))
+      if (received !== undefined) this.#receive(received.message as S3Message)
       else if (!mayBlock()) throw new WouldBlock(call.arrival)
       else if (Atomics.wait(this.#signal, 0, seen, SLICE_MS) !== 'timed-out') silentSlices = 0
       else if (++silentSlices === MAX_SILENT_SLICES) this.#die('it does not respond')
     }
     return call.outcome
+  }
+
+  #receive(message: S3Message): void {
+    if (typeof message === 'string') this.#options.onNote(message)
+    else this.#settle(...message)
   }
 
   #settle(id: number, outcome: S3Outcome): void {
@@ -169,8 +191,13 @@ function etagsDiffer(...etags: readonly (string | undefined)[]): boolean {
   return a !== '' && b !== '' && a !== b
 }
 
-function errorOf(action: string, file: string, failure: S3Failure): KafkatsError {
-  const { name, message, status } = failure
+function errorOf(
+  action: string,
+  file: string,
+  failure: S3Failure,
+  { noSignRequest }: S3Options,
+): KafkatsError {
+  const { name, message, code = '', status } = failure
   const failed = (reason: string, hint?: string, Kind = StoreError): StoreError =>
     new Kind(`cannot ${action} ${file}: ${reason}`, { file, hint })
   if (name === 'NoSuchKey') {
@@ -195,8 +222,25 @@ function errorOf(action: string, file: string, failure: S3Failure): KafkatsError
   if (name === 'InvalidObjectState') {
     return failed('the object is in an archive storage class', 'restore it in S3 first')
   }
+  if (name === INCOMPLETE_LISTING)
+    return failed(message, 'download the files with a tool of that server, and read the copy')
+  if (name === 'AuthorizationHeaderMalformed')
+    return failed(
+      `the server has refused the signature (${message})`,
+      'set AWS_REGION to the region of the bucket',
+    )
+  if (isUntrusted(code))
+    return failed(
+      `the server has a certificate that is not trusted: ${message}`,
+      'set AWS_CA_BUNDLE to the PEM file of the CA certificate that signed it',
+    )
+  if (status === 407)
+    return failed('the proxy asks for a login', 'set http_proxy to http://USER:PASSWORD@HOST:PORT')
   if (status === 403) {
-    const hint = 'the credentials must be valid, and allow s3:ListBucket and s3:GetObject there'
+    const hint =
+      noSignRequest === true
+        ? 'with --no-sign-request, the bucket must allow s3:ListBucket and s3:GetObject to everyone'
+        : 'the credentials must be valid, and allow s3:ListBucket and s3:GetObject there'
     return failed(`the server has denied access (${name})`, hint, AccessDeniedError)
   }
   const hint = 'check the network, and the address if --s3-endpoint names one'

@@ -1,59 +1,19 @@
 /** The thread in which the AWS SDK runs, so that the synchronous engine can wait for it. See s3-store.ts. */
-import { GetObjectCommand, paginateListObjectsV2, S3Client } from '@aws-sdk/client-s3'
+import { GetObjectCommand } from '@aws-sdk/client-s3'
 import type { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { parentPort, workerData } from 'node:worker_threads'
 import { errorCodeOf, messageOf } from '../platform/system-errors.ts'
-import type {
-  S3Failure,
-  S3Listing,
-  S3Outcome,
-  S3Range,
-  S3Request,
-  S3WorkerData,
-} from './s3-messages.ts'
-import type { StoredObject } from './store.ts'
+import { IDLE_TIMEOUT_MS, s3Client } from './s3-client.ts'
+import { listPrefix } from './s3-listing.ts'
+import type { S3Failure, S3Outcome, S3Range, S3Request, S3WorkerData } from './s3-messages.ts'
 
-const CONNECT_TIMEOUT_MS = 10_000
-const IDLE_TIMEOUT_MS = 30_000
 const HEARTBEAT_MS = 1000
 /** The SDK repeats a request that fails, but not one whose body breaks off. */
 const BODY_ATTEMPTS = 3
-/** Any region answers with the one that has the bucket, and other servers than AWS seldom have regions. */
-const DEFAULT_REGION = 'us-east-1'
 
-const { bucket, endpoint, port, signal } = workerData as S3WorkerData
-
-// The thread has its own copy of the environment. The warning is about releases of the SDK that kafkats does not use.
-process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] = 'true'
-
-const ownEndpoint =
-  endpoint ?? process.env['AWS_ENDPOINT_URL_S3'] ?? process.env['AWS_ENDPOINT_URL']
-const client = new S3Client({
-  region: await new S3Client().config.region().catch(() => DEFAULT_REGION),
-  ...(endpoint !== undefined && { endpoint }),
-  forcePathStyle: ownEndpoint !== undefined,
-  followRegionRedirects: true,
-  // A checksum of S3 covers a whole object, and ranges are read.
-  responseChecksumValidation: 'WHEN_REQUIRED',
-  requestHandler: { connectionTimeout: CONNECT_TIMEOUT_MS, socketTimeout: IDLE_TIMEOUT_MS },
-})
-
-async function list(prefix: string): Promise<S3Listing> {
-  const objects: StoredObject[] = []
-  const prefixes: string[] = []
-  const pages = paginateListObjectsV2(
-    { client, stopOnSameToken: true },
-    { Bucket: bucket, Prefix: prefix, Delimiter: '/' },
-  )
-  for await (const { Contents = [], CommonPrefixes = [] } of pages) {
-    for (const { Key = '', Size = 0, LastModified, ETag } of Contents) {
-      objects.push({ key: Key, size: Size, mtimeMs: LastModified?.getTime() ?? 0, etag: ETag })
-    }
-    for (const { Prefix = '' } of CommonPrefixes) prefixes.push(Prefix)
-  }
-  return { objects, prefixes }
-}
+const { bucket, options, port, signal } = workerData as S3WorkerData
+const client = await s3Client(options, (note) => port.postMessage(note))
 
 async function read(key: string, position: number, length: number): Promise<S3Range> {
   const range = `bytes=${position}-${position + length - 1}`
@@ -100,14 +60,15 @@ function failureOf(error: unknown): S3Failure {
     $metadata?: { httpStatusCode?: number }
   }
   const message = messageOf(error) || (errorCodeOf(error) ?? name)
-  return { name, message, status: $metadata?.httpStatusCode }
+  return { name, message, code: errorCodeOf(error), status: $metadata?.httpStatusCode }
 }
 
 async function respond(id: number, request: S3Request): Promise<void> {
   let outcome: S3Outcome
   let moved: ArrayBuffer[] = []
   try {
-    if (request.kind === 'list') outcome = { result: await list(request.prefix) }
+    if (request.kind === 'list')
+      outcome = { result: await listPrefix(client, { bucket, prefix: request.prefix }) }
     else {
       const result = await read(request.key, request.position, request.length)
       if (result.bytes !== undefined) moved = [result.bytes]

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { createServer, type IncomingMessage } from 'node:http'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Read from '../../src/commands/read.ts'
 import { SchemaRegistryError } from '../../src/operations/decode/registry-error.ts'
@@ -175,7 +175,8 @@ describe('a registry', () => {
   ): Promise<string> {
     const server = createServer((request, response) => {
       const found = respond(request) ?? 404
-      response.writeHead(typeof found === 'number' ? found : 200).end(JSON.stringify(found))
+      const status = typeof found === 'number' ? found : 'message' in found ? 404 : 200
+      response.writeHead(status).end(JSON.stringify(found))
     })
     return `127.0.0.1:${await listenForTest(server)}`
   }
@@ -190,7 +191,9 @@ describe('a registry', () => {
 
   test('that stays away is an error', async () => {
     for (const host of [await registry(() => 500), '127.0.0.1:1']) {
-      await expect(schemasAt(`http://${host}`, 0)('1', '')).rejects.toThrow(SchemaRegistryError)
+      await expect(schemasAt(`http://${host}`, { retryTimeoutMs: 0 })('1', '')).rejects.toThrow(
+        SchemaRegistryError,
+      )
     }
   })
 
@@ -203,7 +206,42 @@ describe('a registry', () => {
     expect(exitStatus).toBe(1)
   })
 
-  test.each(['a/b+c', 'p@ss#?:', '100%', 'a%2Fb'])(
+  test.each([
+    [404, false, 1],
+    [undefined, false, 1],
+    [404, true, 0],
+    [40403, false, 0],
+  ])('with the error code %s and subjects (%s) gives status %i', async (code, lists, status) => {
+    const host = await registry(({ url = '' }) =>
+      lists && url.startsWith('/subjects') ? [] : { error_code: code, message: 'Not Found' },
+    )
+    const { exitStatus, stderr } = await readAt(`http://${host}`)
+    expect([exitStatus, stderr.includes('no schema registry')]).toEqual([status, status === 1])
+  })
+
+  test('with several URLs is asked where it has answered last', async () => {
+    const logins: unknown[] = []
+    const gone = await registry((request) => void request.socket.destroy())
+    const busy = await registry(({ headers }) => logins.push(headers.authorization) && 503)
+    const host = await registry(() => ({ schema: one('a') }))
+    const urls = `http://a:b@${gone},http://${busy}/, http://c:d@${host},`
+    const schemas = schemasAt(urls, { retryTimeoutMs: 0 })
+    for (const id of ['1', '2']) await schemas(id, '')
+    expect(logins).toEqual([undefined])
+    expect((await readAt(urls)).output).toBe('{"a":3}')
+  })
+
+  test('is reached through a proxy', async () => {
+    const host = await registry(() => 401)
+    const proxy = await registry(({ url = '' }) =>
+      url.startsWith(`http://${host}/`) ? { schema: one('a') } : 400,
+    )
+    vi.stubEnv('http_proxy', proxy)
+    onTestFinished(() => void vi.unstubAllEnvs())
+    expect((await readAt(`http://${host}`)).output).toBe('{"a":3}')
+  })
+
+  test.each(['a,b', 'a/b+c', 'p@ss#?:', '100%', 'a%2Fb'])(
     'gets the password %s, which no error shows',
     async (password) => {
       const login = `Basic ${btoa(`me:${password.replace('%2F', '/')}`)}`

@@ -27,6 +27,9 @@ import { classPath } from '../support/kafka/oracle.ts'
 import { runCommand } from '../support/run-command.ts'
 import { makeCertificate } from '../support/server/certificate.ts'
 import { tokenEndpoint } from '../support/server/token-endpoint.ts'
+import { skipProxyOnLoopback } from '../support/loopback.ts'
+
+skipProxyOnLoopback()
 
 /** One Kafka with a listener for each way to log in, and the same files for its console producer and for kafkats. */
 

@@ -14,6 +14,9 @@ import { uuidText } from '../../src/operations/decode/framing.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { listenForTest } from '../support/server/listening.ts'
+import { skipProxyOnLoopback } from '../support/loopback.ts'
+
+skipProxyOnLoopback()
 
 const HERE = fileURLToPath(new URL('.', import.meta.url))
 const SETUP = [

@@ -8,12 +8,18 @@ import { useDummyAws } from './remote/dummy-aws.ts'
 const IN_MEMORY = '/dev/shm'
 /** Tests keep up to a tenth of it at a time. */
 const NEEDED_BYTES = 8 * 2 ** 30
+/** A test sets the proxy and the authorities that it is about. */
+const NETWORK_VARIABLES = /^((https?|all|no)_proxy|REQUESTS_CA_BUNDLE|SSL_CERT_FILE)$/i
 
 /** Before all tests. */
 export async function setup(): Promise<() => void> {
   drawSeed()
   if (process.env['TMPDIR'] === undefined && hasRoomInMemory()) process.env['TMPDIR'] = IN_MEMORY
-  return confineAwsSdk()
+  const close = await confineAwsSdk()
+  for (const name of Object.keys(process.env)) {
+    if (NETWORK_VARIABLES.test(name)) Reflect.deleteProperty(process.env, name)
+  }
+  return close
 }
 
 /** Whatever path a test passes, the AWS SDK finds no real credentials, and no other server than one here that denies everything. */

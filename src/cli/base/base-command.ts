@@ -64,6 +64,7 @@ export abstract class BaseCommand<T = void> extends Command {
     const { topic, partition, remote, 's3-endpoint': s3Endpoint } = flags
     this.#source = await openSource(paths.map(String), {
       ...{ topic, partition, remote, s3Endpoint },
+      noSignRequest: flags['no-sign-request'],
       keyFiles: keyFilesOf(flags['remote-key']),
       onNote: (text) => this.note(text),
       onDamage: options.skipsDamage === false ? undefined : (error) => this.reportError(error),

@@ -24,6 +24,10 @@ export const remoteFlags = {
     helpValue: 'URL',
     helpGroup,
   }),
+  'no-sign-request': Flags.boolean({
+    summary: 'Read a public bucket without credentials.',
+    helpGroup,
+  }),
 }
 
 /** The files of `--remote-key`, by key id. Throws InvalidArgumentError. */
@@ -43,4 +47,5 @@ export interface SourceFlags extends TopicChoice {
   readonly remote?: string | undefined
   readonly 'remote-key'?: readonly string[] | undefined
   readonly 's3-endpoint'?: string | undefined
+  readonly 'no-sign-request'?: boolean | undefined
 }

@@ -10,7 +10,7 @@ export interface DecodingOptions {
   /** A file, a directory with a file for each id, or `_schemas-0`; by default the topic `_schemas` beside the partition. */
   readonly valueSchema?: string | undefined
   readonly keySchema?: string | undefined
-  /** The URL of a registry to ask for schemas. */
+  /** The URL of a registry to ask for schemas, or those of its servers with commas between them. */
   readonly schemaRegistry?: string | undefined
 }
 

@@ -1,89 +1,109 @@
 import { InvalidArgumentError } from '../../errors.ts'
-import { systemErrorReason } from '../../platform/system-errors.ts'
-import { basicAuthorization, httpRequest } from '../../client/http-request.ts'
+import { HttpRoutes } from '../../platform/http-routes.ts'
+import { messageOf } from '../../platform/system-errors.ts'
+import {
+  type HttpOptions,
+  type HttpRequest,
+  httpRequest,
+  type HttpResponse,
+} from '../../client/http-request.ts'
 import { isGuid } from './framing.ts'
 import { type RegisteredSchema, withReferences } from './registered-schemas.ts'
 import { SchemaRegistryError } from './registry-error.ts'
+import { type RegistryServer, registryServersOf } from './registry-urls.ts'
 import type { SchemaSource } from './schemas.ts'
 
 const RETRY_TIMEOUT_MS = 10_000
 /** The statuses with which a registry that works says that it has no such schema. */
 const NOT_THERE = [400, 404, 422]
-/** The login ends at the last `@`, because a password may hold any character and few people escape it. */
-const WITH_LOGIN =
-  /^(?<scheme>https?:\/\/)(?:(?<user>[^:]*)(?::(?<password>.*))?@)?(?<rest>[^@]+)$/is
+/** A registry adds two digits to the status, as in 40403. An unknown path has the status alone as its code. */
+const OWN_ERROR_CODE = /^4\d{4}$/
+
+interface RegistryOptions {
+  /** How long a request is repeated while the registry is busy or away. */
+  readonly retryTimeoutMs?: number
+  readonly onNote?: ((text: string) => void) | undefined
+}
 
 /**
- * Asks Confluent's Schema Registry, or another with its REST API. A user and password may be in the URL, and no error shows them.
- * @param retryTimeoutMs how long a request is repeated while the registry is busy or away
+ * Asks Confluent's Schema Registry, or another with its REST API. A user and password may be in a URL, and no error shows them.
+ * @param urls of the servers of one registry, with commas between them
  */
-export function schemasAt(url: string, retryTimeoutMs = RETRY_TIMEOUT_MS): SchemaSource {
-  const { scheme = '', user, password = '', rest = '' } = WITH_LOGIN.exec(url)?.groups ?? {}
-  const base = `${scheme}${rest.replace(/\/?$/, '/')}`
-  if (!URL.canParse(base)) {
-    throw new InvalidArgumentError('--schema-registry is not the URL of a schema registry', {
-      hint: 'give http://HOST:PORT, or https://USER:PASSWORD@HOST with a login',
-    })
-  }
-  const headers = {
-    accept: 'application/vnd.schemaregistry.v1+json',
-    ...(user !== undefined && {
-      authorization: basicAuthorization(unescaped(user), unescaped(password)),
-    }),
-  }
-  const get = async (path: string, query = ''): Promise<RegisteredSchema> => {
-    const { href } = new URL(path, base)
-    const { status, statusText, json } = await httpRequest(new URL(href + query), {
-      headers,
-      retryTimeoutMs,
-    }).catch((cause: unknown) => {
-      const message = `the schema registry ${base} cannot be reached: ${systemErrorReason(cause)}`
-      throw new SchemaRegistryError(message, { cause })
-    })
-    if (status === 200 && typeof json['schema'] === 'string')
-      return json as unknown as RegisteredSchema
-    const reason = typeof json['message'] === 'string' ? json['message'] : statusText
-    const message = `${href} answered ${status}: ${status === 200 ? 'it is not a schema' : reason}`
-    if (NOT_THERE.includes(status)) {
-      // A registry says in JSON what it does not have. A proxy or a web server does not.
-      if (Object.keys(json).length > 0) throw new InvalidArgumentError(message)
-      throw new SchemaRegistryError(`there is no schema registry at this URL: ${message}`, {
-        hint: 'check the host, the port and the path of --schema-registry',
-      })
-    }
-    const isLogin = status === 401 || status === 403
-    throw new SchemaRegistryError(
-      isLogin ? `the schema registry refuses the login: ${message}` : message,
-      {
-        hint: isLogin
-          ? 'give a user and password that may read schemas, as in https://USER:PASSWORD@HOST'
-          : undefined,
-      },
-    )
-  }
-  const byId = async (id: string, subject: string): Promise<RegisteredSchema> => {
-    if (isGuid(id)) return get(`schemas/guids/${id}`)
-    try {
-      return await get(`schemas/ids/${id}`, `?subject=${encodeURIComponent(subject)}`)
-    } catch (error) {
-      // A subject may be named after the record, and not every registry then finds the id with that of the topic.
-      if (error instanceof InvalidArgumentError) return get(`schemas/ids/${id}`)
-      throw error
-    }
-  }
+export function schemasAt(urls: string, options: RegistryOptions = {}): SchemaSource {
+  const registry = new Registry(urls, options)
   return async (id, subject) => {
     if (id === undefined) throw new InvalidArgumentError('it names no schema')
-    return withReferences(await byId(id, subject), (name, version) =>
-      get(`subjects/${encodeURIComponent(name)}/versions/${version}`, '?deleted=true'),
+    // A subject may be named after the record, and not every registry then finds the id with that of the topic.
+    const schema = await (isGuid(id)
+      ? registry.schemaAt(`schemas/guids/${id}`)
+      : registry.schemaAt(
+          `schemas/ids/${id}?subject=${encodeURIComponent(subject)}`,
+          `schemas/ids/${id}`,
+        ))
+    return withReferences(schema, (name, version) =>
+      registry.schemaAt(`subjects/${encodeURIComponent(name)}/versions/${version}?deleted=true`),
     )
   }
 }
 
-/** A text whose `%` are no valid escapes was not escaped. */
-function unescaped(text: string): string {
-  try {
-    return decodeURIComponent(text)
-  } catch {
-    return text
+class Registry {
+  readonly #options: HttpOptions
+  /** The one that has answered last comes first, as in Confluent's clients. */
+  #servers: readonly RegistryServer[]
+  /** A response has shown that this is a registry. */
+  #isProven = false
+
+  constructor(urls: string, { retryTimeoutMs = RETRY_TIMEOUT_MS, onNote }: RegistryOptions) {
+    this.#servers = registryServersOf(urls)
+    this.#options = { routes: new HttpRoutes({ onNote }), retryTimeoutMs }
+  }
+
+  /** Throws InvalidArgumentError if the registry has the schema at neither path, and SchemaRegistryError if that is unknown. */
+  async schemaAt(path: string, otherPath?: string): Promise<RegisteredSchema> {
+    const { request, status, statusText, json } = await this.#get(path)
+    if (status === 200 && typeof json['schema'] === 'string') {
+      this.#isProven = true
+      return json as unknown as RegisteredSchema
+    }
+    const { origin, pathname } = request.url
+    const reason = typeof json['message'] === 'string' ? json['message'] : statusText
+    const message = `${origin}${pathname} answered ${status}: ${status === 200 ? 'it is not a schema' : reason}`
+    if (status === 401 || status === 403) {
+      throw new SchemaRegistryError(`the schema registry refuses the login: ${message}`, {
+        hint: 'give a user and password that may read schemas, as in https://USER:PASSWORD@HOST',
+      })
+    }
+    if (!NOT_THERE.includes(status)) throw new SchemaRegistryError(message)
+    // A registry says in JSON what it does not have. A proxy or a web server does not.
+    if (Object.keys(json).length > 0) {
+      if (otherPath !== undefined) return this.schemaAt(otherPath)
+      this.#isProven ||=
+        OWN_ERROR_CODE.test(String(json['error_code'])) || (await this.#listsSubjects())
+      if (this.#isProven) throw new InvalidArgumentError(message)
+    }
+    throw new SchemaRegistryError(`there is no schema registry at this URL: ${message}`, {
+      hint: 'check the host, the port and the path of --schema-registry',
+    })
+  }
+
+  /** Some releases of Apicurio have no code of their own for a missing schema, and older registries know no path for GUIDs. */
+  async #listsSubjects(): Promise<boolean> {
+    const { status, body } = await this.#get('subjects?limit=1')
+    return status === 200 && body.trimStart().startsWith('[')
+  }
+
+  async #get(path: string): Promise<HttpResponse<HttpRequest>> {
+    const requests = this.#servers.map((each) => ({ ...each, url: new URL(path, each.base) }))
+    try {
+      const response = await httpRequest(requests, this.#options)
+      this.#servers = [...new Set([response.request, ...requests])]
+      return response
+    } catch (cause) {
+      const names = requests.map(({ base }) => base).join(', ')
+      throw new SchemaRegistryError(
+        `the schema registry ${names} cannot be reached: ${messageOf(cause)}`,
+        { cause },
+      )
+    }
   }
 }

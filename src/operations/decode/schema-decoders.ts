@@ -57,7 +57,7 @@ export async function schemaDecoders(
         partition === undefined ? decoderWith(source, compile) : inTopic(diskFileSystem, partition)
     }
   } else if (registry !== undefined) {
-    decoder = decoderWith((await import('./registry.ts')).schemasAt(registry), compile)
+    decoder = decoderWith((await import('./registry.ts')).schemasAt(registry, { onNote }), compile)
   }
   return ({ folder }) => {
     if (decoder !== undefined) return decoder

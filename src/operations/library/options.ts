@@ -3,7 +3,7 @@ import { checkOptionNames, type OptionNames } from '../../text/option-names.ts'
 import type { TopicChoice } from '../locate/source.ts'
 
 const COMMON = 'signal onProgress onNote topic partition'
-const SOURCE = `${COMMON} remote remoteKeys s3Endpoint`
+const SOURCE = `${COMMON} remote remoteKeys s3Endpoint noSignRequest`
 const RECORDS = `${SOURCE} offset untilOffset timestamp untilTimestamp key where ignoreCase latestPerKey isolation skipDamaged encoding valueDecoder keyDecoder valueSchema keySchema schemaRegistry`
 const CLUSTER_FLAGS =
   'bootstrap-server command-config tls tls-ca sasl-user sasl-password-file sasl-mechanism retry-timeout'

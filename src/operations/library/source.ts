@@ -15,6 +15,8 @@ export interface ReadingOptions extends OperationOptions {
   readonly remoteKeys?: Readonly<Record<string, string>> | undefined
   /** Send requests for `s3://` to this server, and not to AWS. */
   readonly s3Endpoint?: string | undefined
+  /** Send requests for `s3://` without credentials, as a public bucket takes them. */
+  readonly noSignRequest?: boolean | undefined
 }
 
 /** One call of a public function. */
@@ -36,6 +38,7 @@ export function sourceOfCall({ name, path, options, onDamage }: Call): Promise<O
     // A program without types may pass null or false for none.
     remote: remote || undefined,
     s3Endpoint: s3Endpoint || undefined,
+    noSignRequest: options.noSignRequest,
     keyFiles: new Map(Object.entries(remoteKeys ?? {})),
     runWalk: (walk) => walkToEnd(walk, { signal }),
   })

@@ -17,6 +17,7 @@ import {
 } from '../../storage/index.ts'
 import type { RunWalk } from '../../stores/archive.ts'
 import { ByteCache } from '../../stores/byte-cache.ts'
+import type { S3Options } from '../../stores/s3-messages.ts'
 import { Bucket } from '../../tiered/bucket.ts'
 import { RemoteKeys } from '../../tiered/encryption.ts'
 import { PartitionView } from '../../tiered/partition-view.ts'
@@ -31,12 +32,11 @@ import { withDiskStep } from './store-paths.ts'
 /** Room for the chunks and indexes that a few readers are at. */
 const DECODED_CACHE_BYTES = 32 * 1024 * 1024
 
-export interface MountOptions {
+export interface MountOptions extends S3Options {
   /** The bucket to join to the paths. */
   readonly remote?: string | undefined
   /** The files of private keys, by key id. */
   readonly keyFiles: ReadonlyMap<string, string>
-  readonly s3Endpoint?: string | undefined
   /** The only topic that will be read. */
   readonly topic?: string | undefined
   /** Only a few records will be read, through a `RecordSource`. */
@@ -64,7 +64,7 @@ export class MountedPaths implements Mounts {
   #tiered: TieredMount | undefined
 
   private constructor(paths: readonly string[], options: MountOptions) {
-    const { s3Endpoint, runWalk, remote } = options
+    const { s3Endpoint, noSignRequest, runWalk, remote } = options
     const onNote = (text: string): void => {
       if (!this.#notes.has(text)) options.onNote(text)
       this.#notes.add(text)
@@ -82,6 +82,7 @@ export class MountedPaths implements Mounts {
     this.#stores = new StoreMounts(diskFileSystem, {
       paths: all,
       s3Endpoint,
+      noSignRequest,
       runWalk,
       onDamage,
       onNote,

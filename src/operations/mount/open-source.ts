@@ -8,7 +8,7 @@ import { isInStore, isOrdinary, refuseOtherArchive, refuseOtherUrl } from './sto
 export interface OpenOptions
   extends
     SourceOptions,
-    Pick<MountOptions, 'remote' | 's3Endpoint' | 'onDamage' | 'runWalk'>,
+    Pick<MountOptions, 'remote' | 's3Endpoint' | 'noSignRequest' | 'onDamage' | 'runWalk'>,
     Partial<Pick<MountOptions, 'keyFiles' | 'readsLittle'>> {}
 
 /** A source with the buckets and archives behind its paths. Any number of them can be open at once. Close it. */
@@ -23,12 +23,13 @@ export class OpenedSource extends Source {
     mounted?: MountedPaths,
   ) {
     super(mounted?.fileSystem() ?? diskFileSystem, mounted?.paths ?? paths, options)
-    const { remote, keyFiles = [], s3Endpoint } = options
+    const { remote, keyFiles = [], s3Endpoint, noSignRequest } = options
     this.mounted = mounted
     this.remoteFlags = [
       ...(remote === undefined ? [] : ['--remote', remote]),
       ...[...keyFiles].flatMap(([id, file]) => ['--remote-key', `${id}=${file}`]),
       ...(s3Endpoint === undefined ? [] : ['--s3-endpoint', s3Endpoint]),
+      ...(noSignRequest === true ? ['--no-sign-request'] : []),
     ]
   }
 

@@ -13,13 +13,13 @@ import type { ArchiveStore } from '../../stores/archive-store.ts'
 import { openArchive, type RunWalk } from '../../stores/archive.ts'
 import { CachedStore, type Location } from '../../stores/cached-store.ts'
 import { DirectoryStore } from '../../stores/directory-store.ts'
+import type { S3Options } from '../../stores/s3-messages.ts'
 import { S3Store } from '../../stores/s3-store.ts'
 import { StoreMount } from '../../stores/store-mount.ts'
 import { splitKey, type Store } from '../../stores/store.ts'
 import { archiveCandidates, isInStore, parseS3Url } from './store-paths.ts'
 
-export interface StoreOptions {
-  readonly s3Endpoint: string | undefined
+export interface StoreOptions extends S3Options {
   /** Every path that will be mounted, so that a gzipped archive is read only once. */
   readonly paths: readonly string[]
   readonly runWalk: RunWalk
@@ -128,7 +128,7 @@ export class StoreMounts {
       })
     }
     if (this.#buckets.includes(bucket)) return
-    this.#add(resolve(`s3://${bucket}`), await S3Store.open(bucket, this.#options.s3Endpoint))
+    this.#add(resolve(`s3://${bucket}`), await S3Store.open(bucket, this.#options))
     this.#buckets.push(bucket)
   }
 

@@ -1,4 +1,5 @@
 import { devNull } from 'node:os'
+import { skipProxyOnLoopback } from '../loopback.ts'
 
 export const DUMMY_LOGIN = { id: 'test', secret: 'test-secret' }
 
@@ -7,6 +8,7 @@ export function useDummyAws(endpoint: string): void {
   for (const name of Object.keys(process.env)) {
     if (name.startsWith('AWS_')) Reflect.deleteProperty(process.env, name)
   }
+  skipProxyOnLoopback()
   Object.assign(process.env, {
     AWS_ENDPOINT_URL: endpoint,
     AWS_ACCESS_KEY_ID: DUMMY_LOGIN.id,
