@@ -31,3 +31,12 @@ export function refusal(
         kafkaError: 'UNKNOWN_SERVER_ERROR',
       })
 }
+
+/** Undefined if the cluster is too old for a request or does not allow it: what it would tell is then not known. */
+export function unlessRefused<T>(request: Promise<T>): Promise<T | undefined> {
+  return request.catch((error: unknown) => {
+    if (error instanceof BrokerRefusedError) return undefined
+    throw error
+  })
+}
+

@@ -5,7 +5,7 @@ import type { ListOffsetsPartitionResponse } from '../../protocol/messages/list-
 import type { Brokers } from '../cluster.ts'
 import { LIST_OFFSETS } from '../exchanges.ts'
 import { refusal } from '../refusal.ts'
-import { EARLIEST, LATEST } from '../topic-partition.ts'
+import { EARLIEST, LATEST } from '../list-offsets.ts'
 import type { LeaderRange, PartitionCopy } from './partition-copy.ts'
 
 /** @throws BrokerRefusedError if the leader has given none for this partition */

@@ -18,7 +18,7 @@ import { SHARE_GROUP_DESCRIBE_REQUEST } from '../../../protocol/messages/share-g
 import { SHARE_GROUP_DESCRIBE_RESPONSE } from '../../../protocol/messages/share-group-describe-response.ts'
 import { STREAMS_GROUP_DESCRIBE_REQUEST } from '../../../protocol/messages/streams-group-describe-request.ts'
 import { STREAMS_GROUP_DESCRIBE_RESPONSE } from '../../../protocol/messages/streams-group-describe-response.ts'
-import { LIST_OFFSETS, OFFSET_FETCH } from '../../../client/exchanges.ts'
+import { OFFSET_FETCH } from '../../../client/exchanges.ts'
 
 /** The requests that only the summaries of a cluster send. */
 
@@ -75,9 +75,3 @@ export const STREAMS_GROUP_DESCRIBE = {
 /** For one group, which every Kafka since 0.10.2 understands. */
 export const OFFSET_FETCH_OF_GROUP = { ...OFFSET_FETCH, firstVersion: 2, lastVersion: 7 } as const
 
-/** ListOffsets from the version on that knows a target. An older broker would take the largest timestamp (-3) or the local start (-4) for a time. */
-export function listOffsetsFor(
-  timestamp: bigint,
-): typeof LIST_OFFSETS & { readonly firstVersion: number } {
-  return { ...LIST_OFFSETS, firstVersion: timestamp === -3n ? 7 : timestamp === -4n ? 8 : 2 }
-}

@@ -19,17 +19,8 @@ import {
   type Position,
   readPositions,
 } from './group-descriptions.ts'
-import {
-  HIGH_WATERMARK,
-  LAST_STABLE,
-  type ListedOffsets,
-  listOffsets,
-  LOG_START,
-  nameOf,
-  type Place,
-  placesOf,
-  readTopics,
-} from './partitions.ts'
+import { HIGH_WATERMARK, LAST_STABLE, type ListedOffsets, listOffsets, LOG_START, nameOf, type Place } from '../../../client/list-offsets.ts'
+import { placesOf, readTopics } from './partitions.ts'
 
 const TYPES: readonly GroupAt['type'][] = ['Classic', 'Consumer', 'Share', 'Streams']
 const GROUP_KEY = 0

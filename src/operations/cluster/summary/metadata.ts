@@ -16,7 +16,8 @@ import {
   DESCRIBE_TOPIC_PARTITIONS,
   LIST_PARTITION_REASSIGNMENTS,
 } from './exchanges.ts'
-import { readTopics, unlessRefused } from './partitions.ts'
+import { readTopics } from './partitions.ts'
+import { unlessRefused } from '../../../client/refusal.ts'
 
 const BROKERS = 1
 const PARTITIONS_PER_RESPONSE = 2000

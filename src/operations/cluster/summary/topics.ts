@@ -10,30 +10,18 @@ import {
   type ListedTopic,
   type ListTopicsOptions,
 } from '../../summary/topics.ts'
-import { MAX_TIMESTAMP } from '../../../storage/index.ts'
 import { BatchFetcher } from '../../../client/batch-fetcher.ts'
 import { readSettings } from '../../../client/catalog.ts'
 import { type Cluster, type ClusterOptions, withCluster } from '../../../client/cluster.ts'
 import { TopicPartition } from '../../../client/topic-partition.ts'
 import { DESCRIBE_LOG_DIRS } from './exchanges.ts'
-import {
-  HIGH_WATERMARK,
-  type ListedOffsets,
-  listOffsets,
-  LOCAL_LOG_START,
-  LOG_START,
-  type NamedTopic,
-  nameOf,
-  type OffsetTarget,
-  placesOf,
-  readTopics,
-  unlessRefused,
-} from './partitions.ts'
+import { HIGH_WATERMARK, type ListedOffsets, listOffsets, LOCAL_LOG_START, LOG_START, nameOf, type OffsetTarget, NEWEST } from '../../../client/list-offsets.ts'
+import { type NamedTopic, placesOf, readTopics } from './partitions.ts'
+import { unlessRefused } from '../../../client/refusal.ts'
 
 /** A broker does not know how many records it has, so they are fetched to be counted. All topics together may cost so much. */
 const MAX_COUNTED_BYTES = 64 * 1024 * 1024
 const OLDEST: OffsetTarget = { timestamp: 0n, isOptional: true }
-const NEWEST: OffsetTarget = { timestamp: MAX_TIMESTAMP, isOptional: true }
 
 /** A partition whose leader has answered. */
 interface Known {

@@ -1,0 +1,162 @@
+import { groupBy } from '../collections/group-by.ts'
+import { ERROR_CODES, errorName } from '../error-codes.ts'
+import { KafkatsError } from '../errors.ts'
+import type { ListOffsetsPartitionResponse } from '../protocol/messages/list-offsets-response.ts'
+import { byPartitionName } from './by-partition-name.ts'
+import { type Cluster, isRetriable, metadataRequest } from './cluster.ts'
+import { LIST_OFFSETS, METADATA } from './exchanges.ts'
+import { refusal, unlessRefused } from './refusal.ts'
+
+/** Names in ListOffsets for the end and the start of a log. */
+export const LATEST = -1n
+export const EARLIEST = -2n
+
+export interface Place {
+  readonly topic: string
+  readonly partition: number
+}
+
+export function nameOf({ topic, partition }: Place): string {
+  return `${topic}-${partition}`
+}
+
+/** What ListOffsets is asked for. */
+export interface OffsetTarget {
+  /** A time, or one of Kafka's names for a place in the log. */
+  readonly timestamp: bigint
+  readonly isCommitted?: boolean
+  /** Also beyond the high watermark, as for Kafka's debugging tools. */
+  readonly isUnreplicated?: boolean
+  /** A broker that does not know the target gives no offset for it, and no error. */
+  readonly isOptional?: boolean
+}
+
+export const LOG_START: OffsetTarget = { timestamp: EARLIEST }
+export const LOCAL_LOG_START: OffsetTarget = { timestamp: -4n, isOptional: true }
+/** The record with the largest timestamp. */
+export const NEWEST: OffsetTarget = { timestamp: -3n, isOptional: true }
+export const LAST_STABLE: OffsetTarget = { timestamp: LATEST, isCommitted: true }
+export const HIGH_WATERMARK: OffsetTarget = { timestamp: LATEST }
+export const LOG_END: OffsetTarget = { timestamp: LATEST, isUnreplicated: true }
+
+export interface ListedOffset {
+  /** Each is -1 if there is none. */
+  readonly offset: bigint
+  readonly timestamp: bigint
+  readonly leaderEpoch: number
+}
+
+/** The offsets of one partition. */
+export type ListedOffsets = (target: OffsetTarget) => ListedOffset
+
+const CONSUMER = -1
+const DEBUGGING = -2
+
+/**
+ * Asks the leaders of partitions for offsets, with one request to each leader for each target in turn. A partition without a leader
+ * fails at once, because it should not hold up the others; other retriable failures are repeated.
+ *
+ * @returns by {@link nameOf}, the offsets of each partition or why it has none
+ */
+export async function listOffsets(
+  cluster: Cluster,
+  places: readonly Place[],
+  targets: readonly OffsetTarget[],
+): Promise<ReadonlyMap<string, ListedOffsets | KafkatsError>> {
+  const results = new Map<string, ListedOffsets | KafkatsError>()
+  let open = places
+  const attempt = async (): Promise<void> => {
+    const names = [...new Set(open.map(({ topic }) => topic))]
+    const { topics } = await cluster.sendToAny(METADATA, metadataRequest(names))
+    const known = byPartitionName(topics)
+    const failed: Place[] = []
+    let failure: KafkatsError | undefined
+    const fromLeader = async ([leader, own]: [number, Place[]]): Promise<void> => {
+      const resultOf = leader < 0 ? withoutLeader : await listAt(cluster, leader, own, targets)
+      for (const place of own) {
+        const result = resultOf(place)
+        results.set(nameOf(place), result)
+        if (leader < 0 || !(result instanceof KafkatsError) || !isRetriable(result)) continue
+        failed.push(place)
+        failure = result
+      }
+    }
+    await Promise.all(
+      Array.from(
+        groupBy(open, (place) => known.get(nameOf(place))?.leaderId ?? -1),
+        fromLeader,
+      ),
+    )
+    open = failed
+    if (failure !== undefined) throw failure
+  }
+  try {
+    if (places.length > 0) await cluster.retrying(attempt)
+  } catch (error) {
+    // After the first attempt each partition has its own error.
+    if (results.size === 0 || !(error instanceof KafkatsError)) throw error
+  }
+  return results
+}
+
+function withoutLeader(place: Place): KafkatsError {
+  return refusal('LEADER_NOT_AVAILABLE', `${nameOf(place)} has no leader`)
+}
+
+async function listAt(
+  cluster: Cluster,
+  leader: number,
+  places: readonly Place[],
+  targets: readonly OffsetTarget[],
+): Promise<(place: Place) => ListedOffsets | KafkatsError> {
+  const responses = new Map<OffsetTarget, Map<string, ListOffsetsPartitionResponse>>()
+  try {
+    for (const target of targets) {
+      const { timestamp, isCommitted = false, isUnreplicated = false, isOptional = false } = target
+      const request = cluster.send(leader, listOffsetsFor(timestamp), {
+        replicaId: isUnreplicated ? DEBUGGING : CONSUMER,
+        isolationLevel: Number(isCommitted),
+        timeoutMs: 0,
+        topics: Array.from(
+          groupBy(places, ({ topic }) => topic),
+          ([name, own]) => ({
+            name,
+            partitions: own.map(({ partition }) => ({
+              partitionIndex: partition,
+              currentLeaderEpoch: -1,
+              timestamp,
+            })),
+          }),
+        ),
+      })
+      const { topics = [] } = (await (isOptional ? unlessRefused(request) : request)) ?? {}
+      responses.set(target, byPartitionName(topics))
+    }
+  } catch (error) {
+    if (error instanceof KafkatsError) return () => error
+    throw error
+  }
+  return (place) => {
+    const name = nameOf(place)
+    for (const target of targets.filter(({ isOptional }) => isOptional !== true)) {
+      const code = responses.get(target)?.get(name)?.errorCode ?? ERROR_CODES.UNKNOWN_SERVER_ERROR
+      if (code !== ERROR_CODES.NONE)
+        return refusal(errorName(code), `broker ${leader} returns no offset of ${name}`)
+    }
+    return (target) => {
+      const {
+        offset = -1n,
+        timestamp = -1n,
+        leaderEpoch = -1,
+      } = responses.get(target)?.get(name) ?? {}
+      return { offset, timestamp, leaderEpoch }
+    }
+  }
+}
+
+/** ListOffsets from the version on that knows a target. An older broker would take the largest timestamp (-3) or the local start (-4) for a time. */
+function listOffsetsFor(
+  timestamp: bigint,
+): typeof LIST_OFFSETS & { readonly firstVersion: number } {
+  return { ...LIST_OFFSETS, firstVersion: timestamp === -3n ? 7 : timestamp === -4n ? 8 : 2 }
+}
