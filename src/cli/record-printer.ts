@@ -10,7 +10,7 @@ import { Output, type OutputContent } from './output.ts'
 import { yieldToEventLoop } from './progress.ts'
 import { isReaderGone } from './reader-gone.ts'
 import { escapeLine } from '../text/escape.ts'
-import { withSignal } from './signals.ts'
+import { withFinalSignal } from './signals.ts'
 
 const POLL_MS = 100
 
@@ -24,6 +24,8 @@ export interface RecordPrinterOptions {
   readonly skipDamaged: boolean
   /** Each partition begins with its name. */
   readonly headings: boolean
+  /** Waits for more records to follow, for `ms` at most. By default it always takes that long. */
+  readonly wait?: ((ms: number) => Promise<void>) | undefined
   readonly formatOf: (source: PartitionName) => RecordFormat
   /** Is given damage that ends a partition. */
   readonly onError: (error: KafkatsError) => void
@@ -72,12 +74,14 @@ export class RecordPrinter {
   }
 
   /** True if more may come. */
-  async #toEnd(pass: SourcePass, source: RecordSource): Promise<boolean> {
+  async #toEnd(pass: SourcePass, source: RecordSource, signal?: AbortSignal): Promise<boolean> {
     const { skipDamaged, onNote, selection } = this.#options
     if (this.#left === 0) return false
     const end = await consume(pass, source, {
       skipDamaged,
       follow: selection.follow,
+      signal,
+      onWait: () => this.#output.flush(),
       yieldToEventLoop,
       take: (selected) => this.#take(selected, this.#formatOf(selected.source ?? source)),
       onNote: async (text, isOfDamage) => {
@@ -119,11 +123,13 @@ export class RecordPrinter {
   }
 
   #follow(pass: SourcePass, source: RecordSource): Promise<void> {
-    return withSignal(async (signal) => {
-      while (await this.#toEnd(pass, source)) {
+    const { wait = sleep } = this.#options
+    return withFinalSignal(async (signal) => {
+      for (;;) {
+        const mayContinue = await this.#toEnd(pass, source, signal)
         await this.#output.flush()
-        if (signal.aborted || this.#output.closed || isReaderGone(process.stdout.fd)) return
-        await sleep(POLL_MS, undefined, { signal }).catch(() => undefined)
+        if (!mayContinue || this.#output.closed || isReaderGone(process.stdout.fd)) return
+        await wait(POLL_MS)
         if (signal.aborted) return
         pass.refresh()
       }

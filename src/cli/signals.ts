@@ -6,6 +6,7 @@ import { KafkatsError } from '../errors.ts'
 
 /** `timeout` sends its signal twice: to the process and, at once, to its group. */
 const SAME_SIGNAL_MS = 5
+const LAST_OUTPUT_MS = 2000
 
 export const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
@@ -24,6 +25,10 @@ export class InterruptedError extends KafkatsError {
 
 function statusOf(signal: StopSignal): number {
   return 128 + constants.signals[signal]
+}
+
+function signalOf(status: unknown): StopSignal | undefined {
+  return STOP_SIGNALS.find((name) => statusOf(name) === status)
 }
 
 /**
@@ -78,6 +83,18 @@ export async function withSignal<T>(work: (signal: AbortSignal) => Promise<T>): 
   }
 }
 
+/** {@link withSignal} for work that only prints. If the reader of the output keeps it from ending, the signal ends the process after all. */
+export function withFinalSignal<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  let timer: NodeJS.Timeout | undefined
+  return withSignal((signal) => {
+    signal.addEventListener('abort', () => {
+      const name = signalOf((signal.reason as InterruptedError).exitStatus)
+      timer = setTimeout(() => process.kill(process.pid, name), LAST_OUTPUT_MS)
+    })
+    return work(signal)
+  }).finally(() => clearTimeout(timer))
+}
+
 /** Resolves at the first of {@link STOP_SIGNALS}, once the next one would end the process. */
 export async function stopSignal(): Promise<void> {
   await once(new Interruption().hold(), 'abort')
@@ -86,7 +103,7 @@ export async function stopSignal(): Promise<void> {
 
 /** Lets an interrupted command end by its signal after all. A shell leaves a loop only then, and not for the same exit status. */
 export function endBySignal(): void {
-  const signal = STOP_SIGNALS.find((name) => statusOf(name) === process.exitCode)
+  const signal = signalOf(process.exitCode)
   if (signal !== undefined)
     process.once('exit', () => process.removeAllListeners(signal).kill(process.pid, signal))
 }

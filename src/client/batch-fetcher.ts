@@ -1,54 +1,68 @@
-import { CorruptBatchError } from '../errors.ts'
+import { ERROR_CODES } from '../error-codes.ts'
+import { BrokerRefusedError, CorruptBatchError } from '../errors.ts'
 import type { PartitionData } from '../protocol/messages/fetch-response.ts'
 import type { Batch } from '../records/batch.ts'
 import { batchesIn } from '../records/batches.ts'
-import { MAGIC_VALUE_V2 } from '../records/layout.ts'
 import { AbortedFilter } from '../storage/index.ts'
+import { type CheckedBatch, ConsumerPosition } from './consumer-position.ts'
 import { refusal } from './refusal.ts'
-import type { Isolation, TopicPartition } from './topic-partition.ts'
+import type { LeaderRange } from './replica-fetcher/partition-copy.ts'
+import { divergingEpochOf } from './replica-fetcher/replica-fetch.ts'
+import type { Fetched, TopicFetcher } from './topic-fetcher.ts'
+import type { TopicPartition } from './topic-partition.ts'
 
-const FETCH_BYTES = 4 * 1024 * 1024
-const WAIT_MS = 500
-/** A broker returns records that it has at once; after this many empty answers it has none. */
-const EMPTY_ANSWERS = 20
+/** A broker returns records that it has at once; after this many empty responses it has none. */
+const EMPTY_RESPONSES = 20
 
 export interface OffsetRange {
   readonly startOffset: bigint
   /** The first offset that is not read; undefined to continue with what is appended. */
   readonly endOffset: bigint | undefined
+  /** The user has named no offset, so it is no error if retention has removed the start before the first fetch. */
+  readonly mayStartLater?: boolean | undefined
+  /** For a partition that is followed: the end of its log when reading began. */
+  readonly followsFrom?: bigint | undefined
 }
 
-interface CheckedBatch {
-  readonly batch: Batch
-  /** Its offsets, which no checksum covers, cannot be right. */
-  readonly error: CorruptBatchError | undefined
-}
+export type FetchEvent =
+  | (CheckedBatch & { readonly kind: 'batch'; readonly isAborted: boolean })
+  /** The log of a partition that is followed has lost records, and reading continues at this offset. */
+  | { readonly kind: 'note'; readonly text: string; readonly offset: bigint }
 
-export interface FoundBatch extends CheckedBatch {
-  readonly isAborted: boolean
+/** A fetch whose response has not been taken yet. */
+interface Ahead {
+  readonly response: Promise<Fetched>
+  isSettled: boolean
 }
 
 /**
- * Fetches batch after batch, one answer ahead. Reading either reaches the end of the range or fails: a batch with offsets that
- * are not possible comes with its error, and does not move the place where reading continues.
+ * The batches of a range of one partition, fetched one response ahead. Reading either reaches the end of the range or fails.
+ *
+ * A partition that is followed waits only for the records that its log had at first. Beyond them, each {@link refresh} lets it take
+ * one response that has arrived, so that neither an idle nor a busy partition holds up the others.
  */
 export class BatchFetcher {
+  readonly #fetcher: TopicFetcher
   readonly #from: TopicPartition
-  readonly #isolation: Isolation
-  readonly #endOffset: bigint | undefined
-  /** The smallest offset that the next batch can end with. */
-  #nextOffset: bigint
-  /** Only the first batch of a reading may begin before the offset that was asked for. */
-  #isFirst = true
-  #ready: Iterator<FoundBatch> | undefined
-  #ahead: Promise<PartitionData> | undefined
+  readonly range: OffsetRange
+  readonly #position: ConsumerPosition
+  /** The offset up to which responses are waited for. */
+  #waitsUntil: bigint
+  #mayStartLater: boolean
+  /** The epoch of the leader whose log is known to agree with what was read. */
+  #agreedEpoch: number | undefined
+  #ready: Iterator<FetchEvent> | undefined
+  #ahead: Ahead | undefined
+  #isRefreshed = false
   #empty = 0
 
-  constructor(from: TopicPartition, range: OffsetRange, isolation: Isolation) {
+  constructor(fetcher: TopicFetcher, from: TopicPartition, range: OffsetRange) {
+    this.#fetcher = fetcher
     this.#from = from
-    this.#isolation = isolation
-    this.#nextOffset = range.startOffset
-    this.#endOffset = range.endOffset
+    this.range = range
+    this.#position = new ConsumerPosition(from.name, range.startOffset)
+    this.#waitsUntil = range.followsFrom ?? range.endOffset ?? 0n
+    this.#mayStartLater = range.mayStartLater === true
   }
 
   get name(): string {
@@ -57,148 +71,178 @@ export class BatchFetcher {
 
   /** Nothing that is appended can belong to the range. */
   get isAtEnd(): boolean {
-    return this.#isEnd(this.#nextOffset) && this.#ready === undefined
+    return this.#hasAll && this.#ready === undefined
   }
 
-  #isEnd(offset: bigint): boolean {
-    return this.#endOffset !== undefined && offset >= this.#endOffset
+  get #hasAll(): boolean {
+    const { endOffset } = this.range
+    return endOffset !== undefined && this.#position.offset >= endOffset
+  }
+
+  get #isBehind(): boolean {
+    return this.#position.offset < this.#waitsUntil
+  }
+
+  get #isFollowing(): boolean {
+    return this.range.followsFrom !== undefined
+  }
+
+  /** Whether a new one with these arguments would read the same. */
+  isFor(fetcher: TopicFetcher, { startOffset, endOffset }: OffsetRange): boolean {
+    const own = this.range
+    return (
+      fetcher === this.#fetcher && startOffset === own.startOffset && endOffset === own.endOffset
+    )
+  }
+
+  /** Asks for the next response now, so that it is on its way while other records are printed. */
+  fetchAhead(): void {
+    if (this.#ahead !== undefined || this.#hasAll) return
+    const { offset, lastEpoch } = this.#position
+    const agreedEpoch = this.#agreedEpoch
+    const response = this.#fetcher.fetch(this.#from, { offset, lastEpoch, agreedEpoch })
+    const ahead = (this.#ahead = { response, isSettled: false as boolean })
+    const settle = (): void => {
+      ahead.isSettled = true
+      this.#fetcher.onArrival()
+    }
+    response.then(settle, settle)
+  }
+
+  refresh(): void {
+    this.#isRefreshed = true
+    this.fetchAhead()
   }
 
   /**
-   * Undefined at the end, and while an open range has nothing more. Throws CorruptBatchError for an answer after which reading
-   * cannot continue.
+   * Undefined at the end, and while a followed partition has nothing more. Throws CorruptBatchError for a response after which
+   * reading cannot continue, and BrokerRefusedError if a log that is not followed loses records of the range.
    */
-  async next(): Promise<FoundBatch | undefined> {
-    for (;;) {
-      const found = this.#ready?.next()
-      if (found?.done === false) return found.value
-      this.#ready = undefined
-      if (this.isAtEnd) return undefined
-      const answer = await (this.#ahead ?? this.#fetch())
-      this.#ahead = undefined
-      if (!Buffer.isBuffer(answer.records) || answer.records.length === 0) {
-        if (this.#endOffset === undefined) return undefined
-        if (++this.#empty === EMPTY_ANSWERS) throw this.#nothing()
-        continue
-      }
-      this.#empty = 0
-      const asked = this.#nextOffset
-      const checked = this.#checked(wholeBatches(answer.records), answer.highWatermark)
-      // Another fetch of the same offset would return the same.
-      const isStuck = this.#nextOffset === asked
-      if (!isStuck) this.#fetchAhead()
-      this.#ready = this.#found(checked, answer, isStuck ? asked : undefined)
+  next(): FetchEvent | undefined | Promise<FetchEvent | undefined> {
+    const found = this.#ready?.next()
+    if (found?.done === false) return found.value
+    this.#ready = undefined
+    if (this.#hasAll) this.close()
+    else if (this.#isBehind || (this.#isRefreshed && this.#ahead?.isSettled === true)) {
+      return this.#takeResponse()
     }
+    return undefined
   }
 
-  /** The batches of an answer from the next offset on, which moves after them. */
-  #checked(batches: readonly Batch[], highWatermark: bigint): CheckedBatch[] {
-    const checked: CheckedBatch[] = []
-    /** The next offset before the last valid batch; undefined if there are not two. */
-    let previous: bigint | undefined
-    let hasValid = false
-    for (const [index, batch] of batches.entries()) {
-      if (this.#isEnd(this.#nextOffset)) return checked
-      // A broker that finds its place by an offset that is too high answers with what comes before.
-      if (!hasValid && this.#isBefore(batch)) continue
-      const error = this.#offsetProblem(batch, batches[index + 1], highWatermark)
-      checked.push({ batch, error })
-      if (error !== undefined) continue
-      previous = hasValid ? this.#nextOffset : undefined
-      hasValid = true
-      this.#nextOffset = batch.lastOffset + 1n
-      this.#isFirst = false
-    }
-    // Whether offsets are right shows only with the batch that follows: the last one comes again, with it.
-    const last = checked.at(-1)
-    if (previous !== undefined && last?.error === undefined && this.#nextOffset < highWatermark) {
-      checked.pop()
-      this.#nextOffset = previous
-    }
-    return checked
+  close(): void {
+    this.#fetcher.readers.delete(this)
   }
 
-  /** @param stuckAt the offset that was asked for, if the answer does not lead further */
+  async #takeResponse(): Promise<FetchEvent | undefined> {
+    const isPolling = !this.#isBehind
+    this.#fetcher.readers.add(this)
+    this.fetchAhead()
+    const fetched = await this.#ahead?.response
+    this.#ahead = undefined
+    this.#isRefreshed = false
+    if (fetched !== undefined) this.#ready = this.#eventsOf(fetched)[Symbol.iterator]()
+    // A partition that has just caught up does not poll yet: its fetch would wait at the broker, and delay those that are behind.
+    if (isPolling || this.#isBehind) this.fetchAhead()
+    return this.next()
+  }
+
+  #eventsOf({ data, leaderEpoch, outside, mayBeCut }: Fetched): Iterable<FetchEvent> {
+    const position = this.#position
+    const asked = position.offset
+    if (outside !== undefined) return this.#moveInto(outside, leaderEpoch)
+    const diverging = divergingEpochOf(data)
+    if (diverging !== undefined) {
+      position.diverge(diverging)
+      return position.offset < asked ? this.#truncated() : []
+    }
+    this.#agreedEpoch = leaderEpoch
+    const records = Buffer.isBuffer(data.records) ? data.records : Buffer.alloc(0)
+    const batches = wholeBatches(records)
+    if (batches.length === 0 && mayBeCut) return []
+    if (records.length === 0) {
+      if (this.#isFollowing) this.#waitsUntil = 0n
+      else if (++this.#empty === EMPTY_RESPONSES) throw this.#nothing()
+      return []
+    }
+    this.#empty = 0
+    this.#mayStartLater = false
+    const checked = position.advance(batches, data.highWatermark, this.range.endOffset)
+    return this.#found(checked, data, position.offset === asked)
+  }
+
   *#found(
     checked: readonly CheckedBatch[],
-    answer: PartitionData,
-    stuckAt: bigint | undefined,
-  ): Generator<FoundBatch, void, void> {
+    data: PartitionData,
+    isStuck: boolean,
+  ): Generator<FetchEvent, void, void> {
     const aborted = new AbortedFilter(
-      this.#isolation === 'read_committed' ? (answer.abortedTransactions ?? []) : [],
+      this.#fetcher.isolation === 'read_committed' ? (data.abortedTransactions ?? []) : [],
     )
     for (const { batch, error } of checked) {
-      yield { batch, error, isAborted: error === undefined && aborted.isAborted(batch) }
+      const isAborted = error === undefined && aborted.isAborted(batch)
+      yield { kind: 'batch', batch, error, isAborted }
     }
-    if (stuckAt === undefined) return
-    throw new CorruptBatchError(
-      `the broker returns no valid batch of ${this.name} that continues at offset ${stuckAt}`,
-      { offset: stuckAt, hint: DAMAGE_HINT },
-    )
+    if (isStuck) throw this.#position.stuck()
   }
 
-  #isBefore(batch: Batch): boolean {
-    return batch.lastOffset < this.#nextOffset
+  /** The leader has no record at the position. */
+  #moveInto({ logStartOffset, endOffset }: LeaderRange, leaderEpoch: number): FetchEvent[] {
+    const { offset } = this.#position
+    const wasCompared = (this.#agreedEpoch ?? leaderEpoch) !== leaderEpoch
+    this.#agreedEpoch = leaderEpoch
+    if (offset > endOffset) {
+      this.#position.seek(endOffset)
+      return this.#truncated()
+    }
+    if (offset >= logStartOffset) {
+      // A leader answers like this too if it does not know the epoch that it is to compare.
+      if (wasCompared) return []
+      throw this.#from.refused(ERROR_CODES.OFFSET_OUT_OF_RANGE, 'returns no records of')
+    }
+    this.#position.seek(logStartOffset)
+    if (this.#mayStartLater && !this.#isFollowing) return []
+    const text = `offsets ${offset} to ${logStartOffset - 1n} of ${this.name} were deleted before they were read`
+    if (!this.#isFollowing) throw refusal('OFFSET_OUT_OF_RANGE', text, { offset })
+    return [
+      {
+        kind: 'note',
+        text: `${text}; reading continues at offset ${logStartOffset}`,
+        offset: logStartOffset,
+      },
+    ]
   }
 
-  #offsetProblem(
-    batch: Batch,
-    following: Batch | undefined,
-    highWatermark: bigint,
-  ): CorruptBatchError | undefined {
-    const { lastOffset } = batch
-    const isPossible =
-      this.#follows(batch) &&
-      lastOffset < highWatermark &&
-      (following === undefined || !this.#isRefutedBy(batch, following))
-    if (isPossible) return undefined
-    return new CorruptBatchError(
-      `a batch of ${this.name} ends at offset ${lastOffset}, but it must end at or after offset ${this.#nextOffset} and below the high watermark ${highWatermark}`,
-      { offset: this.#nextOffset, hint: DAMAGE_HINT },
-    )
-  }
-
-  /** Of two batches that exclude each other the first is wrong if it leaves a gap that the second would fill. */
-  #isRefutedBy(batch: Batch, following: Batch): boolean {
-    const { lastOffset } = batch
-    const isV2 = batch.magic >= MAGIC_VALUE_V2 && following.magic >= MAGIC_VALUE_V2
-    const isOverlap = isV2 && following.baseOffset <= lastOffset
-    if (!isOverlap && following.lastOffset > lastOffset) return false
-    return this.#follows(following) && !(isV2 && batch.baseOffset <= this.#nextOffset)
-  }
-
-  /** Whether the batch can be the next one: gaps are possible, overlaps are not. */
-  #follows(batch: Batch): boolean {
-    if (this.#isBefore(batch)) return false
-    return this.#isFirst || batch.magic < MAGIC_VALUE_V2 || batch.baseOffset >= this.#nextOffset
-  }
-
-  #fetch(): Promise<PartitionData> {
-    return this.#from.fetch({
-      offset: this.#nextOffset,
-      isolation: this.#isolation,
-      maxBytes: FETCH_BYTES,
-      maxWaitMs: WAIT_MS,
-    })
-  }
-
-  /** While these are printed the next ones are on their way. At an open end that would only wait. */
-  #fetchAhead(): void {
-    if (this.#endOffset === undefined || this.#isEnd(this.#nextOffset)) return
-    this.#ahead = this.#fetch()
-    this.#ahead.catch(() => undefined) // reported where it is awaited
+  #truncated(): FetchEvent[] {
+    const { offset } = this.#position
+    if (!this.#isFollowing) {
+      throw new BrokerRefusedError(
+        `${this.name} was truncated to offset ${offset} while it was read`,
+        {
+          offset,
+          kafkaError: 'OFFSET_OUT_OF_RANGE',
+          hint: 'the records that were read from there on are not in the log any more; read it again from the start',
+        },
+      )
+    }
+    this.#waitsUntil = 0n
+    return [
+      {
+        kind: 'note',
+        text: `${this.name} was truncated; reading continues at offset ${offset}`,
+        offset,
+      },
+    ]
   }
 
   #nothing(): Error {
+    const { offset } = this.#position
     return refusal(
       'OFFSET_NOT_AVAILABLE',
-      `${this.name} has records from offset ${this.#nextOffset}, but the broker returns none`,
-      { offset: this.#nextOffset },
+      `${this.name} has records from offset ${offset}, but the broker returns none`,
+      { offset },
     )
   }
 }
-
-const DAMAGE_HINT = '"kafkats verify" on the directory of the partition shows what is damaged'
 
 /** The whole batches before what is none, which the next answer begins with. */
 function wholeBatches(records: Buffer): Batch[] {

@@ -3,19 +3,11 @@ import type { DescribeConfigsResourceResult } from '../protocol/messages/describ
 import type { MetadataResponseTopic } from '../protocol/messages/metadata-response.ts'
 import { type Cluster, metadataRequest } from './cluster.ts'
 import { DESCRIBE_CONFIGS, METADATA_WITH_IDS } from './exchanges.ts'
+import { type TopicLeaders, topicLeadersIn } from './topic-leaders.ts'
 
-/** A partition's leader; −1 for none. */
-export interface LedPartition {
-  readonly leader: number
-  readonly leaderEpoch: number
-}
-
-export interface ClusterTopic {
+export interface ClusterTopic extends TopicLeaders {
   readonly name: string
-  readonly topicId: string
   readonly isInternal: boolean
-  /** By partition number. */
-  readonly partitions: readonly LedPartition[]
 }
 
 /** What a cluster tells those who may read its topics. */
@@ -53,16 +45,10 @@ export async function readCatalog(cluster: Cluster): Promise<Catalog> {
 }
 
 function topicOf(topic: MetadataResponseTopic): ClusterTopic[] {
-  const { errorCode, name, topicId, isInternal = false, partitions } = topic
+  const { errorCode, name, topicId, isInternal = false } = topic
   if (errorCode !== ERROR_CODES.NONE || name === null || topicId === undefined) return []
-  const led: LedPartition[] = Array.from({ length: partitions.length }, () => NO_LEADER)
-  for (const { partitionIndex, leaderId: leader, leaderEpoch = -1 } of partitions) {
-    led[partitionIndex] = { leader, leaderEpoch }
-  }
-  return [{ name, topicId, isInternal, partitions: led }]
+  return [{ name, isInternal, ...topicLeadersIn(topic) }]
 }
-
-const NO_LEADER: LedPartition = { leader: -1, leaderEpoch: -1 }
 
 /** The settings of topics, by their names; undefined if the user may not see them. */
 export async function readSettings(

@@ -54,6 +54,7 @@ async function interpret(file: string, given: GivenSettings): Promise<ClientProp
     isolation: values.choice('isolation.level', ['read_uncommitted', 'read_committed']),
     retryTimeoutMs: timeoutOf(get, 'default.api.timeout.ms'),
     requestTimeoutMs: timeoutOf(get, 'request.timeout.ms'),
+    metadataMaxAgeMs: metadataMaxAgeOf(get),
     isIdempotent: get('enable.idempotence')?.toLowerCase() !== 'false',
   }
   const ignored = [...values.ignored(), ...options.ignored()]
@@ -132,4 +133,10 @@ function timeoutOf(get: Setting, name: string): number | undefined {
   throw new InvalidConfigError(
     `${name} is not a number of milliseconds from 0 to ${MAX_TIMEOUT_MS}`,
   )
+}
+
+/** A value that is no number of milliseconds leaves the default. librdkafka gives the first name to this interval. */
+function metadataMaxAgeOf(get: (name: string) => string | undefined): number | undefined {
+  const text = get('topic.metadata.refresh.interval.ms') ?? get('metadata.max.age.ms') ?? ''
+  return /^\d+$/.test(text) ? Number(text) : undefined
 }

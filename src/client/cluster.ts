@@ -7,11 +7,12 @@ import type { MetadataRequest } from '../protocol/messages/metadata-request.ts'
 import type { MetadataResponse } from '../protocol/messages/metadata-response.ts'
 import { formatHostPort, parseHostPort } from '../text/host-port.ts'
 import type { ClientSettings, GivenSettings } from './client-settings.ts'
-import { type Exchange, METADATA } from './exchanges.ts'
+import { type Exchange, FETCH, METADATA } from './exchanges.ts'
 import { type Address, NodeConnection } from './node-connection.ts'
 import { protocolMismatch } from './protocol-mismatch.ts'
 import { refusal } from './refusal.ts'
 import { resolveSettings } from './resolve-settings.ts'
+import { type TopicLeaders, topicLeadersIn } from './topic-leaders.ts'
 import { isCertificateProblem } from './unreachable.ts'
 
 export interface ClusterOptions extends GivenSettings {
@@ -28,7 +29,7 @@ export type Brokers = Pick<Cluster, 'send' | 'bootstrap' | 'close'>
 const FIRST_CONTACT_MS = 700
 const NOTE_AFTER_MS = 3000
 /** `max.in.flight.requests.per.connection` */
-const MAX_IN_FLIGHT = 5
+export const MAX_IN_FLIGHT = 5
 
 interface Link {
   readonly node: Promise<NodeConnection>
@@ -43,7 +44,7 @@ export class Cluster {
   readonly settings: ClientSettings
   readonly #onNote: ClusterOptions['onNote']
   readonly #closing = new AbortController()
-  /** By `host:port`. */
+  /** By `host:port`, with a suffix for the connection that fetches. */
   readonly #links = new Map<string, Link>()
   /** By node id, from the latest metadata that named the broker. */
   readonly #brokers = new Map<number, Address>()
@@ -52,7 +53,7 @@ export class Cluster {
   /** The ids that topics had when they were first looked up. */
   readonly #topicIds = new Map<string, string>()
   /** Partitions that fail together share one request for the leaders of their topic. */
-  readonly #lookups = new Map<string, Promise<readonly number[]>>()
+  readonly #lookups = new Map<string, Promise<TopicLeaders>>()
   #notedAtMs = -Infinity
 
   private constructor({ bootstrap, onNote }: ClusterOptions, settings: ClientSettings) {
@@ -142,13 +143,13 @@ export class Cluster {
   }
 
   /**
-   * The brokers that lead a topic's partitions, by partition; -1 for one without a leader.
+   * The brokers that lead a topic's partitions.
    * @param options.create creates a missing topic, if the cluster allows it
    */
   async leadersOf(
     topic: string,
     { create = false }: { readonly create?: boolean } = {},
-  ): Promise<readonly number[]> {
+  ): Promise<TopicLeaders> {
     // A broker says that a topic is unknown both while it creates it and if it never will.
     const creation = new Retries(create ? CREATION_MS : 0, this.#closing.signal)
     for (;;) {
@@ -164,7 +165,7 @@ export class Cluster {
   }
 
   /** {@link leadersOf} as one attempt, for a request that is being repeated. */
-  currentLeadersOf(topic: string): Promise<readonly number[]> {
+  currentLeadersOf(topic: string): Promise<TopicLeaders> {
     let lookup = this.#lookups.get(topic)
     if (lookup === undefined) {
       lookup = this.#lookUp(topic, false).finally(() => this.#lookups.delete(topic))
@@ -173,9 +174,10 @@ export class Cluster {
     return lookup
   }
 
-  async #lookUp(topic: string, create: boolean): Promise<readonly number[]> {
+  async #lookUp(topic: string, create: boolean): Promise<TopicLeaders> {
     const { topics } = await this.sendToAny(METADATA, metadataRequest([topic], create))
-    const { errorCode, partitions, topicId = ZERO_UUID } = topics[0] ?? NO_TOPIC
+    const [found = NO_TOPIC] = topics
+    const { errorCode, topicId = ZERO_UUID } = found
     if (errorCode !== ERROR_CODES.NONE) {
       const isMissing = errorCode === ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION
       const problem = isMissing ? 'has no topic' : 'does not describe the topic'
@@ -187,9 +189,7 @@ export class Cluster {
       }
       this.#topicIds.set(topic, topicId)
     }
-    const leaders: number[] = Array.from({ length: partitions.length }, () => -1)
-    for (const { partitionIndex, leaderId } of partitions) leaders[partitionIndex] = leaderId
-    return leaders
+    return topicLeadersIn(found)
   }
 
   /** Sends a request to the first broker that answers it. */
@@ -215,9 +215,13 @@ export class Cluster {
     return this.#withBroker(brokerId, (address) => this.#sendTo(address, exchange, value))
   }
 
-  /** Connects to a broker, for a caller that has to know whether a failed request can have arrived. */
-  async reach(brokerId: number): Promise<void> {
-    await this.#withBroker(brokerId, (address) => this.#connectTo(address))
+  /**
+   * Connects to a broker, for a caller that has to know whether a failed request can have arrived, or what a request may contain.
+   * @returns the last version of the request that the broker serves; -1 for none
+   */
+  async reach<Q, A>(brokerId: number, exchange: Exchange<Q, A>): Promise<number> {
+    const node = await this.#withBroker(brokerId, (address) => this.#connectTo(address, exchange))
+    return node.lastVersionOf(exchange.request.apiKey) ?? -1
   }
 
   close(): Promise<void> {
@@ -245,16 +249,17 @@ export class Cluster {
 
   async #sendTo<Q, A>(address: Address, exchange: Exchange<Q, A>, value: Q): Promise<A> {
     try {
-      return await (await this.#connectTo(address)).send(exchange, value)
+      return await (await this.#connectTo(address, exchange)).send(exchange, value)
     } catch (error) {
       if (error instanceof BrokerUnreachableError) this.#tryLast(address)
       throw error
     }
   }
 
-  async #connectTo(address: Address): Promise<NodeConnection> {
+  async #connectTo<Q, A>(address: Address, { request }: Exchange<Q, A>): Promise<NodeConnection> {
     if (this.#closing.signal.aborted) throw new BrokerRefusedError('the client is closed')
-    const key = formatHostPort(address)
+    // A broker handles the requests of a connection in turn, so a fetch that waits for records would hold up the others.
+    const key = formatHostPort(address) + (request.apiKey === FETCH.request.apiKey ? ' fetch' : '')
     let link = this.#links.get(key)
     if (link === undefined || link.opened?.isClosed === true) {
       const closing = new AbortController()

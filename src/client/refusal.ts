@@ -1,5 +1,10 @@
 import { isErrorName } from '../error-codes.ts'
-import { BrokerRefusedError, type KafkatsErrorOptions } from '../errors.ts'
+import {
+  BrokerRefusedError,
+  BrokerUnreachableError,
+  type KafkatsError,
+  type KafkatsErrorOptions,
+} from '../errors.ts'
 
 const NEEDED_ACLS: Readonly<Record<string, string>> = {
   TOPIC_AUTHORIZATION_FAILED: 'the user to READ the topic, or to WRITE it for an append',
@@ -40,3 +45,7 @@ export function unlessRefused<T>(request: Promise<T>): Promise<T | undefined> {
   })
 }
 
+/** Whether a broker has refused a request or not responded. Such an error says nothing against the copy. */
+export function isOfCluster(error: unknown): error is KafkatsError {
+  return error instanceof BrokerRefusedError || error instanceof BrokerUnreachableError
+}

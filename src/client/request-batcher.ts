@@ -1,5 +1,5 @@
 import type { Steps } from '../concurrency/steps.ts'
-import { isOfCluster } from './replica-fetcher/replica-fetcher.ts'
+import { isOfCluster } from './refusal.ts'
 
 /** How items become a request. */
 export interface BatchingRules<Item, Answer> {
@@ -11,7 +11,11 @@ export interface BatchingRules<Item, Answer> {
   /** Of one request. A larger item goes alone. */
   readonly maxSize: number
   /** An answer wakes many senders: each goes on when it is its turn. */
-  readonly lane: { readonly defer: (work: () => void) => void }
+  readonly lane?: { readonly defer: (work: () => void) => void }
+  /** How many requests may be on their way to one broker; one by default. */
+  readonly maxInFlight?: number
+  /** Is awaited before each request, so that more items can join it. */
+  readonly gather?: () => Promise<void>
 }
 
 interface Waiting<Item, Answer> {
@@ -21,11 +25,17 @@ interface Waiting<Item, Answer> {
   readonly reject: (error: unknown) => void
 }
 
+/** The items for one broker, and how many loops send them. */
+interface Queue<Item, Answer> {
+  readonly waiting: Set<Waiting<Item, Answer>>
+  loops: number
+}
+
 /** What is to be sent to each broker. While a request is on its way, items gather for the next one. Those of one key keep their order. */
 export class RequestBatcher<Item, Answer> {
   readonly #rules: BatchingRules<Item, Answer>
   /** By the brokers that are being asked. */
-  readonly #waiting = new Map<number, Set<Waiting<Item, Answer>>>()
+  readonly #queues = new Map<number, Queue<Item, Answer>>()
 
   constructor(rules: BatchingRules<Item, Answer>) {
     this.#rules = rules
@@ -38,43 +48,53 @@ export class RequestBatcher<Item, Answer> {
   send(brokerId: number, item: Item): Promise<Answer | undefined> {
     return new Promise((resolve, reject) => {
       const own = { item, size: this.#rules.sizeOf(item), resolve, reject }
-      const waiting = this.#waiting.get(brokerId)
-      if (waiting === undefined) void this.#sendAll(brokerId, new Set([own]))
-      else waiting.add(own)
+      const queue = this.#queues.get(brokerId) ?? { waiting: new Set(), loops: 0 }
+      this.#queues.set(brokerId, queue)
+      queue.waiting.add(own)
+      if (queue.loops < (this.#rules.maxInFlight ?? 1)) void this.#sendAll(brokerId, queue)
     })
   }
 
   /** Takes back items that have not been sent. Those on their way still wait for their answer. */
   *withdraw(isUnwanted: (brokerId: number, item: Item) => boolean): Steps<void> {
-    for (const [brokerId, waiting] of [...this.#waiting]) {
+    for (const [brokerId, { waiting }] of [...this.#queues]) {
       for (const each of [...waiting]) {
         // It may have been sent since the last step.
         if (isUnwanted(brokerId, each.item) && waiting.delete(each)) {
-          this.#rules.lane.defer(() => each.resolve(undefined))
+          this.#defer(() => each.resolve(undefined))
         }
         yield
       }
     }
   }
 
-  async #sendAll(brokerId: number, waiting: Set<Waiting<Item, Answer>>): Promise<void> {
-    const { send, lane } = this.#rules
-    this.#waiting.set(brokerId, waiting)
+  async #sendAll(brokerId: number, queue: Queue<Item, Answer>): Promise<void> {
+    const { send, gather } = this.#rules
+    const { waiting } = queue
+    queue.loops++
     while (waiting.size > 0) {
+      if (gather !== undefined) await gather()
       const sent = this.#takeNext(waiting)
+      if (sent.length === 0) break
       const items = sent.map(({ item }) => item)
       try {
         const answer = await send(brokerId, items)
-        for (const { resolve } of sent) lane.defer(() => resolve(answer))
+        for (const { resolve } of sent) this.#defer(() => resolve(answer))
       } catch (error) {
         const failed = [...sent, ...waiting]
         waiting.clear()
         for (const { resolve, reject } of failed) {
-          lane.defer(() => (isOfCluster(error) ? resolve(undefined) : reject(error)))
+          this.#defer(() => (isOfCluster(error) ? resolve(undefined) : reject(error)))
         }
       }
     }
-    this.#waiting.delete(brokerId)
+    if (--queue.loops === 0) this.#queues.delete(brokerId)
+  }
+
+  #defer(work: () => void): void {
+    const { lane } = this.#rules
+    if (lane === undefined) work()
+    else lane.defer(work)
   }
 
   #takeNext(waiting: Set<Waiting<Item, Answer>>): Waiting<Item, Answer>[] {

@@ -4,6 +4,8 @@ import type { ClientSettings, GivenSettings } from './client-settings.ts'
 /** Kafka's defaults of `default.api.timeout.ms` and `request.timeout.ms`. */
 const RETRY_TIMEOUT_MS = 60_000
 const REQUEST_TIMEOUT_MS = 30_000
+/** Kafka's clients wait five minutes, but someone watches this output, and the request names only one topic. */
+const METADATA_MAX_AGE_MS = 5000
 
 /**
  * The flags, then the file that they name, then the defaults.
@@ -23,5 +25,6 @@ export async function resolveSettings(given: GivenSettings): Promise<ClientSetti
     retryTimeoutMs: given.retryTimeoutMs ?? found.retryTimeoutMs ?? RETRY_TIMEOUT_MS,
     requestTimeoutMs: found.requestTimeoutMs ?? REQUEST_TIMEOUT_MS,
     isIdempotent: found.isIdempotent ?? true,
+    metadataMaxAgeMs: found.metadataMaxAgeMs ?? METADATA_MAX_AGE_MS,
   }
 }

@@ -1,10 +1,10 @@
 import { refusal } from '../client/refusal.ts'
 import {
   type CopyOptions,
-  divergingEpochOf,
   type LeaderRange,
   PartitionCopy,
 } from '../client/replica-fetcher/partition-copy.ts'
+import { divergingEpochOf } from '../client/replica-fetcher/replica-fetch.ts'
 import type { Steps } from '../concurrency/steps.ts'
 import { CorruptBatchError, KafkatsError } from '../errors.ts'
 import { messageOf } from '../platform/system-errors.ts'

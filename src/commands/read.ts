@@ -17,7 +17,7 @@ import { withDecoder } from '../operations/read/decoder-choice.ts'
 import { withFolderSources } from '../operations/read/folder-sources.ts'
 import { mergedSource } from '../operations/read/merge.ts'
 import type { PartitionName } from '../operations/read/record-pass.ts'
-import type { RecordSource } from '../operations/read/record-source.ts'
+import type { RecordSource, TopicChanges } from '../operations/read/record-source.ts'
 import { searching } from '../operations/read/searched-sources.ts'
 import { RECORD_FORMATS, recordFormat, type RecordFormat } from '../render/record-format.ts'
 
@@ -138,11 +138,17 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       latestPerKey,
       printedWith: (topic) => withDecoder(encodings, flags.decoder, topic).decoder,
     })
-    const print = async (sources: readonly RecordSource[]): Promise<void> => {
+    const print = async (
+      sources: readonly RecordSource[],
+      changes?: TopicChanges,
+    ): Promise<void> => {
       const isOne = sources.length <= 1
       const order = flags.merge ?? (flags.follow ? 'time' : undefined)
       const isMerged = !isOne && order !== undefined
-      const inOrder = isMerged ? [mergedSource(sources, order)] : sources
+      const mayGrow = flags.follow && changes !== undefined && flags.partition === undefined
+      const added = (): readonly RecordSource[] => decoding(changes?.added() ?? [])
+      const inOrder =
+        isMerged || mayGrow ? [mergedSource(sources, order ?? 'time', added)] : sources
       if (flags.count) {
         this.print(`${await countRecords(inOrder, { ...options, yieldToEventLoop })}\n`)
         return
@@ -151,17 +157,19 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
         throw new InvalidArgumentError('--format batches shows one partition after the other')
       }
       const headings = !isOne && !isMerged && format === 'text'
-      const isLabelled = format === 'text' ? isMerged : named.isList
+      const isLabelled = ({ name }: PartitionName): boolean =>
+        format === 'text' ? isMerged || (mayGrow && name !== sources[0]?.name) : named.isList
       const printer = new RecordPrinter({
         ...options,
         content: format === 'text' ? 'text' : format === 'template' ? 'raw' : 'data',
         headings,
-        formatOf: (source) => formatOf(source, isLabelled ? source.name : undefined),
+        wait: changes && ((ms) => changes.wait(ms)),
+        formatOf: (source) => formatOf(source, isLabelled(source) ? source.name : undefined),
       })
       await printer.print(inOrder)
     }
     if (target === undefined) return withFolderSources(named, { ...options, decoding }, print)
     const { withTopicSources } = await import('../operations/cluster/topic-sources.ts')
-    return withTopicSources(target, (sources) => print(decoding(sources)))
+    return withTopicSources(target, (sources, changes) => print(decoding(sources), changes))
   }
 }

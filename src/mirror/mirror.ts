@@ -1,18 +1,14 @@
 import { type Catalog, type ClusterTopic, readCatalog, readSettings } from '../client/catalog.ts'
 import { Cluster, type ClusterOptions } from '../client/cluster.ts'
 import { type GroupCommits, readGroupCommits } from '../client/group-offsets.ts'
-import { refusal } from '../client/refusal.ts'
+import { isOfCluster, refusal } from '../client/refusal.ts'
 import { byTopicAndNumber } from '../internal-topics/internal-topics.ts'
 import { InvalidArgumentError, type KafkatsError } from '../errors.ts'
 import { BackgroundWork } from '../server/scheduling/background-work.ts'
 import { BrokerConfig } from '../server/config/broker-config.ts'
 import { TopicPatterns } from '../server/groups/consumer/topic-patterns.ts'
 import { Condition } from '../concurrency/condition.ts'
-import {
-  ReplicaFetcher,
-  isOfCluster,
-  isPassing,
-} from '../client/replica-fetcher/replica-fetcher.ts'
+import { ReplicaFetcher, isPassing } from '../client/replica-fetcher/replica-fetcher.ts'
 import { MirrorFolder, originOf } from './folder.ts'
 import { MirroredOffsets } from './groups.ts'
 import { mirroredPartition, type PartitionNote } from './partition.ts'

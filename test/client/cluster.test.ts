@@ -25,7 +25,9 @@ it('asks the next address if one closes its connections', async () => {
   const live = `127.0.0.1:${broker.address.port}`
   const cluster = await Cluster.connect({ bootstrap: `${await closedAtOnce()},${live}` })
   opened.push(() => cluster.close())
-  await expect(cluster.leadersOf('orders', { create: true })).resolves.toEqual([1])
+  await expect(cluster.leadersOf('orders', { create: true })).resolves.toMatchObject({
+    partitions: [{ leader: 1 }],
+  })
 })
 
 it('names all addresses if every one closes its connections', async () => {

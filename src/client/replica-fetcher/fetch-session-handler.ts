@@ -6,6 +6,8 @@ import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 /** Where a copy of a partition ends. */
 export interface CopyEnd {
   readonly topicId: string
+  /** For a broker that knows no topic ids. Such a fetch has one topic, and no session. */
+  readonly topicName?: string | undefined
   readonly partition: number
   /** The leader rejects a fetch with another epoch than its own. */
   readonly leaderEpoch: number

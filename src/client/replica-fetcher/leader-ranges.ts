@@ -8,8 +8,10 @@ import { refusal } from '../refusal.ts'
 import { EARLIEST, LATEST } from '../list-offsets.ts'
 import type { LeaderRange, PartitionCopy } from './partition-copy.ts'
 
+type Asked = Pick<PartitionCopy, 'name' | 'topic' | 'partition' | 'leaderEpoch'>
+
 /** @throws BrokerRefusedError if the leader has given none for this partition */
-export type RangeOf = (copy: PartitionCopy) => LeaderRange
+export type RangeOf = (copy: Asked) => LeaderRange
 
 /**
  * Asks a leader where the logs of some partitions begin and end, with two ListOffsets requests for all of them.
@@ -19,10 +21,10 @@ export type RangeOf = (copy: PartitionCopy) => LeaderRange
 export async function leaderRanges(
   cluster: Brokers,
   leader: number,
-  copies: readonly PartitionCopy[],
+  copies: readonly Asked[],
   replicaId = -1,
 ): Promise<RangeOf> {
-  const list = async (timestamp: bigint): Promise<(copy: PartitionCopy) => bigint> => {
+  const list = async (timestamp: bigint): Promise<(copy: Asked) => bigint> => {
     const found =
       copies.length === 0
         ? undefined
@@ -43,7 +45,7 @@ export async function leaderRanges(
 async function listOffsets(
   cluster: Brokers,
   leader: number,
-  copies: readonly PartitionCopy[],
+  copies: readonly Asked[],
   { timestamp, replicaId }: { readonly timestamp: bigint; readonly replicaId: number },
 ): Promise<ReadonlyMap<string, ListOffsetsPartitionResponse>> {
   const byTopic = new Map<string, ListOffsetsPartition[]>()

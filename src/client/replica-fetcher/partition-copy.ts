@@ -10,6 +10,7 @@ import {
 } from '../../records/layout.ts'
 import { followerTruncation, type Log } from '../../storage/index.ts'
 import type { CopyEnd } from './fetch-session-handler.ts'
+import { divergingEpochOf } from './replica-fetch.ts'
 
 /** Which offsets the leader has. */
 export interface LeaderRange {
@@ -206,11 +207,4 @@ export class PartitionCopy {
     if (offset < this.log.logEndOffset) this.#beforeTruncation(offset)
     this.log.truncateTo(offset)
   }
-}
-
-/** Where the leader's log diverges from the copy; undefined if it does not. */
-export function divergingEpochOf({
-  divergingEpoch: { epoch = -1, endOffset = -1n } = {},
-}: PartitionData): { readonly epoch: number; readonly endOffset: bigint } | undefined {
-  return epoch < 0 ? undefined : { epoch, endOffset }
 }

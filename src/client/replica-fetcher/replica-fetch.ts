@@ -3,7 +3,7 @@ import { ZERO_UUID } from '../../bytes/uuid.ts'
 import type { FetchPartition, FetchTopic } from '../../protocol/messages/fetch-request.ts'
 import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import type { Brokers } from '../cluster.ts'
-import { FETCH_BY_ID } from '../exchanges.ts'
+import { FETCH, FETCH_BY_ID } from '../exchanges.ts'
 import { refusal } from '../refusal.ts'
 import type { Responses, CopyEnd, FetchSessionHandler } from './fetch-session-handler.ts'
 
@@ -18,6 +18,8 @@ export interface FetchLimits {
   readonly maxWaitMs: number
   readonly maxBytes: number
   readonly partitionMaxBytes: number
+  /** The records end at the last stable offset, and the response names the aborted transactions. */
+  readonly isCommitted?: boolean
 }
 
 /** The default of `kafkats.max.request.partitions`, which counts topics, too. */
@@ -38,15 +40,16 @@ export async function fetchCopies(
   replica: ReplicaIdentity = CONSUMER,
   session?: FetchSessionHandler,
 ): Promise<Responses> {
+  const isByName = copies[0]?.topicName !== undefined
   const fetch = session?.next(copies)
-  const response = await cluster.send(leader, FETCH_BY_ID, {
+  const response = await cluster.send(leader, isByName ? FETCH : FETCH_BY_ID, {
     clusterId: null,
     replicaId: -1,
     replicaState: replica,
     maxWaitMs: limits.maxWaitMs,
     minBytes: 1,
     maxBytes: limits.maxBytes,
-    isolationLevel: 0,
+    isolationLevel: Number(limits.isCommitted === true),
     sessionId: fetch?.sessionId ?? 0,
     sessionEpoch: fetch?.sessionEpoch ?? -1,
     topics: topicsOf(fetch?.named ?? copies, limits),
@@ -65,12 +68,15 @@ export async function fetchCopies(
     throw refusal('THROTTLING_QUOTA_EXCEEDED', `broker ${leader} returns no records`)
   }
   const byTopic = new Map<string, Map<number, PartitionData>>()
-  for (const { topicId = ZERO_UUID, partitions } of responses) {
-    const ofTopic = byTopic.get(topicId) ?? new Map<number, PartitionData>()
-    byTopic.set(topicId, ofTopic)
+  for (const { topic = '', topicId = ZERO_UUID, partitions } of responses) {
+    const key = isByName ? topic : topicId
+    const ofTopic = byTopic.get(key) ?? new Map<number, PartitionData>()
+    byTopic.set(key, ofTopic)
     for (const data of partitions) ofTopic.set(data.partitionIndex, data)
   }
-  const found = copies.map(({ topicId, partition }) => byTopic.get(topicId)?.get(partition))
+  const found = copies.map(({ topicName, topicId, partition }) =>
+    byTopic.get(topicName ?? topicId)?.get(partition),
+  )
   return fetch?.conclude(sessionId, found) ?? found
 }
 
@@ -89,7 +95,7 @@ function topicsOf(copies: readonly CopyEnd[], limits: FetchLimits): FetchTopic[]
     if (partitions === undefined) {
       partitions = []
       latest.set(topicId, partitions)
-      topics.push({ topic: '', topicId, partitions })
+      topics.push({ topic: end.topicName ?? '', topicId, partitions })
     }
     partitions.push({
       partition: end.partition,
@@ -103,4 +109,11 @@ function topicsOf(copies: readonly CopyEnd[], limits: FetchLimits): FetchTopic[]
     })
   }
   return topics
+}
+
+/** Where the leader's log diverges from the copy; undefined if it does not. */
+export function divergingEpochOf({
+  divergingEpoch: { epoch = -1, endOffset = -1n } = {},
+}: PartitionData): { readonly epoch: number; readonly endOffset: bigint } | undefined {
+  return epoch < 0 ? undefined : { epoch, endOffset }
 }

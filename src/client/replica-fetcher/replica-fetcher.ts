@@ -1,22 +1,17 @@
 import { performance } from '../../platform/timers.ts'
 import type { Pause } from '../node-connection.ts'
 import type { Brokers } from '../cluster.ts'
-import { refusal } from '../refusal.ts'
+import { isOfCluster, refusal } from '../refusal.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../../error-codes.ts'
-import {
-  BrokerRefusedError,
-  BrokerUnreachableError,
-  CorruptBatchError,
-  type KafkatsError,
-} from '../../errors.ts'
+import { CorruptBatchError, type KafkatsError } from '../../errors.ts'
 import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import { batchesIn } from '../../records/batches.ts'
 import { Condition } from '../../concurrency/condition.ts'
 import { TruncationQueue, SHORT_TRUNCATION_MS } from './truncation-queue.ts'
 import { type Responses, type CopyEnd, FetchSessionHandler } from './fetch-session-handler.ts'
 import { leaderRanges, type RangeOf } from './leader-ranges.ts'
-import { divergingEpochOf, type PartitionCopy } from './partition-copy.ts'
-import { fetchCopies, type ReplicaIdentity } from './replica-fetch.ts'
+import type { PartitionCopy } from './partition-copy.ts'
+import { divergingEpochOf, fetchCopies, type ReplicaIdentity } from './replica-fetch.ts'
 
 const MAX_BYTES = 8 * 1024 * 1024
 const PARTITION_MAX_BYTES = 2 * 1024 * 1024
@@ -453,11 +448,6 @@ function pieceOf(response: PartitionData, takenBytes: number): PartitionData | u
     if (!(error instanceof CorruptBatchError)) throw error
   }
   return takenBytes === 0 ? response : { ...response, records }
-}
-
-/** Whether a broker has refused a request or not responded. Such an error says nothing against the copy. */
-export function isOfCluster(error: unknown): error is KafkatsError {
-  return error instanceof BrokerRefusedError || error instanceof BrokerUnreachableError
 }
 
 /** The errors with which one partition can fail while the others go on. */

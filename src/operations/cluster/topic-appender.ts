@@ -14,7 +14,8 @@ import { incrementSequence } from '../../records/record-batch.ts'
 import { type Cluster, isRetriable } from '../../client/cluster.ts'
 import { INIT_PRODUCER_ID } from '../../client/exchanges.ts'
 import { refusal } from '../../client/refusal.ts'
-import { TopicPartition } from '../../client/topic-partition.ts'
+import { partitionsOfTopic } from '../../client/topic-partition.ts'
+import { type PartitionProducer, TopicProducer } from '../../client/topic-producer.ts'
 
 export interface TopicAppenderOptions {
   /** All records go there; by default the partitioner decides. */
@@ -26,10 +27,8 @@ export interface TopicAppenderOptions {
   readonly compressionType: CompressionType
 }
 
-interface ReadyBatch {
-  readonly bytes: Buffer
-  readonly count: number
-}
+/** The input is not read while more than this waits to be acknowledged. */
+const MAX_QUEUED_BYTES = 4 * 1024 * 1024
 
 interface Producer {
   readonly producerId: bigint
@@ -38,28 +37,35 @@ interface Producer {
 
 /** A partition while it is appended to. */
 interface Lane {
-  readonly partition: TopicPartition
+  readonly partition: PartitionProducer
   /** Undefined if the cluster gives out no producer id. */
   readonly producer: Producer | undefined
   nextSequence: number
   builder: BatchBuilder | undefined
-  ready: ReadyBatch[]
   totals: PartitionTotals | undefined
 }
 
 /**
- * Appends records to a topic as a producer does, each to the partition that a partitioner chooses. One batch of a partition is under way at a time, so that
- * records stay in order and nothing follows a batch that was refused. Batches carry a producer id and a sequence, so a broker keeps one
+ * Appends records to a topic as a producer does, each to the partition that a partitioner chooses.
+ * Batches carry a producer id and a sequence, so a broker keeps one
  * that is sent again only once.
  *
  * Kafka: clients/producer/internals/BuiltInPartitioner.java
  */
 export class TopicAppender implements RecordSink {
+  readonly #sender: TopicProducer
+  /** By partition, or only the one that was chosen. */
   readonly #lanes: readonly Lane[]
   readonly #options: TopicAppenderOptions
   readonly #partitioner: Partitioner
 
-  private constructor(topic: string, lanes: readonly Lane[], options: TopicAppenderOptions) {
+  private constructor(
+    topic: string,
+    sender: TopicProducer,
+    lanes: readonly Lane[],
+    options: TopicAppenderOptions,
+  ) {
+    this.#sender = sender
     this.#lanes = lanes
     this.#options = options
     const { partitioner = defaultPartitioner, batchBytes = DEFAULT_BATCH_BYTES } = options
@@ -72,24 +78,18 @@ export class TopicAppender implements RecordSink {
     topic: string,
     options: TopicAppenderOptions,
   ): Promise<TopicAppender> {
-    const leaders = await cluster.leadersOf(topic, { create: true })
     const { partition } = options
-    if (partition !== undefined && leaders[partition] === undefined) {
-      throw refusal(
-        'UNKNOWN_TOPIC_OR_PARTITION',
-        `${topic} has ${leaders.length} partitions on ${cluster.bootstrap}, and no partition ${partition}`,
-      )
-    }
+    const partitions = await partitionsOfTopic(cluster, topic, { partition, create: true })
     const producer = cluster.settings.isIdempotent ? await newProducer(cluster) : undefined
-    const lanes = leaders.map((leader, index) => ({
-      partition: new TopicPartition(cluster, { topic, partition: index, leader }),
+    const sender = new TopicProducer(cluster, producer !== undefined)
+    const lanes = partitions.map((each) => ({
+      partition: sender.to(each),
       producer,
       nextSequence: 0,
       builder: undefined,
-      ready: [],
       totals: undefined,
     }))
-    return new TopicAppender(topic, lanes, options)
+    return new TopicAppender(topic, sender, lanes, options)
   }
 
   /** Of each partition that something was appended to. */
@@ -98,7 +98,7 @@ export class TopicAppender implements RecordSink {
   }
 
   get hasPending(): boolean {
-    return this.#lanes.some(({ builder, ready }) => builder !== undefined || ready.length > 0)
+    return this.#sender.hasPending || this.#lanes.some(({ builder }) => builder !== undefined)
   }
 
   add(timestamp: bigint, record: RecordInput): void {
@@ -106,7 +106,9 @@ export class TopicAppender implements RecordSink {
     const hasRoom = ({ builder }: Lane): boolean =>
       builder !== undefined && builder.sizeWith(timestamp, record) <= batchBytes
     const lane = this.#lane(
-      partition ?? this.#partitioner.partitionFor(record, (each) => hasRoom(this.#lane(each))),
+      partition === undefined
+        ? this.#partitioner.partitionFor(record, (each) => hasRoom(this.#lane(each)))
+        : 0,
     )
     if (!hasRoom(lane)) finishBatch(lane)
     const builder = (lane.builder ??= new BatchBuilder({
@@ -125,20 +127,22 @@ export class TopicAppender implements RecordSink {
   }
 
   /** Throws BrokerRefusedError; what other partitions took meanwhile is in their totals. */
-  async appendReady(): Promise<void> {
-    const outcomes = await Promise.allSettled(this.#lanes.map(sendReady))
-    const failed = outcomes.find((outcome) => outcome.status === 'rejected')
-    if (failed === undefined) return
-    for (const lane of this.#lanes) {
-      lane.builder = undefined
-      lane.ready = []
-    }
-    throw failed.reason
+  appendReady(): Promise<void> {
+    return this.#sendDownTo(MAX_QUEUED_BYTES)
   }
 
   flush(): Promise<void> {
     for (const lane of this.#lanes) finishBatch(lane)
-    return this.appendReady()
+    return this.#sendDownTo(0)
+  }
+
+  async #sendDownTo(bytes: number): Promise<void> {
+    try {
+      await this.#sender.drain(bytes)
+    } catch (error) {
+      for (const lane of this.#lanes) lane.builder = undefined
+      throw error
+    }
   }
 }
 
@@ -170,25 +174,18 @@ function finishBatch(lane: Lane): void {
   const { builder } = lane
   lane.builder = undefined
   const bytes = builder?.build()
-  if (builder !== undefined && bytes !== undefined) {
-    lane.ready.push({ bytes, count: builder.count })
-    lane.nextSequence = incrementSequence(lane.nextSequence, builder.count)
-  }
-}
-
-async function sendReady(lane: Lane): Promise<void> {
-  const { ready, partition } = lane
-  lane.ready = []
-  for (const { bytes, count } of ready) {
-    const firstOffset = await partition.produce(bytes, lane.producer !== undefined)
+  if (builder === undefined || bytes === undefined) return
+  const { count } = builder
+  lane.nextSequence = incrementSequence(lane.nextSequence, count)
+  lane.partition.send(bytes, (firstOffset) => {
     const { totals } = lane
     lane.totals = {
-      partition: partition.name,
+      partition: lane.partition.name,
       firstOffset: totals?.firstOffset ?? firstOffset,
       lastOffset: firstOffset + BigInt(count - 1),
       records: (totals?.records ?? 0) + count,
       batches: (totals?.batches ?? 0) + 1,
       bytes: (totals?.bytes ?? 0) + bytes.length,
     }
-  }
+  })
 }

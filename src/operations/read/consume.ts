@@ -1,4 +1,5 @@
 import { unlessAborted } from '../../concurrency/unless-aborted.ts'
+import { whileWaiting } from '../../concurrency/while-waiting.ts'
 import type { KafkatsError } from '../../errors.ts'
 import { isDamage } from './damage.ts'
 import type { SelectedBatch, SourcePass } from './record-pass.ts'
@@ -18,6 +19,8 @@ export interface ConsumeOptions {
   readonly onNote: (text: string, isDamage: boolean) => void | Promise<void>
   /** Ends the pass even while it waits, as it does for a cluster whose request is being repeated. */
   readonly signal?: AbortSignal | undefined
+  /** Called when the pass has to wait, as it does for a response, so that the output can be flushed. */
+  readonly onWait?: (() => Promise<void>) | undefined
   /** Handles signals and streams. */
   readonly yieldToEventLoop: () => Promise<void> | undefined
 }
@@ -34,12 +37,13 @@ export async function consume(
   source: RecordSource,
   options: ConsumeOptions,
 ): Promise<'end' | 'done' | 'stopped'> {
+  const waitFor = whileWaiting(options.onWait)
   const { skipDamaged, take, onPassed, onNote, signal, yieldToEventLoop } = options
   let damage: KafkatsError | undefined
   for (;;) {
     const found = pass.next()
     // A directory is read without waiting.
-    const event = found instanceof Promise ? await unlessAborted(found, signal) : found
+    const event = found instanceof Promise ? await waitFor(unlessAborted(found, signal)) : found
     if (signal?.aborted === true) return 'stopped'
     if (event === undefined) return pass.isDone ? 'done' : 'end'
     switch (event.kind) {

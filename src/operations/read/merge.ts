@@ -1,3 +1,4 @@
+import { countWhile } from '../../collections/count-while.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { isDamage } from './damage.ts'
 import { lastOffsets } from './last-matches.ts'
@@ -10,14 +11,20 @@ export type MergeOrder = 'time' | 'offset'
 /**
  * Several partitions as one source. Records of one partition stay in their order, so that a merge by time is only as ordered as
  * the times of each partition are. Memory: a batch for each partition.
+ *
+ * @param added returns the partitions that have appeared since it was last called; a pass that follows reads them from their start
  */
-export function mergedSource(sources: readonly RecordSource[], order: MergeOrder): RecordSource {
+export function mergedSource(
+  sources: readonly RecordSource[],
+  order: MergeOrder,
+  added: () => readonly RecordSource[] = () => [],
+): RecordSource {
   const [first] = sources
   return {
     name: first?.topic ?? '',
     topic: first?.topic ?? '',
     partition: -1,
-    open: async (selection) => MergedPass.open(sources, selection, order),
+    open: (selection) => new MergedPass(selection, order, added).open(sources),
     isBeingWritten: () => sources.every((source) => source.isBeingWritten()),
     sizeInBytes: undefined,
     selectsLast: true,
@@ -28,35 +35,46 @@ export function mergedSource(sources: readonly RecordSource[], order: MergeOrder
 class Stream {
   readonly source: RecordSource
   readonly pass: SourcePass
+  /** Its place among the partitions. */
+  readonly index: number
   #batch: SelectedBatch | undefined
   #records: Iterator<LogRecord> | undefined
   head: LogRecord | undefined
   /** The log ends inside a batch: reported when all partitions have ended. */
   tail: ReadEvent | undefined
 
-  constructor(source: RecordSource, pass: SourcePass) {
+  constructor(source: RecordSource, pass: SourcePass, index: number) {
+    this.index = index
     this.source = source
     this.pass = pass
   }
 
   /** Has the next record in {@link head}, if there is one. Returns what must be reported before. */
-  async fill(): Promise<ReadEvent | undefined> {
+  fill(): ReadEvent | undefined | Promise<ReadEvent | undefined> {
     while (this.head === undefined && this.tail === undefined) {
       const found = this.pass.next()
-      const event = found instanceof Promise ? await found : found
-      if (event === undefined) return undefined
-      if (event.kind === 'tail') this.tail = event
-      else if (event.kind !== 'batch') return event
-      else {
-        this.#batch = event
-        try {
-          this.#records = event.records()[Symbol.iterator]()
-          this.advance()
-        } catch (error) {
-          if (!isDamage(error)) throw error
-          // Reported where the records are asked for.
-          return event
-        }
+      if (found instanceof Promise)
+        return found.then((late) => late && (this.#begin(late) ?? this.fill()))
+      if (found === undefined) break
+      const event = this.#begin(found)
+      if (event !== undefined) return event
+    }
+    return undefined
+  }
+
+  /** Returns the event if it has to be reported now. */
+  #begin(event: ReadEvent): ReadEvent | undefined {
+    if (event.kind === 'tail') this.tail = event
+    else if (event.kind !== 'batch') return event
+    else {
+      this.#batch = event
+      try {
+        this.#records = event.records()[Symbol.iterator]()
+        this.advance()
+      } catch (error) {
+        if (!isDamage(error)) throw error
+        // Reported where the records are asked for.
+        return event
       }
     }
     return undefined
@@ -88,81 +106,114 @@ class Stream {
 }
 
 class MergedPass implements SourcePass {
-  readonly #streams: readonly Stream[]
-  readonly #order: MergeOrder
+  readonly #selection: SourceSelection
+  readonly #keyOf: (record: LogRecord) => bigint
+  readonly #added: () => readonly RecordSource[]
+  readonly #streams: Stream[] = []
+  /** Each stream is in one of three lists. These have a head, and the last one comes first. */
+  readonly #ordered: Stream[] = []
+  /** These have to be asked for their next record. */
+  #unfilled: Stream[] = []
+  /** These had none. */
+  readonly #idle: Stream[] = []
+  #unopened: readonly RecordSource[] = []
   readonly #events: ReadEvent[] = []
   /** Records at the beginning that are not among the last ones of all partitions together. */
   #surplus: number
 
-  private constructor(streams: readonly Stream[], order: MergeOrder, surplus: number) {
-    this.#streams = streams
-    this.#order = order
-    this.#surplus = surplus
+  constructor(selection: SourceSelection, order: MergeOrder, added: () => readonly RecordSource[]) {
+    this.#selection = selection
+    this.#keyOf = order === 'time' ? (record) => record.timestamp : (record) => record.offset
+    this.#added = added
+    this.#surplus = -(selection.last ?? 0)
   }
 
-  static async open(
-    sources: readonly RecordSource[],
-    selection: SourceSelection,
-    order: MergeOrder,
-  ): Promise<MergedPass> {
-    const { last } = selection
-    const streams: Stream[] = []
-    let found = 0
+  async open(sources: readonly RecordSource[], selection = this.#selection): Promise<this> {
     try {
       for (const source of sources) {
         let own = selection
-        if (last !== undefined) {
+        if (selection.last !== undefined) {
           const offsets = await lastOffsets(source, selection)
-          found += offsets.length
+          this.#surplus += offsets.length
           own = { ...selection, last: undefined, startAt: offsets[0] ?? 'latest' }
         }
-        streams.push(new Stream(source, await source.open(own)))
+        const stream = new Stream(source, await source.open(own), this.#streams.length)
+        this.#streams.push(stream)
+        this.#unfilled.push(stream)
       }
     } catch (error) {
-      for (const { pass } of streams) pass.close()
+      this.close()
       throw error
     }
-    return new MergedPass(streams, order, found - (last ?? 0))
+    return this
   }
 
   get isDone(): boolean {
     return this.#streams.every(({ pass, head }) => pass.isDone && head === undefined)
   }
 
-  async next(): Promise<ReadEvent | undefined> {
-    if (this.#events.length === 0) {
-      const filled = await Promise.all(this.#streams.map((stream) => stream.fill()))
-      this.#events.push(...filled.filter((event) => event !== undefined))
+  next(): ReadEvent | undefined | Promise<ReadEvent | undefined> {
+    if (this.#events.length > 0) return this.#events.shift()
+    if (this.#unopened.length > 0) return this.#openAdded()
+    // Idle partitions are asked again after each batch, because a busy one may never reach its end.
+    if (this.#selection.follow === true && this.#unfilled[0]?.head === undefined) {
+      this.#unfilled.push(...this.#idle.splice(0))
     }
-    const event = this.#events.shift()
-    if (event !== undefined) return event
-    let first: Stream | undefined
-    let second: Stream | undefined
-    for (const stream of this.#streams) {
-      if (stream.head === undefined) continue
-      if (first === undefined || this.#key(stream) < this.#key(first)) {
-        second = first
-        first = stream
-      } else if (second === undefined || this.#key(stream) < this.#key(second)) second = stream
+    if (this.#unfilled.length > 1) {
+      const all = Promise.all(this.#unfilled.map(async (stream) => stream.fill()))
+      return all.then((events) => this.#afterFill(events))
     }
+    const one = this.#unfilled[0]?.fill()
+    return one instanceof Promise
+      ? one.then((event) => this.#afterFill([event]))
+      : this.#afterFill([one])
+  }
+
+  async #openAdded(): Promise<ReadEvent | undefined> {
+    await this.open(this.#unopened, { ...this.#selection, startAt: 'earliest', last: undefined })
+    this.#unopened = []
+    return this.next()
+  }
+
+  /** @param events what each unfilled stream has to report */
+  #afterFill(events: readonly (ReadEvent | undefined)[]): ReadEvent | undefined {
+    this.#unfilled = this.#unfilled.filter((stream, index) => {
+      const event = events[index]
+      if (event === undefined) this.#place(stream)
+      else this.#events.push(event)
+      return event !== undefined
+    })
+    if (this.#events.length > 0) return this.#events.shift()
+    const first = this.#ordered.pop()
     if (first === undefined) return this.#streams.find(({ tail }) => tail !== undefined)?.tail
-    return first.take(this.#before(first, second), () => this.#surplus-- <= 0)
+    this.#unfilled.push(first)
+    const second = this.#ordered.at(-1)
+    return first.take(
+      (record) => this.#isBefore(record, first, second),
+      () => this.#surplus-- <= 0,
+    )
   }
 
-  #key({ head }: Stream): bigint {
-    return (this.#order === 'time' ? head?.timestamp : head?.offset) ?? 0n
+  #place(stream: Stream): void {
+    const { head } = stream
+    if (head === undefined) this.#idle.push(stream)
+    else {
+      const later = countWhile(this.#ordered.length, (at) =>
+        this.#isBefore(head, stream, this.#ordered[at]),
+      )
+      this.#ordered.splice(later, 0, stream)
+    }
   }
 
-  #before(first: Stream, second: Stream | undefined): (record: LogRecord) => boolean {
-    if (second === undefined) return () => true
-    const limit = this.#key(second)
-    const isEarlier = this.#streams.indexOf(first) < this.#streams.indexOf(second)
-    const keyOf = (record: LogRecord): bigint =>
-      this.#order === 'time' ? record.timestamp : record.offset
-    return (record) => keyOf(record) < limit || (isEarlier && keyOf(record) === limit)
+  #isBefore(record: LogRecord, own: Stream, other: Stream | undefined): boolean {
+    if (other?.head === undefined) return true
+    const key = this.#keyOf(record)
+    const limit = this.#keyOf(other.head)
+    return key < limit || (key === limit && own.index < other.index)
   }
 
   refresh(): void {
+    this.#unopened = [...this.#unopened, ...this.#added()]
     for (const stream of this.#streams) {
       stream.tail = undefined
       stream.pass.refresh()

@@ -4,11 +4,16 @@ import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { PartitionWalk, WalkEvent } from '../scan/partition-walk.ts'
 import type { RecordFilter } from './filter.ts'
-import { mayHoldSelected, selectedRecords, type RecordRange } from './selected-records.ts'
-import { isWhollyInTime, type TimeRange } from './time-range.ts'
+import {
+  mayHoldSelected,
+  payloadOf,
+  selectedRecords,
+  wholeCountOf,
+  type RecordRange,
+} from './selected-records.ts'
+import type { TimeRange } from './time-range.ts'
 import type { LogSearch } from './search-threads.ts'
 import type { TransactionView } from './transaction-view.ts'
-import { RecordBatch } from '../../records/record-batch.ts'
 
 export interface Selection extends TimeRange {
   /** The log start by default. */
@@ -150,9 +155,9 @@ export class RecordPass {
         batch,
         segment: event.segment,
         position: event.position,
-        count: this.#countOf(batch),
+        count: wholeCountOf(batch, this.#range),
         isCommitted: () => this.#isCommitted(batch),
-        payload: this.#payloadOf(batch),
+        payload: payloadOf(batch, this.#range),
         records: () => selectedRecords(batch, this.#range),
       }
     }
@@ -174,24 +179,6 @@ export class RecordPass {
   /** Sees what was appended. @param highWatermark of the log directory, if it has one */
   refresh(highWatermark?: bigint): void {
     this.#transactions?.refresh(highWatermark)
-  }
-
-  /** The number of records of a batch that is selected whole; undefined if its records must be asked. */
-  #countOf(batch: Batch): number | undefined {
-    const isWhole =
-      this.#selection.filter === undefined &&
-      batch.magic >= MAGIC_VALUE_V2 &&
-      batch.baseOffset >= this.startOffset &&
-      (this.#endOffset === undefined || batch.lastOffset < this.#endOffset) &&
-      isWhollyInTime(batch, this.#range)
-    return isWhole ? batch.count : undefined
-  }
-
-  /** Undefined with a range of times, which is compared with each record: a header's largest timestamp may be wrong. */
-  #payloadOf(batch: Batch): (() => Buffer) | undefined {
-    const range = this.#range
-    const hasTimes = (range.startTimestamp ?? range.endTimestamp) !== undefined
-    return batch instanceof RecordBatch && !hasTimes ? () => batch.payload(range) : undefined
   }
 
   close(): void {

@@ -38,6 +38,14 @@ export interface RecordSource extends PartitionName {
   readonly segment?: bigint | undefined
 }
 
+/** What a cluster tells a reader that follows a topic. */
+export interface TopicChanges {
+  /** The partitions that have appeared since the last call, for a reader of the whole topic. Throws if the topic was replaced. */
+  added(): readonly RecordSource[]
+  /** Resolves as soon as a response has arrived since the last call, and after `ms` at the latest. */
+  wait(ms: number): Promise<void>
+}
+
 /** A source that opens another one in its own way. */
 export function derivedSource(
   from: RecordSource,

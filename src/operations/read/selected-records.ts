@@ -1,8 +1,9 @@
 import type { Batch } from '../../records/batch.ts'
+import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import type { LogRecord, RecordCursor } from '../../records/record.ts'
 import type { RecordFilter } from './filter.ts'
-import { isInTime, mayBeInTime, type TimeRange } from './time-range.ts'
+import { isInTime, isWhollyInTime, mayBeInTime, type TimeRange } from './time-range.ts'
 
 /** Which records of a batch to take. */
 export interface RecordRange extends TimeRange {
@@ -25,6 +26,23 @@ export function mayHoldSelected(
 ): boolean {
   if (batch.isControl && selection.control !== true) return false
   return selection.filter?.acceptsHeader(batch) !== false && mayBeInTime(batch, selection)
+}
+
+/** The number of records of a batch that is selected whole; undefined if its records must be asked. */
+export function wholeCountOf(batch: Batch, range: RecordRange): number | undefined {
+  const isWhole =
+    range.filter === undefined &&
+    batch.magic >= MAGIC_VALUE_V2 &&
+    batch.baseOffset >= range.startOffset &&
+    (range.endOffset === undefined || batch.lastOffset < range.endOffset) &&
+    isWhollyInTime(batch, range)
+  return isWhole ? batch.count : undefined
+}
+
+/** Undefined with a range of times, which is compared with each record: a header's largest timestamp may be wrong. */
+export function payloadOf(batch: Batch, range: RecordRange): (() => Buffer) | undefined {
+  const hasTimes = (range.startTimestamp ?? range.endTimestamp) !== undefined
+  return batch instanceof RecordBatch && !hasTimes ? () => batch.payload(range) : undefined
 }
 
 /**

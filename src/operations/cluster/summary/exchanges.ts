@@ -74,4 +74,3 @@ export const STREAMS_GROUP_DESCRIBE = {
 } as const
 /** For one group, which every Kafka since 0.10.2 understands. */
 export const OFFSET_FETCH_OF_GROUP = { ...OFFSET_FETCH, firstVersion: 2, lastVersion: 7 } as const
-

@@ -19,7 +19,15 @@ import {
   type Position,
   readPositions,
 } from './group-descriptions.ts'
-import { HIGH_WATERMARK, LAST_STABLE, type ListedOffsets, listOffsets, LOG_START, nameOf, type Place } from '../../../client/list-offsets.ts'
+import {
+  HIGH_WATERMARK,
+  LAST_STABLE,
+  type ListedOffsets,
+  listOffsets,
+  LOG_START,
+  nameOf,
+  type Place,
+} from '../../../client/list-offsets.ts'
 import { placesOf, readTopics } from './partitions.ts'
 
 const TYPES: readonly GroupAt['type'][] = ['Classic', 'Consumer', 'Share', 'Streams']

@@ -3,7 +3,17 @@ import type { TopicChoice } from '../../locate/source.ts'
 import type { PartitionOffsets } from '../../summary/offsets.ts'
 import { type ClusterOptions, withCluster } from '../../../client/cluster.ts'
 import { partitionsOfTopic } from '../../../client/topic-partition.ts'
-import { HIGH_WATERMARK, LAST_STABLE, type ListedOffsets, listOffsets, LOCAL_LOG_START, LOG_END, LOG_START, nameOf, type OffsetTarget } from '../../../client/list-offsets.ts'
+import {
+  HIGH_WATERMARK,
+  LAST_STABLE,
+  type ListedOffsets,
+  listOffsets,
+  LOCAL_LOG_START,
+  LOG_END,
+  LOG_START,
+  nameOf,
+  type OffsetTarget,
+} from '../../../client/list-offsets.ts'
 import { placesOf, readTopics } from './partitions.ts'
 
 /**

@@ -26,4 +26,3 @@ export async function readTopics(
 export function placesOf({ name, partitions }: NamedTopic): Place[] {
   return partitions.map(({ partitionIndex }) => ({ topic: name, partition: partitionIndex }))
 }
-

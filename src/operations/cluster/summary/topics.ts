@@ -13,9 +13,20 @@ import {
 import { BatchFetcher } from '../../../client/batch-fetcher.ts'
 import { readSettings } from '../../../client/catalog.ts'
 import { type Cluster, type ClusterOptions, withCluster } from '../../../client/cluster.ts'
+import { TopicFetcher } from '../../../client/topic-fetcher.ts'
+import { topicLeadersIn } from '../../../client/topic-leaders.ts'
 import { TopicPartition } from '../../../client/topic-partition.ts'
 import { DESCRIBE_LOG_DIRS } from './exchanges.ts'
-import { HIGH_WATERMARK, type ListedOffsets, listOffsets, LOCAL_LOG_START, LOG_START, nameOf, type OffsetTarget, NEWEST } from '../../../client/list-offsets.ts'
+import {
+  HIGH_WATERMARK,
+  type ListedOffsets,
+  listOffsets,
+  LOCAL_LOG_START,
+  LOG_START,
+  nameOf,
+  type OffsetTarget,
+  NEWEST,
+} from '../../../client/list-offsets.ts'
 import { type NamedTopic, placesOf, readTopics } from './partitions.ts'
 import { unlessRefused } from '../../../client/refusal.ts'
 
@@ -51,7 +62,7 @@ export function topicsOfCluster(
       .filter(({ name }) => (isAll ? internal || !isKafkasOwn(name) : name === options.topic))
       .map((topic) => ({
         ...topic,
-        partitionCount: topic.partitions.length,
+        leaders: topicLeadersIn(topic),
         partitions: topic.partitions.filter(({ partitionIndex: partition }) =>
           isChosen(options, { topic: topic.name, partition }),
         ),
@@ -63,23 +74,23 @@ export function topicsOfCluster(
     const sizes = await sizesOf(cluster, shown)
     const counted = smallest(sizes)
     const topics: ListedTopic[] = []
-    for (const { name: topic, topicId = ZERO_UUID, partitions, partitionCount } of shown) {
-      const known = partitions.flatMap(({ partitionIndex: partition, leaderId: leader }) => {
+    for (const { name: topic, topicId = ZERO_UUID, partitions, leaders } of shown) {
+      const known = partitions.flatMap(({ partitionIndex: partition }) => {
         const at = listed.get(nameOf({ topic, partition }))
         if (typeof at !== 'function') return []
-        return { at, partition: new TopicPartition(cluster, { topic, partition, leader }) }
+        return { at, partition: new TopicPartition(cluster, topic, partition, leaders) }
       })
       const own = settings.get(topic)?.filter(({ isOwn }) => isOwn)
       const configs = own && new Map(own.map(({ name, value }) => [name, value]))
       const remoteOffsets = sum(known.map(({ at }) => localStartOf(at) - at(LOG_START).offset))
       const exact =
-        !fast && counted.has(topic) ? await unlessRefused(countRecords(known)) : undefined
+        !fast && counted.has(topic) ? await unlessRefused(countRecords(cluster, known)) : undefined
       topics.push({
         topic,
         topicId: topicId === ZERO_UUID ? null : topicId,
         internal: isKafkasOwn(topic),
         partitions: known.length,
-        partitionsOfCluster: partitionCount,
+        partitionsOfCluster: leaders.partitions.length,
         ...(exact ?? (fast ? NOT_COUNTED : estimate(known))),
         ...((remoteOffsets > 0n || isTiered(configs)) && { remoteOffsets }),
         bytes: sizes.get(topic) ?? null,
@@ -152,14 +163,16 @@ function smallest(sizes: ReadonlyMap<string, number>): ReadonlySet<string> {
   return new Set(fitting.map(([name]) => name))
 }
 
-async function countRecords(known: readonly Known[]): Promise<Count> {
+async function countRecords(cluster: Cluster, known: readonly Known[]): Promise<Count> {
   const span = new TimeSpan()
+  const fetcher = new TopicFetcher(cluster, 'read_uncommitted')
   let records = 0n
   const countIn = async ({ partition, at }: Known): Promise<void> => {
     const range = { startOffset: localStartOf(at), endOffset: at(HIGH_WATERMARK).offset }
-    const batches = new BatchFetcher(partition, range, 'read_uncommitted')
+    const batches = new BatchFetcher(fetcher, partition, range)
     const count = new RecordCount(range.startOffset, span)
     for (let found = await batches.next(); found !== undefined; found = await batches.next()) {
+      if (found.kind === 'note') continue
       const { batch, error } = found
       if (error !== undefined) throw error
       count.add(batch)

@@ -1,0 +1,130 @@
+import { CorruptBatchError } from '../errors.ts'
+import type { Batch } from '../records/batch.ts'
+import { MAGIC_VALUE_V2 } from '../records/layout.ts'
+
+export interface CheckedBatch {
+  readonly batch: Batch
+  /** Its offsets, which no checksum covers, cannot be right. */
+  readonly error: CorruptBatchError | undefined
+}
+
+const DAMAGE_HINT = '"kafkats verify" on the directory of the partition shows what is damaged'
+
+/**
+ * Where the reading of a partition continues, and the leader epochs of what was read. A batch with offsets that are not possible
+ * does not move it.
+ */
+export class ConsumerPosition {
+  readonly #name: string
+  /** The smallest offset that the next batch can end with. */
+  #nextOffset: bigint
+  /** Only the first batch of a reading may begin before the offset that was asked for. */
+  #isFirst = true
+  #epochs: { readonly epoch: number; readonly startOffset: bigint }[] = []
+  #lastEpoch: number | undefined
+
+  constructor(name: string, offset: bigint) {
+    this.#name = name
+    this.#nextOffset = offset
+  }
+
+  get offset(): bigint {
+    return this.#nextOffset
+  }
+
+  /** The leader epoch of the record before {@link offset}, if it is known. */
+  get lastEpoch(): number | undefined {
+    return this.#lastEpoch
+  }
+
+  /** Moves past the batches of a response, but not further than `endOffset` needs, and returns those batches. */
+  advance(batches: readonly Batch[], highWatermark: bigint, endOffset?: bigint): CheckedBatch[] {
+    const checked: CheckedBatch[] = []
+    let hasValid = false
+    for (const [index, batch] of batches.entries()) {
+      if (endOffset !== undefined && this.#nextOffset >= endOffset) break
+      // A broker that finds its place by an offset that is too high answers with what comes before.
+      if (!hasValid && this.#isBefore(batch)) continue
+      const following = batches[index + 1]
+      const error = this.#offsetProblem(batch, following, highWatermark)
+      if (error === undefined) {
+        if (hasValid && following === undefined && this.#isInDoubt(batch, highWatermark)) break
+        hasValid = true
+        this.#pass(batch)
+      }
+      checked.push({ batch, error })
+    }
+    return checked
+  }
+
+  /** Moves back to the end of what a new leader has in common with the records that were read (KIP-320). */
+  diverge({ epoch, endOffset }: { readonly epoch: number; readonly endOffset: bigint }): void {
+    const ownEnd = this.#epochs.find((each) => each.epoch > epoch)?.startOffset ?? this.#nextOffset
+    this.seek(endOffset < ownEnd ? endOffset : ownEnd)
+    this.#lastEpoch = this.#epochs.at(-1)?.epoch ?? epoch
+  }
+
+  seek(offset: bigint): void {
+    this.#epochs = this.#epochs.filter(({ startOffset }) => startOffset < offset)
+    this.#nextOffset = offset
+    this.#lastEpoch = undefined
+    this.#isFirst = true
+  }
+
+  /** The error for a response that does not lead further. Another fetch of the same offset would return the same. */
+  stuck(): CorruptBatchError {
+    return new CorruptBatchError(
+      `the broker returns no valid batch of ${this.#name} that continues at offset ${this.#nextOffset}`,
+      { offset: this.#nextOffset, hint: DAMAGE_HINT },
+    )
+  }
+
+  #pass({ lastOffset, partitionLeaderEpoch: epoch }: Batch): void {
+    if (epoch !== this.#lastEpoch) this.#epochs.push({ epoch, startOffset: this.#nextOffset })
+    this.#lastEpoch = epoch
+    this.#nextOffset = lastOffset + 1n
+    this.#isFirst = false
+  }
+
+  /** Whether a gap is real shows only with the batch that follows, so the batch after it has to be fetched again with that one. */
+  #isInDoubt(batch: Batch, highWatermark: bigint): boolean {
+    const hasNoGap = batch.magic >= MAGIC_VALUE_V2 && batch.baseOffset === this.#nextOffset
+    return !hasNoGap && batch.lastOffset + 1n < highWatermark
+  }
+
+  #isBefore(batch: Batch): boolean {
+    return batch.lastOffset < this.#nextOffset
+  }
+
+  #offsetProblem(
+    batch: Batch,
+    following: Batch | undefined,
+    highWatermark: bigint,
+  ): CorruptBatchError | undefined {
+    const { lastOffset } = batch
+    const isPossible =
+      this.#follows(batch) &&
+      lastOffset < highWatermark &&
+      (following === undefined || !this.#isRefutedBy(batch, following))
+    if (isPossible) return undefined
+    return new CorruptBatchError(
+      `a batch of ${this.#name} ends at offset ${lastOffset}, but it must end at or after offset ${this.#nextOffset} and below the high watermark ${highWatermark}`,
+      { offset: this.#nextOffset, hint: DAMAGE_HINT },
+    )
+  }
+
+  /** Of two batches that exclude each other the first is wrong if it leaves a gap that the second would fill. */
+  #isRefutedBy(batch: Batch, following: Batch): boolean {
+    const { lastOffset } = batch
+    const isV2 = batch.magic >= MAGIC_VALUE_V2 && following.magic >= MAGIC_VALUE_V2
+    const isOverlap = isV2 && following.baseOffset <= lastOffset
+    if (!isOverlap && following.lastOffset > lastOffset) return false
+    return this.#follows(following) && !(isV2 && batch.baseOffset <= this.#nextOffset)
+  }
+
+  /** Whether the batch can be the next one: gaps are possible, overlaps are not. */
+  #follows(batch: Batch): boolean {
+    if (this.#isBefore(batch)) return false
+    return this.#isFirst || batch.magic < MAGIC_VALUE_V2 || batch.baseOffset >= this.#nextOffset
+  }
+}

@@ -1,0 +1,169 @@
+import { ZERO_UUID } from '../bytes/uuid.ts'
+import { ERROR_CODES } from '../error-codes.ts'
+import { KafkatsError } from '../errors.ts'
+import { nextTurn, performance } from '../platform/timers.ts'
+import type { PartitionData } from '../protocol/messages/fetch-response.ts'
+import type { Cluster } from './cluster.ts'
+import { FETCH_BY_ID } from './exchanges.ts'
+import { isOfCluster } from './refusal.ts'
+import type { CopyEnd, Responses } from './replica-fetcher/fetch-session-handler.ts'
+import { leaderRanges } from './replica-fetcher/leader-ranges.ts'
+import type { LeaderRange } from './replica-fetcher/partition-copy.ts'
+import { fetchCopies } from './replica-fetcher/replica-fetch.ts'
+import { RequestBatcher } from './request-batcher.ts'
+import type { TopicPartition } from './topic-partition.ts'
+
+export type Isolation = 'read_uncommitted' | 'read_committed'
+
+/** The partitions that are read at once share this many bytes for a response each. */
+const FETCH_BYTES = 4 * 1024 * 1024
+/** A share holds a batch of a producer's default size. A larger batch comes when its partition is the first of a request. */
+const MIN_SHARE_BYTES = 32 * 1024
+const WAIT_MS = 500
+/** How long a quota may hold back all records. */
+const THROTTLED_MS = 60_000
+/** The version of Fetch from which a leader compares epochs. Kafka 2.7 has it. */
+const EPOCHS_VERSION = 12
+
+/** Where a fetch of a partition begins. */
+export interface FetchStart {
+  readonly offset: bigint
+  /** The leader epoch of the record before it, if that is known. */
+  readonly lastEpoch?: number | undefined
+  /** The epoch of the leader that last accepted the position. Any other leader is asked whether its log differs before it. */
+  readonly agreedEpoch?: number | undefined
+}
+
+export interface Fetched {
+  /** Batches as the log holds them; the first may begin before the offset, and the last may be incomplete. */
+  readonly data: PartitionData
+  readonly leaderEpoch: number
+  /** Another partition had its records first, so that the size limits may have left no room for a whole batch. */
+  readonly mayBeCut: boolean
+  /** The offsets that the leader has, if it calls the position out of range. */
+  readonly outside?: LeaderRange
+}
+
+interface Wish extends FetchStart {
+  readonly from: TopicPartition
+  readonly leaderEpoch: number
+}
+
+/** Fetches partitions of one topic as a consumer does: one request at a time goes to each broker, for all partitions that want records of it. */
+export class TopicFetcher {
+  readonly isolation: Isolation
+  /** Is called when a reader has a response to take. */
+  readonly onArrival: () => void
+  /** Those that hold responses now, and so share the memory. */
+  readonly readers = new Set<object>()
+  readonly #cluster: Cluster
+  readonly #requests: RequestBatcher<Wish, ReadonlyMap<Wish, Fetched> | KafkatsError>
+  /** By partition, the number of the last response that began with its records. */
+  readonly #servedIn: number[] = []
+  #responseCount = 0
+
+  constructor(cluster: Cluster, isolation: Isolation, onArrival: () => void = () => undefined) {
+    this.#cluster = cluster
+    this.isolation = isolation
+    this.onArrival = onArrival
+    this.#requests = new RequestBatcher({
+      send: (leader, wishes) =>
+        this.#send(leader, wishes).catch((error: unknown) => {
+          if (isOfCluster(error)) return error
+          throw error
+        }),
+      keyOf: ({ from }) => from.name,
+      sizeOf: () => 1,
+      maxSize: Infinity,
+      gather: nextTurn,
+    })
+  }
+
+  /** Throws BrokerRefusedError and BrokerUnreachableError when retries have not helped. */
+  fetch(from: TopicPartition, start: FetchStart): Promise<Fetched> {
+    return from.atLeader(async ({ leader, leaderEpoch }) => {
+      const wish = { ...start, from, leaderEpoch }
+      const response = await this.#requests.send(leader, wish)
+      if (response instanceof KafkatsError) throw response
+      const fetched = response?.get(wish)
+      if (fetched?.data.errorCode === ERROR_CODES.NONE) return fetched
+      if (fetched?.data.errorCode !== ERROR_CODES.OFFSET_OUT_OF_RANGE) {
+        throw from.refused(fetched?.data.errorCode, 'returns no records of')
+      }
+      const asked = {
+        name: from.name,
+        topic: from.topic,
+        partition: from.partition,
+        leaderEpoch: -1,
+      }
+      return { ...fetched, outside: (await leaderRanges(this.#cluster, leader, [asked]))(asked) }
+    })
+  }
+
+  async #send(leader: number, wishes: readonly Wish[]): Promise<ReadonlyMap<Wish, Fetched>> {
+    const version = await this.#cluster.reach(leader, FETCH_BY_ID)
+    // A leader fills its response in request order, and exceeds the limits only for the first batch, so the partitions take turns in front.
+    const servedIn = ({ from }: Wish): number => this.#servedIn[from.partition] ?? 0
+    const inOrder = wishes.toSorted((a, b) => servedIn(a) - servedIn(b))
+    const responses = await this.#unthrottled(
+      leader,
+      inOrder.map((wish) => endOf(wish, version)),
+    )
+    const filled = responses.filter((data) => recordsOf(data) !== undefined)
+    const fetched = new Map<Wish, Fetched>()
+    for (const [index, wish] of inOrder.entries()) {
+      const data = responses[index]
+      if (data === undefined) continue
+      const records = recordsOf(data)
+      if (data === filled[0]) this.#servedIn[wish.from.partition] = ++this.#responseCount
+      // A part of a shared response is copied, because it would keep the whole response in memory.
+      const own = records !== undefined && filled.length > 1 ? Buffer.from(records) : records
+      fetched.set(wish, {
+        data: { ...data, records: own ?? null },
+        leaderEpoch: wish.leaderEpoch,
+        mayBeCut: (filled[0] ?? data) !== data,
+      })
+    }
+    return fetched
+  }
+
+  /** A response that a quota has emptied is no failure, and the broker delays the next request by itself. */
+  async #unthrottled(leader: number, ends: readonly CopyEnd[]): Promise<Responses> {
+    const share = Math.floor(FETCH_BYTES / Math.max(this.readers.size, ends.length))
+    const limits = {
+      maxWaitMs: Math.min(WAIT_MS, Math.floor(this.#cluster.settings.requestTimeoutMs / 2)),
+      maxBytes: FETCH_BYTES,
+      partitionMaxBytes: Math.max(MIN_SHARE_BYTES, share),
+      isCommitted: this.isolation === 'read_committed',
+    }
+    const giveUpAt = performance.now() + THROTTLED_MS
+    for (;;) {
+      try {
+        return await fetchCopies(this.#cluster, leader, ends, limits)
+      } catch (error) {
+        const isThrottled = isOfCluster(error) && error.kafkaError === 'THROTTLING_QUOTA_EXCEEDED'
+        if (!isThrottled || performance.now() > giveUpAt) throw error
+      }
+    }
+  }
+}
+
+function recordsOf(data: PartitionData | undefined): Buffer | undefined {
+  return Buffer.isBuffer(data?.records) && data.records.length > 0 ? data.records : undefined
+}
+
+/** @param version the last one of Fetch that the leader serves */
+function endOf(wish: Wish, version: number): CopyEnd {
+  const { from, leaderEpoch, agreedEpoch = leaderEpoch, lastEpoch = agreedEpoch } = wish
+  const hasEpochs = version >= EPOCHS_VERSION
+  const hasId = version >= FETCH_BY_ID.firstVersion && from.topicId !== ZERO_UUID
+  return {
+    topicId: from.topicId,
+    topicName: hasId ? undefined : from.topic,
+    partition: from.partition,
+    leaderEpoch: hasEpochs ? leaderEpoch : -1,
+    fetchOffset: wish.offset,
+    lastFetchedEpoch: hasEpochs && agreedEpoch !== leaderEpoch ? lastEpoch : -1,
+    logStartOffset: -1n,
+  }
+}

@@ -1,0 +1,28 @@
+import { ZERO_UUID } from '../bytes/uuid.ts'
+import type { MetadataResponseTopic } from '../protocol/messages/metadata-response.ts'
+
+/** A partition's leader; −1 for none. */
+export interface LedPartition {
+  readonly leader: number
+  readonly leaderEpoch: number
+}
+
+export interface TopicLeaders {
+  /** The zero id if the cluster has no topic ids. */
+  readonly topicId: string
+  /** By partition number. */
+  readonly partitions: readonly LedPartition[]
+}
+
+export const NO_LEADER: LedPartition = { leader: -1, leaderEpoch: -1 }
+
+export function topicLeadersIn({
+  topicId = ZERO_UUID,
+  partitions,
+}: Pick<MetadataResponseTopic, 'topicId' | 'partitions'>): TopicLeaders {
+  const led = partitions.map(() => NO_LEADER)
+  for (const { partitionIndex, leaderId: leader, leaderEpoch = -1 } of partitions) {
+    led[partitionIndex] = { leader, leaderEpoch }
+  }
+  return { topicId, partitions: led }
+}

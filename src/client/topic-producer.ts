@@ -1,0 +1,185 @@
+import { ZERO_UUID } from '../bytes/uuid.ts'
+import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
+import { BrokerUnreachableError, KafkatsError } from '../errors.ts'
+import { nextTurn } from '../platform/timers.ts'
+import type { PartitionProduceResponse } from '../protocol/messages/produce-response.ts'
+import { type Cluster, MAX_IN_FLIGHT, reworded } from './cluster.ts'
+import { PRODUCE } from './exchanges.ts'
+import { RequestBatcher } from './request-batcher.ts'
+import type { TopicPartition } from './topic-partition.ts'
+
+/** `max.request.size` */
+const MAX_REQUEST_BYTES = 1024 * 1024
+/** The part of the time for a response in which a leader waits for its replicas, so that it answers before the client gives up. */
+const REPLICATION_SHARE = 0.8
+const ALL_REPLICAS = -1
+
+/** After these errors a batch may be in the log all the same. */
+const IN_DOUBT: readonly ErrorName[] = [
+  'REQUEST_TIMED_OUT',
+  'NOT_ENOUGH_REPLICAS_AFTER_APPEND',
+  'NETWORK_EXCEPTION',
+  'KAFKA_STORAGE_ERROR',
+]
+
+export interface PartitionProducer {
+  readonly name: string
+  /** Queues a batch. @param onAppended gets the offset of its first record when all in-sync replicas have it */
+  readonly send: (batch: Buffer, onAppended: (baseOffset: bigint) => void) => void
+}
+
+/** The responses of a request by partition, or why it has none. */
+type Outcome = Map<number, PartitionProduceResponse> | Error
+
+interface QueuedBatch {
+  readonly to: TopicPartition
+  readonly bytes: Buffer
+  readonly onAppended: (baseOffset: bigint) => void
+  /** Of the request that it is in; undefined while it is in none. */
+  outcome?: Promise<Outcome | undefined> | undefined
+  mayHaveArrived: boolean
+}
+
+/**
+ * Sends batches to the partitions of one topic. A request has a batch of each partition that the broker leads, and several requests
+ * are in flight. The batches of a partition stay in order, and nothing follows one that was refused.
+ *
+ * Kafka: clients/producer/internals/Sender.java
+ */
+export class TopicProducer {
+  readonly #cluster: Cluster
+  readonly #isIdempotent: boolean
+  readonly #requests = new RequestBatcher<QueuedBatch, Outcome>({
+    send: (leader, batches) =>
+      this.#send(leader, batches).catch((error: unknown) => error as Error),
+    keyOf: ({ to }) => to.name,
+    sizeOf: ({ bytes }) => bytes.length,
+    maxSize: MAX_REQUEST_BYTES,
+    maxInFlight: MAX_IN_FLIGHT,
+    gather: nextTurn,
+  })
+  #queuedBytes = 0
+  #failure: { readonly error: unknown; isReported: boolean } | undefined
+  /** The partition of each batch that was given up, and may have arrived. */
+  readonly #inDoubt: string[] = []
+  #onProgress: (() => void) | undefined
+
+  /** @param isIdempotent the batches have a producer id. One without it is not sent again if it may have arrived. */
+  constructor(cluster: Cluster, isIdempotent: boolean) {
+    this.#cluster = cluster
+    this.#isIdempotent = isIdempotent
+  }
+
+  /** Whether {@link drain} has something to wait for, or to report. */
+  get hasPending(): boolean {
+    return this.#queuedBytes > 0 || this.#failure?.isReported === false
+  }
+
+  /** Call it once for each partition. */
+  to(to: TopicPartition): PartitionProducer {
+    const queue: QueuedBatch[] = []
+    return {
+      name: to.name,
+      send: (bytes, onAppended) => {
+        if (this.#failure !== undefined) return
+        this.#queuedBytes += bytes.length
+        if (queue.push({ to, bytes, onAppended, mayHaveArrived: false }) === 1)
+          void this.#sendAll(to, queue)
+      },
+    }
+  }
+
+  /**
+   * Waits until at most so many bytes are not acknowledged. After a refusal it waits for the queued batches of all other
+   * partitions, so that they are counted, and then throws.
+   */
+  async drain(bytes: number): Promise<void> {
+    // An input that never waits would otherwise keep requests and responses from moving.
+    await nextTurn()
+    while (this.#queuedBytes > (this.#failure === undefined ? bytes : 0)) {
+      await new Promise<void>((resolve) => (this.#onProgress = resolve))
+    }
+    if (this.#failure === undefined) return
+    this.#failure.isReported = true
+    throw withDoubt(this.#failure.error, this.#inDoubt)
+  }
+
+  async #sendAll(to: TopicPartition, queue: QueuedBatch[]): Promise<void> {
+    // A leader refuses a gap in the sequence only if it knows the producer. So batches go ahead of their turn only after one that
+    // has just been acknowledged.
+    let window = 1
+    const attempt = async (leader: number, first: QueuedBatch): Promise<bigint> => {
+      const sent = queue.slice(0, window)
+      for (const batch of sent) batch.outcome ??= this.#requests.send(leader, batch)
+      const outcome = await first.outcome
+      const response = outcome instanceof Map ? outcome.get(to.partition) : undefined
+      if (response?.errorCode === ERROR_CODES.NONE) return response.baseOffset
+      window = 1
+      for (const batch of sent) {
+        await batch.outcome
+        batch.outcome = undefined
+      }
+      if (outcome instanceof Error) throw outcome
+      throw to.refused(response?.errorCode, 'refuses an append to', reasonOf(response))
+    }
+    try {
+      while (queue[0] !== undefined) {
+        const first = queue[0]
+        const mayRepeat = (): boolean => this.#isIdempotent || !first.mayHaveArrived
+        first.onAppended(await to.atLeader(({ leader }) => attempt(leader, first), mayRepeat))
+        this.#release(queue.splice(0, 1))
+        if (this.#isIdempotent) window = MAX_IN_FLIGHT
+      }
+    } catch (error) {
+      this.#inDoubt.push(...queue.filter((batch) => batch.mayHaveArrived).map(() => to.name))
+      this.#failure ??= { error, isReported: false }
+      this.#release(queue.splice(0))
+    }
+  }
+
+  #release(batches: readonly QueuedBatch[]): void {
+    for (const { bytes } of batches) this.#queuedBytes -= bytes.length
+    this.#onProgress?.()
+  }
+
+  async #send(leader: number, batches: readonly QueuedBatch[]): Promise<Outcome> {
+    const cluster = this.#cluster
+    const partitionData = batches.map(({ to, bytes }) => ({ index: to.partition, records: bytes }))
+    const request = {
+      transactionalId: null,
+      acks: ALL_REPLICAS,
+      timeoutMs: Math.floor(REPLICATION_SHARE * cluster.settings.requestTimeoutMs),
+      topicData: [{ name: batches[0]?.to.topic ?? '', topicId: ZERO_UUID, partitionData }],
+    }
+    await cluster.reach(leader, PRODUCE)
+    const { responses } = await cluster.send(leader, PRODUCE, request).catch((error: unknown) => {
+      for (const batch of batches) batch.mayHaveArrived ||= error instanceof BrokerUnreachableError
+      throw error
+    })
+    const outcome = new Map(responses[0]?.partitionResponses.map((each) => [each.index, each]))
+    for (const batch of batches) {
+      const code = outcome.get(batch.to.partition)?.errorCode
+      if (code === undefined) continue
+      batch.mayHaveArrived ||= code === ERROR_CODES.NONE || IN_DOUBT.includes(errorName(code))
+    }
+    return outcome
+  }
+}
+
+function withDoubt(error: unknown, inDoubt: readonly string[]): unknown {
+  if (!(error instanceof KafkatsError) || inDoubt.length === 0) return error
+  const names = [...new Set(inDoubt)].join(', ')
+  const doubt =
+    inDoubt.length === 1
+      ? `the last batch may be in ${names} although it is not counted`
+      : `the last ${inDoubt.length} batches may be in ${names} although they are not counted`
+  return reworded(error, error.message, [doubt, error.hint ?? []].flat().join('; '))
+}
+
+/** What a broker adds to the error of a produce. */
+function reasonOf(response: Partial<PartitionProduceResponse> = {}): string {
+  const { errorMessage, recordErrors = [] } = response
+  const reasons = [errorMessage, ...recordErrors.map((each) => each.batchIndexErrorMessage)]
+  const text = reasons.filter((each) => typeof each === 'string' && each !== '').join('; ')
+  return text === '' ? '' : `: ${text.slice(0, 1000)}`
+}

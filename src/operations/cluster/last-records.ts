@@ -1,0 +1,37 @@
+import type { OffsetRange } from '../../client/batch-fetcher.ts'
+import type { SourcePass } from '../read/record-pass.ts'
+
+/** The offset at which the last records of a range begin. Offsets have gaps, so ever larger pieces of its end are counted. */
+export async function startOfLast(
+  { startOffset: logStartOffset, endOffset = logStartOffset }: OffsetRange,
+  last: number,
+  read: (range: OffsetRange) => SourcePass,
+): Promise<bigint> {
+  if (last === 0) return endOffset
+  let size = BigInt(last)
+  let missing = last
+  for (let end = endOffset; end > logStartOffset; size *= 2n) {
+    const start = end - size > logStartOffset ? end - size : logStartOffset
+    const range = { startOffset: start, endOffset: end, mayStartLater: true }
+    const offsets = offsetsIn(read(range))
+    while ((await offsets.next()).done !== true) missing--
+    if (missing === 0) return start
+    if (missing < 0) {
+      for await (const offset of offsetsIn(read(range))) if (missing++ === 0) return offset
+      return start
+    }
+    end = start
+  }
+  return logStartOffset
+}
+
+async function* offsetsIn(pass: SourcePass): AsyncGenerator<bigint, void, void> {
+  try {
+    for (let event = await pass.next(); event !== undefined; event = await pass.next()) {
+      if (event.kind !== 'batch') continue
+      for (const { offset } of event.records()) yield offset
+    }
+  } finally {
+    pass.close()
+  }
+}

@@ -1,0 +1,102 @@
+import type { OffsetRange } from '../../client/batch-fetcher.ts'
+import type { Cluster } from '../../client/cluster.ts'
+import {
+  HIGH_WATERMARK,
+  LAST_STABLE,
+  type ListedOffset,
+  listOffsets,
+  LOG_START,
+  NEWEST,
+  type OffsetTarget,
+} from '../../client/list-offsets.ts'
+import type { TopicPartition } from '../../client/topic-partition.ts'
+import { OffsetOutOfRangeError } from '../../errors.ts'
+import type { SourceSelection } from '../read/record-source.ts'
+
+/**
+ * Turns selections into offsets. Each kind of offset is listed once for all partitions, so that they end where they ended when
+ * reading began, however long it takes.
+ */
+export class TopicOffsets {
+  readonly #cluster: Cluster
+  readonly #partitions: readonly TopicPartition[]
+  readonly #listings = new Map<OffsetTarget, ReturnType<typeof listOffsets>>()
+  readonly #times = new Map<bigint, OffsetTarget>()
+
+  constructor(cluster: Cluster, partitions: readonly TopicPartition[]) {
+    this.#cluster = cluster
+    this.#partitions = partitions
+  }
+
+  /** The range without regard to `last` and `follow`. Throws OffsetOutOfRangeError for a start outside log start .. high watermark. */
+  async rangeOf(from: TopicPartition, selection: SourceSelection): Promise<OffsetRange> {
+    const { startAt, startTimestamp, endOffset, isolation } = selection
+    const logStartOffset = (await this.#offsetFor(from, LOG_START)) ?? 0n
+    const highWatermark = (await this.#offsetFor(from, HIGH_WATERMARK)) ?? logStartOffset
+    const end =
+      isolation === 'read_committed'
+        ? ((await this.#offsetFor(from, LAST_STABLE)) ?? logStartOffset)
+        : highWatermark
+    let startOffset = logStartOffset
+    if (typeof startAt === 'bigint') {
+      if (startAt < logStartOffset || startAt > highWatermark) {
+        throw new OffsetOutOfRangeError(
+          `offset ${startAt} is outside ${from.name}, which begins at ${logStartOffset} and ends at ${highWatermark}`,
+          { offset: startAt, hint: '--offset earliest and --offset latest are always valid' },
+        )
+      }
+      startOffset = startAt
+    } else if (startAt === 'latest') startOffset = highWatermark
+    // Below zero are the names of start and end.
+    else if (startAt === undefined && startTimestamp !== undefined && startTimestamp >= 0n) {
+      startOffset = await this.#startOfTime(from, startTimestamp, { logStartOffset, highWatermark })
+    }
+    return {
+      startOffset,
+      endOffset: endOffset === undefined || endOffset > end ? end : endOffset,
+      mayStartLater: typeof startAt !== 'bigint',
+    }
+  }
+
+  /**
+   * An offset before which all records are older. A broker looks for a time in the first segment that reaches it, and in no other;
+   * there the record may have been deleted. So that it finds none counts only if no segment reaches the time.
+   */
+  async #startOfTime(
+    from: TopicPartition,
+    timestamp: bigint,
+    log: { readonly logStartOffset: bigint; readonly highWatermark: bigint },
+  ): Promise<bigint> {
+    const target = this.#times.get(timestamp) ?? { timestamp }
+    this.#times.set(timestamp, target)
+    const found = await this.#offsetFor(from, target)
+    if (found !== undefined) return found
+    const largest = (await this.#listed(from, NEWEST)).timestamp
+    return largest >= 0n && largest < timestamp ? log.highWatermark : log.logStartOffset
+  }
+
+  async #offsetFor(from: TopicPartition, target: OffsetTarget): Promise<bigint | undefined> {
+    const { offset } = await this.#listed(from, target)
+    return offset < 0n ? undefined : offset
+  }
+
+  #listed(from: TopicPartition, target: OffsetTarget): Promise<ListedOffset> {
+    const cluster = this.#cluster
+    const shared = this.#listings.get(target) ?? listOffsets(cluster, this.#partitions, [target])
+    this.#listings.set(target, shared)
+    let attempts = 0
+    const attempt = async (): Promise<ListedOffset> => {
+      // The lookup fails for a topic that was replaced meanwhile.
+      if (++attempts > 1) await cluster.currentLeadersOf(from.topic)
+      const listing = attempts > 1 ? listOffsets(cluster, [from], [target]) : shared
+      const found = (await listing).get(from.name)
+      if (typeof found === 'function') return found(target)
+      throw found ?? from.refused(undefined, 'returns no offset of')
+    }
+    // A listing has repeated all other failures itself.
+    return cluster.retrying(
+      attempt,
+      (error) => attempts > 1 || error.kafkaError === 'LEADER_NOT_AVAILABLE',
+    )
+  }
+}

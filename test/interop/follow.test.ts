@@ -1,0 +1,52 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, onTestFinished, test } from 'vitest'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { adminOf, follow, numbered, put } from '../support/follower.ts'
+import { KafkaBroker } from '../support/kafka/broker.ts'
+
+const PATIENT = { timeout: 180_000, interval: 100 }
+
+test('--follow prints every record once through a restart of Kafka and added partitions', async () => {
+  const settings = ['num.partitions=50', 'log.retention.ms=-1']
+  const broker = await KafkaBroker.format(temporaryFolder(), { settings })
+  await broker.start()
+  onTestFinished(async () => void (await broker.stop()))
+  const at = broker.bootstrap
+  const sent = numbered(50)
+  await put(at, sent)
+  const reader = follow(at, '--retry-timeout', '600')
+
+  const stop = new AbortController()
+  const traffic = (async () => {
+    for (let round = 0; !stop.signal.aborted; round++) {
+      const values = numbered(60, `${round}-`)
+      try {
+        await put(at, values)
+        sent.push(...values)
+      } catch (error) {
+        // A producer that finds no broker at its first contact has sent nothing.
+        expect(error).toHaveProperty('hint', expect.stringContaining('a running broker'))
+      }
+      await sleep(100)
+    }
+  })()
+  const printsMore = () =>
+    expect.poll(() => reader.values().length, PATIENT).toBeGreaterThan(sent.length + 600)
+
+  await printsMore()
+  await broker.stop()
+  await broker.start()
+  await printsMore()
+  const admin = await adminOf(at)
+  await admin.createPartitions({ topicPartitions: [{ topic: 't', count: 60 }] })
+  await printsMore()
+  stop.abort()
+  await traffic
+
+  const filled = (await admin.fetchTopicOffsets('t')).filter(({ high }) => high !== '0')
+  expect(filled).toHaveLength(60)
+  await expect.poll(() => reader.values().length, PATIENT).toBeGreaterThanOrEqual(sent.length)
+  reader.child.kill('SIGINT')
+  expect(await reader.ended).toEqual([0, null])
+  expect(reader.values().sort()).toEqual(sent.sort())
+}, 600_000)

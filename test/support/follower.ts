@@ -1,0 +1,57 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { fileURLToPath } from 'node:url'
+import { Kafka, logLevel } from 'kafkajs'
+import { onTestFinished } from 'vitest'
+import { appendToTopic } from '../../src/operations/cluster/append.ts'
+
+const BIN = fileURLToPath(new URL('../../bin/dev.js', import.meta.url))
+
+/** Runs `read --follow` of the topic `t` in a process of its own, which prints a value on each line. */
+export function follow(bootstrap: string, ...argv: string[]) {
+  const words = ['read', '--bootstrap-server', bootstrap, '--topic', 't', '--follow']
+  const child = spawn(process.execPath, [BIN, ...words, '--template', '%s\\n', ...argv], {
+    env: { ...process.env, OCLIF_COLUMNS: '1000' },
+  })
+  onTestFinished(() => void child.kill('SIGKILL'))
+  let [out, err] = ['', '']
+  child.stdout.on('data', (text: Buffer) => (out += text.toString()))
+  child.stderr.on('data', (text: Buffer) => (err += text.toString()))
+  return {
+    child,
+    ended: once(child, 'close'),
+    values: () => out.split('\n').slice(0, -1),
+    stderr: () => err,
+  }
+}
+
+/** Appends each value as a batch to the topic `t`; without a partition, to one partition after the other. */
+export async function put(bootstrap: string, values: readonly string[], partition?: number) {
+  let count = 0
+  const { failure } = await appendToTopic(
+    { bootstrap, topic: 't' },
+    {
+      partition,
+      partitioner: ({ partitions }) => ({ partitionFor: () => count++ % partitions }),
+      batchBytes: 1,
+      compressionType: 'none',
+    },
+    async (sink) => {
+      for (const [index, value] of values.entries())
+        sink.add(BigInt(index), { key: null, value: Buffer.from(value) })
+      await sink.flush()
+    },
+  )
+  if (failure !== undefined) throw failure as Error
+}
+
+export async function adminOf(bootstrap: string) {
+  const admin = new Kafka({ brokers: [bootstrap], logLevel: logLevel.NOTHING }).admin()
+  await admin.connect()
+  onTestFinished(() => admin.disconnect())
+  return admin
+}
+
+export function numbered(count: number, before = '', length = 0): string[] {
+  return Array.from({ length: count }, (_, i) => `${before}${i}`.padEnd(length, '.'))
+}
