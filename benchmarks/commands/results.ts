@@ -35,19 +35,19 @@ export function cellsOf({ results }: CommandResults, { withTargets = false } = {
     const figure = (runs: readonly Run[], name: keyof Run) => median(runs.map((run) => run[name]))
     const by = peer?.by ?? 'CPU'
     const [own, other] = [figure(result.kafkats, by), figure(result.peer, by)]
+    const allowed = peer && other * peer.atMost + (peer.plusSeconds ?? 0)
     return [
       [
-        ...[work, peer?.name ?? '–', by, result.rows.toLocaleString('en-US')],
+        ...[work, peer?.name ?? '–', by],
         ...[own, other, other / own].map(threeDigits),
         ...(withTargets
-          ? [peer ? threeDigits(1 / peer.atMost) : '–', reached(peer && own / other <= peer.atMost)]
+          ? [threeDigits(other / (allowed ?? NaN)), reached(peer && own <= (allowed ?? 0))]
           : []),
         threeDigits(figure(result.kafkats, 'megabytes')),
       ],
     ]
   })
   const figures = [
-    'rows',
     'kafkats, s',
     'peer, s',
     'times as fast',
@@ -57,6 +57,7 @@ export function cellsOf({ results }: CommandResults, { withTargets = false } = {
   return { head: ['work', 'peer', 'time', ...figures], texts: 3, rows }
 }
 
-export function originOf({ machine }: CommandResults): string {
-  return `Command: \`npm run bench:commands -- --record\`; medians of interleaved runs.\nMachine: ${machine}.`
+export function originOf({ machine, results }: CommandResults): string {
+  const sizes = new Set(Object.values(results).map(({ rows }) => rows.toLocaleString('en-US')))
+  return `Command: \`npm run bench:commands -- --record\`; medians of interleaved runs on ${[...sizes].join(' or ')} records.\nMachine: ${machine}.`
 }

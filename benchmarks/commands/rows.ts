@@ -1,8 +1,10 @@
 import { join } from 'node:path'
 import { logFiles } from '../peers/data.ts'
 import { dumpLogArguments, kafkaClassPath } from '../peers/machine.ts'
+import { followDelay, followedTopic } from './follow-delay.ts'
 import type { Inputs } from './inputs.ts'
-import { type Batching, type Kafka, producing } from './kafka.ts'
+import { type Batching, type Kafka, producing, type Topic } from './kafka.ts'
+import type { Run } from './results.ts'
 
 /** What a run of a command works with. */
 export interface Workplace {
@@ -25,12 +27,16 @@ export interface CommandRow {
   readonly isPiped?: boolean
   /** A short command runs so many times in each round. */
   readonly times?: number
+  /** Measures something else than the time until a command ends. */
+  readonly measure?: (command: readonly string[], place: Workplace) => Promise<Run>
   readonly peer?: {
     readonly name: string
     /** A peer whose broker works beside it is compared by the clock, the others by CPU time. */
     readonly by: 'wall' | 'CPU'
     /** The target: kafkats takes at most so many times as long. */
     readonly atMost: number
+    /** The target allows so much on top of that. */
+    readonly plusSeconds?: number
     readonly command: Words
   }
 }
@@ -44,6 +50,10 @@ export const LARGE_QUEUE = [
   '-X',
   'queued.max.messages.kbytes=1000000',
 ]
+
+function clusterArgs({ bootstrap, name }: Topic): string[] {
+  return ['--bootstrap-server', bootstrap, '--topic', name]
+}
 
 function appendLines({ inputs, output }: Workplace): string[] {
   return ['append', join(output, 'orders-0'), inputs.lines, '-K', '\t']
@@ -262,6 +272,66 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
       command: ({ inputs }) => [
         ...['java', ...dumpLogArguments(kafkaClassPath())],
         ...['--files', logFiles(inputs.largePartition).join(',')],
+      ],
+    },
+  },
+  {
+    id: 'cluster-append',
+    work: '`append -K` to Kafka, 24 partitions',
+    args: async ({ kafka }) => ['append', ...clusterArgs(await kafka.empty(24)), '-K', '\t'],
+    stdin: (inputs) => inputs.lines,
+    peer: {
+      name: 'kcat, idempotent',
+      by: 'wall',
+      atMost: 1.5,
+      command: async ({ kafka }) => [
+        ...producing(await kafka.empty(24)),
+        '-X',
+        'enable.idempotence=true',
+      ],
+    },
+  },
+  {
+    id: 'cluster-read',
+    work: '`read --template` from Kafka, 24 partitions',
+    args: async ({ kafka }) => [
+      'read',
+      ...clusterArgs(await kafka.filled('full', 24)),
+      '--template',
+      TEMPLATE,
+    ],
+    isPiped: true,
+    peer: {
+      name: 'kcat',
+      by: 'wall',
+      atMost: 1.5,
+      command: async ({ kafka, inputs }) => [
+        ...['kcat', '-C', '-q', ...(await kafka.filled('full', 24)).args, ...LARGE_QUEUE],
+        ...['-o', 'beginning', '-c', String(inputs.rows), '-f', TEMPLATE],
+      ],
+    },
+  },
+  {
+    id: 'cluster-follow',
+    work: '`read --follow` of 50 partitions, delay of a record',
+    args: async ({ kafka }) => [
+      ...['read', ...clusterArgs(await followedTopic(kafka)), '--follow'],
+      ...['--offset', 'latest', '--template', '%s\\n'],
+    ],
+    measure: (command, { kafka }) => followDelay(command, kafka),
+    peer: {
+      name: 'kcat',
+      by: 'wall',
+      atMost: 1,
+      plusSeconds: 0.1,
+      command: async ({ kafka }) => [
+        'kcat',
+        '-C',
+        '-q',
+        '-u',
+        '-o',
+        'end',
+        ...(await followedTopic(kafka)).args,
       ],
     },
   },

@@ -86,10 +86,10 @@ async function measure(chosen: readonly CommandRow[]): Promise<CommandResults> {
   const work = mkdtempSync(join(dir, 'run-'))
   const kafka = new Kafka(join(work, 'kafka'), inputs)
   const place = { inputs, kafka, output: join(work, 'output') }
-  const run = (command: readonly string[], row: CommandRow): Run => {
+  const run = (command: readonly string[], row: CommandRow): Run | Promise<Run> => {
     rmSync(place.output, { recursive: true, force: true })
     mkdirSync(place.output)
-    return timed(command, row, inputs)
+    return row.measure?.(command, place) ?? timed(command, row, inputs)
   }
   const results: Record<string, RowResult> = {}
   try {
@@ -98,8 +98,8 @@ async function measure(chosen: readonly CommandRow[]): Promise<CommandResults> {
       const result = { rows: inputs.rows, kafkats: [] as Run[], peer: [] as Run[] }
       for (let round = 0; round < Number(values.runs) * times; round++) {
         const other = values['no-peers'] ? undefined : await peer?.command(place)
-        result.kafkats.push(run(inputs.kafkats(await args(place)), row))
-        if (other !== undefined) result.peer.push(run(other, row))
+        result.kafkats.push(await run(inputs.kafkats(await args(place)), row))
+        if (other !== undefined) result.peer.push(await run(other, row))
       }
       console.error(id, JSON.stringify(result))
       results[id] = result
