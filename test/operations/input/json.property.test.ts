@@ -121,3 +121,24 @@ test('any text ends with a record or a KafkatsError', async () => {
     { numRuns: 500 },
   )
 })
+
+test('a whole row is written as JSON.stringify writes it, whatever its names are', async () => {
+  const name = fc.constantFrom(
+    'a',
+    '10',
+    '9',
+    '09',
+    '4294967295',
+    '\\u0061',
+    '__proto__',
+    'isLosslessNumber',
+    'toJSON',
+  )
+  await fc.assert(
+    fc.asyncProperty(fc.array(fc.tuple(name, fc.json())), async (members) => {
+      const line = `{"b":"\\/",${members.map(([each, json]) => `"${each}": ${json},`).join('')}"c":[]}`
+      const { records } = await readText(line, 'ndjson')
+      expect(String(records[0]?.value)).toBe(JSON.stringify(JSON.parse(line)))
+    }),
+  )
+})

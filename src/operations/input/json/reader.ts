@@ -1,6 +1,4 @@
-import { parse as parseLossless, stringify as stringifyLossless } from 'lossless-json'
 import { InvalidArgumentError } from '../../../errors.ts'
-import { compactJson } from '../../../text/compact-json.ts'
 import { inMebibytes, MAX_LARGE_ROW_BYTES, MAX_NAMES_BYTES } from '../limits.ts'
 import { atLine, type ParsedRecord } from '../record.ts'
 import { RowBuffer } from '../row-buffer.ts'
@@ -19,6 +17,7 @@ import {
   OPEN_OBJECT,
   unexpectedAt,
 } from './items.ts'
+import { normalJson } from './normal.ts'
 import { JsonTables } from './tables.ts'
 
 /** What came last outside the objects. */
@@ -189,20 +188,4 @@ function hasNames(items: JsonItems, bytes: Buffer, names: readonly Buffer[]): bo
     for (let i = 0; i < name.length; i++) if (bytes[start + i] !== name[i]) return false
   }
   return true
-}
-
-/** Escapes that are not needed, and names that are integers: `JSON.stringify` writes these in another way. */
-const NOT_NORMAL = /\\[u/]|"\d+":/
-/** Larger JSON would take too much of the heap as objects. */
-const MAX_PARSED_BYTES = 4 * 1024 * 1024
-
-/** JSON as `JSON.stringify` writes it, but with all digits of its numbers. */
-function normalJson(json: Buffer): Buffer {
-  const compact = compactJson(json) ?? json
-  if (compact.length > MAX_PARSED_BYTES || !NOT_NORMAL.test(compact.toString('latin1')))
-    return compact
-  const parsed = parseLossless(compact.toString(), null, {
-    onDuplicateKey: ({ newValue }) => newValue,
-  })
-  return Buffer.from(stringifyLossless(parsed) ?? 'null')
 }

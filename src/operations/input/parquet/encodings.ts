@@ -87,7 +87,7 @@ function fixedValues(bytes: Uint8Array, { type, type_length: width = 0 }: Schema
       return (index) => view.getBigInt64(index * 8, true)
     case 'INT96':
       return (index) =>
-        (BigInt(view.getInt32(index * 12 + 8, true)) << 64n) | view.getBigUint64(index * 12, true)
+        (BigInt(view.getInt32(index * 12 + 8, true)) << 64n) | view.getBigInt64(index * 12, true)
     case 'FLOAT':
       return (index) => view.getFloat32(index * 4, true)
     case 'DOUBLE':

@@ -126,7 +126,7 @@ function ownConversionOf(
   }
   if (type === 'INT96') {
     const nanoseconds = (stored: bigint): bigint =>
-      ((stored >> 64n) - JULIAN_1970) * 86_400_000_000_000n + BigInt.asIntN(64, stored)
+      ((stored >> 64n) - JULIAN_1970) * 86_400_000_000_000n + BigInt.asUintN(64, stored)
     return (stored: bigint) => new FineTime(nanoseconds(stored), 9, true)
   }
   const digits = DIGITS_OF_UNITS[unitOf('TIME', element) ?? '']
