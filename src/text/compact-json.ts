@@ -1,6 +1,4 @@
-import { afterBlanks, afterString, afterValue, NOT_JSON, QUOTE } from './json-scan.ts'
-
-const BLANK = 0x20
+import { afterBlanks, afterString, afterValue, BLANK, NOT_JSON, QUOTE } from './json-scan.ts'
 
 /**
  * JSON without the blanks between its parts: `json` itself if it has none. Numbers and texts stay as they are written. Undefined if it

@@ -1,11 +1,13 @@
 import {
   afterBlanks,
   afterColon,
-  afterString,
+  afterStringIn,
   afterValue,
   BACKSLASH,
+  BLANK,
   CLOSE_LIST,
   CLOSE_OBJECT,
+  COLON,
   COMMA,
   LETTER_F,
   LETTER_N,
@@ -35,6 +37,7 @@ export class JsonField {
   readonly #index: number
   readonly #children: JsonField[] = []
   #bytes: Buffer = NOTHING
+  #view: DataView | undefined
   #start = 0
   #end = 0
 
@@ -80,7 +83,10 @@ export class JsonField {
   #afterOwn(bytes: Buffer, start: number, end: number): number {
     const first = bytes[start] ?? 0
     this.kind = kindOf(first)
-    this.#bytes = bytes
+    if (this.#bytes !== bytes) {
+      this.#bytes = bytes
+      this.#view = undefined
+    }
     this.#start = start
     if (this.#children.length > 0) {
       this.#forgetChildren()
@@ -93,13 +99,25 @@ export class JsonField {
   #afterObject(bytes: Buffer, start: number, end: number): number {
     let at = afterBlanks(bytes, start + 1, end)
     if (at < end && bytes[at] === CLOSE_OBJECT) return at + 1
+    const view = (this.#view ??= new DataView(bytes.buffer, bytes.byteOffset, bytes.length))
+    // Most JSON has no blanks, so each step first tries the form without them.
     for (;;) {
-      const nameEnd = afterString(bytes, at, end)
-      const value = afterColon(bytes, nameEnd, end)
+      const nameEnd = afterStringIn(view, bytes, at, end)
+      if (nameEnd === NOT_JSON) return NOT_JSON
+      const first = bytes[nameEnd + 1] ?? 0
+      const value =
+        bytes[nameEnd] === COLON && first > BLANK ? nameEnd + 1 : afterColon(bytes, nameEnd, end)
       if (value === NOT_JSON) return NOT_JSON
       const child = this.#childNamed(bytes, at, nameEnd)
-      at = child === undefined ? afterValue(bytes, value, end) : child.#afterOwn(bytes, value, end)
-      if (at === NOT_JSON || (at = afterBlanks(bytes, at, end)) === end) return NOT_JSON
+      if (child !== undefined) at = child.#afterOwn(bytes, value, end)
+      else if (bytes[value] === QUOTE) at = afterStringIn(view, bytes, value, end)
+      else at = afterValue(bytes, value, end)
+      if (at === NOT_JSON) return NOT_JSON
+      if (bytes[at] === COMMA && bytes[at + 1] === QUOTE) {
+        at++
+        continue
+      }
+      if ((at = afterBlanks(bytes, at, end)) === end) return NOT_JSON
       if (bytes[at] !== COMMA) return bytes[at] === CLOSE_OBJECT ? at + 1 : NOT_JSON
       at = afterBlanks(bytes, at + 1, end)
     }
@@ -124,7 +142,9 @@ export class JsonField {
   }
 
   #childNamed(bytes: Buffer, start: number, end: number): JsonField | undefined {
-    for (const child of this.#children) {
+    // This runs for each member, where an index costs less than an iterator.
+    for (let i = 0; i < this.#children.length; i++) {
+      const child = this.#children[i] as JsonField
       const name = child.#nameBytes
       if (name !== undefined) {
         let same = 1

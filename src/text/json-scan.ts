@@ -16,13 +16,13 @@ export const CLOSE_OBJECT = 0x7d
 export const LETTER_F = 0x66
 export const LETTER_N = 0x6e
 export const LETTER_T = 0x74
-const BLANK = 0x20
+export const COLON = 0x3a
+export const BLANK = 0x20
 const PLUS = 0x2b
 const MINUS = 0x2d
 const POINT = 0x2e
 const ZERO = 0x30
 const NINE = 0x39
-const COLON = 0x3a
 const LETTER_E = 0x65
 const LETTER_U = 0x75
 const LOWER_CASE_BIT = 0x20
@@ -51,14 +51,43 @@ export function afterBlanks(bytes: Uint8Array, start: number, end: number): numb
 
 /** A string includes its quotes. */
 export function afterString(bytes: Uint8Array, start: number, end: number): number {
-  if (bytes[start] !== QUOTE) return NOT_JSON
-  for (let at = start + 1; at < end; at++) {
+  return bytes[start] === QUOTE ? afterRestOfString(bytes, start + 1, end) : NOT_JSON
+}
+
+function afterRestOfString(bytes: Uint8Array, start: number, end: number): number {
+  for (let at = start; at < end; at++) {
     const byte = bytes[at] ?? 0
     if (byte > QUOTE && byte !== BACKSLASH) continue
     if (byte === QUOTE) return at + 1
     if (byte < BLANK || (byte === BACKSLASH && !isEscape(bytes, ++at))) break
   }
   return NOT_JSON
+}
+
+/**
+ * {@link afterString} for a caller that has a view of the same bytes. It tests four bytes at a time, which saves a quarter of the
+ * time that a small object takes.
+ */
+export function afterStringIn(
+  view: DataView,
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+): number {
+  if (bytes[start] !== QUOTE) return NOT_JSON
+  let at = start + 1
+  for (; at + 4 <= end; at += 4) {
+    const word = view.getInt32(at, true)
+    // A subtraction sets the top bit of a byte that is too small. Flipping bit 1 puts the quote next to the control characters.
+    const quotesAndControls = (word ^ 0x02020202) - 0x21212121
+    const backslashes = (word ^ 0x5c5c5c5c) - 0x01010101
+    const marks = (quotesAndControls | backslashes) & ~word & 0x80808080
+    if (marks === 0) continue
+    at += (31 - Math.clz32(marks & -marks)) >> 3
+    if (bytes[at] === QUOTE) return at + 1
+    break
+  }
+  return afterRestOfString(bytes, at, end)
 }
 
 function isEscape(bytes: Uint8Array, at: number): boolean {

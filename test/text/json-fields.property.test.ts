@@ -10,6 +10,7 @@ const WRITTEN_NAMES = [
   '"\\/"',
 ]
 
+const blank = fc.constantFrom('', ' ', '\n')
 const { json } = fc.letrec<{ json: string }>((tie) => ({
   json: fc.oneof(
     { maxDepth: 3 },
@@ -19,8 +20,19 @@ const { json } = fc.letrec<{ json: string }>((tie) => ({
     ),
     fc.array(tie('json'), { maxLength: 3 }).map((items) => `[${items.join(', ')}]`),
     fc
-      .array(fc.tuple(fc.constantFrom(...WRITTEN_NAMES), tie('json')), { maxLength: 6 })
-      .map((members) => `{${members.map((member) => member.join(' :')).join(',\n')}}`),
+      .array(
+        fc.tuple(
+          blank,
+          fc.constantFrom(...WRITTEN_NAMES),
+          blank,
+          fc.constant(':'),
+          blank,
+          tie('json'),
+          blank,
+        ),
+        { maxLength: 6 },
+      )
+      .map((members) => `{${members.map((member) => member.join('')).join()}}`),
   ),
 }))
 const piece = fc.constantFrom('', ...'{}[]",:\\ 0.e-\t')
@@ -48,6 +60,17 @@ function valueOf(field: JsonField): unknown {
   if (field.kind === 'number') return field.number()
   return field.kind === 'string' ? field.text() : JSON.parse(field.text())
 }
+
+test('each byte is judged alike at each place in a string', () => {
+  const root = new JsonField()
+  root.fieldAt(['a'])
+  for (let at = 6; at < 16; at++) {
+    for (let byte = 0; byte < 256; byte++) {
+      const bytes = Buffer.from('{"b":"n #!]nnénn"}').fill(byte, at, at + 1)
+      expect(root.read(bytes, 0, bytes.length)).toBe(parsed(bytes.toString()) !== undefined)
+    }
+  }
+})
 
 test('fields and validity are those of JSON.parse, whatever lies around the range', () => {
   const paths = fc.array(fc.array(fc.constantFrom(...NAMES), { maxLength: 3 }))

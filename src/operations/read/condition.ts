@@ -67,7 +67,8 @@ export class ConditionTest {
 }
 
 function allOf(tests: readonly (() => boolean)[]): () => boolean {
-  return () => tests.every((test) => test())
+  const [only] = tests
+  return only !== undefined && tests.length === 1 ? only : () => tests.every((test) => test())
 }
 
 /** A field can equal a text only if the JSON contains that text. A number has many spellings, and so has no such test. */
