@@ -1,5 +1,11 @@
 import { availableParallelism } from 'node:os'
 import type { Worker } from 'node:worker_threads'
+import {
+  COMPRESSION_MASK,
+  LOW_ATTRIBUTES_POSITION,
+  RECORD_BATCH_OVERHEAD,
+  SIZE_POSITION,
+} from '../../records/layout.ts'
 import { diskFileSystem } from '../../storage/index.ts'
 import { workerEntry } from '../../platform/worker-entry.ts'
 import { startOptionalWorker, stopWorkers } from '../parallel/workers.ts'
@@ -14,8 +20,12 @@ import {
 } from './search-chunk.ts'
 import type { SearchUnit } from './search-worker.ts'
 
-/** Below this many bytes of logs, starting threads takes longer than the search. */
-const THREADS_FROM_BYTES = 128 * 1024 * 1024
+/**
+ * Below this many bytes of logs, threads cost more than they save: each has to start, and compiles the code again. Large batches
+ * without compression take the least work for their size.
+ */
+const THREADS_FROM_BYTES = { plain: 512 * 1024 * 1024, other: 128 * 1024 * 1024 } as const
+const LARGE_BATCH_BYTES = 4096
 /** After this many chunks a search whose threads find little to pass continues without them. */
 const TRIAL_CHUNKS = 16
 const WORTHWHILE = 0.25
@@ -49,9 +59,9 @@ export class SearchThreads {
     logs: readonly Omit<ChunkedLog, 'firstChunk'>[],
     criteria: SearchCriteria,
   ): LogSearch | undefined {
-    const { totalBytes, fromBytes = THREADS_FROM_BYTES, chunkBytes = CHUNK_BYTES } = this.#options
+    const { chunkBytes = CHUNK_BYTES } = this.#options
     const threads = this.#options.threads ?? availableParallelism()
-    this.#isWorthwhile ??= threads > 1 && totalBytes() >= fromBytes
+    this.#isWorthwhile ??= threads > 1 && this.#isLargeEnough(logs[0]?.path)
     if (!this.#isWorthwhile || this.#hasFailed) return undefined
     this.#workers ??= Array.from({ length: threads - 1 }, () => this.#start())
     const plan = planChunks(logs, { deep: false, chunkBytes })
@@ -65,6 +75,13 @@ export class SearchThreads {
     })
   }
 
+  #isLargeEnough(firstLog: string | undefined): boolean {
+    const { totalBytes, fromBytes } = this.#options
+    const bytes = totalBytes()
+    if (bytes >= (fromBytes ?? THREADS_FROM_BYTES.plain)) return true
+    return bytes >= THREADS_FROM_BYTES.other && (firstLog === undefined || !beginsPlain(firstLog))
+  }
+
   #start(): Worker {
     const entry = this.#options.workerEntry ?? workerEntry('search')
     return startOptionalWorker(entry, 'search', () => (this.#hasFailed = true))
@@ -74,6 +91,19 @@ export class SearchThreads {
     await stopWorkers(this.#workers ?? [])
     this.#workers = undefined
   }
+}
+
+/** Whether the first batch of a log is large and not compressed. A wrong answer costs only time, so nothing is checked. */
+function beginsPlain(path: string): boolean {
+  const header = Buffer.alloc(RECORD_BATCH_OVERHEAD)
+  const file = diskFileSystem.open(path, 'read')
+  try {
+    file.read(header, 0, header.length, 0)
+  } finally {
+    file.close()
+  }
+  const isCompressed = (header.readUInt8(LOW_ATTRIBUTES_POSITION) & COMPRESSION_MASK) !== 0
+  return !isCompressed && header.readInt32BE(SIZE_POSITION) >= LARGE_BATCH_BYTES
 }
 
 /** What threads know of the logs of one partition, for the walk over them, which helps instead of waiting. */
