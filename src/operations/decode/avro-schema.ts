@@ -3,6 +3,7 @@ import { InvalidInputError } from '../../errors.ts'
 import { type ColumnType, JSON_TYPE, unifiedType } from './column-type.ts'
 import { decimalText } from './decimal-text.ts'
 import { uuidText } from './framing.ts'
+import { shortestFloat } from './shortest-float.ts'
 
 const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string'] as const
 /** What the library takes for the name of a field or a symbol. */
@@ -83,6 +84,8 @@ export class PlainSchemas {
 
   #byName(name: string, namespace: string): PlainSchema {
     const kind = PRIMITIVES.find((each) => each === name)
+    if (kind === 'float')
+      return { schema: converted({ type: kind }, shortestFloat), column: { kind } }
     if (kind !== undefined) return { schema: kind, column: { kind } }
     const found = this.#named.get(fullName(name, namespace)) ?? this.#named.get(name)
     if (found === undefined) throw new InvalidInputError(`the type ${name} is not defined`)

@@ -5,6 +5,7 @@ import { decimalText } from './decimal-text.ts'
 import { builtInImport, CONFLUENT_DECIMAL } from './protobuf-imports.ts'
 import { messagesOf, namesAt } from './protobuf-indexes.ts'
 import { protobufColumnType } from './protobuf-type.ts'
+import { protobufValue } from './protobuf-value.ts'
 import type { Schema } from './schemas.ts'
 
 /** @param path the indexes of the message; a message that was named goes before them */
@@ -45,12 +46,7 @@ export async function protobufDecoder(
   const columns = new Map<protobuf.Type, ColumnType>()
   return (bytes, path) => {
     const type = named ?? typeAt(path)
-    const value = type.toObject(type.decode(bytes), {
-      longs: BigInt,
-      enums: String,
-      defaults: true,
-    })
-    return new TypedValue(value, protobufColumnType(type, columns))
+    return new TypedValue(protobufValue(type, bytes), protobufColumnType(type, columns))
   }
 }
 

@@ -1,0 +1,46 @@
+import type protobuf from 'protobufjs'
+import { shortestFloat } from './shortest-float.ts'
+
+const correctedTypes = new WeakSet<protobuf.Type>()
+
+/**
+ * A message as a plain object. An unset field has its default only if it has no presence, because then the bytes cannot tell the two
+ * apart. An unset message outside of a oneof is null, and any other unset field is absent.
+ */
+export function protobufValue(type: protobuf.Type, bytes: Buffer): unknown {
+  correct(type)
+  return type.toObject(type.decode(bytes), { longs: BigInt, enums: String, defaults: true })
+}
+
+/**
+ * The library widens floats, and gives defaults to the fields of proto2 and of editions too. It converts each nested message with
+ * the `toObject` of its type, so that function is wrapped here.
+ */
+function correct(type: protobuf.Type): void {
+  if (correctedTypes.has(type)) return
+  correctedTypes.add(type)
+  const toObject = type.setup().toObject.bind(type)
+  const floats = type.fieldsArray.filter((field) => field.type === 'float')
+  const withPresence: string[] = []
+  for (const { name, resolvedType, hasPresence } of type.fieldsArray) {
+    if (resolvedType !== null && 'fieldsArray' in resolvedType) correct(resolvedType)
+    else if (hasPresence) withPresence.push(name)
+  }
+  if (floats.length + withPresence.length === 0) return
+  type.toObject = (message, ...others) => {
+    const value: Record<string, unknown> = toObject(message, ...others)
+    for (const name of withPresence) if (!Object.hasOwn(message, name)) delete value[name]
+    for (const { name } of floats) {
+      if (Object.hasOwn(value, name)) value[name] = shortened(value[name] as Floats)
+    }
+    return value
+  }
+}
+
+type Floats = number | number[] | Record<string, number>
+
+function shortened(floats: Floats): Floats {
+  if (typeof floats === 'number') return shortestFloat(floats)
+  if (Array.isArray(floats)) return floats.map(shortestFloat)
+  return Object.fromEntries(Object.entries(floats).map(([key, each]) => [key, shortestFloat(each)]))
+}
