@@ -217,6 +217,11 @@ export class TextBuffer {
     return this.#buffer.subarray(0, this.#length)
   }
 
+  /** A view of what was written since the buffer had this length. It is valid until that is cleared or truncated. */
+  since(length: number): Buffer {
+    return this.#buffer.subarray(length, this.#length)
+  }
+
   /** What was written, as a string. */
   toString(): string {
     return this.view().toString('utf8')

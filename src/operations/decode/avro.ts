@@ -1,9 +1,19 @@
 import type avsc from 'avsc'
 import { encodeVarint, sizeOfVarint } from '../../bytes/varint.ts'
 import { InvalidInputError } from '../../errors.ts'
+import { QUOTE } from '../../text/json-scan.ts'
+import { TextBuffer } from '../../text/text-buffer.ts'
+import { avroJsonWriter, readAvro, readBranch, type Tap } from './avro-json.ts'
 import { CONVERTED, PlainSchemas } from './avro-schema.ts'
 import { type ColumnType, TypedValue } from './column-type.ts'
 import type { Schema } from './schemas.ts'
+
+/** The JSON of several values shares a buffer until it has this size. */
+const SHARED_BYTES = 12 * 1024
+const TRUNCATED = 'truncated buffer'
+
+/** All schemas use one class, which keeps the functions that take it optimized. */
+let BoundedTap: (new (bytes: Buffer) => Tap) | undefined
 
 /** @param isFramed the id of a schema came with the bytes, as Confluent's serializers write it */
 export type AvroDecoder = (bytes: Buffer, isFramed: boolean) => TypedValue
@@ -45,8 +55,36 @@ export async function avroDecoder(schema: Schema): Promise<AvroDecoder> {
   const { type, column } = typeOf(schema)
   // Confluent's serializers write a value that is nothing but bytes without its length.
   const isBytes = type.branchName === 'bytes'
-  return (bytes, isFramed) =>
-    new TypedValue(type.fromBuffer(isBytes && isFramed ? withLength(bytes) : bytes), column)
+  const writeJson = avroJsonWriter(type)
+  const Tap = await boundedTap()
+  let out = new TextBuffer()
+  return (given, isFramed) => {
+    const bytes = isBytes && isFramed ? withLength(given) : given
+    // The values so far keep the buffer that they are in.
+    if (out.length > SHARED_BYTES) out = new TextBuffer()
+    const start = out.length
+    const tap = new Tap(bytes)
+    writeJson(tap, out)
+    if (tap.pos > bytes.length) throw new InvalidInputError(TRUNCATED)
+    if (tap.pos < bytes.length) throw new InvalidInputError('trailing data')
+    const json = out.since(start)
+    const read = (): unknown => readAvro(type, new Tap(bytes))
+    return new TypedValue(read, column, json[0] === QUOTE ? undefined : json)
+  }
+}
+
+/** The library's own cursor reads zeros after the end, for as many items as a damaged map says that it has. */
+async function boundedTap(): Promise<new (bytes: Buffer) => Tap> {
+  // @ts-expect-error The package has no types for this module.
+  const { default: utils } = (await import('avsc/lib/utils.js')) as {
+    default: { Tap: new (bytes: Buffer) => Tap }
+  }
+  return (BoundedTap ??= class extends utils.Tap {
+    override readLong(): number {
+      if (this.pos >= this.buf.length) throw new InvalidInputError(TRUNCATED)
+      return super.readLong()
+    }
+  })
 }
 
 function withLength(bytes: Buffer): Buffer {
@@ -55,18 +93,11 @@ function withLength(bytes: Buffer): Buffer {
   return Buffer.concat([length, bytes])
 }
 
-interface Branch {
-  _read(tap: unknown): unknown
-}
-
 /** Unions whose values are those of their branches. The library's own do not take two kinds of numbers or of records. */
 function unionType(avro: typeof avsc): new (schema: avsc.Schema, options: unknown) => avsc.Type {
   return class Union extends avro.types.WrappedUnionType {
-    _read(tap: { readLong(): number }): unknown {
-      const index = tap.readLong()
-      const type = this.types[index] as unknown as Branch | undefined
-      if (type === undefined) throw new InvalidInputError(`a union has no branch ${index}`)
-      return type._read(tap)
+    _read(tap: Tap): unknown {
+      return readAvro(readBranch(this.types, tap), tap)
     }
   }
 }

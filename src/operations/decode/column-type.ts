@@ -1,5 +1,3 @@
-import { JsonValue } from './json-text.ts'
-
 /** The type of a column that decoded values go into; every column takes nulls too. */
 export type ColumnType =
   | { readonly kind: 'null' | 'boolean' | 'string' | 'bytes' | 'date' }
@@ -11,29 +9,40 @@ export type ColumnType =
   /** Values are texts with all digits. */
   | { readonly kind: 'decimal'; readonly precision: number; readonly scale: number }
   | { readonly kind: 'list'; readonly item: ColumnType }
-  | { readonly kind: 'record'; readonly fields: ReadonlyMap<string, ColumnType> }
+  | RecordType
+
+export interface RecordType {
+  readonly kind: 'record'
+  readonly fields: ReadonlyMap<string, ColumnType>
+}
 
 /** A decoded value whose schema says what it is. */
 export class TypedValue {
-  readonly value: unknown
+  readonly #value: unknown
   readonly type: ColumnType
+  /** The value as JSON, if it is no string and its decoder has written that already. */
+  readonly json: Buffer | undefined
 
-  constructor(value: unknown, type: ColumnType) {
-    this.value = value
+  /** @param value the value, or a function that reads it if it is asked for */
+  constructor(value: unknown, type: ColumnType, json?: Buffer) {
+    this.#value = value
     this.type = type
+    this.json = json
+  }
+
+  get value(): unknown {
+    return typeof this.#value === 'function' ? (this.#value as () => unknown)() : this.#value
   }
 }
 
-/** A decoded value without what its decoder says of it. */
-export function plainValue(decoded: unknown): unknown {
-  if (decoded instanceof TypedValue) return decoded.value
-  return decoded instanceof JsonValue ? decoded.parse() : decoded
-}
-
 export const JSON_TYPE: ColumnType = { kind: 'json' }
-const NULL_TYPE: ColumnType = { kind: 'null' }
+export const NULL_TYPE: ColumnType = { kind: 'null' }
+const INTEGER_TYPE: ColumnType = { kind: 'integer' }
+const DOUBLE_TYPE: ColumnType = { kind: 'double' }
+/** Objects inside each other multiply their fields, and each column costs memory in every row group. */
+const MAX_COLUMNS = 10_000
 /** An object with more fields is a table of its own: its names are data. */
-const MAX_FIELDS = 300
+export const MAX_FIELDS = 300
 const MAX_INT64 = 2n ** 63n - 1n
 /** What a value of the one kind may become without loss. */
 const WIDER: Readonly<Partial<Record<ColumnType['kind'], readonly ColumnType['kind'][]>>> = {
@@ -66,10 +75,7 @@ export function unifiedType(a: ColumnType, b: ColumnType): ColumnType {
   return isInexact ? { kind: 'double' } : JSON_TYPE
 }
 
-function unifiedRecord(
-  a: Extract<ColumnType, { kind: 'record' }>,
-  b: ReadonlyMap<string, ColumnType>,
-): ColumnType {
+function unifiedRecord(a: RecordType, b: ReadonlyMap<string, ColumnType>): ColumnType {
   // Most records have the type of those before them, and need no copy of it.
   let fields: Map<string, ColumnType> | undefined
   for (const [name, type] of b) {
@@ -77,14 +83,37 @@ function unifiedRecord(
     const unified = unifiedType(known ?? NULL_TYPE, type)
     if (unified !== known) (fields ??= new Map(a.fields)).set(name, unified)
   }
-  if (fields === undefined) return a
-  return fields.size > MAX_FIELDS ? JSON_TYPE : { kind: 'record', fields }
+  return fields === undefined ? a : recordType(fields)
+}
+
+/** The type of objects with these fields, which it takes over. While there are too many columns, the widest field becomes JSON. */
+export function recordType(fields: Map<string, ColumnType>): ColumnType {
+  if (fields.size > MAX_FIELDS) return JSON_TYPE
+  while (columnCountOfAll(fields) > MAX_COLUMNS) {
+    const [widest] = [...fields].reduce((a, b) => (columnCount(b[1]) > columnCount(a[1]) ? b : a))
+    fields.set(widest, JSON_TYPE)
+  }
+  return { kind: 'record', fields }
+}
+
+const columnCounts = new WeakMap<RecordType, number>()
+
+function columnCount(type: ColumnType): number {
+  if (type.kind !== 'record') return type.kind === 'list' ? columnCount(type.item) : 1
+  let count = columnCounts.get(type)
+  if (count === undefined) columnCounts.set(type, (count = columnCountOfAll(type.fields)))
+  return count
+}
+
+function columnCountOfAll(fields: RecordType['fields']): number {
+  let count = 0
+  for (const type of fields.values()) count += columnCount(type)
+  return Math.max(count, 1)
 }
 
 /** The type of a decoded value, from what it is. */
 export function typeOfValue(value: unknown): ColumnType {
   if (value instanceof TypedValue) return value.type
-  if (value instanceof JsonValue) return typeOfValue(value.parse())
   switch (typeof value) {
     case 'undefined':
       return NULL_TYPE
@@ -92,7 +121,7 @@ export function typeOfValue(value: unknown): ColumnType {
     case 'string':
       return { kind: typeof value as 'boolean' | 'string' }
     case 'number':
-      return { kind: Number.isSafeInteger(value) ? 'integer' : 'double' }
+      return Number.isSafeInteger(value) ? INTEGER_TYPE : DOUBLE_TYPE
     case 'bigint':
       return value > MAX_INT64 || value < -MAX_INT64 - 1n ? JSON_TYPE : { kind: 'long' }
     case 'object':
@@ -113,8 +142,5 @@ function typeOfObject(value: object): ColumnType {
     return { kind: 'list', item }
   }
   if (value instanceof Map) return JSON_TYPE
-  const entries = Object.entries(value)
-  if (entries.length > MAX_FIELDS) return JSON_TYPE
-  const fields = new Map(entries.map(([name, each]) => [name, typeOfValue(each)]))
-  return { kind: 'record', fields }
+  return recordType(new Map(Object.entries(value).map(([name, each]) => [name, typeOfValue(each)])))
 }

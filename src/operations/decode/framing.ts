@@ -16,6 +16,11 @@ const ID_MAGIC = 0
 const GUID_MAGIC = 1
 const ID_BYTES = 5
 const GUID_BYTES = 17
+const GUID_LENGTH = 36
+const HEADER_NAMES = {
+  key: Buffer.from('__key_schema_id'),
+  value: Buffer.from('__value_schema_id'),
+}
 
 /** The schema that bytes are written with, and the bytes without it. */
 export interface FramedBytes {
@@ -31,8 +36,7 @@ export function unframe(
   headers: readonly RecordHeader[],
   part: 'key' | 'value',
 ): FramedBytes {
-  const name = `__${part}_schema_id`
-  const header = headers.findLast(({ key }) => key.toString() === name)?.value
+  const header = headers.findLast(({ key }) => key.equals(HEADER_NAMES[part]))?.value
   if (header !== undefined && header !== null) {
     const found = idOf(header)
     if (found !== undefined) return { schema: found.schema, bytes, indexes: found.rest }
@@ -52,7 +56,7 @@ function idOf(bytes: Buffer): { readonly schema: string; readonly rest: Buffer }
 }
 
 export function isGuid(id: string): boolean {
-  return !/^-?\d+$/.test(id)
+  return id.length === GUID_LENGTH
 }
 
 /** 16 bytes in the usual form with four hyphens. */

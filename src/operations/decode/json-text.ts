@@ -3,6 +3,7 @@ import { asBuffer } from '../../bytes/views.ts'
 import { compactJson } from '../../text/compact-json.ts'
 import { LARGE_BYTES } from '../../text/text-pieces.ts'
 import { parseJsonExact } from '../../text/exact-json.ts'
+import { TypedValue } from './column-type.ts'
 
 /**
  * A decoded value as JSON on one line: integers with all their digits, bytes as text or `{"base64":"…"}`, a map as an object, a date
@@ -13,7 +14,7 @@ export function jsonTextOf(value: unknown): string {
     case 'bigint':
       return value.toString()
     case 'number':
-      return Number.isFinite(value) ? JSON.stringify(value) : `"${value}"`
+      return Number.isFinite(value) ? String(value) : `"${value}"`
     case 'object':
       return value === null ? 'null' : objectText(value)
     case 'undefined':
@@ -63,6 +64,10 @@ export function decodedBytesOf(
   readonly text: Buffer
   readonly json: Buffer | 'text'
 } {
+  if (value instanceof TypedValue) {
+    const { json } = value
+    return json === undefined ? decodedBytesOf(value.value, bytes) : { text: json, json }
+  }
   if (value instanceof JsonValue) return { text: value.bytes, json: value.bytes }
   if (typeof value !== 'string') {
     const json = Buffer.from(jsonTextOf(value))

@@ -99,12 +99,18 @@ function decoderWith(source: SchemaSource, compile: Compile): Decoder {
     compiled.set(key, decode)
     return decode
   }
+  // Most records have the schema of the one before, and need no key for the map.
+  let last: { id: string | undefined; topic: string; part: string; decode: Decode } | undefined
   return (bytes, { headers, part, topic }) => {
     const framed = unframe(bytes, headers, part)
+    const id = framed.schema
+    if (last?.topic === topic && last.id === id && last.part === part)
+      return last.decode(framed, bytes)
     const subject = `${topic}-${part}`
-    const key = `${framed.schema} ${subject}`
+    const key = `${id} ${subject}`
     let decode = compiled.get(key)
-    if (decode === undefined) compiled.set(key, (decode = load(key, framed.schema, subject)))
+    if (decode === undefined) compiled.set(key, (decode = load(key, id, subject)))
+    if (!(decode instanceof Promise)) last = { id, topic, part, decode }
     return decode instanceof Promise
       ? decode.then((each) => each(framed, bytes))
       : decode(framed, bytes)
@@ -131,12 +137,12 @@ async function decoderOfFile(
     if (framed.schema === undefined || framed.bytes === bytes) return decode(framed, bytes)
     // Bytes without an id may begin like one. Many begin with the 1 that announces a GUID, and few records have a GUID there.
     const bare = { schema: undefined, bytes, indexes: bytes }
-    const [likely, other] = isGuid(framed.schema) ? [bare, framed] : [framed, bare]
+    const likely = isGuid(framed.schema) ? bare : framed
     try {
       return decode(likely, bytes)
     } catch (error) {
       try {
-        return decode(other, bytes)
+        return decode(likely === bare ? framed : bare, bytes)
       } catch {
         throw error
       }

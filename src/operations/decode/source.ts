@@ -2,10 +2,10 @@ import { isDamage } from '../read/damage.ts'
 import type { RecordFilter } from '../read/filter.ts'
 import type { ReadEvent, SelectedBatch, SourcePass } from '../read/record-pass.ts'
 import { derivedSource, type RecordSource } from '../read/record-source.ts'
-import type { LogRecord, RecordHeader } from '../../records/record.ts'
+import { type NextView, viewsOf } from '../read/record-view.ts'
+import type { RecordHeader } from '../../records/record.ts'
 import { messageOf } from '../../platform/system-errors.ts'
-import { TypedValue } from './column-type.ts'
-import { decodedBytesOf } from './json-text.ts'
+import { DecodedRecord } from './decoded-record.ts'
 import { SchemaRegistryError } from './registry-error.ts'
 
 /** What the function of a decoder module gets beside the bytes. */
@@ -43,39 +43,12 @@ export function decodedSource(source: RecordSource, decoders: Decoders): RecordS
   })
 }
 
-interface DecodedPart {
-  readonly decoded: unknown
-  readonly text: Buffer
-  readonly json: Buffer | 'text'
-}
-
-type MaybePart = DecodedPart | undefined
-
-function partOf(decoded: unknown, bytes: Buffer): DecodedPart {
-  const { text, json } = decodedBytesOf(
-    decoded instanceof TypedValue ? decoded.value : decoded,
-    bytes,
-  )
-  return { decoded, text, json }
-}
+type Part = DecoderContext['part']
+/** Undefined if the work is done already. */
+type Pending = Promise<void> | undefined
 
 function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
   return typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
-}
-
-function withParts(record: LogRecord, key: MaybePart, value: MaybePart): LogRecord {
-  const { offset, timestamp, headers, sequence } = record
-  return {
-    offset,
-    timestamp,
-    headers,
-    sequence,
-    key: key?.text ?? record.key,
-    value: value?.text ?? record.value,
-    keyJson: key?.json,
-    valueJson: value?.json,
-    decoded: { key: key?.decoded, value: value?.decoded },
-  }
 }
 
 class DecodedPass implements SourcePass {
@@ -103,61 +76,95 @@ class DecodedPass implements SourcePass {
     return this.#waiting === undefined && this.#pass.isDone
   }
 
-  async next(): Promise<ReadEvent | undefined> {
+  /** Most decoders return at once, and waiting for each record or batch would take longer than they do. */
+  next(): ReadEvent | undefined | Promise<ReadEvent | undefined> {
     const waiting = this.#waiting
     this.#waiting = undefined
     if (waiting !== undefined) return waiting
-    const event = await this.#pass.next()
-    if (event?.kind !== 'batch') return event
-    if (event.batch.isControl || this.#filter?.acceptsHeader(event.batch) === false) {
-      return event.batch.isControl ? event : { ...event, count: 0, records: () => [] }
-    }
-    const decoded = await this.#decoded(event)
-    if (this.#problem === undefined || this.#isReported) return decoded
-    this.#isReported = true
-    this.#waiting = decoded
-    return { kind: 'note', text: this.#problem }
+    const event = this.#pass.next()
+    return event instanceof Promise
+      ? event.then((each) => this.#decoded(each))
+      : this.#decoded(event)
   }
 
-  async #decoded(event: SelectedBatch): Promise<SelectedBatch> {
-    const records: LogRecord[] = []
+  #decoded(event: ReadEvent | undefined): ReadEvent | undefined | Promise<ReadEvent> {
+    if (event?.kind !== 'batch' || event.batch.isControl) return event
+    if (this.#filter?.acceptsHeader(event.batch) === false)
+      return { ...event, count: 0, records: () => [] }
+    const records: DecodedRecord[] = []
     try {
-      for (const record of event.records()) {
-        // Most decoders return at once, and waiting for each record would take longer than they do.
-        const key = this.#part(record, 'key')
-        const keyPart = key instanceof Promise ? await key : key
-        const value = this.#part(record, 'value')
-        const decoded = withParts(record, keyPart, value instanceof Promise ? await value : value)
-        if (this.#filter?.accepts(decoded) !== false) records.push(decoded)
-      }
+      const next = viewsOf(event)
+      const pending = this.#decodeSome(next, records)
+      return pending === undefined
+        ? this.#selected(event, records)
+        : this.#decodedLater(event, next, records, pending)
     } catch (error) {
       // Reported where the records are asked for.
       if (isDamage(error)) return event
       throw error
     }
-    return { ...event, count: undefined, records: () => records }
   }
 
-  #part(record: LogRecord, part: 'key' | 'value'): MaybePart | Promise<MaybePart> {
+  async #decodedLater(
+    event: SelectedBatch,
+    next: NextView,
+    records: DecodedRecord[],
+    first: Pending,
+  ): Promise<ReadEvent> {
+    for (let pending = first; pending !== undefined; pending = this.#decodeSome(next, records))
+      await pending
+    return this.#selected(event, records)
+  }
+
+  /** Adds the records that the filter accepts, up to the end or to the first one for which a decoder has to be awaited. */
+  #decodeSome(next: NextView, records: DecodedRecord[]): Pending {
+    const { key, value } = this.#decoders
+    for (let view = next(); view !== undefined; view = next()) {
+      const record = new DecodedRecord(view)
+      const pending =
+        this.#decode(record, 'key', key)?.then(() => this.#decode(record, 'value', value)) ??
+        this.#decode(record, 'value', value)
+      if (pending !== undefined) return pending.then(() => this.#keep(record, records))
+      this.#keep(record, records)
+    }
+    return undefined
+  }
+
+  #keep(record: DecodedRecord, records: DecodedRecord[]): void {
+    if (this.#filter?.accepts(record) !== false) records.push(record)
+  }
+
+  /** The batch with these records, or the note that has to come before it. */
+  #selected(event: SelectedBatch, records: readonly DecodedRecord[]): ReadEvent {
+    const selected = { ...event, count: undefined, records: () => records }
+    if (this.#problem === undefined || this.#isReported) return selected
+    this.#isReported = true
+    this.#waiting = selected
+    return { kind: 'note', text: this.#problem }
+  }
+
+  #decode(record: DecodedRecord, part: Part, decode: Decoder | undefined): Pending {
+    if (decode === undefined) return undefined
     const bytes = record[part]
-    const decode = this.#decoders[part]
-    if (bytes === null || decode === undefined) return undefined
-    const { topic, name } = this.#source
-    const failed = (error: unknown): undefined => {
-      // The record is not at fault, and a search without it would give a wrong result.
-      if (error instanceof SchemaRegistryError) throw error
-      this.#problem ??= `the ${part} at offset ${record.offset} of ${name} cannot be decoded, and is left as it is, as others may be: ${messageOf(error)}`
-      return undefined
-    }
+    if (bytes === null) return undefined
     try {
-      const decoded = decode(bytes, { topic, part, headers: record.headers })
-      if (!isPromiseLike(decoded)) return partOf(decoded, bytes)
-      return Promise.resolve(decoded)
-        .then((value) => partOf(value, bytes))
-        .catch(failed)
+      const decoded = decode(bytes, { topic: this.#source.topic, part, headers: record.headers })
+      if (isPromiseLike(decoded)) {
+        return Promise.resolve(decoded)
+          .then((value) => record.replace(part, bytes, value))
+          .catch((error: unknown) => this.#failed(record, part, error))
+      }
+      record.replace(part, bytes, decoded)
     } catch (error) {
-      return failed(error)
+      this.#failed(record, part, error)
     }
+    return undefined
+  }
+
+  #failed({ offset }: DecodedRecord, part: Part, error: unknown): void {
+    // The record is not at fault, and a search without it would give a wrong result.
+    if (error instanceof SchemaRegistryError) throw error
+    this.#problem ??= `the ${part} at offset ${offset} of ${this.#source.name} cannot be decoded, and is left as it is, as others may be: ${messageOf(error)}`
   }
 
   refresh(): void {

@@ -1,8 +1,11 @@
 import { type ColumnType, typeOfValue, unifiedType } from '../decode/column-type.ts'
+import { JsonValue } from '../decode/json-text.ts'
+import { typeWithJson } from '../decode/json-type.ts'
 import { partitionNameOf } from './partition-name.ts'
 import { isDamage } from '../read/damage.ts'
 import { derivedSource, type RecordSource } from '../read/record-source.ts'
-import type { LogRecord } from '../../records/record.ts'
+import type { PartitionColumns } from '../read/record-json.ts'
+import type { RecordView } from '../read/record-view.ts'
 import type { ExportWriter } from './row.ts'
 import { exportRecords, type ExportSelection } from './run.ts'
 
@@ -16,6 +19,11 @@ export interface DecodedTypes {
   readonly undecoded: readonly Part[]
 }
 
+interface LastRecord {
+  readonly from: PartitionColumns | undefined
+  offset: number | bigint
+}
+
 /** The columns for what could not be decoded. */
 export const UNDECODED = { key: 'undecodedKey', value: 'undecodedValue' } as const
 
@@ -26,8 +34,14 @@ export const NO_TYPES: DecodedTypes = {
   undecoded: [],
 }
 
-export function isUndecoded(record: LogRecord, part: Part): boolean {
-  return record[part] !== null && record.decoded?.[part] === undefined
+export function isUndecoded(view: RecordView, part: Part): boolean {
+  return view[part].length >= 0 && view.record?.decoded?.[part] === undefined
+}
+
+function typeWith(known: ColumnType, decoded: unknown): ColumnType {
+  return decoded instanceof JsonValue
+    ? typeWithJson(known, decoded.bytes, 0, decoded.bytes.length)
+    : unifiedType(known, typeOfValue(decoded))
 }
 
 /**
@@ -44,16 +58,19 @@ export async function decodedTypes(
   const [first] = sources
   const types = { key: NO_TYPES.key, value: NO_TYPES.value }
   const undecoded = new Set<Part>()
-  const ends = new Map<string, bigint>()
+  const lastRecords = new Map<string, LastRecord>()
+  let last: LastRecord | undefined
   const writer: ExportWriter = {
     begin: () => NOTHING,
     add: (view, from) => {
-      const record = view.toRecord()
-      const name = from && partitionNameOf(from.topic, from.partition)
-      ends.set(name ?? first?.name ?? '', record.offset + 1n)
+      if (last === undefined || last.from !== from) {
+        const name = from && partitionNameOf(from.topic, from.partition)
+        lastRecords.set(name ?? first?.name ?? '', (last = { from, offset: -1 }))
+      }
+      last.offset = view.offset
       for (const part of view.context.isControl ? [] : parts) {
-        if (isUndecoded(record, part)) undecoded.add(part)
-        else types[part] = unifiedType(types[part], typeOfValue(record.decoded?.[part]))
+        if (isUndecoded(view, part)) undecoded.add(part)
+        else types[part] = typeWith(types[part], view.record?.decoded?.[part])
       }
       return undefined
     },
@@ -69,7 +86,9 @@ export async function decodedTypes(
   }
   return {
     types: { ...types, undecoded: [...undecoded] },
-    sources: sources.map((source) => endingAt(source, ends.get(source.name) ?? 0n)),
+    sources: sources.map((source) =>
+      endingAt(source, BigInt(lastRecords.get(source.name)?.offset ?? -1) + 1n),
+    ),
   }
 }
 

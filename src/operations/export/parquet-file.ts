@@ -1,73 +1,62 @@
-import type { ColumnChunk, CompressionCodec, SchemaElement } from 'hyparquet'
-import { ByteWriter, ParquetWriter } from 'hyparquet-writer'
-import { writePageHeader } from 'hyparquet-writer/src/datapage.js'
-import { writeRleBitPackedHybrid } from 'hyparquet-writer/src/encoding.js'
-import { asBuffer } from '../../bytes/views.ts'
-import { int64ToNumber } from '../../bytes/int64.ts'
-import { compress } from '../../records/compression.ts'
-import { writeSnappyBlock } from '../../records/snappy-framing.ts'
-import { TextBuffer } from '../../text/text-buffer.ts'
-import type { ByteRange } from '../read/record-view.ts'
+import type { KeyValue, RowGroup, SchemaElement } from 'hyparquet'
+import { ByteWriter } from 'hyparquet-writer'
+import { writeMetadata } from 'hyparquet-writer/src/metadata.js'
+import type { LeafColumn } from './parquet-column.ts'
+
+export { LeafColumn } from './parquet-column.ts'
+
+const MAGIC = Buffer.from('PAR1')
+/** A list of Thrift begins with a byte that has its length and the type of its items. From this length on a varint follows. */
+const LONG_LIST = 15
+const STRUCT_TYPE = 12
 
 /**
- * A Parquet file, written a row group at a time. hyparquet-writer writes the footer, the headers of pages, the levels and all columns
- * of decoded values. It needs an object for each value and passes over them many times, so the columns that every export has are
- * filled here: their pages have the PLAIN encoding, which is the values one after the other.
+ * A Parquet file, written a row group at a time. hyparquet-writer encodes the footer. Its objects take many times the memory of
+ * their bytes, which is too much for a wide table, so each row group is encoded at once and put into the footer's list at the end.
  *
- * Format: https://parquet.apache.org/docs/file-format/data-pages/
+ * Format: https://parquet.apache.org/docs/file-format/
  */
-
-const PAGE_BYTES = 256 * 1024
-/** The library shortens the smallest and the largest text of a column to less than this. */
-const STATISTIC_BYTES = 64
-
-const CODECS = {
-  none: { name: 'UNCOMPRESSED', pack: (page: Buffer): Buffer => page },
-  snappy: { name: 'SNAPPY', pack: writeSnappyBlock },
-  zstd: { name: 'ZSTD', pack: (page: Buffer): Buffer => compress('zstd', page) },
-} as const
-
-export type ParquetCodec = keyof typeof CODECS
-
-/** The values of one or more leaves of the schema, for the row group at hand. */
-export interface ColumnValues {
-  /** Writes them to the file and begins again. */
-  write(file: ParquetWriter): ColumnChunk[]
-}
-
 export class ParquetFile {
   readonly #bytes = new ByteWriter()
-  readonly #file: ParquetWriter
+  readonly #schema: SchemaElement[]
+  readonly #metadata: KeyValue[] | undefined
+  readonly #groups: Uint8Array[] = []
+  /** How many bytes of a footer without rows come before the first row group, and after the last. */
+  readonly #around: { readonly before: number; readonly after: number }
+  #rows = 0n
 
-  constructor(schema: readonly SchemaElement[], codec: ParquetCodec) {
-    const { name, pack } = CODECS[codec]
-    this.#file = new ParquetWriter({
-      writer: this.#bytes,
-      schema: [...schema],
-      createdBy: 'kafkats',
-      codec: name,
-      compressors: {
-        [name]: (page: Uint8Array) => pack(asBuffer(page)),
-      },
-    })
+  constructor(schema: readonly SchemaElement[], metadata?: KeyValue[]) {
+    this.#schema = [...schema]
+    this.#metadata = metadata
+    this.#bytes.appendBytes(MAGIC)
+    const none = this.#footer(0n, [])
+    const one = this.#footer(0n, [{ columns: [], num_rows: 0n, total_byte_size: 0n }])
+    const before = none.findIndex((byte, at) => byte !== one[at]) + 1
+    this.#around = { before, after: none.length - before }
   }
 
-  /** @param columns in the order of the schema */
-  writeGroup(columns: readonly ColumnValues[], rows: number): void {
-    const file = this.#file
-    const chunks = columns.flatMap((column) => column.write(file))
-    const sizes = chunks.map(({ meta_data: chunk }) => chunk?.total_uncompressed_size ?? 0n)
-    file.num_rows += BigInt(rows)
-    file.row_groups.push({
-      columns: chunks,
-      num_rows: BigInt(rows),
-      total_byte_size: sizes.reduce((sum, size) => sum + size, 0n),
-    })
+  /** @param leaves in the order of the schema */
+  writeGroup(leaves: readonly LeafColumn[], rows: number): void {
+    const columns = leaves.map((leaf) => leaf.write(this.#bytes))
+    const sizes = columns.map(({ meta_data: chunk }) => chunk?.total_uncompressed_size ?? 0n)
+    const total_byte_size = sizes.reduce((sum, size) => sum + size, 0n)
+    const footer = this.#footer(0n, [{ columns, num_rows: BigInt(rows), total_byte_size }])
+    this.#groups.push(footer.slice(this.#around.before, -this.#around.after))
+    this.#rows += BigInt(rows)
   }
 
   finish(): void {
-    // The library writes to memory, without anything to wait for.
-    void this.#file.finish()
+    const bytes = this.#bytes
+    const start = bytes.offset
+    const footer = this.#footer(this.#rows, [])
+    const count = this.#groups.length
+    bytes.appendBytes(footer.subarray(0, -this.#around.after - 1))
+    bytes.appendUint8((Math.min(count, LONG_LIST) << 4) | STRUCT_TYPE)
+    if (count >= LONG_LIST) bytes.appendVarInt(count)
+    for (const group of this.#groups) bytes.appendBytes(group)
+    bytes.appendBytes(footer.subarray(-this.#around.after))
+    bytes.appendUint32(bytes.offset - start)
+    bytes.appendBytes(MAGIC)
   }
 
   /** What was written since the last call, valid until more is. Positions in the file continue. */
@@ -76,179 +65,19 @@ export class ParquetFile {
     this.#bytes.index = 0
     return taken
   }
-}
 
-/** A column of any type, whose values are objects as the library takes them. */
-export class ObjectColumn implements ColumnValues {
-  values: unknown[] = []
-  readonly #name: string
-
-  constructor(name: string) {
-    this.#name = name
-  }
-
-  write(file: ParquetWriter): ColumnChunk[] {
-    const data = this.values
-    this.values = []
-    // The library makes a row group of this column alone, of which only the chunks are kept.
-    void file.write({ columnData: [{ name: this.#name, data }], rowGroupSize: data.length })
-    const chunks = file.row_groups.pop()?.columns ?? []
-    file.num_rows -= BigInt(data.length)
-    // Statistics stay in memory until the footer is written, and must not keep large values there.
-    for (const { meta_data: { statistics = {} } = {} } of chunks) {
-      for (const end of ['min_value', 'max_value'] as const) {
-        const value = statistics[end]
-        if (value instanceof Uint8Array) statistics[end] = value.slice(0, STATISTIC_BYTES)
-      }
-    }
-    return chunks
-  }
-}
-
-/** A leaf of the schema whose values go straight into its pages. */
-export class PlainColumn implements ColumnValues {
-  readonly #path: readonly SchemaElement[]
-  readonly #codec: ParquetCodec
-  /** The definition level of a value that is present: the number of elements on its path that may be absent. */
-  readonly #present: number
-  readonly #isInList: boolean
-  readonly #values = new TextBuffer()
-  readonly #definitions = new TextBuffer()
-  readonly #repetitions = new TextBuffer()
-  readonly #pages = new ByteWriter()
-  #page = { rows: 0, nulls: 0 }
-  #chunk = { values: 0, nulls: 0, bytes: 0 }
-  #least: number | bigint | undefined
-  #most: number | bigint | undefined
-
-  /** @param path the elements from the column down to the leaf; at most one of them is repeated */
-  constructor(path: readonly SchemaElement[], codec: ParquetCodec) {
-    this.#path = path
-    this.#codec = codec
-    this.#present = path.filter((each) => each.repetition_type !== 'REQUIRED').length
-    this.#isInList = path.some((each) => each.repetition_type === 'REPEATED')
-  }
-
-  /** A null, or an empty list. */
-  addNull(): void {
-    this.#addLevels(0, false)
-  }
-
-  addBoolean(value: boolean): void {
-    this.#addLevels(this.#present, false)
-    this.#values.byte(value ? 1 : 0)
-  }
-
-  addInt32(value: number): void {
-    this.#addNumber(value)
-    this.#writeInt32(value)
-  }
-
-  addInt64(value: number | bigint): void {
-    this.#addNumber(value)
-    const number = typeof value === 'number' ? value : int64ToNumber(value)
-    const isExact = Number.isSafeInteger(number)
-    this.#writeInt32(isExact ? number | 0 : Number(BigInt.asIntN(32, BigInt(value))))
-    this.#writeInt32(isExact ? Math.floor(number / 2 ** 32) : Number(BigInt(value) >> 32n))
-  }
-
-  /** @param isNextItem it continues the list of the row, instead of beginning a row */
-  addBytes({ source, start, end, length }: ByteRange, isNextItem = false): void {
-    this.#addLevels(length < 0 ? this.#present - 1 : this.#present, isNextItem)
-    if (length < 0) return
-    this.#writeInt32(length)
-    this.#values.bytes(source, start, end)
-  }
-
-  write({ writer }: ParquetWriter): ColumnChunk[] {
-    this.#endPage()
-    const type = this.#path.at(-1)?.type ?? 'BYTE_ARRAY'
-    const { values, nulls, bytes } = this.#chunk
-    const [least, most] = [this.#least, this.#most]
-    const position = BigInt(writer.offset)
-    const pages = this.#pages.getBytes()
-    writer.appendBytes(pages)
-    this.#pages.index = 0
-    this.#chunk = { values: 0, nulls: 0, bytes: 0 }
-    this.#least = this.#most = undefined
-    const meta_data = {
-      type,
-      encodings: ['PLAIN' as const, 'RLE' as const],
-      path_in_schema: this.#path.map(({ name }) => name),
-      codec: CODECS[this.#codec].name satisfies CompressionCodec,
-      num_values: BigInt(values),
-      total_compressed_size: BigInt(pages.length),
-      total_uncompressed_size: BigInt(bytes),
-      data_page_offset: position,
-      statistics: {
-        null_count: BigInt(nulls),
-        ...(least !== undefined && most !== undefined && { min_value: least, max_value: most }),
-      },
-    }
-    return [{ file_offset: position, meta_data }]
-  }
-
-  #addLevels(definition: number, isNextItem: boolean): void {
-    // A page begins with a row.
-    if (!isNextItem && this.#values.length >= PAGE_BYTES) this.#endPage()
-    this.#definitions.byte(definition)
-    if (this.#isInList) this.#repetitions.byte(isNextItem ? 1 : 0)
-    if (!isNextItem) this.#page.rows++
-    if (definition < this.#present) this.#page.nulls++
-  }
-
-  #addNumber(value: number | bigint): void {
-    this.#addLevels(this.#present, false)
-    if (this.#least === undefined || value < this.#least) this.#least = value
-    if (this.#most === undefined || value > this.#most) this.#most = value
-  }
-
-  /** Little-endian, like all numbers of Parquet. */
-  #writeInt32(value: number): void {
-    for (let shift = 0; shift < 32; shift += 8) this.#values.byte(value >> shift)
-  }
-
-  #endPage(): void {
-    const isBoolean = this.#path.at(-1)?.type === 'BOOLEAN'
-    const values = isBoolean ? withLength(runsOf(this.#values, 1)) : this.#values.view()
-    const repetitions = runsOf(this.#repetitions, this.#isInList ? 1 : 0)
-    const definitions = runsOf(this.#definitions, this.#present)
-    const levelBytes = repetitions.length + definitions.length
-    const packed = CODECS[this.#codec].pack(values)
-    const pages = this.#pages
-    const before = pages.index
-    writePageHeader(pages, {
-      type: 'DATA_PAGE_V2',
-      uncompressed_page_size: levelBytes + values.length,
-      compressed_page_size: levelBytes + packed.length,
-      data_page_header_v2: {
-        num_values: this.#definitions.length,
-        num_nulls: this.#page.nulls,
-        num_rows: this.#page.rows,
-        encoding: isBoolean ? 'RLE' : 'PLAIN',
-        definition_levels_byte_length: definitions.length,
-        repetition_levels_byte_length: repetitions.length,
-        is_compressed: true,
-      },
+  /** A footer without the four bytes of its length. */
+  #footer(rows: bigint, groups: RowGroup[]): Uint8Array {
+    const footer = new ByteWriter()
+    writeMetadata(footer, {
+      version: 2,
+      created_by: 'kafkats',
+      schema: this.#schema,
+      num_rows: rows,
+      row_groups: groups,
+      metadata_length: 0,
+      ...(this.#metadata && { key_value_metadata: this.#metadata }),
     })
-    this.#chunk.bytes += pages.index - before + levelBytes + values.length
-    this.#chunk.values += this.#definitions.length
-    this.#chunk.nulls += this.#page.nulls
-    for (const part of [repetitions, definitions, packed]) pages.appendBytes(part)
-    for (const buffer of [this.#values, this.#definitions, this.#repetitions]) buffer.clear()
-    this.#page = { rows: 0, nulls: 0 }
+    return footer.getBytes().subarray(0, -4)
   }
-}
-
-/** Numbers from 0 to `most` in Parquet's run-length encoding. Numbers that can only be 0 are left out. */
-function runsOf(numbers: TextBuffer, most: number): Uint8Array {
-  const runs = new ByteWriter()
-  if (most > 0) writeRleBitPackedHybrid(runs, numbers.view(), 32 - Math.clz32(most))
-  return runs.getBytes()
-}
-
-function withLength(bytes: Uint8Array): Buffer {
-  const whole = Buffer.concat([Buffer.alloc(4), bytes])
-  whole.writeUInt32LE(bytes.length)
-  return whole
 }

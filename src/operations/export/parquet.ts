@@ -4,10 +4,10 @@ import { InvalidInputError } from '../../errors.ts'
 import type { PartitionColumns } from '../read/record-json.ts'
 import { ByteRange, type RecordView } from '../read/record-view.ts'
 import { type DecodedTypes, isUndecoded, NO_TYPES, UNDECODED } from './decoded-types.ts'
-import type { ColumnValues, PlainColumn } from './parquet-file.ts'
+import type { LeafColumn } from './parquet-column.ts'
 import type * as Library from './parquet-file.ts'
 import { columnsOf, type Column, type ExportWriter } from './row.ts'
-import { typedColumn } from './typed-column.ts'
+import { TypedColumn } from './typed-column.ts'
 
 /** What keys or values are in a Parquet file: `json` is text, and `decoded` has the type that its values have. */
 export const COLUMN_KINDS = ['bytes', 'utf8', 'json', 'decoded'] as const
@@ -25,8 +25,6 @@ export interface ParquetOptions {
 /** A row group is held in memory until it is written, so both bound it. */
 const GROUP_ROWS = 50_000
 const GROUP_BYTES = 16 * 1024 * 1024
-/** Decoded values wait as objects, which take about so many times the memory of their bytes. */
-const DECODED_WEIGHT = 8
 
 const required = { repetition_type: 'REQUIRED' } as const
 const optional = { repetition_type: 'OPTIONAL' } as const
@@ -41,7 +39,7 @@ type Part = 'key' | 'value'
 /** A column of the table: its schema, what holds its values, and how a record gets there. */
 interface TableColumn {
   readonly schema: readonly SchemaElement[]
-  readonly values: readonly ColumnValues[]
+  readonly leaves: () => readonly LeafColumn[]
   readonly add: (view: RecordView, from: PartitionColumns | undefined) => void
 }
 
@@ -64,13 +62,15 @@ export async function parquetWriter(
   ]
   const root = { name: 'root', num_children: columns.length }
   const schema = [root, ...columns.flatMap((column) => column.schema)]
-  const values = columns.flatMap((column) => column.values)
-  const file = new library.ParquetFile(schema, options.codec)
-  const weight = [options.key, options.value].includes('decoded') ? DECODED_WEIGHT : 1
+  const file = new library.ParquetFile(schema)
   let rows = 0
   let size = 0
   const writeGroup = (): Uint8Array => {
-    if (rows > 0) file.writeGroup(values, rows)
+    if (rows > 0)
+      file.writeGroup(
+        columns.flatMap((column) => column.leaves()),
+        rows,
+      )
     rows = 0
     size = 0
     return file.take()
@@ -80,7 +80,7 @@ export async function parquetWriter(
     add: (view, from) => {
       for (const column of columns) column.add(view, from)
       rows++
-      size += 64 + weight * (view.key.length + view.value.length)
+      size += 64 + view.key.length + view.value.length
       for (const { key, value } of view.headers) size += 64 + key.length + (value?.length ?? 0)
       return rows < GROUP_ROWS && size < GROUP_BYTES ? undefined : [writeGroup()]
     },
@@ -156,7 +156,7 @@ class TableColumns {
   /** The column for the bytes of keys, or of values, that could not be decoded. */
   undecoded(part: Part): TableColumn {
     return this.#plain({ name: UNDECODED[part], ...bytes, ...optional }, (to, view) =>
-      isUndecoded(view.toRecord(), part) ? to.addBytes(view[part]) : to.addNull(),
+      isUndecoded(view, part) ? to.addBytes(view[part]) : to.addNull(),
     )
   }
 
@@ -173,11 +173,14 @@ class TableColumns {
           view.context.isControl ? undefined : jsonOf(view, name),
         )
       case 'decoded': {
-        const { schema, cell } = typedColumn(name, this.#types[name])
-        const column = new this.#library.ObjectColumn(name)
-        const add = ({ record }: RecordView): void =>
-          void column.values.push(cell(record?.decoded?.[name]))
-        return { schema, values: [column], add }
+        const options = { codec: this.#options.codec, isDecoded: true }
+        const column = new TypedColumn(
+          name,
+          this.#types[name],
+          (path) => new this.#library.LeafColumn(path, options),
+        )
+        const add = ({ record }: RecordView): void => column.add(record?.decoded?.[name])
+        return { schema: column.schema, leaves: () => column.leaves(), add }
       }
     }
   }
@@ -190,23 +193,23 @@ class TableColumns {
     ]
     const key = { name: 'key', ...bytes, ...required }
     const value = { name: 'value', ...bytes, ...optional }
-    const keys = new this.#library.PlainColumn([...list, key], this.#options.codec)
-    const values = new this.#library.PlainColumn([...list, value], this.#options.codec)
+    const keys = new this.#library.LeafColumn([...list, key], this.#options)
+    const values = new this.#library.LeafColumn([...list, value], this.#options)
     const add = ({ headers }: RecordView): void => {
       if (headers.length === 0) {
         keys.addNull()
         values.addNull()
       }
       headers.forEach((header, index) => {
-        keys.addBytes(ByteRange.of(header.key), index > 0)
-        values.addBytes(ByteRange.of(header.value), index > 0)
+        keys.addBytes(ByteRange.of(header.key), index > 0 ? 1 : 0)
+        values.addBytes(ByteRange.of(header.value), index > 0 ? 1 : 0)
       })
     }
-    return { schema: [...list, key, value], values: [keys, values], add }
+    return { schema: [...list, key, value], leaves: () => [keys, values], add }
   }
 
   /** A column that is null for the records of a batch without a producer id. */
-  #producer(element: SchemaElement, add: (to: PlainColumn, view: RecordView) => void): TableColumn {
+  #producer(element: SchemaElement, add: (to: LeafColumn, view: RecordView) => void): TableColumn {
     return this.#plain({ ...element, ...optional }, (to, view) =>
       view.context.producerId < 0n ? to.addNull() : add(to, view),
     )
@@ -229,10 +232,14 @@ class TableColumns {
 
   #plain(
     element: SchemaElement,
-    add: (to: PlainColumn, view: RecordView, from: PartitionColumns | undefined) => void,
+    add: (to: LeafColumn, view: RecordView, from: PartitionColumns | undefined) => void,
   ): TableColumn {
-    const column = new this.#library.PlainColumn([element], this.#options.codec)
-    return { schema: [element], values: [column], add: (view, from) => add(column, view, from) }
+    const column = new this.#library.LeafColumn([element], this.#options)
+    return {
+      schema: [element],
+      leaves: () => [column],
+      add: (view, from) => add(column, view, from),
+    }
   }
 }
 

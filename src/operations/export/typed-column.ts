@@ -1,146 +1,180 @@
 import type { SchemaElement } from 'hyparquet'
-import { type ColumnType, plainValue } from '../decode/column-type.ts'
-import { jsonTextOf } from '../decode/json-text.ts'
+import assert from 'node:assert'
+import { afterValue, LETTER_N, OPEN_LIST } from '../../text/json-scan.ts'
+import { type ColumnType, type RecordType, TypedValue } from '../decode/column-type.ts'
+import { ABSENT, JsonMembers } from '../decode/json-members.ts'
+import { JsonValue } from '../decode/json-text.ts'
+import { type LeafType, leafType } from './leaf-types.ts'
+import type { LeafColumn } from './parquet-column.ts'
+
+/**
+ * Decoded values are taken apart into the leaves of a Parquet schema: a record becomes a group, and a list a repeated group. Every
+ * element may be absent, so the definition level of a null is the number of elements above it.
+ *
+ * Format: https://parquet.apache.org/docs/file-format/nestedencoding/
+ */
 
 const optional = { repetition_type: 'OPTIONAL' } as const
-const text = { type: 'BYTE_ARRAY', converted_type: 'UTF8' } as const
-/** The most digits that readers take for a number. */
-const MAX_PRECISION = 38
 
-/** The prototype of rows. With it a field may have any name, and V8 keeps its compact layout, which a null prototype loses. */
-const NO_FIELDS = Object.create(null) as object
+type Path = readonly SchemaElement[]
 
-/** A column of a Parquet file: its schema, and what the library takes for a decoded value. */
-export interface TypedColumn {
-  readonly schema: readonly SchemaElement[]
-  readonly cell: (value: unknown) => unknown
+/** The column of decoded keys or values. */
+export class TypedColumn {
+  readonly schema: SchemaElement[] = []
+  readonly #leaves: LeafColumn[] = []
+  readonly #newLeaf: (path: Path) => LeafColumn
+  readonly #root: Field
+
+  constructor(name: string, type: ColumnType, newLeaf: (path: Path) => LeafColumn) {
+    this.#newLeaf = newLeaf
+    this.#root = this.#field(name, type, [])
+  }
+
+  /** @param decoded what a decoder has returned; it must fit the type */
+  add(decoded: unknown): void {
+    if (decoded instanceof JsonValue) this.#root.addJson(decoded.bytes, 0, decoded.bytes.length, 0)
+    else this.#root.add(decoded instanceof TypedValue ? decoded.value : decoded, 0)
+  }
+
+  /** The leaves in the order of the schema, with all rows so far. */
+  leaves(): readonly LeafColumn[] {
+    this.#root.flush()
+    return this.#leaves
+  }
+
+  #field(name: string, type: ColumnType, above: Path): Field {
+    const pathTo = (...elements: SchemaElement[]): Path => {
+      this.schema.push(...elements)
+      return [...above, ...elements]
+    }
+    if (type.kind === 'list') {
+      const path = pathTo(
+        { name, converted_type: 'LIST', num_children: 1, ...optional },
+        { name: 'list', repetition_type: 'REPEATED', num_children: 1 },
+      )
+      return new Field(above.length, listContent(this.#field('element', type.item, path), path))
+    }
+    if (type.kind === 'record' && type.fields.size > 0) {
+      const path = pathTo({ name, num_children: type.fields.size, ...optional })
+      const fields = Array.from(type.fields, ([each, itsType]) => this.#field(each, itsType, path))
+      return new Field(above.length, recordContent(type, fields))
+    }
+    const leaf = leafType(type)
+    const column = this.#newLeaf(pathTo({ name, ...leaf.element, ...optional }))
+    this.#leaves.push(column)
+    return new Field(above.length, leafContent(leaf, column))
+  }
 }
 
-/** Records become groups of columns, lists repeated ones. */
-export function typedColumn(name: string, type: ColumnType): TypedColumn {
-  const column = columnOf(name, type)
+/** What a field holds. It takes a value that is not null as an object, or as a range of checked JSON without blanks. */
+interface Content {
+  readonly below: readonly (Field | LeafColumn)[]
+  readonly add: (value: unknown, repetition: number) => void
+  readonly addJson: (bytes: Buffer, start: number, end: number, repetition: number) => void
+}
+
+/** A field counts equal nulls and passes them on together, so an absent object costs the same however many leaves it has. */
+class Field {
+  readonly #depth: number
+  readonly #content: Content
+  #nullCount = 0
+  #nullDefinition = 0
+  #nullRepetition = 0
+
+  constructor(depth: number, content: Content) {
+    this.#depth = depth
+    this.#content = content
+  }
+
+  add(value: unknown, repetition: number): void {
+    if (value === null || value === undefined) return this.addNull(this.#depth, repetition, 1)
+    if (this.#nullCount > 0) this.#passNulls()
+    this.#content.add(value, repetition)
+  }
+
+  addJson(bytes: Buffer, start: number, end: number, repetition: number): void {
+    if (start === ABSENT || bytes[start] === LETTER_N)
+      return this.addNull(this.#depth, repetition, 1)
+    if (this.#nullCount > 0) this.#passNulls()
+    this.#content.addJson(bytes, start, end, repetition)
+  }
+
+  addNull(definition: number, repetition: number, count: number): void {
+    if (definition !== this.#nullDefinition || repetition !== this.#nullRepetition) {
+      if (this.#nullCount > 0) this.#passNulls()
+      this.#nullDefinition = definition
+      this.#nullRepetition = repetition
+    }
+    this.#nullCount += count
+  }
+
+  /** Passes all nulls down to the leaves. */
+  flush(): void {
+    if (this.#nullCount > 0) this.#passNulls()
+    for (const each of this.#content.below) if (each instanceof Field) each.flush()
+  }
+
+  #passNulls(): void {
+    for (const each of this.#content.below) {
+      each.addNull(this.#nullDefinition, this.#nullRepetition, this.#nullCount)
+    }
+    this.#nullCount = 0
+  }
+}
+
+function leafContent({ add, addJson = noJson }: LeafType, column: LeafColumn): Content {
   return {
-    schema: column.schema,
-    cell: (value) => {
-      const plain = plainValue(value)
-      return plain === null || plain === undefined ? null : column.cell(plain)
+    below: [column],
+    add: add.bind(undefined, column),
+    addJson: addJson.bind(undefined, column),
+  }
+}
+
+function noJson(): void {
+  assert.fail('a column whose type comes from a schema is given JSON')
+}
+
+/** @param path down to the repeated group */
+function listContent(item: Field, path: Path): Content {
+  const empty = path.length - 1
+  const continued = path.filter((each) => each.repetition_type === 'REPEATED').length
+  return {
+    below: [item],
+    add: (value, repetition) => {
+      const items = value as readonly unknown[]
+      if (items.length === 0) item.addNull(empty, repetition, 1)
+      for (let i = 0; i < items.length; i++) item.add(items[i], i === 0 ? repetition : continued)
+    },
+    addJson: (bytes, start, end, repetition) => {
+      assert(bytes[start] === OPEN_LIST, 'a value is not the list that its type says')
+      if (end - start === '[]'.length) item.addNull(empty, repetition, 1)
+      for (let at = start + 1; at < end - 1;) {
+        const itemEnd = afterValue(bytes, at, end)
+        item.addJson(bytes, at, itemEnd, at === start + 1 ? repetition : continued)
+        at = itemEnd + 1
+      }
     },
   }
 }
 
-function leaf(element: SchemaElement, cell: (value: unknown) => unknown): TypedColumn {
-  return { schema: [{ ...element, ...optional }], cell }
-}
-
-function columnOf(name: string, type: ColumnType): TypedColumn {
-  switch (type.kind) {
-    case 'boolean':
-      return leaf({ name, type: 'BOOLEAN' }, (value) => value)
-    case 'int':
-      return leaf({ name, type: 'INT32' }, Number)
-    case 'integer':
-    case 'long':
-      return leaf({ name, type: 'INT64' }, (value) => BigInt(value as number))
-    case 'ulong':
-      return leaf({ name, type: 'INT64', converted_type: 'UINT_64' }, (value) =>
-        BigInt(value as number),
+function recordContent(type: RecordType, fields: readonly Field[]): Content {
+  const names = [...type.fields.keys()]
+  const members = new JsonMembers(names)
+  const { starts, ends } = members
+  return {
+    below: fields,
+    add: (value, repetition) => {
+      const record = value as Record<string, unknown>
+      // An object inherits names such as `constructor`.
+      names.forEach((name, i) =>
+        fields[i]?.add(Object.hasOwn(record, name) ? record[name] : null, repetition),
       )
-    case 'float':
-      return leaf({ name, type: 'FLOAT' }, Number)
-    case 'double':
-      return leaf({ name, type: 'DOUBLE' }, Number)
-    case 'string':
-      return leaf({ name, ...text }, String)
-    case 'bytes':
-      // The buffer of a batch is used again.
-      return leaf({ name, type: 'BYTE_ARRAY' }, (value) => new Uint8Array(value as Uint8Array))
-    case 'date':
-      return leaf({ name, type: 'INT32', converted_type: 'DATE' }, (value) => value)
-    case 'timestamp':
-      return timestampColumn(name, type)
-    case 'decimal':
-      return decimalColumn(name, type)
-    case 'list':
-      return listColumn(name, type.item)
-    case 'record':
-      return type.fields.size === 0 ? jsonColumn(name) : recordColumn(name, type.fields)
-    case 'json':
-    case 'null':
-      return jsonColumn(name)
-  }
-}
-
-function jsonColumn(name: string): TypedColumn {
-  return leaf({ name, ...text }, jsonTextOf)
-}
-
-function timestampColumn(
-  name: string,
-  { unit, isUtc }: Extract<ColumnType, { kind: 'timestamp' }>,
-): TypedColumn {
-  const element = { name, type: 'INT64' } as const
-  const logical = { type: 'TIMESTAMP', isAdjustedToUTC: isUtc, unit } as const
-  return leaf(
-    isUtc
-      ? { ...element, converted_type: `TIMESTAMP_${unit}` }
-      : { ...element, logical_type: logical },
-    (value) => (value instanceof Date ? value : timeOf(value as bigint | ProtobufTimestamp)),
-  )
-}
-
-interface ProtobufTimestamp {
-  readonly seconds: bigint
-  readonly nanos: number
-}
-
-function timeOf(time: bigint | number | ProtobufTimestamp): bigint {
-  if (typeof time !== 'object') return BigInt(time)
-  return time.seconds * 1_000_000n + BigInt(Math.floor(time.nanos / 1000))
-}
-
-function decimalColumn(
-  name: string,
-  { precision, scale }: Extract<ColumnType, { kind: 'decimal' }>,
-): TypedColumn {
-  if (precision > MAX_PRECISION) return leaf({ name, ...text }, String)
-  const element = {
-    name,
-    type: 'FIXED_LEN_BYTE_ARRAY',
-    type_length: Math.ceil((precision * Math.log2(10) + 1) / 8),
-    converted_type: 'DECIMAL',
-    precision,
-    scale,
-  } as const
-  return leaf(element, (value) => {
-    const [whole = '', fraction = ''] = String(value).split('.')
-    return BigInt(whole + fraction.padEnd(scale, '0'))
-  })
-}
-
-function listColumn(name: string, itemType: ColumnType): TypedColumn {
-  const item = typedColumn('element', itemType)
-  return {
-    schema: [
-      { name, converted_type: 'LIST', num_children: 1, ...optional },
-      { name: 'list', repetition_type: 'REPEATED', num_children: 1 },
-      ...item.schema,
-    ],
-    cell: (value) => (value as readonly unknown[]).map(item.cell),
-  }
-}
-
-function recordColumn(name: string, types: ReadonlyMap<string, ColumnType>): TypedColumn {
-  const fields = [...types].map(([field, type]) => [field, typedColumn(field, type)] as const)
-  return {
-    schema: [
-      { name, num_children: fields.length, ...optional },
-      ...fields.flatMap(([, { schema }]) => schema),
-    ],
-    cell: (value) => {
-      const row = Object.create(NO_FIELDS) as Record<string, unknown>
-      for (const [field, { cell }] of fields)
-        row[field] = cell((value as Record<string, unknown>)[field])
-      return row
+    },
+    addJson: (bytes, start, end, repetition) => {
+      assert(members.find(bytes, start, end), 'an object has a field that its type lacks')
+      for (let i = 0; i < fields.length; i++) {
+        fields[i]?.addJson(bytes, starts[i] ?? ABSENT, ends[i] ?? ABSENT, repetition)
+      }
     },
   }
 }

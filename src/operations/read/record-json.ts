@@ -181,7 +181,7 @@ function writeJsonBytes(out: TextBuffer, range: ByteRange, encoding: Encoding): 
   else {
     const before = out.length
     out.byte(QUOTE)
-    const isAscii = out.escaped(source, start, end, ESCAPES)
+    const isAscii = out.escaped(source, start, end, JSON_ESCAPES)
     out.byte(QUOTE)
     if (isAscii || isUtf8(source.subarray(start, end))) return
     out.truncate(before)
@@ -193,14 +193,14 @@ function writeLargeJsonBytes(out: TextBuffer, bytes: Buffer, encoding: Encoding)
   const isText = encoding === 'utf8' && isUtf8(bytes)
   const isWrapped = encoding === 'utf8' && !isText
   out.ascii(isWrapped ? '{"base64":"' : '"')
-  if (isText) out.large(fixedPieces(bytes, pieceEscaper(ESCAPES)))
+  if (isText) out.large(fixedPieces(bytes, pieceEscaper(JSON_ESCAPES)))
   else out.large(encodedPieces(bytes, isWrapped ? 'base64' : encoding))
   out.ascii(isWrapped ? '"}' : '"')
 }
 
 const QUOTE = 0x22
 /** What `JSON.stringify` escapes, by byte; undefined for those that need no escape. */
-const ESCAPES = new ByteEscapes((byte) => {
+export const JSON_ESCAPES = new ByteEscapes((byte) => {
   const isEscaped = byte < 0x20 || byte === QUOTE || byte === 0x5c
   return isEscaped ? JSON.stringify(String.fromCharCode(byte)).slice(1, -1) : undefined
 })

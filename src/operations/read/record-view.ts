@@ -115,6 +115,11 @@ export class RecordView {
   }
 }
 
+/** A record that has a view of its own. */
+export interface ViewedRecord extends LogRecord {
+  readonly view: RecordView
+}
+
 /** Returns the next record, which is valid until the next call, and undefined after the last one. */
 export type NextView = () => RecordView | undefined
 
@@ -133,12 +138,16 @@ export function viewsOf(
 }
 
 /** Views of records that are objects already. */
-export function viewsOfRecords(batch: Batch, records: Iterable<LogRecord>): NextView {
+export function viewsOfRecords(
+  batch: Batch,
+  records: Iterable<LogRecord | ViewedRecord>,
+): NextView {
   const iterator = records[Symbol.iterator]()
   let context: RecordContext | undefined
   return () => {
     const next = iterator.next()
     if (next.done === true) return undefined
+    if ('view' in next.value) return next.value.view
     if (context === undefined || batch.isControl) context = contextOf(batch, next.value.key)
     return RecordView.of(next.value, context)
   }

@@ -1,0 +1,71 @@
+import { grownBuffer } from './grown-buffer.ts'
+
+/** Numbers different strings of bytes from 0, in the order in which they come. It needs no object or string for a lookup. */
+export class ByteStrings {
+  #bytes = Buffer.allocUnsafe(64)
+  /** String `i` lies between the bounds `i` and `i + 1`. */
+  readonly #bounds = [0]
+  /** A hash table with linear probing that is at most half full. A slot has the number of a string plus 1, or 0. */
+  #slots = new Int32Array(16)
+
+  get count(): number {
+    return this.#bounds.length - 1
+  }
+
+  /** The size of all strings together. */
+  get sizeInBytes(): number {
+    return this.#bounds[this.count] ?? 0
+  }
+
+  /** The first `count` strings, one after the other. */
+  joined(count: number): Buffer {
+    return this.#bytes.subarray(0, this.#bounds[count])
+  }
+
+  /** The number of the bytes in a range, or {@link count} if they are not known. */
+  find(source: Uint8Array, start: number, end: number): number {
+    const known = this.#slots[this.#slotOf(source, start, end)] ?? 0
+    return known > 0 ? known - 1 : this.count
+  }
+
+  /** The number of the bytes in a range, which are copied if they are new. */
+  add(source: Uint8Array, start: number, end: number): number {
+    const slot = this.#slotOf(source, start, end)
+    const known = this.#slots[slot] ?? 0
+    if (known > 0) return known - 1
+    let at = this.sizeInBytes
+    const needed = at + end - start
+    if (needed > this.#bytes.length) this.#bytes = grownBuffer(this.#bytes, at, needed)
+    const bytes = this.#bytes
+    for (let i = start; i < end; i++) bytes[at++] = source[i] ?? 0
+    this.#bounds.push(at)
+    this.#slots[slot] = this.count
+    if (2 * this.count > this.#slots.length) this.#grow()
+    return this.count - 1
+  }
+
+  /** The slot that has these bytes, or the free one for them. The hash is FNV-1a. */
+  #slotOf(source: Uint8Array, start: number, end: number): number {
+    let hash = 0x811c9dc5 | 0
+    for (let i = start; i < end; i++) hash = Math.imul(hash ^ (source[i] ?? 0), 0x01000193)
+    const bytes = this.#bytes
+    const mask = this.#slots.length - 1
+    for (let slot = (hash ^ (hash >>> 16)) & mask; ; slot = (slot + 1) & mask) {
+      const known = this.#slots[slot] ?? 0
+      if (known === 0) return slot
+      let at = this.#bounds[known - 1] ?? 0
+      if (at + end - start !== this.#bounds[known]) continue
+      let i = start
+      while (i < end && source[i] === bytes[at++]) i++
+      if (i === end) return slot
+    }
+  }
+
+  #grow(): void {
+    const bounds = this.#bounds
+    this.#slots = new Int32Array(4 * this.#slots.length)
+    for (let i = 1; i < bounds.length; i++) {
+      this.#slots[this.#slotOf(this.#bytes, bounds[i - 1] ?? 0, bounds[i] ?? 0)] = i
+    }
+  }
+}

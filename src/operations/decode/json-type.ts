@@ -1,0 +1,119 @@
+import {
+  afterValue,
+  LETTER_F,
+  LETTER_N,
+  LETTER_T,
+  numberAt,
+  OPEN_LIST,
+  OPEN_OBJECT,
+  QUOTE,
+} from '../../text/json-scan.ts'
+import {
+  type ColumnType,
+  JSON_TYPE,
+  MAX_FIELDS,
+  NULL_TYPE,
+  recordType,
+  type RecordType,
+  typeOfValue,
+  unifiedType,
+} from './column-type.ts'
+import { ABSENT, JsonMembers, namesAt } from './json-members.ts'
+
+/** What lies deeper stays JSON, because each level takes a part of the stack, here and in the readers of a file. */
+const MAX_DEPTH = 200
+
+const STRING_TYPE = typeOfValue('')
+const BOOLEAN_TYPE = typeOfValue(true)
+const NO_FIELDS: RecordType = { kind: 'record', fields: new Map() }
+
+interface Layout {
+  readonly names: readonly string[]
+  readonly types: readonly ColumnType[]
+  readonly members: JsonMembers
+}
+
+const layouts = new WeakMap<RecordType, Layout>()
+
+/**
+ * The type that takes the values of `known`, and the checked JSON without blanks in a range. It creates nothing for a value that fits
+ * already, as nearly all do.
+ */
+export function typeWithJson(
+  known: ColumnType,
+  bytes: Buffer,
+  start: number,
+  end: number,
+  depth = 0,
+): ColumnType {
+  if (known.kind === 'json' || depth > MAX_DEPTH) return JSON_TYPE
+  switch (bytes[start] ?? 0) {
+    case LETTER_N:
+      return known
+    case QUOTE:
+      return unifiedType(known, STRING_TYPE)
+    case LETTER_T:
+    case LETTER_F:
+      return unifiedType(known, BOOLEAN_TYPE)
+    case OPEN_OBJECT:
+      if (known.kind !== 'record' && known.kind !== 'null') return JSON_TYPE
+      return typeWithObject(known.kind === 'record' ? known : NO_FIELDS, bytes, start, end, depth)
+    case OPEN_LIST: {
+      if (known.kind !== 'list' && known.kind !== 'null') return JSON_TYPE
+      let item = known.kind === 'list' ? known.item : NULL_TYPE
+      for (let at = start + 1; at < end - 1; at++) {
+        item = typeWithJson(item, bytes, at, (at = afterValue(bytes, at, end)), depth + 1)
+      }
+      return known.kind === 'list' && known.item === item ? known : { kind: 'list', item }
+    }
+    default:
+      return unifiedType(known, typeOfValue(exactNumberAt(bytes, start, end)))
+  }
+}
+
+function typeWithObject(
+  known: RecordType,
+  bytes: Buffer,
+  start: number,
+  end: number,
+  depth: number,
+): ColumnType {
+  const { names, types, members } = layoutOf(known)
+  let fields: Map<string, ColumnType> | undefined
+  if (!members.find(bytes, start, end)) {
+    fields = new Map(known.fields)
+    for (const name of namesAt(bytes, start, end, MAX_FIELDS + 1)) {
+      if (!fields.has(name)) fields.set(name, NULL_TYPE)
+    }
+    return typeWithJson(recordType(fields), bytes, start, end, depth)
+  }
+  for (let i = 0; i < types.length; i++) {
+    const at = members.starts[i] ?? ABSENT
+    if (at === ABSENT) continue
+    const type = typeWithJson(types[i] ?? NULL_TYPE, bytes, at, members.ends[i] ?? at, depth + 1)
+    if (type !== types[i]) (fields ??= new Map(known.fields)).set(names[i] ?? '', type)
+  }
+  if (fields === undefined) return known
+  const wider = recordType(fields)
+  // The names are the same, and their members take long to set up.
+  if (wider.kind === 'record') layoutOf(wider, members)
+  return wider
+}
+
+function layoutOf(type: RecordType, members?: JsonMembers): Layout {
+  let layout = layouts.get(type)
+  if (layout === undefined) {
+    const names = [...type.fields.keys()]
+    layout = { names, types: [...type.fields.values()], members: members ?? new JsonMembers(names) }
+    layouts.set(type, layout)
+  }
+  return layout
+}
+
+/** A checked number as `parseJsonExact` has it. */
+export function exactNumberAt(bytes: Buffer, start: number, end: number): number | bigint {
+  const number = numberAt(bytes, start, end)
+  if (Math.abs(number) <= Number.MAX_SAFE_INTEGER) return number
+  const text = bytes.toString('latin1', start, end)
+  return /^-?\d+$/.test(text) ? BigInt(text) : number
+}

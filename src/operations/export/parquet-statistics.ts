@@ -1,0 +1,76 @@
+import type { ColumnMetaData, ParquetType } from 'hyparquet'
+
+/** The library shortens the smallest and the largest text of a column to less than this. */
+const BOUND_BYTES = 64
+
+/** The smallest and the largest value of a column chunk, by which a reader skips row groups. */
+export class Statistics {
+  nullCount = 0
+  #nanCount = 0
+  #least = Infinity
+  #most = -Infinity
+  /** Bigints are kept apart, because a comparison that sees both kinds is slow. */
+  #bigints: { least: bigint; most: bigint } | undefined
+  #leastBytes: Uint8Array | undefined
+  #mostBytes: Uint8Array | undefined
+
+  addNumber(value: number): void {
+    if (value < this.#least) this.#least = value
+    if (value > this.#most) this.#most = value
+    if (Number.isNaN(value)) this.#nanCount++
+  }
+
+  addBigint(value: bigint): void {
+    const bounds = (this.#bigints ??= { least: value, most: value })
+    if (value < bounds.least) bounds.least = value
+    if (value > bounds.most) bounds.most = value
+  }
+
+  /** @param plain values that each begin with their length */
+  addByteArrays(plain: Buffer): void {
+    if (plain.length === 0) return
+    let [least, most] = [0, 0]
+    for (let at = 0; at < plain.length; at += 4 + plain.readInt32LE(at)) {
+      if (isBefore(plain, most, at)) most = at
+      else if (isBefore(plain, at, least)) least = at
+    }
+    const [low, high] = [boundAt(plain, least), boundAt(plain, most)]
+    if (Buffer.compare(low, this.#leastBytes ?? low) <= 0) this.#leastBytes = low
+    if (Buffer.compare(high, this.#mostBytes ?? high) >= 0) this.#mostBytes = high
+  }
+
+  /** The statistics as the library takes them for a column of this type. */
+  of(type: ParquetType): NonNullable<ColumnMetaData['statistics']> {
+    const [least, most] = this.#bounds()
+    return {
+      null_count: BigInt(this.nullCount),
+      ...((type === 'FLOAT' || type === 'DOUBLE') && { nan_count: BigInt(this.#nanCount) }),
+      ...(least !== undefined && most !== undefined && { min_value: least, max_value: most }),
+    }
+  }
+
+  #bounds(): readonly (number | bigint | Uint8Array | undefined)[] {
+    const [least, most, big] = [this.#least, this.#most, this.#bigints]
+    if (big !== undefined)
+      return [big.least < least ? big.least : least, big.most > most ? big.most : most]
+    // The format wants bounds that include both zeros.
+    if (least <= most) return [least === 0 ? -0 : least, most === 0 ? 0 : most]
+    return [this.#leastBytes, this.#mostBytes]
+  }
+}
+
+/** Whether the value at `first` sorts before that at `second`. */
+function isBefore(plain: Buffer, first: number, second: number): boolean {
+  const firstLength = plain.readInt32LE(first)
+  const secondLength = plain.readInt32LE(second)
+  for (let i = 4, end = 4 + Math.min(firstLength, secondLength, BOUND_BYTES); i < end; i++) {
+    const difference = (plain[first + i] ?? 0) - (plain[second + i] ?? 0)
+    if (difference !== 0) return difference < 0
+  }
+  return firstLength < secondLength
+}
+
+function boundAt(plain: Buffer, at: number): Uint8Array {
+  const length = Math.min(plain.readInt32LE(at), BOUND_BYTES)
+  return new Uint8Array(plain.subarray(at + 4, at + 4 + length))
+}
