@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import { ZERO_UUID } from '../bytes/uuid.ts'
 import { Retries } from '../concurrency/retries.ts'
 import { ERROR_CODES, errorName, RETRIABLE_ERRORS } from '../error-codes.ts'
@@ -60,6 +61,8 @@ export class Cluster {
     this.bootstrap = bootstrap
     this.settings = settings
     this.#onNote = onNote
+    // Each partition that pauses before a retry listens to this signal.
+    setMaxListeners(0, this.#closing.signal)
     const addresses = bootstrap.split(',').map(parseHostPort)
     this.#candidates = new Map(addresses.map((address) => [formatHostPort(address), address]))
   }

@@ -48,5 +48,6 @@ test('--follow prints every record once through a restart of Kafka and added par
   await expect.poll(() => reader.values().length, PATIENT).toBeGreaterThanOrEqual(sent.length)
   reader.child.kill('SIGINT')
   expect(await reader.ended).toEqual([0, null])
+  expect(reader.stderr()).not.toContain('Warning')
   expect(reader.values().sort()).toEqual(sent.sort())
 }, 600_000)
