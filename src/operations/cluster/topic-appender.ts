@@ -103,26 +103,26 @@ export class TopicAppender implements RecordSink {
 
   add(timestamp: bigint, record: RecordInput): void {
     const { partition, batchBytes = DEFAULT_BATCH_BYTES, compressionType } = this.#options
-    const hasRoom = ({ builder }: Lane): boolean =>
-      builder !== undefined && builder.sizeWith(timestamp, record) <= batchBytes
+    const hasRoom = (each: number): boolean =>
+      (this.#lane(each).builder?.sizeWith(timestamp, record) ?? Infinity) <= batchBytes
     const lane = this.#lane(
-      partition === undefined
-        ? this.#partitioner.partitionFor(record, (each) => hasRoom(this.#lane(each)))
-        : 0,
+      partition === undefined ? this.#partitioner.partitionFor(record, hasRoom) : 0,
     )
-    if (!hasRoom(lane)) finishBatch(lane)
-    const builder = (lane.builder ??= new BatchBuilder({
-      compressionType,
-      allowsBefore1970: true,
-      ...(lane.producer && { ...lane.producer, baseSequence: lane.nextSequence }),
-    }))
-    builder.append(timestamp, record)
-    if (builder.uncompressedSize >= batchBytes) finishBatch(lane)
+    if (lane.builder?.appendWithin(batchBytes, timestamp, record) !== true) {
+      finishBatch(lane)
+      lane.builder = new BatchBuilder({
+        compressionType,
+        allowsBefore1970: true,
+        ...(lane.producer && { ...lane.producer, baseSequence: lane.nextSequence }),
+      })
+      lane.builder.append(timestamp, record)
+    }
+    if (lane.builder.uncompressedSize >= batchBytes) finishBatch(lane)
   }
 
   #lane(partition: number): Lane {
     const lane = this.#lanes[partition]
-    assert(lane !== undefined, `no partition ${partition} of ${this.#lanes.length}`)
+    if (lane === undefined) assert.fail(`no partition ${partition} of ${this.#lanes.length}`)
     return lane
   }
 
