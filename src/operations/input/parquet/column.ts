@@ -39,8 +39,9 @@ export class ColumnCursor {
   #page = NO_PAGE
   /** Entries of the page whose levels have not been read. */
   #left = 0
-  /** Of the next entry; -1 until its levels are read. */
-  #definitionLevel = -1
+  /** So many of the next entries have the two levels below. */
+  #alike = 0
+  #definitionLevel = 0
   #repetitionLevel = 0
 
   /** @param schemaPath from the root of the schema to the column */
@@ -75,13 +76,13 @@ export class ColumnCursor {
 
   /** How many of the optional and repeated fields on the way to the next value are there. */
   get definitionLevel(): number {
-    if (this.#definitionLevel === -1) this.#readLevels()
+    if (this.#alike === 0) this.#readLevels()
     return this.#definitionLevel
   }
 
   /** Which of the repeated fields on that way the next value continues; 0 if it begins a row, and at the end. */
   get repetitionLevel(): number {
-    if (this.#definitionLevel === -1) {
+    if (this.#alike === 0) {
       if (this.#left === 0 && this.#unread <= 0) return 0
       this.#readLevels()
     }
@@ -91,7 +92,7 @@ export class ColumnCursor {
   /** The next value, or null. */
   take(): unknown {
     const isNull = this.definitionLevel < this.#maxDefinitionLevel
-    this.#definitionLevel = -1
+    this.#alike--
     if (isNull) return null
     const stored = this.#page.nextValue()
     if (stored === undefined) throw new Error('a page has fewer values than it says')
@@ -100,9 +101,12 @@ export class ColumnCursor {
 
   #readLevels(): void {
     if (this.#left === 0) this.#nextPage()
-    this.#left--
-    this.#definitionLevel = this.#page.definitionLevels.next()
-    this.#repetitionLevel = this.#page.repetitionLevels.next()
+    const { definitionLevels, repetitionLevels } = this.#page
+    this.#definitionLevel = definitionLevels.next()
+    this.#repetitionLevel = repetitionLevels.next()
+    this.#alike =
+      repetitionLevels === NO_LEVELS ? 1 + definitionLevels.skipRepeats(this.#left - 1) : 1
+    this.#left -= this.#alike
   }
 
   #nextPage(): void {

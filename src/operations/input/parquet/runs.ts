@@ -34,6 +34,14 @@ export class Runs {
     return this.#repeated === -1 ? this.#unpack() : this.#repeated
   }
 
+  /** Passes over the further occurrences of the last number in its run, up to `max`, and returns how many they are. */
+  skipRepeats(max: number): number {
+    if (this.#width === 0) return max
+    const count = this.#repeated === -1 ? 0 : Math.min(max, this.#left)
+    this.#left -= count
+    return count
+  }
+
   #beginRun(): void {
     const reader = this.#reader
     const header = readVarInt(reader)
