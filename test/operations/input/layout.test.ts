@@ -137,3 +137,9 @@ describe('Windows-1252 that happens to be valid UTF-8', () => {
     expect((await readText(table(['Spaß…']), 'csv')).notes.join()).toContain('may be Windows-1252')
   })
 })
+
+test('the day numbers of a spreadsheet get a note', async () => {
+  expect((await readText('value,timestamp\nx,46053\n', 'csv')).notes.join()).toContain(
+    'day numbers',
+  )
+})

@@ -13,6 +13,8 @@ import { hasData, looksLikeData } from './header.ts'
 
 const CLOSE_OBJECT = 0x7d
 const BLANK = 0x20
+/** A spreadsheet counts the days from 2009 to 2036 with these numbers. */
+const SERIAL_DATE = /^4\d{4}$/
 
 /** Reads a table of text: CSV or TSV. */
 export class CsvReader implements TextReader {
@@ -163,7 +165,12 @@ class CsvRows implements Row {
       delimiter: delimiterNameOf(this.#dialect.syntax),
       headerLine: hasHeader ? line : undefined,
     })
-    for (const { cells } of below) table.dates.learn(cells[table.layout.timestamp]?.trim() ?? '')
+    const times = below.map(({ cells }) => cells[table.layout.timestamp]?.trim() ?? '')
+    for (const time of times) table.dates.learn(time)
+    if (times.length > 0 && times.every((time) => SERIAL_DATE.test(time)))
+      onNote(
+        'the timestamps look like the day numbers of a spreadsheet, but are read as milliseconds; format the column as dates before you save it',
+      )
     const used = names.findLastIndex((name) => name !== undefined) + 1
     const empty = [...names.keys()].filter((column) => column < used && names[column] === undefined)
     return {
