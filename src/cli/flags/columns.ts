@@ -79,17 +79,17 @@ export function columnsOf(
     throw new InvalidArgumentError(`--escape-formulas is for csv and tsv, and this is ${format}`)
   }
   const { 'key-decoder': keyDecoder, 'value-decoder': valueDecoder } = flags
-  const { key, value } = columnKindsOf(
+  const kinds = columnKindsOf(
     { keyDecoder, valueDecoder },
     { key: flags['key-as'], value: flags['value-as'] },
   )
   const implied = (kind: ColumnKind): string | undefined =>
     kind === 'json' || kind === 'decoded' ? 'json' : undefined
   return {
-    parquet: { key, value, codec: flags.compression ?? 'snappy' },
+    parquet: { ...kinds, codec: flags.compression ?? 'snappy' },
     decoders: {
-      'key-decoder': keyDecoder ?? implied(key),
-      'value-decoder': valueDecoder ?? implied(value),
+      'key-decoder': keyDecoder ?? implied(kinds.key),
+      'value-decoder': valueDecoder ?? implied(kinds.value),
     },
   }
 }

@@ -5,9 +5,9 @@ import type { ColumnKind, ParquetOptions } from './parquet.ts'
 export function columnKindsOf(
   { keyDecoder, valueDecoder }: DecodingOptions,
   given: { readonly key?: ColumnKind | undefined; readonly value?: ColumnKind | undefined } = {},
-): Pick<ParquetOptions, 'key' | 'value'> {
+): Omit<ParquetOptions, 'codec'> {
   const { value = valueDecoder === undefined ? 'bytes' : 'decoded' } = given
   const undecoded = value === 'bytes' ? 'bytes' : 'utf8'
   const { key = keyDecoder === undefined ? undecoded : 'decoded' } = given
-  return { key, value }
+  return { key, value, keyDecoder, valueDecoder }
 }

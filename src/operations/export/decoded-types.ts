@@ -1,4 +1,5 @@
-import { type ColumnType, typeOfValue, unifiedType } from '../decode/column-type.ts'
+import { LETTER_N } from '../../text/json-scan.ts'
+import { type ColumnType, TypedValue, typeOfValue, unifiedType } from '../decode/column-type.ts'
 import { JsonValue } from '../decode/json-text.ts'
 import { typeWithJson } from '../decode/json-type.ts'
 import { partitionNameOf } from './partition-name.ts'
@@ -24,9 +25,6 @@ interface LastRecord {
   offset: number | bigint
 }
 
-/** The columns for what could not be decoded. */
-export const UNDECODED = { key: 'undecodedKey', value: 'undecodedValue' } as const
-
 const NOTHING = Buffer.alloc(0)
 export const NO_TYPES: DecodedTypes = {
   key: { kind: 'null' },
@@ -34,8 +32,16 @@ export const NO_TYPES: DecodedTypes = {
   undecoded: [],
 }
 
+/** A null of Avro is no longer than this, with the id of its schema. */
+const MAX_NULL_BYTES = 24
+
+/** Whether a key or value is there, but its typed column is null. That includes a decoded `null`, which is no tombstone. */
 export function isUndecoded(view: RecordView, part: Part): boolean {
-  return view[part].length >= 0 && view.record?.decoded?.[part] === undefined
+  const { length } = view[part]
+  const decoded = view.record?.decoded?.[part] ?? null
+  if (decoded instanceof JsonValue) return decoded.bytes[0] === LETTER_N
+  if (decoded instanceof TypedValue) return length <= MAX_NULL_BYTES && decoded.value === null
+  return length >= 0 && decoded === null
 }
 
 function typeWith(known: ColumnType, decoded: unknown): ColumnType {

@@ -1,6 +1,6 @@
 import type { KeyValue } from 'hyparquet'
 import { basename } from 'node:path'
-import type { ColumnType } from '../decode/column-type.ts'
+import type { TypedColumn } from './typed-column.ts'
 
 /**
  * What a Parquet export says about its keys and values, so that `import` reads them back without flags. It is JSON in the file's
@@ -18,6 +18,8 @@ export interface PartDescription {
   readonly decoder?: string | undefined
   /** The paths in the schema of the strings that hold JSON. */
   readonly jsonColumns?: readonly Path[] | undefined
+  /** The paths of the fields in which a null means that the object had no such field. */
+  readonly absentFields?: readonly Path[] | undefined
 }
 
 type Part = 'key' | 'value'
@@ -28,15 +30,15 @@ const METADATA_KEY = 'kafkats'
 export function writeDescription(
   options: Readonly<Record<Part, string>> &
     Readonly<Partial<Record<`${Part}Decoder`, string | undefined>>>,
-  types: Readonly<Record<Part, ColumnType>>,
+  typed: Readonly<Partial<Record<Part, TypedColumn>>>,
 ): KeyValue[] {
   const describe = (part: Part): PartDescription => {
     const as = options[part]
     const given = options[`${part}Decoder`]
     // The directory of a decoder module is of no use to whoever gets the file.
     const decoder = given === undefined ? undefined : basename(given).toLowerCase()
-    if (as !== 'decoded') return { as, decoder }
-    return { as, decoder, jsonColumns: jsonColumnsOf(types[part], [part]) }
+    const column = typed[part]
+    return { as, decoder, jsonColumns: column?.jsonColumns, absentFields: column?.absentFields() }
   }
   const description: Description = { key: describe('key'), value: describe('value') }
   return [{ key: METADATA_KEY, value: JSON.stringify(description) }]
@@ -46,11 +48,4 @@ export function writeDescription(
 export function readDescription(metadata: readonly KeyValue[] = []): Description | undefined {
   const text = metadata.find(({ key }) => key === METADATA_KEY)?.value
   return text === undefined ? undefined : (JSON.parse(text) as Description)
-}
-
-function jsonColumnsOf(type: ColumnType, path: Path): Path[] {
-  if (type.kind === 'list') return jsonColumnsOf(type.item, [...path, 'list', 'element'])
-  if (type.kind !== 'record') return type.kind === 'json' ? [path] : []
-  if (type.fields.size === 0) return [path]
-  return [...type.fields].flatMap(([name, field]) => jsonColumnsOf(field, [...path, name]))
 }

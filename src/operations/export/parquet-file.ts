@@ -19,15 +19,13 @@ const STRUCT_TYPE = 12
 export class ParquetFile {
   readonly #bytes = new ByteWriter()
   readonly #schema: SchemaElement[]
-  readonly #metadata: KeyValue[] | undefined
   readonly #groups: Uint8Array[] = []
   /** How many bytes of a footer without rows come before the first row group, and after the last. */
   readonly #around: { readonly before: number; readonly after: number }
   #rows = 0n
 
-  constructor(schema: readonly SchemaElement[], metadata?: KeyValue[]) {
+  constructor(schema: readonly SchemaElement[]) {
     this.#schema = [...schema]
-    this.#metadata = metadata
     this.#bytes.appendBytes(MAGIC)
     const none = this.#footer(0n, [])
     const one = this.#footer(0n, [{ columns: [], num_rows: 0n, total_byte_size: 0n }])
@@ -45,16 +43,17 @@ export class ParquetFile {
     this.#rows += BigInt(rows)
   }
 
-  finish(): void {
+  finish(metadata: KeyValue[]): void {
     const bytes = this.#bytes
     const start = bytes.offset
-    const footer = this.#footer(this.#rows, [])
+    const footer = this.#footer(this.#rows, [], metadata)
+    const groupsAt = this.#footer(this.#rows, []).length - this.#around.after
     const count = this.#groups.length
-    bytes.appendBytes(footer.subarray(0, -this.#around.after - 1))
+    bytes.appendBytes(footer.subarray(0, groupsAt - 1))
     bytes.appendUint8((Math.min(count, LONG_LIST) << 4) | STRUCT_TYPE)
     if (count >= LONG_LIST) bytes.appendVarInt(count)
     for (const group of this.#groups) bytes.appendBytes(group)
-    bytes.appendBytes(footer.subarray(-this.#around.after))
+    bytes.appendBytes(footer.subarray(groupsAt))
     bytes.appendUint32(bytes.offset - start)
     bytes.appendBytes(MAGIC)
   }
@@ -67,7 +66,7 @@ export class ParquetFile {
   }
 
   /** A footer without the four bytes of its length. */
-  #footer(rows: bigint, groups: RowGroup[]): Uint8Array {
+  #footer(rows: bigint, groups: RowGroup[], metadata?: KeyValue[]): Uint8Array {
     const footer = new ByteWriter()
     writeMetadata(footer, {
       version: 2,
@@ -76,7 +75,7 @@ export class ParquetFile {
       num_rows: rows,
       row_groups: groups,
       metadata_length: 0,
-      ...(this.#metadata && { key_value_metadata: this.#metadata }),
+      ...(metadata && { key_value_metadata: metadata }),
     })
     return footer.getBytes().subarray(0, -4)
   }

@@ -3,10 +3,11 @@ import { isUtf8 } from 'node:buffer'
 import { InvalidInputError } from '../../errors.ts'
 import type { PartitionColumns } from '../read/record-json.ts'
 import { ByteRange, type RecordView } from '../read/record-view.ts'
-import { type DecodedTypes, isUndecoded, NO_TYPES, UNDECODED } from './decoded-types.ts'
+import { type DecodedTypes, isUndecoded, NO_TYPES } from './decoded-types.ts'
+import { writeDescription } from './description.ts'
 import type { LeafColumn } from './parquet-column.ts'
 import type * as Library from './parquet-file.ts'
-import { columnsOf, type Column, type ExportWriter } from './row.ts'
+import { columnsOf, type Column, type ExportWriter, UNDECODED } from './row.ts'
 import { TypedColumn } from './typed-column.ts'
 
 /** What keys or values are in a Parquet file: `json` is text, and `decoded` has the type that its values have. */
@@ -19,6 +20,9 @@ export const PARQUET_CODECS = ['none', 'snappy', 'zstd'] as const
 export interface ParquetOptions {
   readonly key: ColumnKind
   readonly value: ColumnKind
+  /** The names of the decoders, for the description of the file. */
+  readonly keyDecoder?: string | undefined
+  readonly valueDecoder?: string | undefined
   readonly codec: (typeof PARQUET_CODECS)[number]
 }
 
@@ -86,7 +90,7 @@ export async function parquetWriter(
     },
     flush: writeGroup,
     end: () => {
-      file.finish()
+      file.finish(writeDescription(options, table.typed))
       return file.take()
     },
   }
@@ -94,6 +98,7 @@ export async function parquetWriter(
 
 /** The columns of an export. Bytes stay bytes, and times a number of milliseconds that any int64 fits into. */
 class TableColumns {
+  readonly typed: Partial<Record<Part, TypedColumn>> = {}
   readonly #library: typeof Library
   readonly #options: ParquetOptions
   readonly #types: DecodedTypes
@@ -179,6 +184,7 @@ class TableColumns {
           this.#types[name],
           (path) => new this.#library.LeafColumn(path, options),
         )
+        this.typed[name] = column
         const add = ({ record }: RecordView): void => column.add(record?.decoded?.[name])
         return { schema: column.schema, leaves: () => column.leaves(), add }
       }

@@ -21,6 +21,9 @@ export const COLUMNS = [
   'controlType',
 ] as const
 
+/** The further columns of Parquet for what could not be decoded. */
+export const UNDECODED = { key: 'undecodedKey', value: 'undecodedValue' } as const
+
 export type Column = (typeof COLUMNS)[number]
 
 /** @param hasLabel whether records name their partition: `topic` and `partition` are present then */

@@ -21,6 +21,9 @@ type Path = readonly SchemaElement[]
 /** The column of decoded keys or values. */
 export class TypedColumn {
   readonly schema: SchemaElement[] = []
+  /** The paths of the leaves that hold JSON as text. */
+  readonly jsonColumns: string[][] = []
+  readonly #members = new Map<Field, string[]>()
   readonly #leaves: LeafColumn[] = []
   readonly #newLeaf: (path: Path) => LeafColumn
   readonly #root: Field
@@ -42,11 +45,19 @@ export class TypedColumn {
     return this.#leaves
   }
 
+  /** The paths of the fields whose nulls all stand for a field that its object lacks. */
+  absentFields(): string[][] {
+    return [...this.#members].flatMap(([field, path]) =>
+      field.wasAbsent && !field.wasNull ? [path] : [],
+    )
+  }
+
   #field(name: string, type: ColumnType, above: Path): Field {
     const pathTo = (...elements: SchemaElement[]): Path => {
       this.schema.push(...elements)
       return [...above, ...elements]
     }
+    const names = [...above.map((element) => element.name), name]
     if (type.kind === 'list') {
       const path = pathTo(
         { name, converted_type: 'LIST', num_children: 1, ...optional },
@@ -56,9 +67,14 @@ export class TypedColumn {
     }
     if (type.kind === 'record' && type.fields.size > 0) {
       const path = pathTo({ name, num_children: type.fields.size, ...optional })
-      const fields = Array.from(type.fields, ([each, itsType]) => this.#field(each, itsType, path))
+      const fields = Array.from(type.fields, ([each, itsType]) => {
+        const field = this.#field(each, itsType, path)
+        this.#members.set(field, [...names, each])
+        return field
+      })
       return new Field(above.length, recordContent(type, fields))
     }
+    if (type.kind === 'json' || type.kind === 'record') this.jsonColumns.push(names)
     const leaf = leafType(type)
     const column = this.#newLeaf(pathTo({ name, ...leaf.element, ...optional }))
     this.#leaves.push(column)
@@ -75,6 +91,8 @@ interface Content {
 
 /** A field counts equal nulls and passes them on together, so an absent object costs the same however many leaves it has. */
 class Field {
+  wasAbsent = false
+  wasNull = false
   readonly #depth: number
   readonly #content: Content
   #nullCount = 0
@@ -87,16 +105,23 @@ class Field {
   }
 
   add(value: unknown, repetition: number): void {
-    if (value === null || value === undefined) return this.addNull(this.#depth, repetition, 1)
+    if (value === null || value === undefined)
+      return this.#addNothing(value === undefined, repetition)
     if (this.#nullCount > 0) this.#passNulls()
     this.#content.add(value, repetition)
   }
 
   addJson(bytes: Buffer, start: number, end: number, repetition: number): void {
     if (start === ABSENT || bytes[start] === LETTER_N)
-      return this.addNull(this.#depth, repetition, 1)
+      return this.#addNothing(start === ABSENT, repetition)
     if (this.#nullCount > 0) this.#passNulls()
     this.#content.addJson(bytes, start, end, repetition)
+  }
+
+  #addNothing(isAbsent: boolean, repetition: number): void {
+    if (isAbsent) this.wasAbsent = true
+    else this.wasNull = true
+    this.addNull(this.#depth, repetition, 1)
   }
 
   addNull(definition: number, repetition: number, count: number): void {
@@ -167,7 +192,7 @@ function recordContent(type: RecordType, fields: readonly Field[]): Content {
       const record = value as Record<string, unknown>
       // An object inherits names such as `constructor`.
       names.forEach((name, i) =>
-        fields[i]?.add(Object.hasOwn(record, name) ? record[name] : null, repetition),
+        fields[i]?.add(Object.hasOwn(record, name) ? record[name] : undefined, repetition),
       )
     },
     addJson: (bytes, start, end, repetition) => {

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../../errors.ts'
-import { COLUMNS } from '../export/row.ts'
+import { COLUMNS, UNDECODED } from '../export/row.ts'
 import { listed, quoted } from './record.ts'
 
 /** The fields of a record that a column can fill. */
@@ -17,7 +17,6 @@ const CHOSEN_FIELDS = ['key', 'value', 'timestamp'] as const
 const OF_EXPORTS: ReadonlySet<string> = new Set(
   [...FIELDS, ...COLUMNS].map((name) => name.toLowerCase()),
 )
-const UNDECODED = { key: 'undecodedKey', value: 'undecodedValue' } as const
 const OF_KCAT = /^(?:tstype|broker|(?:key|value)_schema_id)$/
 const KCAT_NAMES: Partial<Record<Field, string>> = { value: 'payload', timestamp: 'ts' }
 

@@ -8,6 +8,8 @@ export interface Exported {
   readonly decoded: Set<SchemaTree>
   /** Of those, the columns of texts that were strings of JSON, and get their quotes again. */
   readonly quoted: Set<SchemaTree>
+  /** Fields that are left out of their object if they are null. */
+  readonly absent: Set<SchemaTree | undefined>
 }
 
 /** Reads what a file of `export` says about itself, and gives its columns of JSON text that type in the schema. */
@@ -16,12 +18,20 @@ export function applyDescription(
   schema: SchemaTree,
   onNote: (text: string) => void,
 ): Exported {
-  const exported: Exported = { decoded: new Set(), quoted: new Set() }
+  const exported: Exported = { decoded: new Set(), quoted: new Set(), absent: new Set() }
   const description = readDescription(metadata.key_value_metadata)
   for (const part of ['key', 'value'] as const) {
     const column = findNode(schema, [part])
+    if (
+      description === undefined &&
+      metadata.created_by === 'kafkats' &&
+      (column?.children.length ?? 0) > 0
+    )
+      onNote(
+        'an earlier release wrote this export, so fields that had several types come back as strings of JSON; a new export keeps them',
+      )
     if (description === undefined || column === undefined) continue
-    const { as, decoder = 'json', jsonColumns = [] } = description[part]
+    const { as, decoder = 'json', jsonColumns = [], absentFields = [] } = description[part]
     if (decoder !== 'json' && (decoder !== 'string' || as === 'json'))
       onNote(
         `the ${part}s were exported with the decoder ${decoder}, so they are imported as text or JSON, and not as their original bytes`,
@@ -32,6 +42,7 @@ export function applyDescription(
       if (element !== undefined && isText(element))
         Object.assign(element, { converted_type: 'JSON', logical_type: undefined })
     }
+    for (const path of absentFields) exported.absent.add(findNode(schema, path))
     exported.decoded.add(column)
     if (/^json(?:.?schema)?$/.test(decoder) && isText(column.element)) exported.quoted.add(column)
   }

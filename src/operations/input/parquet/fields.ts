@@ -3,6 +3,7 @@ import { isListLike, isMapLike } from 'hyparquet/src/schema.js'
 import { decodeVariantColumn } from 'hyparquet/src/variant.js'
 import { distinctNames } from '../names.ts'
 import type { ColumnCursor } from './column.ts'
+import type { Exported } from './exported.ts'
 import { Entries, isVariant, Items, VARIANT_PARSERS } from './values.ts'
 
 /** A field of the schema, which may be a list, a map or a struct. */
@@ -25,6 +26,7 @@ export function fieldOf(
   node: SchemaTree,
   path: readonly SchemaTree[],
   cursorOf: (path: SchemaTree[]) => ColumnCursor,
+  absent: Exported['absent'],
 ): Field {
   const own = [...path, node]
   const repetition = node.element.repetition_type
@@ -32,11 +34,11 @@ export function fieldOf(
     const cursor = cursorOf(own)
     return { take: () => cursor.take(), cursors: [cursor] }
   }
-  const children = node.children.map((child) => fieldOf(child, own, cursorOf))
+  const children = node.children.map((child) => fieldOf(child, own, cursorOf, absent))
   const cursors =
     children.length === 0 ? [cursorOf(own)] : children.flatMap((child) => child.cursors)
   const [first] = cursors
-  const content = contentOf(node, path.at(-1), children) ?? (() => first?.take())
+  const content = contentOf(node, path.at(-1), children, absent) ?? (() => first?.take())
   const kinds = own.slice(1).map(({ element }) => element.repetition_type)
   const definitionLevel = kinds.filter((kind) => kind !== 'REQUIRED').length
   const repetitionLevel = kinds.filter((kind) => kind === 'REPEATED').length
@@ -66,6 +68,7 @@ function contentOf(
   node: SchemaTree,
   parent: SchemaTree | undefined,
   children: readonly Field[],
+  absent: Exported['absent'],
 ): (() => unknown) | undefined {
   const [first, second] = children
   if (first === undefined) return undefined
@@ -76,8 +79,15 @@ function contentOf(
   if (isInside(isListLike) || (node.element.converted_type === 'LIST' && second === undefined))
     return first.take
   const names = distinctNames(node.children.map(({ element }) => element.name))
-  const struct = (): unknown =>
-    Object.fromEntries(children.map((child, index) => [names[index] ?? '', child.take()]))
+  const mayBeAbsent = node.children.map((child) => absent.has(child))
+  const struct = (): unknown => {
+    const entries: [string, unknown][] = []
+    children.forEach((child, index) => {
+      const value = child.take()
+      if (value !== null || mayBeAbsent[index] !== true) entries.push([names[index] ?? '', value])
+    })
+    return Object.fromEntries(entries)
+  }
   if (!isVariant(node)) return struct
   return (): unknown => decodeVariantColumn(struct(), VARIANT_PARSERS)
 }

@@ -141,12 +141,15 @@ class ParquetRows implements Row {
     const cursorOf = (path: SchemaTree[]): ColumnCursor => {
       const chunk = chunks.next().value
       if (chunk !== undefined && String(chunk.path) === String(path.at(-1)?.path))
-        return new ColumnCursor(read, chunk, path, this.#options)
+        return new ColumnCursor(read, chunk, path, {
+          timeOfDay: this.#options.timeOfDay,
+          isDecoded: this.#exported.decoded.size > 0,
+        })
       throw new Error(`a row group lacks the column ${path.at(-1)?.path.join('.')}`)
     }
     this.left = group.rowCount
     this.#fields = this.#schema.children.map((node) => {
-      const { take } = fieldOf(node, [this.#schema], cursorOf)
+      const { take } = fieldOf(node, [this.#schema], cursorOf, this.#exported.absent)
       const isNested =
         node.element.repetition_type === 'REPEATED' ||
         (node.children.length > 0 && !isVariant(node))

@@ -5,6 +5,7 @@ import { asBuffer } from '../../../bytes/views.ts'
 import { int64ToNumber } from '../../../bytes/int64.ts'
 import { compactJson } from '../../../text/compact-json.ts'
 import { JsonValue, jsonTextOf } from '../../decode/json-text.ts'
+import { shortestFloat } from '../../decode/shortest-float.ts'
 import type { RowBuffer } from '../row-buffer.ts'
 import { dateText, FineTime, timeOfDayText } from './times.ts'
 
@@ -74,6 +75,8 @@ export const VARIANT_PARSERS: ParquetParsers = {
 export interface ValueOptions {
   /** A time of day is the number of its units since midnight by default. */
   readonly timeOfDay?: 'number' | 'text' | undefined
+  /** The file is a decoded export, whose floats get the digits that their decoder showed. */
+  readonly isDecoded?: boolean | undefined
 }
 
 const DIGITS_OF_UNITS: Readonly<Record<string, number>> = { MILLIS: 3, MICROS: 6, NANOS: 9 }
@@ -132,6 +135,7 @@ function ownConversionOf(
   const digits = DIGITS_OF_UNITS[unitOf('TIME', element) ?? '']
   if (digits !== undefined && options.timeOfDay === 'text')
     return (count: bigint | number) => timeOfDayText(Number(count), digits)
+  if (type === 'FLOAT' && options.isDecoded === true) return shortestFloat
   if (is('DATE')) return dateText
   if (is('INTERVAL')) return intervalOf
   const isUnsigned =
