@@ -53,7 +53,12 @@ async function partitionOf(
 ): Promise<FilteredPartition> {
   const decoder = (printedWith ?? decoderOfTopic)(topic)
   const isPrinted = printedWith !== undefined
-  if (decoder === undefined || !(isPrinted || selection.filter?.needsJson)) return { name }
+  const { keys = [], keyPattern, valuePattern, conditions } = selection.filter?.options ?? NO_FILTER
+  // Decoding is slow, and each printed key has a brace.
+  const needsTexts =
+    (keyPattern ?? valuePattern) !== undefined || keys.some((key) => Buffer.from(key).includes('{'))
+  if (decoder === undefined || !(conditions.length > 0 || (isPrinted && needsTexts)))
+    return { name }
   const { printedRecord } = await import('./printed-record.ts')
   return { name, printed: (record) => printedRecord(record, decoder, isPrinted) }
 }
