@@ -102,7 +102,7 @@ const DOUBTFUL_TEXT = /^[([{]|;$|\s(?:and|or|&&?|\|\|?)(?:\s|$)|^[+-]?\d+,\d[\d.
 const SQL_HINTS: readonly (readonly [RegExp, string])[] = [
   [/\bi?like\b|\bcontains\b/i, '~ takes a regular expression, as in "status ~ ^pa"'],
   [/\bbetween\b/i, 'write both ends, as in "n >= 1 AND n <= 9"'],
-  [/\sin\s*[[{'"]/i, 'a list is written as in "status IN (paid, sent)"'],
+  [/\sin[\s[({]/i, 'a list is written as in "status IN (paid, sent)"'],
   [/^[\s(]*!|!~/, 'write NOT before the comparison, as in "NOT status ~ ^pa"'],
 ]
 const QUOTE_HINT = 'put the value in quotes if it is a text'
