@@ -24,15 +24,38 @@ export type JsonKind = 'missing' | 'null' | 'true' | 'false' | 'number' | 'strin
 
 const NOTHING = Buffer.alloc(0)
 
+/** A text that is compared with strings of JSON, mostly without decoding them. */
+export class WantedString {
+  readonly text: string
+  /** The text in quotes. It is undefined if a difference in the bytes would not prove a difference in the texts. */
+  readonly #quoted: Buffer | undefined
+
+  constructor(text: string) {
+    const quoted = JSON.stringify(text)
+    this.text = text
+    this.#quoted = /[\\\ufffd]/.test(quoted) ? undefined : Buffer.from(quoted)
+  }
+
+  /** The range is that of a checked string, with its quotes. */
+  isAt(bytes: Buffer, start: number, end: number): boolean {
+    const quoted = this.#quoted
+    if (quoted !== undefined) {
+      let same = 1
+      while (same < quoted.length && bytes[start + same] === quoted[same]) same++
+      if (same === quoted.length) return true
+      if (bytes[start + same] !== BACKSLASH) return false
+    }
+    return stringAt(bytes, start, end) === this.text
+  }
+}
+
 /**
  * A JSON value, or a field in it. Name the wanted fields with {@link fieldAt}, and each {@link read} finds where they lie in the
  * bytes. All other fields are only checked. As in JavaScript, the last of two equal names counts, and a list has a `length`.
  */
 export class JsonField {
   kind: JsonKind = 'missing'
-  readonly #name: string
-  /** The name in quotes. It is undefined if a difference in the bytes would not prove a difference in the names. */
-  readonly #nameBytes: Buffer | undefined
+  readonly #name: WantedString
   /** The place in a list that the name stands for, or -1. */
   readonly #index: number
   readonly #children: JsonField[] = []
@@ -42,15 +65,13 @@ export class JsonField {
   #end = 0
 
   constructor(name = '') {
-    const quoted = JSON.stringify(name)
-    this.#name = name
-    this.#nameBytes = /[\\\ufffd]/.test(quoted) ? undefined : Buffer.from(quoted)
+    this.#name = new WantedString(name)
     this.#index = /^(?:0|[1-9]\d{0,8})$/.test(name) ? Number(name) : -1
   }
 
   fieldAt([name, ...rest]: readonly string[]): JsonField {
     if (name === undefined) return this
-    let child = this.#children.find((each) => each.#name === name)
+    let child = this.#children.find((each) => each.#name.text === name)
     if (child === undefined) this.#children.push((child = new JsonField(name)))
     return child.fieldAt(rest)
   }
@@ -66,6 +87,10 @@ export class JsonField {
     return this.kind === 'string'
       ? stringAt(this.#bytes, this.#start, this.#end)
       : this.#bytes.toString('utf8', this.#start, this.#end)
+  }
+
+  is(wanted: WantedString): boolean {
+    return this.kind === 'string' && wanted.isAt(this.#bytes, this.#start, this.#end)
   }
 
   /** The double that is nearest to a number. */
@@ -136,7 +161,7 @@ export class JsonField {
       if (at === NOT_JSON) return NOT_JSON
       at = afterBlanks(bytes, at, end)
     }
-    const length = this.#children.find((each) => each.#name === 'length')
+    const length = this.#children.find((each) => each.#name.text === 'length')
     length?.read(Buffer.from(String(count)), 0, String(count).length)
     return at < end ? at + 1 : NOT_JSON
   }
@@ -145,14 +170,7 @@ export class JsonField {
     // This runs for each member, where an index costs less than an iterator.
     for (let i = 0; i < this.#children.length; i++) {
       const child = this.#children[i] as JsonField
-      const name = child.#nameBytes
-      if (name !== undefined) {
-        let same = 1
-        while (same < name.length && bytes[start + same] === name[same]) same++
-        if (same === name.length) return child
-        if (bytes[start + same] !== BACKSLASH) continue
-      }
-      if (stringAt(bytes, start, end) === child.#name) return child
+      if (child.#name.isAt(bytes, start, end)) return child
     }
     return undefined
   }

@@ -1,5 +1,5 @@
 import { compareDecimals, type Decimal, parseDecimal } from '../../text/decimal-order.ts'
-import type { JsonField } from '../../text/json-fields.ts'
+import { type JsonField, WantedString } from '../../text/json-fields.ts'
 import type { Comparison, Operand } from './condition-syntax.ts'
 
 const DATE_OR_VERSION = /^\d+(?:[-/:T_]|\.\d+[.-])/
@@ -46,11 +46,16 @@ export function comparisonTest(
   if (comparison.kind === '~') return () => matches(field, comparison.pattern)
   if (comparison.kind === 'in') return listTest(field, comparison.operands, fold)
   const value = valueOf(comparison.operand, fold)
+  const wanted = new WantedString(value.text)
+  const isEqual =
+    isOnlyText(comparison.operand) && !ignoreCase
+      ? () => field.is(wanted)
+      : () => equals(field, value, fold)
   switch (comparison.kind) {
     case '=':
-      return () => equals(field, value, fold)
+      return isEqual
     case '!=':
-      return () => !equals(field, value, fold)
+      return () => !isEqual()
     case '<':
       return () => order(field, value, fold) < 0
     case '<=':
