@@ -12,7 +12,7 @@ export const SBOM = 'dist/bundle/kafkats.cdx.json'
 
 /**
  * Lists the packages in the bundle of `folder`, which a user's `npm audit` cannot see. It calls CycloneDX's command rather than its
- * esbuild plugin, because the bundle is made in two builds.
+ * esbuild plugin, because the bundle is made in several builds.
  */
 export function writeSbom(folder: string, metafile: Metafile): void {
   const { bin } = JSON.parse(readFileSync(join(TOOL, 'package.json'), 'utf8')) as {

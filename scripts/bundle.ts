@@ -30,6 +30,8 @@ const SRC = join(ROOT, 'src')
 const COMMANDS = join(SRC, 'commands')
 const FOLDER = 'dist/bundle'
 const STORAGE_INDEX = join(SRC, 'storage/index.ts')
+/** Most commands need most of the modules that this one imports. */
+const CORE = join(COMMANDS, 'read.ts')
 const NOTICES = 'THIRD-PARTY-NOTICES.txt'
 
 /** Only oclif's loader of TypeScript plugins asks for them; they are not installed with kafkats. */
@@ -66,31 +68,39 @@ export async function bundle(folder = ROOT): Promise<Metafile> {
     format: 'cjs',
     outExtension: { '.js': '.cjs' },
   })
-  const { metafile } = await build({
+  const modules = {
     ...common,
-    entryPoints: {
-      'run-cli': 'src/cli/run-cli.ts',
-      help: 'src/cli/help.ts',
-      ...commandEntries(),
-      ...Object.fromEntries(
-        Object.entries(WORKERS).map(([name, module]) => [
-          basename(bundledWorker(name), '.js'),
-          join(SRC, `${module}.ts`),
-        ]),
-      ),
-    },
     splitting: true,
     format: 'esm',
     external: EXTERNAL,
     banner: { js: BANNER },
-    // Names and lines stay readable: minified, it starts no faster. The maps are for DEBUG=* in a clone, see bin/run.js.
+    // Names stay readable. The maps are for DEBUG=* in a clone, see bin/run.js.
+    minifySyntax: true,
+    minifyWhitespace: true,
+    lineLimit: 200,
     sourcemap: true,
     sourcesContent: false,
-    plugins: [directStorageImports, loadOnFirstUse],
+  } as const
+  const commands = await build({
+    ...modules,
+    entryPoints: { 'run-cli': 'src/cli/run-cli.ts', help: 'src/cli/help.ts', ...commandEntries() },
+    plugins: [ownModules(await coreModules()), loadOnFirstUse],
   })
-  const all = {
-    inputs: { ...seldom.metafile.inputs, ...metafile.inputs },
-    outputs: { ...seldom.metafile.outputs, ...metafile.outputs },
+  // Workers need little of the core, so they have chunks of their own.
+  const workers = await build({
+    ...modules,
+    entryPoints: Object.fromEntries(
+      Object.entries(WORKERS).map(([name, module]) => [
+        basename(bundledWorker(name), '.js'),
+        join(SRC, `${module}.ts`),
+      ]),
+    ),
+    plugins: [ownModules()],
+  })
+  const all: Metafile = { inputs: {}, outputs: {} }
+  for (const { metafile } of [seldom, commands, workers]) {
+    Object.assign(all.inputs, metafile.inputs)
+    Object.assign(all.outputs, metafile.outputs)
   }
   writeFileSync(join(outdir, NOTICES), notices(all))
   return all
@@ -123,20 +133,51 @@ function commandEntries(): Record<string, string> {
   )
 }
 
+/** The paths of our modules that {@link CORE} loads before it runs, and its own. */
+async function coreModules(): Promise<ReadonlySet<string>> {
+  const { metafile } = await build({
+    ...COMMON,
+    entryPoints: [CORE],
+    format: 'esm',
+    packages: 'external',
+    write: false,
+    plugins: [ownModules()],
+  })
+  const inputs = new Map(
+    Object.entries(metafile.inputs).map(([path, { imports }]) => [join(ROOT, path), imports]),
+  )
+  const found = new Set([CORE])
+  for (const module of found) {
+    for (const { path, kind } of inputs.get(module) ?? []) {
+      if (kind === 'import-statement') found.add(join(ROOT, path))
+    }
+  }
+  return found
+}
+
 /**
  * Replaces imports of `storage/index.ts` with imports of the modules that it exports from. Otherwise esbuild makes every command
  * and worker thread load the whole engine. That saves 21 million instructions.
+ *
+ * esbuild makes a chunk for each set of entry points that share a module, and `read` would load a hundred of them. So every
+ * module outside of `core` imports all of it, which makes it one chunk.
  */
-const directStorageImports: BuildPlugin = {
-  name: 'direct-storage-imports',
-  setup(run) {
-    const modules = storageExports()
-    run.onLoad({ filter: /\.ts$/ }, ({ path }) => {
-      if (!path.startsWith(SRC + sep)) return undefined
-      const text = withDirectImports(readFileSync(path, 'utf8'), dirname(path), modules)
-      return { contents: text, loader: 'ts' }
-    })
-  },
+function ownModules(core?: ReadonlySet<string>): BuildPlugin {
+  return {
+    name: 'own-modules',
+    setup(run) {
+      const modules = storageExports()
+      run.onResolve({ filter: /read\.ts$/ }, ({ path }) =>
+        path === CORE ? { path, sideEffects: true } : undefined,
+      )
+      run.onLoad({ filter: /\.ts$/ }, ({ path }) => {
+        if (!path.startsWith(SRC + sep)) return undefined
+        const text = withDirectImports(readFileSync(path, 'utf8'), dirname(path), modules)
+        const first = core?.has(path) === false ? `import ${JSON.stringify(CORE)};` : ''
+        return { contents: first + text, loader: 'ts' }
+      })
+    },
+  }
 }
 
 /** Maps each value that `storage/index.ts` exports to its module. */
@@ -300,7 +341,7 @@ async function writeManifest(folder: string): Promise<void> {
   for (const [id, command] of Object.entries(manifest.commands)) {
     Object.assign(command, { isESM: true, relativePath: [...FOLDER.split('/'), files.get(id)] })
   }
-  writeFileSync(join(folder, 'oclif.manifest.json'), `${JSON.stringify(manifest, null, 2)}\n`)
+  writeFileSync(join(folder, 'oclif.manifest.json'), `${JSON.stringify(manifest)}\n`)
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {

@@ -70,8 +70,8 @@ function run(argv: readonly string[], at = folder) {
   return { stdout, stderr: lines.join('\n'), status, loaded }
 }
 
-/** The sources in the files that are loaded before the module of a command, or that of a thread, runs. */
-function inputsOf(entry: string): string[] {
+/** The sources of each file that is loaded before the module of a command, or that of a thread, runs. */
+function filesOf(entry: string): string[][] {
   const byName = new Map(
     Object.entries(metafile.outputs).map(([path, output]) => [path.split('/').at(-1), output]),
   )
@@ -85,8 +85,10 @@ function inputsOf(entry: string): string[] {
         waiting.push(path.split('/').at(-1) ?? '')
     }
   }
-  return [...seen].flatMap((name) => Object.keys(byName.get(name)?.inputs ?? {}))
+  return [...seen].map((name) => Object.keys(byName.get(name)?.inputs ?? {}))
 }
+
+const inputsOf = (entry: string): string[] => filesOf(entry).flat()
 
 describe('what is loaded', () => {
   test('for --version: nothing but bin/run.js and package.json', () => {
@@ -117,6 +119,10 @@ describe('what is loaded', () => {
     expect(status).toBe(0)
     expect(loaded.join('\n')).toMatch(/\/crc32c\/prebuilt\/.*\.node|\/@node-rs\/crc32\//)
     expect(loaded.join('\n')).not.toContain('/linux/prebuilt/')
+  })
+
+  test('for read: a few files, because each costs about a millisecond', () => {
+    expect(filesOf(bundledCommand('read')).length).toBeLessThan(10)
   })
 
   test('the files of dump-index hold no package that only others need', () => {

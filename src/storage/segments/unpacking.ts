@@ -1,4 +1,5 @@
-import { MessageChannel } from 'node:worker_threads'
+import { createRequire } from 'node:module'
+import type * as Threads from 'node:worker_threads'
 import {
   CompressionFailedError,
   DecompressedTooLargeError,
@@ -89,6 +90,8 @@ function smallPayload(batch: RecordBatch | LegacyBatch): Buffer | undefined {
 
 /** The collector would let several of 100 MB wait. What is sent to a closed port is freed at once. */
 export function free({ buffer }: Buffer): void {
+  // Every command loads this file, and few of them need threads.
+  const { MessageChannel } = createRequire(import.meta.url)('node:worker_threads') as typeof Threads
   const { port1 } = new MessageChannel()
   port1.close()
   port1.postMessage(null, [buffer as ArrayBuffer])
