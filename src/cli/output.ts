@@ -62,8 +62,8 @@ export class Output {
     if (this.#closed) return undefined
     if (typeof chunk === 'string') {
       this.#text += chunk
-    } else if (chunk.length > SPARE_BYTES && this.#stream === process.stdout) {
-      // A copy would double the memory of a large value, and stdout keeps nothing after the write.
+    } else if (chunk.length >= BATCH_BYTES && this.#stream === process.stdout) {
+      // A whole batch needs no copy, because stdout keeps nothing after the write.
       const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
       return Promise.all([this.flush(), this.#send(bytes)]).then(() => undefined)
     } else {

@@ -3,16 +3,19 @@ import type { KafkatsError } from '../errors.ts'
 import { consume } from '../operations/read/consume.ts'
 import { isDamage } from '../operations/read/damage.ts'
 import { openSelected } from '../operations/read/last-matches.ts'
-import type { PartitionName, SelectedBatch, SourcePass } from '../operations/read/record-pass.ts'
+import type { PartitionName, SourcePass } from '../operations/read/record-pass.ts'
 import type { RecordSource, SourceSelection } from '../operations/read/record-source.ts'
-import type { RecordFormat } from '../render/record-format.ts'
+import type { RecordFormat, WriteNext } from '../render/record-format.ts'
 import { Output, type OutputContent } from './output.ts'
 import { yieldToEventLoop } from './progress.ts'
 import { isReaderGone } from './reader-gone.ts'
 import { escapeLine } from '../text/escape.ts'
+import { TextBuffer } from '../text/text-buffer.ts'
 import { withFinalSignal } from './signals.ts'
 
 const POLL_MS = 100
+/** Records go to the output in pieces of this size, however small their batches are. */
+const PIECE_BYTES = 64 * 1024
 
 export interface RecordPrinterOptions {
   readonly content: OutputContent
@@ -37,6 +40,8 @@ export class RecordPrinter {
   readonly #options: RecordPrinterOptions
   readonly #output: Output
   readonly #formats = new Map<string, RecordFormat>()
+  /** The records that the output has not been given yet. */
+  readonly #text = new TextBuffer()
   #left = 0
   #printed = 0
   /** What comes before the next record. */
@@ -59,13 +64,16 @@ export class RecordPrinter {
       try {
         if (selection.follow === true) await this.#follow(pass, source)
         else await this.#toEnd(pass, source)
+        await this.#passOn()
       } catch (error) {
         // After what was printed so far.
-        await this.#output.flush()
+        await this.#flush()
         if (!isDamage(error)) throw error
         onError(error)
       } finally {
         pass.close()
+        // A format holds on to its last batch.
+        this.#formats.clear()
       }
       if (this.#output.closed || this.#printed >= maxTotal) break
     }
@@ -77,15 +85,19 @@ export class RecordPrinter {
   async #toEnd(pass: SourcePass, source: RecordSource, signal?: AbortSignal): Promise<boolean> {
     const { skipDamaged, onNote, selection } = this.#options
     if (this.#left === 0) return false
+    const format = this.#formatOf(source)
     const end = await consume(pass, source, {
       skipDamaged,
       follow: selection.follow,
       signal,
-      onWait: () => this.#output.flush(),
+      onWait: () => this.#flush(),
       yieldToEventLoop,
-      take: (selected) => this.#take(selected, this.#formatOf(selected.source ?? source)),
+      take: (selected) => {
+        const own = selected.source === undefined ? format : this.#formatOf(selected.source)
+        return this.#take(own(selected))
+      },
       onNote: async (text, isOfDamage) => {
-        await this.#output.flush()
+        await this.#flush()
         onNote(text, isOfDamage)
       },
     })
@@ -110,16 +122,47 @@ export class RecordPrinter {
     return format
   }
 
-  async #take(selected: SelectedBatch, format: RecordFormat): Promise<boolean> {
-    for (const { count, bytes } of format.pieces(selected, this.#left)) {
-      if (this.#heading !== '') await this.#writeHeading()
-      this.#left -= count
-      this.#printed += count
-      const full = this.#output.write(bytes)
-      if (full !== undefined) await full
+  /** Whether more records are wanted. It returns a promise only if a piece is full, because waiting costs more than a small batch. */
+  #take(writeNext: WriteNext): boolean | Promise<boolean> {
+    return this.#fill(writeNext) ? this.#takeRest(writeNext) : this.#left > 0
+  }
+
+  async #takeRest(writeNext: WriteNext): Promise<boolean> {
+    await this.#writeHeading()
+    do {
+      await this.#passOn()
       if (this.#output.closed) return false
-    }
+    } while (this.#fill(writeNext))
     return this.#left > 0
+  }
+
+  /** Writes records until none is left or wanted. Returns true if it stops earlier, because the piece is full or its heading is due. */
+  #fill(writeNext: WriteNext): boolean {
+    const text = this.#text
+    while (this.#left > 0 && writeNext(text)) {
+      this.#left--
+      this.#printed++
+      if (text.length >= PIECE_BYTES || text.hasLarge || this.#heading !== '') return true
+    }
+    return false
+  }
+
+  async #passOn(): Promise<void> {
+    try {
+      for (const part of this.#text.parts()) {
+        await this.#output.write(part)
+        if (this.#output.closed) break
+      }
+    } finally {
+      this.#text.clear()
+    }
+  }
+
+  async #flush(): Promise<void> {
+    // This may run while a pass waits, so the text is emptied before anything else can be written to it.
+    const written = this.#output.write(this.#text.view())
+    this.#text.clear()
+    await Promise.all([written, this.#output.flush()])
   }
 
   #follow(pass: SourcePass, source: RecordSource): Promise<void> {
@@ -127,7 +170,7 @@ export class RecordPrinter {
     return withFinalSignal(async (signal) => {
       for (;;) {
         const mayContinue = await this.#toEnd(pass, source, signal)
-        await this.#output.flush()
+        await this.#flush()
         if (!mayContinue || this.#output.closed || isReaderGone(process.stdout.fd)) return
         await wait(POLL_MS)
         if (signal.aborted) return

@@ -1,4 +1,4 @@
-import { TextBuffer } from '../text/text-buffer.ts'
+import type { TextBuffer } from '../text/text-buffer.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { ndjsonFormat } from './dump/ndjson.ts'
 import {
@@ -11,26 +11,18 @@ import type { SelectedBatch } from '../operations/read/record-pass.ts'
 import { compileTemplate, type TemplatePlace } from './record-template.ts'
 import { writeRecordText } from './record-text.ts'
 import { escapeData, escapeLine } from '../text/escape.ts'
-import { viewsOf, type RecordView } from '../operations/read/record-view.ts'
+import {
+  viewsOf,
+  ViewsInPlace,
+  type NextView,
+  type RecordView,
+} from '../operations/read/record-view.ts'
 
-/**
- * A piece of output: one or several records (or batches, if the format is of batches), newlines included. A large record comes in
- * several pieces, the first of which counts it.
- */
-export interface OutputPiece {
-  readonly count: number
-  /** Valid until the next piece is requested. */
-  readonly bytes: string | Buffer
-}
+/** Writes the next record with its newline, or the batch if the format is of batches. Returns false if none is left. */
+export type WriteNext = (out: TextBuffer) => boolean
 
-/** Turns what was selected into output. */
-export interface RecordFormat {
-  /**
-   * The pieces of one batch, in order. Errors of damaged records come before the first piece.
-   * @param most records, or batches, at most
-   */
-  pieces(selected: SelectedBatch, most: number): Iterable<OutputPiece>
-}
+/** Turns what was selected into output, one batch after the other. Errors of damaged records come before the first record. */
+export type RecordFormat = (selected: SelectedBatch) => WriteNext
 
 export interface RecordFormatOptions {
   readonly place: TemplatePlace
@@ -64,38 +56,19 @@ export function recordFormat(
   }
 }
 
-/** Records are written together in pieces of this size. */
-const PIECE_BYTES = 64 * 1024
-
 const NEWLINE = 0x0a
 
 function recordLines(write: (out: TextBuffer, view: RecordView) => void): RecordFormat {
-  const out = new TextBuffer()
-  return {
-    *pieces(selected, most) {
-      let count = 0
-      out.clear()
-      try {
-        const next = viewsOf(selected)
-        for (let left = most; left > 0; left--) {
-          const view = next()
-          if (view === undefined) break
-          write(out, view)
-          count++
-          if (out.length < PIECE_BYTES && !out.hasLarge) continue
-          for (const bytes of out.parts()) {
-            yield { count, bytes }
-            count = 0
-          }
-          out.clear()
-          count = 0
-        }
-      } catch (error) {
-        if (count > 0) yield { count, bytes: out.view() } // what precedes the damage
-        throw error
-      }
-      if (count > 0) yield { count, bytes: out.view() }
-    },
+  const reused = new ViewsInPlace()
+  let next: NextView = () => undefined
+  const writeNext: WriteNext = (out) => {
+    const view = next()
+    if (view !== undefined) write(out, view)
+    return view !== undefined
+  }
+  return (selected) => {
+    next = viewsOf(selected, reused)
+    return writeNext
   }
 }
 
@@ -103,7 +76,7 @@ function recordLines(write: (out: TextBuffer, view: RecordView) => void): Record
 export function textFormat({ encodings, label }: RecordFormatOptions): RecordFormat {
   const head = Buffer.from(label === undefined ? '' : `${escapeLine(label)}  `)
   return recordLines((out, view) => {
-    out.bytes(head)
+    if (label !== undefined) out.bytes(head)
     writeRecordText(out, view, encodings)
     out.byte(NEWLINE)
   })
@@ -129,15 +102,16 @@ export function templateFormat(template: string, { place }: RecordFormatOptions)
 export function batchFormat({ encodings, label, isFiltered }: RecordFormatOptions): RecordFormat {
   const options = { deep: false, printData: false, encodings }
   const head = headOfLines(label)
-  return {
-    *pieces({ batch, position, segment, records }) {
-      if (isFiltered === true && records()[Symbol.iterator]().next().done === true) return
-      const item = { kind: 'batch', batch, position, valid: true } as const
-      const target = { path: segment, name: segment, kind: 'log', baseOffset: undefined } as const
-      for (const line of ndjsonFormat.batch(item, target, options)) {
-        yield { count: 1, bytes: `${head}${line.toString().slice(1)}` }
-      }
-    },
+  return ({ batch, position, segment, records }) => {
+    if (isFiltered === true && records()[Symbol.iterator]().next().done === true) return () => false
+    const item = { kind: 'batch', batch, position, valid: true } as const
+    const target = { path: segment, name: segment, kind: 'log', baseOffset: undefined } as const
+    const lines = [...ndjsonFormat.batch(item, target, options)]
+    return (out) => {
+      const line = lines.shift()
+      if (line !== undefined) out.text(`${head}${line.toString().slice(1)}`)
+      return line !== undefined
+    }
   }
 }
 

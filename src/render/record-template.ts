@@ -23,46 +23,56 @@ export interface TemplatePlace {
 /** Writes one record after what `out` holds; bytes stay as they are. */
 export type TemplateWriter = (out: TextBuffer, view: RecordView, place: TemplatePlace) => void
 
-const TOKENS: Readonly<Record<string, TemplateWriter>> = {
-  t: (out, _, { topic }) => out.text(topic),
-  p: (out, _, { partition }) => out.number(partition),
-  o: (out, { offset }) => out.int64(offset),
-  T: (out, { timestamp }) => out.int64(timestamp),
-  k: (out, { key }) => writeRaw(out, key),
-  K: (out, { key }) => out.number(key.length),
-  s: (out, { value }) => writeRaw(out, value),
-  S: (out, { value }) => out.number(value.length),
-  R: (out, { value }) => {
-    const length = value.length
-    for (let shift = 24; shift >= 0; shift -= 8) out.byte((length >> shift) & 0xff)
-  },
-  h: (out, { headers }) => writeHeaders(out, headers),
+const TOKENS = ['t', 'p', 'o', 'T', 'k', 'K', 's', 'S', 'R', 'h'] as const
+
+/** A token, or a byte of the text between tokens. */
+type Part = (typeof TOKENS)[number] | number
+
+/** A switch, unlike a function for each token, lets V8 compile a whole record into one loop. */
+function writePart(out: TextBuffer, part: Part, view: RecordView, place: TemplatePlace): void {
+  if (typeof part === 'number') return out.byte(part)
+  switch (part) {
+    case 'k':
+    case 's':
+      return writeRaw(out, part === 'k' ? view.key : view.value)
+    case 'o':
+    case 'T':
+      return out.int64(part === 'o' ? view.offset : view.timestamp)
+    case 't':
+      return out.text(place.topic)
+    case 'p':
+      return out.number(place.partition)
+    case 'K':
+      return out.number(view.key.length)
+    case 'S':
+      return out.number(view.value.length)
+    case 'h':
+      return writeHeaders(out, view.headers)
+    case 'R':
+      for (let shift = 24; shift >= 0; shift -= 8) out.byte((view.value.length >> shift) & 0xff)
+  }
 }
 
 /** Throws {@link InvalidArgumentError} for a token that does not exist. */
 export function compileTemplate(text: string): TemplateWriter {
-  const parts: TemplateWriter[] = []
-  const literal = (bytes: Buffer): void => {
-    const [first = 0] = bytes
-    parts.push(bytes.length === 1 ? (out) => out.byte(first) : (out) => out.bytes(bytes))
-  }
+  const parts: Part[] = []
   for (let at = 0; at < text.length;) {
     const percent = text.indexOf('%', at)
     const end = percent === -1 ? text.length : percent
-    if (end > at) literal(unescape(text.slice(at, end)))
+    for (const byte of unescape(text.slice(at, end))) parts.push(byte)
     if (percent === -1) break
     const token = text.charAt(percent + 1)
-    const part: TemplateWriter | undefined = token === '%' ? (out) => out.ascii('%') : TOKENS[token]
+    const part = token === '%' ? token.charCodeAt(0) : TOKENS.find((each) => each === token)
     if (part === undefined) {
       throw new InvalidArgumentError(
-        `"%${token}" in the template is unknown: there are %${Object.keys(TOKENS).join(' %')} %%`,
+        `"%${token}" in the template is unknown: there are %${TOKENS.join(' %')} %%`,
       )
     }
     parts.push(part)
     at = percent + 2
   }
   return (out, view, place) => {
-    for (const part of parts) part(out, view, place)
+    for (const part of parts) writePart(out, part, view, place)
   }
 }
 

@@ -39,9 +39,7 @@ export function recordToText(
 export function writeRecordText(out: TextBuffer, view: RecordView, encodings: Encodings): void {
   const { context } = view
   out.int64(view.offset)
-  out.ascii(BETWEEN)
   writeTime(out, view.timestamp)
-  out.ascii(BETWEEN)
   if (context.isControl) {
     out.text(controlToText(context))
     return
@@ -124,24 +122,27 @@ function controlToText({ controlType, producerId, producerEpoch }: RecordContext
   return `<${controlType ?? 'control record'}${producer}>`
 }
 
-/** ISO 8601 in UTC; `-` for no time; what no calendar holds stays a number. */
+/** ISO 8601 in UTC with the blanks around it; `-` for no time; what no calendar holds stays a number. */
 function writeTime(out: TextBuffer, timestamp: number | bigint): void {
   const ms = Number(timestamp)
-  if (ms === -1) out.ascii('-')
-  else if (Math.abs(ms) > MAX_DATE_MS) out.int64(timestamp)
-  else {
-    const second = Math.floor(ms / 1000)
-    if (second !== lastSecond.second) {
-      lastSecond = { second, text: Buffer.from(new Date(ms).toISOString().slice(0, -4)) }
-    }
-    out.bytes(lastSecond.text)
-    out.ascii(MILLISECONDS[ms - second * 1000] ?? '')
+  if (ms === -1 || Math.abs(ms) > MAX_DATE_MS) {
+    out.ascii(`${BETWEEN}${ms === -1 ? '-' : timestamp}${BETWEEN}`)
+    return
   }
+  const second = Math.floor(ms / 1000)
+  if (second !== lastSecond.second) {
+    const text = Buffer.from(`${BETWEEN}${new Date(ms).toISOString()}${BETWEEN}`)
+    lastSecond = { second, text, fractionAt: text.length - `000Z${BETWEEN}`.length }
+  }
+  const { text, fractionAt } = lastSecond
+  let rest = (ms - second * 1000) | 0
+  for (let at = fractionAt + 2; at >= fractionAt; at--, rest = (rest / 10) | 0)
+    text[at] = 0x30 + (rest % 10)
+  out.bytes(text)
 }
 
 /** Neighbours are often of one second, and formatting a date costs more than the rest of a line. */
-let lastSecond = { second: Number.NaN, text: Buffer.alloc(0) }
-const MILLISECONDS = Array.from({ length: 1000 }, (_, ms) => `${String(ms).padStart(3, '0')}Z`)
+let lastSecond = { second: Number.NaN, text: Buffer.alloc(0), fractionAt: 0 }
 
 /** Bytes as text that is safe on a terminal. */
 export function bytesToText(bytes: Buffer | null, encoding: Encoding): string {

@@ -12,6 +12,8 @@ const LONGEST_ESCAPE = 6
 const ESCAPED_AT_ONCE = 4096
 /** Up to this many bytes a loop over them is faster than making a DataView. */
 const SHORT_BYTES = 40
+/** Up to this many bytes a loop over them is also faster than copying a whole buffer with `set`. */
+const FEW_BYTES = 8
 /** From this many bytes on it pays to look for plain text by words, and to copy it whole. */
 const LONG_BYTES = 256
 
@@ -94,17 +96,30 @@ export class TextBuffer {
     const length = end - start
     let at = this.#reserve(length)
     const buffer = this.#buffer
-    if (length >= LONG_BYTES) source.copy(buffer, at, start, end)
-    else if (length > SHORT_BYTES || (length >= 8 && source === this.#source)) {
-      const from = this.#wordsOf(source)
-      const to = this.#words
-      for (let i = 0; i < length; i += 8) {
-        // The last step overlaps the one before.
-        const step = Math.min(i, length - 8)
-        to.setInt32(at + step, from.getInt32(start + step, true), true)
-        to.setInt32(at + step + 4, from.getInt32(start + step + 4, true), true)
-      }
-    } else for (let i = start; i < end; i++) buffer[at++] = source[i] ?? 0
+    if (length === source.length && length > FEW_BYTES) buffer.set(source, at)
+    else if (length <= SHORT_BYTES && source !== this.#source) {
+      for (let i = start; i < end; i++) buffer[at++] = source[i] ?? 0
+    } else if (length >= LONG_BYTES || !this.#copySteps(source, start, end, at)) {
+      source.copy(buffer, at, start, end)
+    }
+  }
+
+  /**
+   * Copies 16 bytes at a time, and so up to 15 too many, which the next write replaces. Returns false if a buffer ends too early for
+   * that, or if 8 bytes read as a NaN, whose bits need not survive.
+   */
+  #copySteps(source: Buffer, start: number, end: number, at: number): boolean {
+    if (end + 16 > source.length || this.#length + 16 > this.#buffer.length) return false
+    const from = this.#wordsOf(source)
+    const to = this.#words
+    for (; start < end; start += 16, at += 16) {
+      const first = from.getFloat64(start, true)
+      const second = from.getFloat64(start + 8, true)
+      if (Number.isNaN(first) || Number.isNaN(second)) return false
+      to.setFloat64(at, first, true)
+      to.setFloat64(at + 8, second, true)
+    }
+    return true
   }
 
   /** Copies bytes as long as they are printable ASCII other than the backslash, and returns the index of the first other byte. */

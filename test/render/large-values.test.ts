@@ -12,6 +12,7 @@ import { RecordBatch } from '../../src/records/record-batch.ts'
 import { kafkaFormat } from '../../src/render/dump/kafka.ts'
 import { ndjsonFormat } from '../../src/render/dump/ndjson.ts'
 import { textFormat } from '../../src/render/dump/text.ts'
+import { TextBuffer } from '../../src/text/text-buffer.ts'
 import { recordFormat } from '../../src/render/record-format.ts'
 import { bytesToText } from '../../src/render/record-text.ts'
 import { diskFileSystem } from '../../src/storage/files/disk.ts'
@@ -70,10 +71,11 @@ function read(
   let largest = 0
   let count = 0
   const pieces: Buffer[] = []
-  for (const piece of lines.pieces(selected, 10)) {
-    count += piece.count
-    largest = Math.max(largest, piece.bytes.length)
-    pieces.push(Buffer.from(piece.bytes as string))
+  const out = new TextBuffer()
+  for (const writeNext = lines(selected); writeNext(out);) count++
+  for (const piece of out.parts()) {
+    largest = Math.max(largest, piece.length)
+    pieces.push(Buffer.from(piece as string))
   }
   return { text: Buffer.concat(pieces).toString('latin1'), largest, count }
 }

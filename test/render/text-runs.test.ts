@@ -56,6 +56,8 @@ test('copying runs gives the text that escaping the whole string gives', () => {
 
 test('ranges of every length are copied whole while the buffer grows', () => {
   const source = Buffer.from(Array.from({ length: 310 }, (_, index) => index)).subarray(1)
+  // These bytes are signalling NaNs, which a copy by way of numbers could change.
+  source.fill('010000000000f07f', 99, 115, 'hex')
   const out = new TextBuffer()
   const parts: Buffer[] = []
   for (let end = 303; end >= 3; end--) {

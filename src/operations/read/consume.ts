@@ -6,6 +6,9 @@ import type { SelectedBatch, SourcePass } from './record-pass.ts'
 import type { RecordSource } from './record-source.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
+/** Smaller batches share a call of `yieldToEventLoop`, which costs more than one of them. */
+const YIELD_AFTER_BYTES = 8 * 1024
+
 export interface ConsumeOptions {
   /** Continue after damage, at the next valid batch. */
   readonly skipDamaged: boolean
@@ -40,6 +43,7 @@ export async function consume(
   const waitFor = whileWaiting(options.onWait)
   const { skipDamaged, take, onPassed, onNote, signal, yieldToEventLoop } = options
   let damage: KafkatsError | undefined
+  let unyieldedBytes = 0
   for (;;) {
     const found = pass.next()
     // A directory is read without waiting.
@@ -49,7 +53,8 @@ export async function consume(
     switch (event.kind) {
       case 'batch':
         try {
-          if (!(await take(event))) return 'stopped'
+          const taken = take(event)
+          if (!(typeof taken === 'boolean' ? taken : await taken)) return 'stopped'
         } catch (error) {
           if (!isDamage(error) || !skipDamaged) throw error
           const { batch, position, segment } = event
@@ -58,6 +63,8 @@ export async function consume(
             true,
           )
         }
+        unyieldedBytes += event.batch.sizeInBytes
+        if (unyieldedBytes < YIELD_AFTER_BYTES) continue
         break
       case 'passed':
         if (onPassed?.(event.bytes) === false) return 'stopped'
@@ -103,6 +110,7 @@ export async function consume(
         return 'done'
       }
     }
+    unyieldedBytes = 0
     await yieldToEventLoop()
   }
 }
