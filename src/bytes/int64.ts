@@ -1,5 +1,3 @@
-import { int32At } from './int32.ts'
-
 const bits = new BigInt64Array(1)
 const halves = new Int32Array(bits.buffer)
 const [LOW, HIGH] = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1 ? [0, 1] : [1, 0]
@@ -13,19 +11,24 @@ export function int64ToNumber(value: bigint): number {
   return (halves[HIGH] ?? 0) * 0x1_0000_0000 + ((halves[LOW] ?? 0) >>> 0)
 }
 
+/** The int64 with these upper and lower 32 bits. */
+export function int64Of(high: number, low: number): bigint {
+  halves[HIGH] = high
+  halves[LOW] = low
+  return bits[0] ?? 0n
+}
+
 /**
  * The big-endian int64 at `at`. A typed array converts it without a call, in a fifth of the time of `readBigInt64BE`.
  * Throws a RangeError if 8 bytes do not follow, like that.
  */
 export function int64At(bytes: Buffer, at: number): bigint {
-  halves[HIGH] = int32At(bytes, at)
-  halves[LOW] = int32At(bytes, at + 4)
-  return bits[0] ?? 0n
+  return int64Of(bytes.readInt32BE(at), bytes.readInt32BE(at + 4))
 }
 
 /** The same as a number, rounded beyond ±2^53. */
 export function int64NumberAt(bytes: Buffer, at: number): number {
-  return int32At(bytes, at) * 0x1_0000_0000 + (int32At(bytes, at + 4) >>> 0)
+  return bytes.readInt32BE(at) * 0x1_0000_0000 + bytes.readUInt32BE(at + 4)
 }
 
 /** Writes an int64, big-endian, in less than half the time of `writeBigInt64BE`. Throws a RangeError for a value that does not fit, as that does. */

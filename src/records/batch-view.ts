@@ -1,5 +1,4 @@
-import { int32At } from '../bytes/int32.ts'
-import { int64At } from '../bytes/int64.ts'
+import { int64Of } from '../bytes/int64.ts'
 import { CorruptBatchError, InvalidRecordError, type Place } from '../errors.ts'
 import { LOG_OVERHEAD_BYTES, MAGIC_POSITION, OFFSET_POSITION, SIZE_POSITION } from './layout.ts'
 
@@ -15,6 +14,7 @@ export abstract class BatchView {
   /** @internal */
   end = 0
   #buffer: Buffer | undefined
+  #words: DataView | undefined
   readonly #file: string | undefined
   readonly #position: number | undefined
 
@@ -32,9 +32,11 @@ export abstract class BatchView {
 
   /**
    * Narrows a new view to a range of its buffer. A Buffer for that range costs more than the rest of a small batch, so it is made on first use.
+   * @param words all of that buffer
    * @internal
    */
-  within(start: number, end: number): this {
+  within(words: DataView, start: number, end: number): this {
+    this.#words = words
     this.start = start
     this.end = end
     this.#buffer = undefined
@@ -45,22 +47,44 @@ export abstract class BatchView {
     return (this.#buffer ??= this.source.subarray(this.start, this.end))
   }
 
+  /**
+   * A field of the header. A DataView reads it several times as fast as a Buffer, but is worth making only for many batches.
+   * @internal
+   */
+  int32(at: number): number {
+    const words = this.#words
+    return words === undefined ? this.source.readInt32BE(at) : words.getInt32(this.start + at)
+  }
+
+  /** @internal */
+  int64(at: number): bigint {
+    return int64Of(this.int32(at), this.int32(at + 4))
+  }
+
+  /**
+   * It is rounded beyond 2^53.
+   * @internal
+   */
+  int64Number(at: number): number {
+    return this.int32(at) * 0x1_0000_0000 + (this.int32(at + 4) >>> 0)
+  }
+
   /** Size of the smallest batch of this magic, including the 12 bytes before it. */
   protected abstract get minBytes(): number
   abstract get crc(): number
   abstract computeCrc(): number
 
   get place(): Place {
-    const offset = int64At(this.source, this.start + OFFSET_POSITION)
+    const offset = this.int64(OFFSET_POSITION)
     return { file: this.#file, position: this.#position, offset }
   }
 
   get magic(): number {
-    return this.source.readInt8(this.start + MAGIC_POSITION)
+    return this.#words?.getInt8(this.start + MAGIC_POSITION) ?? this.source.readInt8(MAGIC_POSITION)
   }
 
   get sizeInBytes(): number {
-    return LOG_OVERHEAD_BYTES + int32At(this.source, this.start + SIZE_POSITION)
+    return LOG_OVERHEAD_BYTES + this.int32(SIZE_POSITION)
   }
 
   get isComplete(): boolean {

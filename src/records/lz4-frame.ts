@@ -179,7 +179,7 @@ function readFrameHeader(bytes: Buffer, magic: number, output: DecompressedOutpu
     }
   }
   return {
-    maxBlockBytes: 2 ** (2 * sizeCode + 8),
+    maxBlockBytes: 1 << (2 * sizeCode + 8),
     blockChecksums: (flg & FLG_BLOCK_CHECKSUM) !== 0,
     contentChecksum: (flg & FLG_CONTENT_CHECKSUM) !== 0,
     end: checksumAt + 1,

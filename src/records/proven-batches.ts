@@ -1,5 +1,4 @@
 import { CLAIM_WORDS, countCrc32cMatches } from '../bytes/checksum.ts'
-import { int32At } from '../bytes/int32.ts'
 import {
   ATTRIBUTES_POSITION,
   CRC_POSITION,
@@ -16,17 +15,23 @@ const claims = new Int32Array(CLAIM_WORDS * Math.ceil(AHEAD_BYTES / RECORD_BATCH
 /**
  * Checks the CRC-32C of the batch at `start`, and of some after it that are complete before `end`. Returns the index up to which
  * all of them are right, which is `start` if the first is not. It does not look at their magic.
+ * @param words the same memory as `bytes`
  */
-export function endOfProvenBatches(bytes: Buffer, start: number, end: number): number {
-  let words = 0
+export function endOfProvenBatches(
+  bytes: Buffer,
+  words: DataView,
+  start: number,
+  end: number,
+): number {
+  let used = 0
   for (let at = start; at - start < AHEAD_BYTES && end - at >= RECORD_BATCH_OVERHEAD;) {
-    const size = LOG_OVERHEAD_BYTES + int32At(bytes, at + SIZE_POSITION)
+    const size = LOG_OVERHEAD_BYTES + words.getInt32(at + SIZE_POSITION)
     if (size < RECORD_BATCH_OVERHEAD || size > end - at) break
-    claims[words++] = at + ATTRIBUTES_POSITION
-    claims[words++] = at + size
-    claims[words++] = int32At(bytes, at + CRC_POSITION)
+    claims[used++] = at + ATTRIBUTES_POSITION
+    claims[used++] = at + size
+    claims[used++] = words.getInt32(at + CRC_POSITION)
     at += size
   }
-  const count = countCrc32cMatches(bytes, claims, words / CLAIM_WORDS)
+  const count = countCrc32cMatches(bytes, claims, used / CLAIM_WORDS)
   return count === 0 ? start : (claims[(count - 1) * CLAIM_WORDS + 1] ?? start)
 }

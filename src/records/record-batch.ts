@@ -1,6 +1,4 @@
 import { crc32c } from '../bytes/checksum.ts'
-import { int32At } from '../bytes/int32.ts'
-import { int64At } from '../bytes/int64.ts'
 import { MAX_INT32 } from '../bytes/limits.ts'
 import { BatchView } from './batch-view.ts'
 import { NO_SEQUENCE, type Batch, type ReadRecordsOptions, type TimestampType } from './batch.ts'
@@ -71,7 +69,7 @@ export class RecordBatch extends BatchView implements Batch {
   }
 
   get baseOffset(): bigint {
-    return int64At(this.source, this.start + OFFSET_POSITION)
+    return this.int64(OFFSET_POSITION)
   }
 
   /** Wraps at 64 bits, as in Kafka; only a damaged batch comes there. */
@@ -80,11 +78,11 @@ export class RecordBatch extends BatchView implements Batch {
   }
 
   get lastOffsetDelta(): number {
-    return int32At(this.source, this.start + LAST_OFFSET_DELTA_POSITION)
+    return this.int32(LAST_OFFSET_DELTA_POSITION)
   }
 
   get partitionLeaderEpoch(): number {
-    return int32At(this.source, this.start + PARTITION_LEADER_EPOCH_POSITION)
+    return this.int32(PARTITION_LEADER_EPOCH_POSITION)
   }
 
   get crc(): number {
@@ -131,15 +129,15 @@ export class RecordBatch extends BatchView implements Batch {
   }
 
   get baseTimestamp(): bigint {
-    return int64At(this.source, this.start + BASE_TIMESTAMP_POSITION)
+    return this.int64(BASE_TIMESTAMP_POSITION)
   }
 
   get maxTimestamp(): bigint {
-    return int64At(this.source, this.start + MAX_TIMESTAMP_POSITION)
+    return this.int64(MAX_TIMESTAMP_POSITION)
   }
 
   get producerId(): bigint {
-    return int64At(this.source, this.start + PRODUCER_ID_POSITION)
+    return this.int64(PRODUCER_ID_POSITION)
   }
 
   get hasProducerId(): boolean {
@@ -151,7 +149,7 @@ export class RecordBatch extends BatchView implements Batch {
   }
 
   get baseSequence(): number {
-    return int32At(this.source, this.start + BASE_SEQUENCE_POSITION)
+    return this.int32(BASE_SEQUENCE_POSITION)
   }
 
   get lastSequence(): number {
@@ -162,7 +160,15 @@ export class RecordBatch extends BatchView implements Batch {
   }
 
   get count(): number {
-    return int32At(this.source, this.start + RECORDS_COUNT_POSITION)
+    return this.int32(RECORDS_COUNT_POSITION)
+  }
+
+  /**
+   * Whether the view has all bytes of the batch and no others.
+   * @internal
+   */
+  get isExact(): boolean {
+    return this.end - this.start === this.sizeInBytes
   }
 
   computeCrc(): number {
@@ -171,7 +177,8 @@ export class RecordBatch extends BatchView implements Batch {
 
   /** The encoded records as they are in the batch. */
   compressedPayload(): Buffer {
-    return this.whole().subarray(RECORD_BATCH_OVERHEAD)
+    if (!this.isExact) return this.whole().subarray(RECORD_BATCH_OVERHEAD)
+    return this.source.subarray(this.start + RECORD_BATCH_OVERHEAD, this.end)
   }
 
   /** The encoded records, decompressed if they are compressed. */

@@ -1,5 +1,5 @@
 import { encodeVarint, sizeOfVarint } from '../bytes/varint.ts'
-import { Views } from '../bytes/views.ts'
+import { asDataView, Views } from '../bytes/views.ts'
 
 /** Up to this length a loop copies bytes faster than a view and a call of `set` do. */
 const MAX_LOOP_BYTES = 200
@@ -22,7 +22,7 @@ export class RecordSpans {
   constructor(bytes: Buffer) {
     this.#views = new Views(bytes)
     this.#targetBytes = bytes
-    this.#source = viewOf(bytes)
+    this.#source = asDataView(bytes)
   }
 
   get key(): Uint8Array | null {
@@ -44,7 +44,7 @@ export class RecordSpans {
   /** Writes key, value and the count of headers as a record has them, and returns the index after them. */
   encodeFields(target: Buffer, at: number): number {
     // Where each record goes to another partition's batch, a DataView for the loop would cost more than it saves.
-    this.#target = target === this.#targetBytes ? (this.#target ?? viewOf(target)) : undefined
+    this.#target = target === this.#targetBytes ? (this.#target ?? asDataView(target)) : undefined
     this.#targetBytes = target
     const keyEnd = this.#encodePart(at, this.keyStart, this.keyLength)
     return encodeVarint(target, this.#encodePart(keyEnd, this.valueStart, this.valueLength), 0)
@@ -71,8 +71,4 @@ export class RecordSpans {
   #part(start: number, length: number): Uint8Array {
     return this.#views.of(start, start + length)
   }
-}
-
-function viewOf(bytes: Buffer): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
 }

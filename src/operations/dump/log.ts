@@ -9,7 +9,7 @@ import {
   type OffsetBounds,
   offsetOfFileName,
 } from '../../storage/index.ts'
-import { type BatchPlace, HeaderCheck } from '../scan/header-check.ts'
+import { claimOf, type BatchPlace, HeaderCheck } from '../scan/header-check.ts'
 import { type DamagedBatch, LogWalk, type LostRange } from '../scan/log-walk.ts'
 import { isLastSegment } from '../scan/segment-walk.ts'
 import { unprovenBatches } from '../scan/unproven-batches.ts'
@@ -150,7 +150,7 @@ function misplacementOf(
   expected = place.segment,
 ): string | undefined {
   if (check === undefined || batch.isControl) return undefined
-  const problem = check.offsetProblem(batch, place, expected)
+  const problem = check.offsetProblem(claimOf(batch), place, expected)
   const isKnown = problem === undefined || check.correctOffset(batch, place, expected) !== undefined
   return isKnown ? undefined : problem.text
 }

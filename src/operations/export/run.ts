@@ -8,7 +8,7 @@ import { mergedSource, type MergeOrder } from '../read/merge.ts'
 import type { RecordSource, SourceSelection } from '../read/record-source.ts'
 import type { LastExported } from './resume.ts'
 import type { ExportWriter } from './row.ts'
-import { viewsOf } from '../read/record-view.ts'
+import { viewsOf, ViewsInPlace } from '../read/record-view.ts'
 
 /** What was exported of a partition. */
 export interface ExportedPartition {
@@ -133,6 +133,7 @@ class PartitionExport {
   readonly #options: ExportOptions
   readonly #progress: Progress
   readonly #tallies = new Map<string, Tally>()
+  readonly #views = new ViewsInPlace()
   #records = 0
 
   /** @param names of the partitions that the source has */
@@ -212,7 +213,7 @@ class PartitionExport {
     const { name } = selected.source ?? this.#source
     const from = this.#columnsOf(name)
     const tally = this.#tally(name)
-    const next = viewsOf(selected)
+    const next = viewsOf(selected, this.#views)
     const before = this.#records
     let lastOffset: number | bigint | undefined
     let isRead = true

@@ -133,17 +133,17 @@ export class RecordPass {
     while (!this.#isDone) {
       const event = this.#walker.next()
       if (event?.kind !== 'batch') return event
-      const { batch } = event
+      const { batch, claim } = event
       const stable = this.#transactions?.lastStableOffset
-      if (stable !== undefined && batch.lastOffset >= stable) {
+      if (stable !== undefined && claim.lastOffset >= stable) {
         this.#walker.unread()
         return undefined
       }
       const endOffset = this.#endOffset
       if (
         endOffset !== undefined &&
-        batch.magic >= MAGIC_VALUE_V2 &&
-        batch.baseOffset >= endOffset
+        claim.baseOffset >= endOffset &&
+        batch.magic >= MAGIC_VALUE_V2
       ) {
         this.#isDone = true
         return undefined
@@ -155,7 +155,7 @@ export class RecordPass {
         batch,
         segment: event.segment,
         position: event.position,
-        count: wholeCountOf(batch, this.#range),
+        count: wholeCountOf(batch, this.#range, claim),
         isCommitted: () => this.#isCommitted(batch),
         payload: payloadOf(batch, this.#range),
         records: () => selectedRecords(batch, this.#range),

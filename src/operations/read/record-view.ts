@@ -1,10 +1,12 @@
-import { int64NumberAt } from '../../bytes/int64.ts'
 import { NO_SEQUENCE, type Batch } from '../../records/batch.ts'
 import { readControlRecordType } from '../../records/control-record.ts'
 import {
+  ATTRIBUTES_POSITION,
   BASE_TIMESTAMP_POSITION,
   MAX_TIMESTAMP_POSITION,
   OFFSET_POSITION,
+  PRODUCER_EPOCH_POSITION,
+  PRODUCER_ID_POSITION,
   RECORD_BATCH_OVERHEAD,
 } from '../../records/layout.ts'
 import { incrementSequence, RecordBatch } from '../../records/record-batch.ts'
@@ -161,6 +163,7 @@ export class ViewsInPlace {
   #baseOffset = 0
   #baseTimestamp = 0
   #baseSequence = NO_SEQUENCE
+  #contextFields = { leaderEpoch: 0, high: 0, low: 0, rest: 0 }
   #hasOwnTimes = true
   /** The check has left the cursor at the only record of the batch. */
   #isAtNext = false
@@ -168,7 +171,7 @@ export class ViewsInPlace {
   /** Checks all records. Returns false for the rare batch whose offsets or timestamps need bigints, or whose records lie outside of its offsets. */
   open(batch: RecordBatch, payload: () => Buffer): boolean {
     const { count, lastOffsetDelta } = batch
-    const isPlain = batch.compressionId === 0 && batch.end - batch.start === batch.sizeInBytes
+    const isPlain = batch.compressionId === 0 && batch.isExact
     const source = isPlain ? batch.source : payload()
     const start = isPlain ? batch.start + RECORD_BATCH_OVERHEAD : 0
     const end = isPlain ? batch.end : source.length
@@ -186,16 +189,37 @@ export class ViewsInPlace {
   }
 
   #readHeader(batch: RecordBatch): boolean {
-    const { source, start } = batch
-    const context = contextOf(batch, null)
-    this.#view ??= new RecordView(context)
-    this.#view.context = context
-    this.#hasOwnTimes = context.timestampType === 'CreateTime'
+    if (!this.#keepsContext(batch) || this.#view === undefined) {
+      const context = contextOf(batch, null)
+      this.#view ??= new RecordView(context)
+      this.#view.context = context
+      this.#hasOwnTimes = context.timestampType === 'CreateTime'
+    }
     const timeAt = this.#hasOwnTimes ? BASE_TIMESTAMP_POSITION : MAX_TIMESTAMP_POSITION
-    this.#baseOffset = int64NumberAt(source, start + OFFSET_POSITION)
-    this.#baseTimestamp = int64NumberAt(source, start + timeAt)
+    this.#baseOffset = batch.int64Number(OFFSET_POSITION)
+    this.#baseTimestamp = batch.int64Number(timeAt)
     this.#baseSequence = batch.baseSequence
     return Math.abs(this.#baseOffset) <= MAX_BASE && Math.abs(this.#baseTimestamp) <= MAX_BASE
+  }
+
+  /** Compares the fields that make up a context with those of the batch before, and remembers them. */
+  #keepsContext(batch: RecordBatch): boolean {
+    const leaderEpoch = batch.partitionLeaderEpoch
+    const high = batch.int32(PRODUCER_ID_POSITION)
+    const low = batch.int32(PRODUCER_ID_POSITION + 4)
+    // The attributes and the producer's epoch have 16 bits each.
+    const rest =
+      (batch.int32(ATTRIBUTES_POSITION) & ~0xffff) | (batch.int32(PRODUCER_EPOCH_POSITION) >>> 16)
+    const last = this.#contextFields
+    if (
+      leaderEpoch === last.leaderEpoch &&
+      high === last.high &&
+      low === last.low &&
+      rest === last.rest
+    )
+      return true
+    this.#contextFields = { leaderEpoch, high, low, rest }
+    return false
   }
 
   readonly next: NextView = () => {

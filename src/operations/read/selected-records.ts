@@ -3,7 +3,7 @@ import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import type { LogRecord, RecordCursor } from '../../records/record.ts'
 import type { RecordFilter } from './filter.ts'
-import { isInTime, isWhollyInTime, mayBeInTime, type TimeRange } from './time-range.ts'
+import { hasTimes, isInTime, isWhollyInTime, mayBeInTime, type TimeRange } from './time-range.ts'
 
 /** Which records of a batch to take. */
 export interface RecordRange extends TimeRange {
@@ -29,20 +29,23 @@ export function mayHoldSelected(
 }
 
 /** The number of records of a batch that is selected whole; undefined if its records must be asked. */
-export function wholeCountOf(batch: Batch, range: RecordRange): number | undefined {
+export function wholeCountOf(
+  batch: Batch,
+  range: RecordRange,
+  offsets: Pick<Batch, 'baseOffset' | 'lastOffset'> = batch,
+): number | undefined {
   const isWhole =
     range.filter === undefined &&
     batch.magic >= MAGIC_VALUE_V2 &&
-    batch.baseOffset >= range.startOffset &&
-    (range.endOffset === undefined || batch.lastOffset < range.endOffset) &&
+    offsets.baseOffset >= range.startOffset &&
+    (range.endOffset === undefined || offsets.lastOffset < range.endOffset) &&
     isWhollyInTime(batch, range)
   return isWhole ? batch.count : undefined
 }
 
 /** Undefined with a range of times, which is compared with each record: a header's largest timestamp may be wrong. */
 export function payloadOf(batch: Batch, range: RecordRange): (() => Buffer) | undefined {
-  const hasTimes = (range.startTimestamp ?? range.endTimestamp) !== undefined
-  return batch instanceof RecordBatch && !hasTimes ? () => batch.payload(range) : undefined
+  return batch instanceof RecordBatch && !hasTimes(range) ? () => batch.payload(range) : undefined
 }
 
 /**

@@ -21,7 +21,7 @@ import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.t
 import { soundSnapshots } from '../loading/metadata-files.ts'
 import { withRightNames } from '../scan/false-names.ts'
 import { LogWalk } from '../scan/log-walk.ts'
-import { type BatchPlace, HeaderCheck } from '../scan/header-check.ts'
+import { claimOf, type BatchPlace, HeaderCheck } from '../scan/header-check.ts'
 import { withOffset, withRightSize } from '../scan/header-correction.ts'
 import { countUnproven } from '../scan/unproven-batches.ts'
 import { shownPath, type RepairTarget } from './result.ts'
@@ -265,7 +265,7 @@ class Salvage {
 
   #take(found: Batch, place: SourcePlace): void {
     const { path, position } = place
-    const problem = this.#check.offsetProblem(found, place, this.#nextOffset)
+    const problem = this.#check.offsetProblem(claimOf(found), place, this.#nextOffset)
     const batch = problem === undefined ? found : this.#withRightOffset(found, place)
     const { sizeInBytes, lastOffset, baseOffset } = batch ?? found
     const refusal = batch === undefined ? `its ${problem?.text}` : this.#append(batch, place)

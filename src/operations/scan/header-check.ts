@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { KafkatsError } from '../../errors.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
+import { RecordBatch } from '../../records/record-batch.ts'
 import {
   type EpochEntry,
   type FileSystem,
@@ -81,8 +82,7 @@ export class HeaderCheck {
   }
 
   /** @param expected the offset after the last batch before that is right */
-  offsetProblem(batch: Batch, place: BatchPlace, expected: bigint): OffsetProblem | undefined {
-    const claim = claimOf(batch)
+  offsetProblem(claim: BatchClaim, place: BatchPlace, expected: bigint): OffsetProblem | undefined {
     const { baseOffset, lastOffset } = claim
     const { segment, end } = place
     const { bases, snapshots } = this.#around
@@ -187,10 +187,14 @@ export function knownEpochs(fs: FileSystem, dir: string): readonly EpochEntry[] 
   }
 }
 
-function claimOf(batch: Batch): BatchClaim {
-  const { lastOffset, magic } = batch
-  if (magic < MAGIC_VALUE_V2) return { baseOffset: lastOffset, lastOffset, epoch: undefined }
-  return { baseOffset: batch.baseOffset, lastOffset, epoch: batch.partitionLeaderEpoch }
+/** Reads the fields of a header that no checksum covers. */
+export function claimOf(batch: Batch): BatchClaim {
+  if (!(batch instanceof RecordBatch)) {
+    const { lastOffset } = batch
+    return { baseOffset: lastOffset, lastOffset, epoch: undefined }
+  }
+  const { baseOffset, lastOffsetDelta, partitionLeaderEpoch: epoch } = batch
+  return { baseOffset, lastOffset: lastOffsetDelta === 0 ? baseOffset : batch.lastOffset, epoch }
 }
 
 /**

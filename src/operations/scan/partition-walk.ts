@@ -18,7 +18,8 @@ import {
   SwapView,
   segmentBases,
 } from '../../storage/index.ts'
-import { HeaderCheck } from './header-check.ts'
+import type { BatchClaim } from './false-offsets.ts'
+import { claimOf, HeaderCheck } from './header-check.ts'
 import { type CorrectedBatch, withOffset, withRightSize } from './header-correction.ts'
 import { type DamagedBatch, LogWalk, type LostRange } from './log-walk.ts'
 import { countUnproven, type DamagedRange } from './unproven-batches.ts'
@@ -37,6 +38,8 @@ export type WalkEvent =
   | {
       readonly kind: 'batch'
       readonly batch: Batch
+      /** Its offsets, which are read only once because bigints are costly. */
+      readonly claim: BatchClaim
       /** Name of the `.log` file. */
       readonly segment: string
       readonly position: number
@@ -257,9 +260,10 @@ export class PartitionWalk {
   #batch(log: LogWalk): WalkEvent | undefined {
     const { batch, batchPosition: position } = log
     this.#position = log.position
-    const { lastOffset } = batch
+    const claim = claimOf(batch)
+    const { lastOffset } = claim
     const isWhole = this.#options.read === 'whole'
-    const error = isWhole ? this.#offsetProblem(batch, log.position) : undefined
+    const error = isWhole ? this.#offsetProblem(batch, claim, log.position) : undefined
     if (lastOffset < this.#options.startOffset && lastOffset >= this.#minOffset) {
       if (error === undefined) this.#raiseMinOffset(lastOffset)
       return undefined
@@ -275,6 +279,7 @@ export class PartitionWalk {
     return {
       kind: 'batch',
       batch: isWhole ? log.whole(batch) : batch,
+      claim,
       segment: this.#name,
       position,
     }
@@ -317,7 +322,9 @@ export class PartitionWalk {
     this.#raiseMinOffset(batch.lastOffset)
     this.#waiting = [
       { kind: 'corrected', file: this.#file, position, correction },
-      ...(isSelected ? [{ kind: 'batch', batch, segment: this.#name, position } as const] : []),
+      ...(isSelected
+        ? [{ kind: 'batch', batch, claim: claimOf(batch), segment: this.#name, position } as const]
+        : []),
     ]
     return { kind: 'damage', error }
   }
@@ -362,10 +369,10 @@ export class PartitionWalk {
   }
 
   /** Offsets of a batch that no checksum covers, and that cannot be right. @param end position after the batch */
-  #offsetProblem(batch: Batch, end: number): CorruptBatchError | undefined {
+  #offsetProblem(batch: Batch, claim: BatchClaim, end: number): CorruptBatchError | undefined {
     const { fs, dir } = this.#context
     this.#check ??= HeaderCheck.ofPartition(fs, dir)
-    const problem = this.#check.offsetProblem(batch, { segment: this.#base, end }, this.#minOffset)
+    const problem = this.#check.offsetProblem(claim, { segment: this.#base, end }, this.#minOffset)
     if (problem === undefined) return undefined
     return new CorruptBatchError(`a batch's ${problem.text}`, {
       ...batch.place,

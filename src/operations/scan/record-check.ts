@@ -1,4 +1,3 @@
-import { int32At } from '../../bytes/int32.ts'
 import {
   CompressionFailedError,
   CorruptBatchError,
@@ -10,16 +9,7 @@ import { COMPRESSION_TYPES, DEFAULT_MAX_DECOMPRESSED_BYTES } from '../../records
 import { readControlRecordType, readEndTransactionMarker } from '../../records/control-record.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
-import {
-  ATTRIBUTES_POSITION,
-  BASE_SEQUENCE_POSITION,
-  LAST_OFFSET_DELTA_POSITION,
-  PARTITION_LEADER_EPOCH_POSITION,
-  PRODUCER_EPOCH_POSITION,
-  PRODUCER_ID_POSITION,
-  RECORDS_COUNT_POSITION,
-  RECORD_BATCH_OVERHEAD,
-} from '../../records/layout.ts'
+import { PRODUCER_ID_POSITION, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import type { FindingCode, FindingReporter } from '../finding.ts'
 
 /** What is wrong inside one batch whose checksum is right: the header's fields among themselves, and the records. */
@@ -59,21 +49,17 @@ export function verifyBatchHeader(batch: Batch, file: string, reporter: FindingR
  * Whether a header needs no closer check, by its plain numbers: true for most batches. Reading the same
  * fields as bigint costs as much as the checksum of a kilobyte.
  */
-function isOrdinary({ source, start }: RecordBatch): boolean {
-  const attributes = source.readInt16BE(start + ATTRIBUTES_POSITION)
-  const delta = int32At(source, start + LAST_OFFSET_DELTA_POSITION)
-  const count = int32At(source, start + RECORDS_COUNT_POSITION)
+function isOrdinary(batch: RecordBatch): boolean {
+  const { attributes, lastOffsetDelta: delta, count, producerEpoch, baseSequence } = batch
   if ((attributes & (UNUSED_ATTRIBUTES | DELETE_HORIZON_BIT)) !== 0) return false
   if ((attributes & CODEC_BITS) >= COMPRESSION_TYPES.length) return false
   if (count <= 0 || delta < 0 || count > delta + 1) return false
-  if (int32At(source, start + PARTITION_LEADER_EPOCH_POSITION) < 0) return false
-  const producerEpoch = source.readInt16BE(start + PRODUCER_EPOCH_POSITION)
-  const baseSequence = int32At(source, start + BASE_SEQUENCE_POSITION)
-  const high = int32At(source, start + PRODUCER_ID_POSITION)
+  if (batch.partitionLeaderEpoch < 0) return false
+  const high = batch.int32(PRODUCER_ID_POSITION)
   if (high >= 0) {
     return producerEpoch >= 0 && (attributes & CONTROL_BIT) === 0 && baseSequence >= 0
   }
-  const isNone = high === -1 && int32At(source, start + PRODUCER_ID_POSITION + 4) === -1
+  const isNone = high === -1 && batch.int32(PRODUCER_ID_POSITION + 4) === -1
   return isNone && producerEpoch >= -1 && baseSequence >= -1 && !(attributes & TRANSACTIONAL_BIT)
 }
 

@@ -15,7 +15,12 @@ import { hasRightCrc, type OffsetBounds, type OpenFile } from '../../storage/ind
 import { type FindingCode, type FindingReporter, offsetsAre } from '../finding.ts'
 import type { BatchesAhead } from '../parallel/chunks.ts'
 import { verifyBatchHeader, verifyControlBatch, verifyRecords } from '../scan/record-check.ts'
-import type { BatchPlace, HeaderCheck, OffsetProblem } from '../scan/header-check.ts'
+import {
+  type BatchPlace,
+  claimOf,
+  type HeaderCheck,
+  type OffsetProblem,
+} from '../scan/header-check.ts'
 import {
   type DamagedBatch,
   headerProblem,
@@ -233,7 +238,7 @@ class LogCheck {
           : lastOffset
     const place = { segment: this.#options.baseOffset ?? 0n, end: this.#walk.position }
     if ((before !== undefined && baseOffset !== before) || this.#isBeyondSegment(lastOffset)) {
-      const problem = this.#options.headers.offsetProblem(batch, place, before ?? 0n)
+      const problem = this.#options.headers.offsetProblem(claimOf(batch), place, before ?? 0n)
       if (problem !== undefined) {
         this.#falseOffsets(problem, position, baseOffset)
         return

@@ -4,7 +4,6 @@ import {
   readEndTransactionMarker,
   type EndTransactionMarker,
 } from '../../records/control-record.ts'
-import { PRODUCER_ID_POSITION } from '../../records/layout.ts'
 import {
   DEFAULT_PRODUCER_ID_EXPIRATION_MS,
   type ProducerSnapshotEntry,
@@ -131,7 +130,7 @@ export class ProducerReplay {
   ): PassedMarker | undefined {
     if (baseOffset > this.#nextOffset) this.#gap(baseOffset)
     this.#nextOffset = nextOffset
-    if (this.#isOff || hasNoProducer(batch)) return undefined
+    if (this.#isOff || !batch.hasProducerId) return undefined
     const say = (code: FindingCode, message: string): void => {
       this.#reporter.report(
         code,
@@ -439,11 +438,6 @@ function differentFields(
   return (Object.keys(one) as (keyof ProducerSnapshotEntry)[]).filter(
     (field) => one[field] !== other[field],
   )
-}
-
-/** Reads half of the producer id, without making it a bigint: most logs have no producer ids at all. */
-function hasNoProducer(batch: Batch): boolean {
-  return batch.magic < 2 || batch.buffer.readInt32BE(PRODUCER_ID_POSITION) < 0
 }
 
 /** What is certain even if some of the log is missing. */

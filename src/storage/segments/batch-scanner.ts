@@ -1,5 +1,5 @@
 import { crc32, crc32c } from '../../bytes/checksum.ts'
-import { int32At } from '../../bytes/int32.ts'
+import { asDataView } from '../../bytes/views.ts'
 import { CorruptBatchError } from '../../errors.ts'
 import { type Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
@@ -35,6 +35,7 @@ const READ_GROWTH = 4
 const LARGE_BYTES_PER_STEP = 2 * 1024 * 1024
 const PREFETCH_BYTES = 4 * 1024 * 1024
 const LARGEST_IN_WINDOW = IO_BUFFER_BYTES - PAGE_BYTES
+const NO_WORDS = asDataView(new Uint8Array())
 const WHOLE_BYTES = { whole: Infinity, buffered: LARGEST_IN_WINDOW, headers: 0 } as const
 
 export interface BatchScannerOptions {
@@ -72,6 +73,7 @@ export class BatchScanner {
   readonly end: number
   readonly #readTo: number
   #window: Buffer | undefined
+  #words = NO_WORDS
   #windowStart = 0
   #windowEnd = 0
   #large: Buffer | undefined
@@ -130,7 +132,7 @@ export class BatchScanner {
     const hop = this.#wholeBytes === 0 && this.#lastSize >= HOP_FROM_BYTES
     const at = this.#ensure(position, HEADER_SIZE_UP_TO_MAGIC, hop)
     const window = this.#bytes()
-    const sizeField = int32At(window, at + SIZE_POSITION)
+    const sizeField = this.#words.getInt32(at + SIZE_POSITION)
     if (sizeField < MIN_SIZE_FIELD) {
       throw new CorruptBatchError(
         `a batch has size field ${sizeField}, but the minimum is ${MIN_SIZE_FIELD}`,
@@ -144,7 +146,7 @@ export class BatchScanner {
     }
     const size = sizeField + LOG_OVERHEAD_BYTES
     if (position > end - size) return false
-    const magic = window.readInt8(at + MAGIC_POSITION)
+    const magic = this.#words.getInt8(at + MAGIC_POSITION)
     const headerBytes = magic < 2 ? Math.min(LEGACY_HEADER_V1_BYTES, size) : RECORD_BATCH_OVERHEAD
     if (headerBytes > end - position) {
       throw new CorruptBatchError(
@@ -177,7 +179,12 @@ export class BatchScanner {
     if (this.#position > this.#windowEnd) return false
     const at = this.#lastAt
     if (at >= this.#provenEnd) {
-      this.#provenEnd = endOfProvenBatches(this.#bytes(), at, this.#windowEnd - this.#windowStart)
+      this.#provenEnd = endOfProvenBatches(
+        this.#bytes(),
+        this.#words,
+        at,
+        this.#windowEnd - this.#windowStart,
+      )
     }
     return at < this.#provenEnd
   }
@@ -195,7 +202,7 @@ export class BatchScanner {
     const window = this.#bytes()
     const at = this.#lastAt
     if (this.isRecordBatch && this.#position <= this.#windowEnd) {
-      return new RecordBatch(window, this.#name, position).within(at, at + size)
+      return new RecordBatch(window, this.#name, position).within(this.#words, at, at + size)
     }
     const headerBytes = this.#lastHeaderBytes
     // An incomplete batch keeps its own header: reading the rest of it moves the window.
@@ -250,13 +257,18 @@ export class BatchScanner {
   close(): void {
     if (this.#window !== undefined) releaseIoBuffer(this.#window)
     this.#window = undefined
+    this.#words = NO_WORDS
     this.#large = undefined
     this.#windowStart = 0
     this.#windowEnd = 0
   }
 
   #bytes(): Buffer {
-    return (this.#window ??= acquireIoBuffer())
+    if (this.#window === undefined) {
+      this.#window = acquireIoBuffer()
+      this.#words = asDataView(this.#window)
+    }
+    return this.#window
   }
 
   /**
