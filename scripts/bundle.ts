@@ -8,7 +8,7 @@
  * few commands need have files of their own here, loaded on first use, too.
  *
  * A module's text is changed only for a measured gain. Each gain below is how many more instructions `dump-index` of a small
- * index takes without that change. With all of them it takes 751 million on Node 20.20, and two equal builds differ by 1 million:
+ * index took before that change. With all of them it takes 613 million on Node 20.20, and two equal builds differ by 1 million:
  *
  *   valgrind --tool=cachegrind --cache-sim=no node --predictable --no-opt --hash-seed=1 --random-seed=1 --no-memory-reducer \
  *     --min-semi-space-size=64 --max-semi-space-size=64 bin/run.js dump-index \
@@ -160,7 +160,7 @@ async function coreModules(): Promise<ReadonlySet<string>> {
  * and worker thread load the whole engine. That saves 21 million instructions.
  *
  * esbuild makes a chunk for each set of entry points that share a module, and `read` would load a hundred of them. So every
- * module outside of `core` imports all of it, which makes it one chunk.
+ * module outside of `core` imports all of it, which makes it one chunk. Together with minifying, that saves 134 million instructions.
  */
 function ownModules(core?: ReadonlySet<string>): BuildPlugin {
   return {
