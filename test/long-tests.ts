@@ -24,6 +24,7 @@ export const LONG_TESTS = [
   'storage/producers/expired-in-replay.test.ts',
   'storage/segments/unpacking.test.ts',
   'storage/transfer/transfer.test.ts',
+  'stores/archive-memory.test.ts',
   // It compiles the declarations of the whole library.
   'compatibility/reports.test.ts',
   // Benchmarks and other programs, which start many processes.

@@ -1,3 +1,4 @@
+import { getHeapStatistics } from 'node:v8'
 import { MAX_INT32 } from '../bytes/limits.ts'
 import { StoreError } from '../errors.ts'
 import { parseFileName } from '../storage/index.ts'
@@ -13,6 +14,10 @@ import {
 /** A broker with 20,000 partitions of 20 segments has fewer files. */
 const MAX_ENTRIES = 2_000_000
 const MAX_PATH_LENGTH = 4096
+/** About what an entry takes of the heap, without its name. */
+const ENTRY_HEAP_BYTES = 480
+/** The rest of Node's limit is for the young generation and for reading. */
+const HEAP_SHARE = 0.7
 
 /** Reads a range of one file of an archive. */
 export type ReadEntry = (position: number, length: number) => Pending<Buffer>
@@ -35,6 +40,7 @@ export class ArchiveStore implements Store {
   readonly #directories = new Map<string, Directory>()
   readonly #closers: (() => void)[] = []
   #entryCount = 0
+  #roomBytes = HEAP_SHARE * getHeapStatistics().heap_size_limit
 
   constructor(name: string, isOverNetwork: boolean) {
     this.#name = name
@@ -52,7 +58,7 @@ export class ArchiveStore implements Store {
 
   /** A later file replaces an earlier one of its name. Throws StoreError for one that is larger than Kafka's files can be. */
   addFile(path: string, facts: Pick<StoredObject, 'size' | 'mtimeMs'>, read: ReadEntry): void {
-    const key = keyOfEntry(path)
+    const key = this.#keptKey(path)
     if (key === undefined || key === '') return
     const { dir, name } = splitKey(key)
     const { size, mtimeMs } = facts
@@ -74,11 +80,20 @@ export class ArchiveStore implements Store {
 
   addSymbolicLink(path: string): void {
     this.#count()
-    this.links.push(keyOfEntry(path) ?? '')
+    this.links.push(this.#keptKey(path) ?? '')
   }
 
   addDirectory(path: string): void {
-    this.#directory(keyOfEntry(path) ?? '')
+    this.#directory(this.#keptKey(path) ?? '')
+  }
+
+  /** Counts memory that the listing keeps. Throws StoreError before Node would abort for lack of it. */
+  reserve(heapBytes: number): void {
+    if ((this.#roomBytes -= heapBytes) >= 0) return
+    throw new StoreError(`the list of the files in ${this.#name} does not fit into memory`, {
+      file: this.#name,
+      hint: 'unpack the part that you need, or raise --max-old-space-size in NODE_OPTIONS',
+    })
   }
 
   list(dir: string): Pending<Listing> {
@@ -108,7 +123,15 @@ export class ArchiveStore implements Store {
     return directory
   }
 
+  #keptKey(path: string): string | undefined {
+    const key = keyOfEntry(path)
+    // The path is kept beside the key, and a character outside Latin-1 doubles both.
+    if (key !== undefined) this.reserve((/[\u0100-\uffff]/.test(path) ? 4 : 2) * path.length)
+    return key
+  }
+
   #count(): void {
+    this.reserve(ENTRY_HEAP_BYTES)
     if (++this.#entryCount <= MAX_ENTRIES) return
     throw new StoreError(`${this.#name} has more than ${MAX_ENTRIES} entries`, {
       file: this.#name,

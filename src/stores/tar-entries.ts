@@ -67,7 +67,10 @@ export function* tarEntries(read: ReadTar, name: string): Generator<TarEntry, vo
       if (file.extents !== undefined && !fits(file.extents, file.size, stored.length)) {
         throw blocks.damaged(`has a wrong map of the sparse file ${file.path}`)
       }
-      yield { type, linkPath, mtimeMs: header.mtime?.getTime() ?? 0, stored, ...file }
+      // A time that no Date can hold is NaN.
+      const mtimeMs = header.mtime?.getTime() || 0
+      // A part of a string keeps the whole in memory, and here that is an extended header.
+      yield { type, linkPath, mtimeMs, stored, ...file, path: Buffer.from(file.path).toString() }
       blocks.position = Math.ceil(end / BLOCK_BYTES) * BLOCK_BYTES
       extended = {}
     }

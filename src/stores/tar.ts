@@ -7,6 +7,7 @@ import { cutOffError, tarEntries, type TarEntry } from './tar-entries.ts'
 import { TemporaryFile } from './temporary-file.ts'
 
 const FILE_TYPES: readonly TarEntry['type'][] = ['File', 'OldFile', 'ContiguousFile', 'SparseFile']
+const EXTENT_HEAP_BYTES = 56
 
 /**
  * Adds the entries of a tar file, which are ranges of it. Yields how many of its bytes are done.
@@ -49,15 +50,17 @@ export function* addGzippedTar(
     const key = keyOfEntry(entry.path)
     const isKept = key !== undefined && entry.size <= MAX_INT32 && isNeeded(key)
     const end = entry.stored.position + entry.stored.length
+    const { path } = entry
+    // The function stays in memory for each file, so it holds neither the entry nor the key.
     add(store, entry, (position, length) => () => {
-      const file = store.nameOf(key ?? '')
-      if (inflater.position < end) throw cutOffError(name, entry.path)
-      if (!isKept) throw new StoreError(`${file} was not decompressed: no path names it`, { file })
-      return copy.read(position, length)
+      if (inflater.position < end) throw cutOffError(name, path)
+      if (isKept) return copy.read(position, length)
+      const file = store.nameOf(keyOfEntry(path) ?? '')
+      throw new StoreError(`${file} was not decompressed: no path names it`, { file })
     })
     while (inflater.position < end) {
       const piece = inflater.next(end - inflater.position)
-      if (piece === undefined) throw cutOffError(name, entry.path)
+      if (piece === undefined) throw cutOffError(name, path)
       if (isKept) copy.write(piece, inflater.position - piece.length)
       yield inflater.inputPosition
     }
@@ -67,7 +70,8 @@ export function* addGzippedTar(
 }
 
 function add(store: ArchiveStore, entry: TarEntry, read: ReadEntry): void {
-  const { type, path } = entry
+  const { type, path, extents = [] } = entry
+  store.reserve(EXTENT_HEAP_BYTES * extents.length)
   if (type === 'Directory' || type === 'GNUDumpDir') store.addDirectory(path)
   else if (type === 'Link') store.addHardLink(path, entry.linkPath)
   else if (type === 'SymbolicLink') store.addSymbolicLink(path)

@@ -12,6 +12,7 @@ import {
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { Header } from 'tar/header'
+import { Pax } from 'tar/pax'
 import { describe, expect, it, vi } from 'vitest'
 import DumpIndex from '../../src/commands/dump-index.ts'
 import Read from '../../src/commands/read.ts'
@@ -203,6 +204,16 @@ it('verify says that a repair needs the files on a disk', async () => {
   expect(hints).not.toEqual([])
   for (const hint of hints) expect(hint).toContain('unpack or download the files first')
   expect((await hintsOf(damaged)).join()).not.toContain('unpack')
+})
+
+it('verifies a file whose time no date can hold', async () => {
+  const header = new Header({ path: 'orders-0/00000000000000000000.log', size: 0, type: 'File' })
+  const [block, end] = [Buffer.alloc(512), Buffer.alloc(1024)]
+  header.encode(block)
+  const pax = new Pax({ mtime: new Date(1_111_000) }).encode()
+  pax.write('mtime=9e99', pax.indexOf('mtime=1111'))
+  const run = await runCommand(Verify, [written('late.tar', Buffer.concat([pax, block, end]))])
+  expect(run).toMatchObject({ exitStatus: 0, stderr: '' })
 })
 
 it('limits what an entry inflates to', async () => {

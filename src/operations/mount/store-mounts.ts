@@ -176,7 +176,9 @@ export class StoreMounts {
   }
 
   /** Those of a broker; without any, those that hold partition directories. */
-  #logDirectoriesIn(root: string, { directories }: ArchiveStore): readonly string[] {
+  #logDirectoriesIn(root: string, archive: ArchiveStore): readonly string[] {
+    // Both kinds are known by their files. To look at every level of a deep path would take quadratic time.
+    const directories = archive.directories.filter((key) => archive.list(key)().objects.size > 0)
     const ofBrokers = directories.filter((key) => isDataRoot(this.fs, join(root, key)))
     if (ofBrokers.length > 0) return ofBrokers
     const partitions = directories.filter((key) =>
