@@ -189,6 +189,21 @@ export class RecordBatch extends BatchView implements Batch {
     return decompress(type, bytes, { place: this.place, maxBytes: options.maxDecompressedBytes })
   }
 
+  /**
+   * Puts a cursor that is used again before the first record, and returns the buffer that its positions are in.
+   * @internal
+   */
+  moveCursor(cursor: RecordCursor): Buffer {
+    const { count, source, start, end } = this
+    if (count === 0 || (this.compressionId === 0 && end - start === this.sizeInBytes)) {
+      cursor.reset(source, count, this, start + RECORD_BATCH_OVERHEAD, end)
+      return source
+    }
+    const payload = this.payload()
+    cursor.reset(payload, count, this, 0, payload.length)
+    return payload
+  }
+
   /** A cursor over the records; cheaper than {@link records} if only lengths and deltas matter. */
   cursor(options: ReadRecordsOptions = {}): RecordCursor {
     if (this.count === 0) return new RecordCursor(Buffer.alloc(0), 0, this)

@@ -1,15 +1,18 @@
-import { readGroupRecord, type CoordinatorRecord } from '../../protocol/coordinator-record.ts'
+import { readGroupRecord } from '../../protocol/coordinator-record.ts'
 import type { Message } from '../../protocol/message.ts'
 import { CONSUMER_PROTOCOL_ASSIGNMENT } from '../../protocol/messages/consumer-protocol-assignment.ts'
 import type { GroupMetadataValue } from '../../protocol/messages/group-metadata-value.ts'
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
 import type { TaskIds } from '../../protocol/messages/streams-group-current-member-assignment-value.ts'
-import { ProtocolReader, ZERO_UUID } from '../../protocol/reader.ts'
+import { NO_BYTES, ProtocolReader, ZERO_UUID } from '../../protocol/reader.ts'
 import type { Batch } from '../../records/batch.ts'
 import { readEndTransactionMarker } from '../../records/control-record.ts'
+import { RecordBatch } from '../../records/record-batch.ts'
+import { RecordCursor } from '../../records/record.ts'
 import { KafkatsError } from '../../errors.ts'
 import { naturalOrder } from '../../text/natural-order.ts'
-import { OffsetStore } from './offset-store.ts'
+import { KnownCommits } from './known-commits.ts'
+import { type CommittedOffset, OffsetStore } from './offset-store.ts'
 
 export type GroupType = 'Classic' | 'Consumer' | 'Share' | 'Streams'
 
@@ -80,25 +83,41 @@ export class GroupReplay {
   readonly #modern = new Map<string, ModernGroup>()
   /** Groups that a record of offsets names. */
   readonly #named = new Set<string>()
+  readonly #known = new KnownCommits()
+  readonly #cursor = new RecordCursor(NO_BYTES, 0, {})
   /** Records that cannot be read, which are passed over as a coordinator does. */
   unreadable = 0
 
   /** @param coordinatorPartition of `__consumer_offsets`, where a marker ends a transaction */
   add(coordinatorPartition: number, batch: Batch): void {
+    const transaction = batch.isTransactional
+      ? { producerId: batch.producerId, coordinatorPartition }
+      : undefined
+    if (batch.isControl) this.#addMarkers(coordinatorPartition, batch)
+    else if (batch instanceof RecordBatch) {
+      const cursor = this.#cursor
+      const source = batch.moveCursor(cursor)
+      const { baseOffset } = batch
+      while (cursor.next()) {
+        const record = this.#known.find(source, cursor) ?? this.#read(cursor.key(), cursor.value())
+        const offset =
+          cursor.offsetDelta === 0 ? baseOffset : baseOffset + BigInt(cursor.offsetDelta)
+        if (record !== undefined) this.#replay(record, offset, transaction)
+      }
+    } else {
+      for (const { key, value, offset } of batch.records()) {
+        const record = this.#read(key, value)
+        if (record !== undefined) this.#replay(record, offset, transaction)
+      }
+    }
+  }
+
+  #addMarkers(coordinatorPartition: number, batch: Batch): void {
     const { producerId } = batch
     for (const record of batch.records()) {
-      if (batch.isControl) {
-        const marker = readEndTransactionMarker(record, batch.place)
-        if (marker === undefined) continue
-        this.offsets.endTransaction({ producerId, coordinatorPartition }, marker.type)
-        continue
-      }
-      const { key, value } = record
-      if (key === null) continue
-      const found = this.#read({ key: Buffer.from(key), value: value && Buffer.from(value) })
-      if (found === undefined) continue
-      const transaction = batch.isTransactional ? { producerId, coordinatorPartition } : undefined
-      this.#replay(found, record.offset, transaction)
+      const marker = readEndTransactionMarker(record, batch.place)
+      if (marker === undefined) continue
+      this.offsets.endTransaction({ producerId, coordinatorPartition }, marker.type)
     }
   }
 
@@ -115,9 +134,15 @@ export class GroupReplay {
     })
   }
 
-  #read(record: CoordinatorRecord): GroupRecord | undefined {
+  #read(key: Buffer | null, value: Buffer | null): GroupRecord | undefined {
+    if (key === null) return undefined
     try {
-      return readGroupRecord(record)
+      // The members of a classic group keep parts of the value.
+      const record = readGroupRecord({ key, value: value && Buffer.from(value) })
+      if (record?.type === 'OffsetCommit' && record.value !== null && value !== null) {
+        this.#known.add(key, value, record.key, record.value)
+      }
+      return record
     } catch (error) {
       if (!(error instanceof KafkatsError)) throw error
       this.unreadable++
@@ -139,8 +164,7 @@ export class GroupReplay {
           this.offsets.remove(key)
           return
         }
-        const defaults = { leaderEpoch: -1, expireTimestamp: -1n, topicId: ZERO_UUID }
-        const committed = { ...defaults, ...value, recordOffset }
+        const committed = committedOffset(value, recordOffset)
         if (transaction === undefined) this.offsets.commit(key, committed)
         else this.offsets.commitInTransaction(transaction, key, committed)
         return
@@ -248,6 +272,17 @@ export class GroupReplay {
     members.set(memberId, made)
     return made
   }
+}
+
+/** A legacy commit lacks some of the fields. */
+function committedOffset(
+  value: Pick<CommittedOffset, 'offset' | 'metadata' | 'commitTimestamp'> &
+    Partial<CommittedOffset>,
+  recordOffset: bigint,
+): CommittedOffset {
+  const { offset, metadata, commitTimestamp } = value
+  const { leaderEpoch = -1, expireTimestamp = -1n, topicId = ZERO_UUID } = value
+  return { offset, leaderEpoch, metadata, commitTimestamp, expireTimestamp, topicId, recordOffset }
 }
 
 function typeOf(record: GroupRecord['type']): ModernGroup['type'] {

@@ -1,0 +1,81 @@
+import { ByteStrings } from '../../bytes/byte-strings.ts'
+import { int64At } from '../../bytes/int64.ts'
+import {
+  OFFSET_COMMIT_VALUE,
+  type OffsetCommitValue,
+} from '../../protocol/messages/offset-commit-value.ts'
+import { type Mutable, ProtocolReader } from '../../protocol/reader.ts'
+import type { RecordCursor } from '../../records/record.ts'
+import type { OffsetKey } from './offset-store.ts'
+
+/**
+ * The value of a commit begins like this in all its versions.
+ *
+ *   version          int16
+ *   offset           int64
+ *   leaderEpoch      int32    from version 3 on
+ *   metadata         string
+ *   commitTimestamp  int64
+ */
+const OFFSET_POSITION = 2
+const INT64_BYTES = 8
+const FIRST_VERSION_WITH_EPOCH = 3
+
+/** A compacted log may have a million keys that each come once. */
+const MAX_KEYS = 50_000
+
+interface KnownCommit {
+  readonly type: 'OffsetCommit'
+  readonly key: OffsetKey
+  readonly value: Mutable<OffsetCommitValue>
+  readonly bytes: Uint8Array
+  readonly timestampPosition: number
+}
+
+/**
+ * The last decoded commit of each key. A consumer's next commit nearly always differs from it only in the offset and the time, and
+ * comparing the other bytes takes much less time than decoding them.
+ */
+export class KnownCommits {
+  #keys = new ByteStrings()
+  #commits: (KnownCommit | undefined)[] = []
+
+  /** The record at a cursor, if it repeats a known commit. It is valid until the next call. */
+  find(
+    source: Buffer,
+    { keyStart, keyLength, valueStart, valueLength }: RecordCursor,
+  ): KnownCommit | undefined {
+    const known = this.#commits[this.#keys.find(source, keyStart, keyStart + keyLength)]
+    if (known?.bytes.length !== valueLength) return undefined
+    const { bytes, timestampPosition, value } = known
+    for (let i = 0; i < valueLength; i++) {
+      if (i === OFFSET_POSITION || i === timestampPosition) i += INT64_BYTES - 1
+      else if (source[valueStart + i] !== bytes[i]) return undefined
+    }
+    value.offset = int64At(source, valueStart + OFFSET_POSITION)
+    value.commitTimestamp = int64At(source, valueStart + timestampPosition)
+    return known
+  }
+
+  /** Takes over a decoded commit and its bytes. */
+  add(keyBytes: Buffer, bytes: Buffer, key: OffsetKey, value: OffsetCommitValue): void {
+    if (this.#keys.count === MAX_KEYS) {
+      this.#keys = new ByteStrings()
+      this.#commits = []
+    }
+    const reader = new ProtocolReader(bytes)
+    const version = reader.int16()
+    reader.startMessage(OFFSET_COMMIT_VALUE, version)
+    reader.int64()
+    if (version >= FIRST_VERSION_WITH_EPOCH) reader.int32()
+    reader.string()
+    this.#commits[this.#keys.add(keyBytes, 0, keyBytes.length)] = {
+      type: 'OffsetCommit',
+      key,
+      value,
+      // A small Buffer would keep the whole pool that it is cut from.
+      bytes: new Uint8Array(bytes),
+      timestampPosition: reader.index,
+    }
+  }
+}
