@@ -1,4 +1,4 @@
-import { closeSync, createReadStream, fstatSync, openSync } from 'node:fs'
+import { closeSync, createReadStream, fstatSync, openSync, ReadStream } from 'node:fs'
 import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { InvalidArgumentError, InvalidInputError } from '../../errors.ts'
@@ -31,7 +31,7 @@ export class Input {
    * nothing. Throws InvalidArgumentError for a directory.
    */
   static open(path: string | undefined): Input {
-    if (isStdin(path)) return new Input('stdin', process.stdin, sizeOfFile(0))
+    if (isStdin(path)) return new Input('stdin', stdinStream(), sizeOfFile(0))
     const fd = openSync(path, 'r')
     if (fstatSync(fd).isDirectory()) {
       closeSync(fd)
@@ -70,6 +70,13 @@ export class Input {
 
 export function isStdin(path: string | undefined): path is undefined | '-' {
   return path === undefined || path === '-'
+}
+
+/** Node reads a file on stdin in small chunks, each of which is handed over by another thread. */
+function stdinStream(): Readable {
+  const stdin: Readable = process.stdin
+  if (!(stdin instanceof ReadStream)) return stdin
+  return createReadStream('', { fd: 0, autoClose: false, highWaterMark: CHUNK_BYTES })
 }
 
 function sizeOfFile(fd: number): number | undefined {
