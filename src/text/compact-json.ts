@@ -1,4 +1,12 @@
-import { afterBlanks, afterString, afterValue, BLANK, NOT_JSON, QUOTE } from './json-scan.ts'
+import {
+  afterBlanks,
+  afterValue,
+  BACKSLASH,
+  BLANK,
+  NOT_JSON,
+  QUOTE,
+  takePassedBlank,
+} from './json-scan.ts'
 
 /**
  * JSON without the blanks between its parts: `json` itself if it has none. Numbers and texts stay as they are written. Undefined if it
@@ -6,22 +14,21 @@ import { afterBlanks, afterString, afterValue, BLANK, NOT_JSON, QUOTE } from './
  */
 export function compactJson(json: Buffer): Buffer | undefined {
   const { length } = json
+  takePassedBlank()
   const end = afterValue(json, afterBlanks(json, 0, length), length)
   if (end === NOT_JSON || afterBlanks(json, end, length) < length) return undefined
-  let compact: Buffer | undefined
+  return takePassedBlank() ? withoutBlanks(json) : json
+}
+
+function withoutBlanks(json: Buffer): Buffer {
+  const compact = Buffer.allocUnsafe(json.length)
   let size = 0
-  let copied = 0
-  for (let at = 0; at < length;) {
+  let isInString = false
+  for (let at = 0; at < json.length; at++) {
     const byte = json[at] ?? 0
-    if (byte === QUOTE) at = afterString(json, at, length)
-    else if (byte > BLANK) at++
-    else {
-      compact ??= Buffer.allocUnsafe(length)
-      size += json.copy(compact, size, copied, at)
-      copied = at = afterBlanks(json, at, length)
-    }
+    if (isInString || byte > BLANK) compact[size++] = byte
+    if (byte === QUOTE) isInString = !isInString
+    else if (byte === BACKSLASH) compact[size++] = json[++at] ?? 0
   }
-  if (compact === undefined) return json
-  size += json.copy(compact, size, copied)
   return compact.subarray(0, size)
 }

@@ -39,12 +39,22 @@ function tableOf(characters: string): Uint8Array {
   return table
 }
 
+let hasPassedBlank = false
+
+/** Whether a blank between parts was passed since the last call. It saves a second scan to find that out. */
+export function takePassedBlank(): boolean {
+  const was = hasPassedBlank
+  hasPassedBlank = false
+  return was
+}
+
 /** There may be no blanks, so this never fails. */
 export function afterBlanks(bytes: Uint8Array, start: number, end: number): number {
   let at = start
   for (; at < end; at++) {
     const byte = bytes[at] ?? 0
     if (byte > BLANK || (byte !== BLANK && byte !== 0x0a && byte !== 0x0d && byte !== 0x09)) break
+    hasPassedBlank = true
   }
   return at
 }
