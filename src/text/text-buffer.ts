@@ -6,6 +6,7 @@ import { isPlain, isPlainWord, plainTextBytes } from './plain-text.ts'
 const CAPACITY = 16 * 1024
 /** A buffer that grew beyond this for one large value is given back when it is cleared. */
 const KEPT_CAPACITY = 1024 * 1024
+const MILLION = 1e6
 const BILLION = 1e9
 /** Such as `\\u001f`. */
 const LONGEST_ESCAPE = 6
@@ -196,6 +197,20 @@ export class TextBuffer {
       buffer[i] = 0x30 + rest - quotient * 10
       rest = quotient
     }
+  }
+
+  /** A finite number as `String` writes it. Up to 15 digits are the shortest form of their double, so most numbers need no search for it. */
+  double(value: number): void {
+    const size = Math.abs(value)
+    const millionths = Math.round(size * MILLION)
+    if (size >= BILLION || millionths / MILLION !== size) return this.ascii(String(value))
+    const whole = Math.floor(size)
+    if (value < 0) this.byte(0x2d)
+    this.number(whole)
+    if (whole === size) return
+    this.byte(0x2e)
+    this.#digits(millionths - whole * MILLION, 6)
+    while (this.#buffer[this.#length - 1] === 0x30) this.#length--
   }
 
   /** An int64, in decimal. */

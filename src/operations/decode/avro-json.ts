@@ -56,7 +56,11 @@ export function avroJsonWriter(
         writeValue(tap, out)
       }
     case 'double':
-      return (tap, out) => out.ascii(jsonTextOf(tap.readDouble()))
+      return (tap, out) => {
+        const double = tap.readDouble()
+        if (Number.isFinite(double)) out.double(double)
+        else out.ascii(jsonTextOf(double))
+      }
     case 'string':
       return (tap, out) => {
         const start = tap.pos

@@ -2,7 +2,7 @@ import { isDamage } from '../read/damage.ts'
 import type { RecordFilter } from '../read/filter.ts'
 import type { ReadEvent, SelectedBatch, SourcePass } from '../read/record-pass.ts'
 import { derivedSource, type RecordSource } from '../read/record-source.ts'
-import { type NextView, viewsOf } from '../read/record-view.ts'
+import { type NextView, ViewsInPlace, viewsOf } from '../read/record-view.ts'
 import type { RecordHeader } from '../../records/record.ts'
 import { messageOf } from '../../platform/system-errors.ts'
 import { DecodedRecord } from './decoded-record.ts'
@@ -56,6 +56,7 @@ class DecodedPass implements SourcePass {
   readonly #source: RecordSource
   readonly #decoders: Decoders
   readonly #filter: RecordFilter | undefined
+  readonly #views = new ViewsInPlace()
   #waiting: ReadEvent | undefined
   #problem: string | undefined
   #isReported = false
@@ -93,7 +94,7 @@ class DecodedPass implements SourcePass {
       return { ...event, count: 0, records: () => [] }
     const records: DecodedRecord[] = []
     try {
-      const next = viewsOf(event)
+      const next = viewsOf(event, this.#views)
       const pending = this.#decodeSome(next, records)
       return pending === undefined
         ? this.#selected(event, records)
@@ -145,7 +146,7 @@ class DecodedPass implements SourcePass {
 
   #decode(record: DecodedRecord, part: Part, decode: Decoder | undefined): Pending {
     if (decode === undefined) return undefined
-    const bytes = record[part]
+    const bytes = part === 'key' ? record.key : record.value
     if (bytes === null) return undefined
     try {
       const decoded = decode(bytes, { topic: this.#source.topic, part, headers: record.headers })

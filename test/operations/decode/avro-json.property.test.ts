@@ -20,11 +20,15 @@ test('the JSON that is written from the bytes is that of the value that the libr
     nothing: { type: 'record', name: 'Nothing', fields: [] },
     children: { type: 'array', items: 'Node' },
   })
+  const text = fc.string({ unit: fc.constantFrom(...'a "\\\n\0\x7fé😀') })
+  const decimal = fc
+    .tuple(fc.oneof(fc.integer(), fc.maxSafeInteger()), fc.nat(8))
+    .map(([digits, scale]) => digits / 10 ** scale)
   const node = (children: fc.Arbitrary<unknown[]>) =>
     fc.record({
       id: fc.integer({ min: -(2 ** 51), max: 2 ** 51 }),
       isNew: fc.boolean(),
-      note: fc.option(fc.oneof(fc.string({ unit: 'binary' }), fc.string(), fc.double())),
+      note: fc.option(fc.oneof(text, fc.double(), decimal)),
       counts: fc.dictionary(fc.constantFrom('b', '2', '1'), fc.integer()),
       nothing: fc.constant({}),
       children,

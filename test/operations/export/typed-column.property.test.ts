@@ -134,11 +134,12 @@ test('a missing field with an inherited name is null', async () => {
 test('the widest field stays JSON if there would be too many columns', () => {
   const wide = (value: unknown) =>
     Object.fromEntries(Array.from({ length: 101 }, (_, i) => [`n${i}`, value]))
-  const { schema } = parquetMetadata(
-    fileOfJson([JSON.stringify({ id: 1, cart: wide(wide(1)) })], 1),
-  )
-  expect(schema.find(({ name }) => name === 'id')?.type).toBe('INT64')
-  expect(schema.filter(({ type }) => type !== undefined).length).toBeLessThanOrEqual(10_000)
+  const json = Buffer.from(JSON.stringify({ id: 1, cart: wide(wide(1)) }))
+  const leavesOf = (type: ColumnType): string[] =>
+    type.kind === 'record' ? [...type.fields.values()].flatMap(leavesOf) : [type.kind]
+  const leaves = leavesOf(typeWithJson(NULL_TYPE, json, 0, json.length))
+  expect(leaves[0]).toBe('integer')
+  expect(leaves.length).toBeLessThanOrEqual(10_000)
 })
 
 test('JSON of any depth is written', () => {
