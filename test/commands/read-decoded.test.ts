@@ -280,3 +280,25 @@ test.each([
   expect(run).toMatchObject({ stdout: '', exitStatus: 2 })
   expect(run.stderr).toContain(message)
 })
+
+test('a decoder that waits only for some keys and values keeps the order of the records', async () => {
+  const module = join(temporaryFolder(), 'decoder.mjs')
+  writeFileSync(
+    module,
+    `export default (b) => b[0] === 3 ? Promise.reject('no') : b[0] % 2 ? Promise.resolve(b[0]) : b[0]`,
+  )
+  const pairs = [
+    [0, 1],
+    [1, 2],
+    [2, 2],
+    [1, 3],
+    [1, 1],
+  ] as const
+  const dir = partition(
+    ...pairs.map(([key, value]) => ({ key: Buffer.of(key), value: Buffer.of(value) })),
+  )
+  const decoders = ['--key-decoder', module, '--value-decoder', module]
+  const run = await runCommand(Read, [dir, ...decoders, '--template', '%k%s '])
+  expect(run.stdout).toBe('01 12 22 1\x03 11 ')
+  expect(run.stderr).toContain('the value at offset 3')
+})
