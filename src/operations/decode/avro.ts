@@ -56,7 +56,7 @@ export async function avroDecoder(schema: Schema): Promise<AvroDecoder> {
   // Confluent's serializers write a value that is nothing but bytes without its length.
   const isBytes = type.branchName === 'bytes'
   const writeJson = avroJsonWriter(type)
-  const Tap = await boundedTap()
+  const Tap = boundedTap(avro)
   let out = new TextBuffer()
   return (given, isFramed) => {
     const bytes = isBytes && isFramed ? withLength(given) : given
@@ -74,12 +74,13 @@ export async function avroDecoder(schema: Schema): Promise<AvroDecoder> {
 }
 
 /** The library's own cursor reads zeros after the end, for as many items as a damaged map says that it has. */
-async function boundedTap(): Promise<new (bytes: Buffer) => Tap> {
-  // @ts-expect-error The package has no types for this module.
-  const { default: utils } = (await import('avsc/lib/utils.js')) as {
-    default: { Tap: new (bytes: Buffer) => Tap }
-  }
-  return (BoundedTap ??= class extends utils.Tap {
+function boundedTap(avro: typeof avsc): new (bytes: Buffer) => Tap {
+  // The package does not export the class, but it gives a cursor to every type that reads.
+  const probe = { _read: (tap: Tap): unknown => tap.constructor }
+  const Base = avro.Type.prototype.fromBuffer.call(probe, Buffer.alloc(0)) as new (
+    bytes: Buffer,
+  ) => Tap
+  return (BoundedTap ??= class extends Base {
     override readLong(): number {
       if (this.pos >= this.buf.length) throw new InvalidInputError(TRUNCATED)
       return super.readLong()
