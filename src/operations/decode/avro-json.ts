@@ -23,6 +23,15 @@ export function readAvro(type: avsc.Type, tap: Tap): unknown {
   return (type as unknown as { _read(tap: Tap): unknown })._read(tap)
 }
 
+/** Reads a long that is exact as a number, and stays before any other. */
+export function readSmallLong(tap: Tap): number | undefined {
+  const start = tap.pos
+  const integer = tap.readLong()
+  if (Math.abs(integer) < 2 ** 52) return integer
+  tap.pos = start
+  return undefined
+}
+
 /** Reads which branch of a union follows. */
 export function readBranch<T>(branches: readonly T[], tap: Tap): T {
   const index = tap.readLong()
@@ -49,11 +58,9 @@ export function avroJsonWriter(
     case 'int':
     case 'abstract:long':
       return (tap, out) => {
-        const start = tap.pos
-        const integer = tap.readLong()
-        if (Math.abs(integer) < 2 ** 52) return out.number(integer)
-        tap.pos = start
-        writeValue(tap, out)
+        const integer = readSmallLong(tap)
+        if (integer === undefined) writeValue(tap, out)
+        else out.number(integer)
       }
     case 'double':
       return (tap, out) => {

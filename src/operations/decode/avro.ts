@@ -3,7 +3,7 @@ import { encodeVarint, sizeOfVarint } from '../../bytes/varint.ts'
 import { InvalidInputError } from '../../errors.ts'
 import { QUOTE } from '../../text/json-scan.ts'
 import { TextBuffer } from '../../text/text-buffer.ts'
-import { avroJsonWriter, readAvro, readBranch, type Tap } from './avro-json.ts'
+import { avroJsonWriter, readAvro, readBranch, readSmallLong, type Tap } from './avro-json.ts'
 import { CONVERTED, PlainSchemas } from './avro-schema.ts'
 import { type ColumnType, TypedValue } from './column-type.ts'
 import type { Schema } from './schemas.ts'
@@ -33,7 +33,7 @@ export async function avroDecoder(schema: Schema): Promise<AvroDecoder> {
     isValid: (value: unknown) => typeof value === 'bigint',
     compare: (a: bigint, b: bigint) => (a === b ? 0 : a < b ? -1 : 1),
   })
-  const registry: Record<string, avsc.Type> = { long: long }
+  const registry: Record<string, avsc.Type> = { long: withQuickRead(long) }
   const logicalTypes = { [CONVERTED]: convertedType(avro) }
   const Union = unionType(avro)
   const typeHook = (each: avsc.Schema, options: unknown): avsc.Type | undefined =>
@@ -86,6 +86,15 @@ function boundedTap(avro: typeof avsc): new (bytes: Buffer) => Tap {
       return super.readLong()
     }
   })
+}
+
+/** The library makes a buffer for each exact long, which only a large one needs. Its types are frozen. */
+function withQuickRead(long: avsc.Type): avsc.Type {
+  const read = (tap: Tap): unknown => {
+    const integer = readSmallLong(tap)
+    return integer === undefined ? readAvro(long, tap) : BigInt(integer)
+  }
+  return Object.create(long, { _read: { value: read } }) as avsc.Type
 }
 
 function withLength(bytes: Buffer): Buffer {
