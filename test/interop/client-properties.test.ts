@@ -169,6 +169,13 @@ test.each(['MUTUAL', 'SCRAM', 'OAUTH'] as const)(
   },
 )
 
+test('finds the key of a keystore that Kafka trusts', async () => {
+  const keys = join(folder, 'two.pem')
+  writeFileSync(keys, [own.key, own.cert, client.key, client.cert].join(''))
+  const argv = flags('MUTUAL', [...FILES.MUTUAL(), `ssl.keystore.location=${keys}`], 'keys')
+  expect(await runCommand(Append, argv, { stdin: 'a\n' })).toMatchObject({ exitStatus: 0 })
+})
+
 test('renews a login that ends', async () => {
   const [, bootstrap = '', , , , propertiesFile] = flags('SCRAM', FILES.SCRAM())
   const cluster = await Cluster.connect({ bootstrap, propertiesFile, retryTimeoutMs: 0 })
