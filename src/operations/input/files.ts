@@ -58,9 +58,10 @@ function tableIn(
   const named = all.filter((path) =>
     format === undefined ? formatOfName(path) !== undefined : formatOfName(path) === format,
   )
-  // Hive's files have names such as 000000_0.
+  // Hive's files have names such as 000000_0, or part-00000.c000 if Spark wrote them.
   const isPart = (path: string): boolean =>
-    /^(?:part-|\d)/.test(basename(path)) && extname(path.replace(/\.gz$/, '')) === ''
+    /^(?:part-|\d)/.test(basename(path)) &&
+    extname(path.replace(/(?:\.c\d+)?(?:\.gz)?$/, '')) === ''
   const taken = new Set(
     format !== undefined && named.length === 0 ? all : [...named, ...all.filter(isPart)],
   )

@@ -62,6 +62,7 @@ describe('a tombstone', () => {
 
   test.each([
     [['{"key":"a","owner":"x"}', '{"key":"b"}', '{"key":"c","value":"1"}']],
+    [['{"key":"a"}', '{"key":"b","values":[1]}']],
     [[...Array<string>(500).fill('{"key":"b"}'), '{"key":"a","owner":"x"}']],
   ])('does not come from an object that lacks an optional field (%#)', async (lines) => {
     expect(await valuesOf(lines.join('\n'), 'ndjson', { chunkBytes: 100 })).toEqual(lines)

@@ -40,8 +40,7 @@ export class JsonTables {
     const isFirst = this.#last === undefined
     let { isWholeRow } = table.layout
     if (table.layout.hasKeysAlone && !this.#takesKeysAlone) {
-      const isData =
-        this.#hasOtherFields || someAhead((later) => hasOtherFields(this.#tableOf(later)))
+      const isData = this.#hasOtherFields || someAhead((later) => this.#isData(later))
       if (isData === undefined) return undefined
       isWholeRow = isData
       this.#takesKeysAlone = !isData
@@ -62,6 +61,16 @@ export class JsonTables {
       )
     this.#announce(table)
     return (this.#last = table)
+  }
+
+  /** An object that would be refused as a record, such as one with the field `values`, counts as data too. */
+  #isData(names: string): boolean {
+    try {
+      return hasOtherFields(this.#tableOf(names))
+    } catch (error) {
+      if (error instanceof InvalidArgumentError) return true
+      throw error
+    }
   }
 
   #takeWholeRows(names: string): Table {
