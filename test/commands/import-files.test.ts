@@ -106,6 +106,16 @@ describe('Parquet', () => {
     })
   })
 
+  test('is refused if its schema has a negative number of fields', async () => {
+    const writer = new ByteWriter()
+    const file = new ParquetWriter({ writer, schema: [{ name: 'root', num_children: 0 }] })
+    file.schema.push({ name: 'group', num_children: -1 })
+    await file.finish()
+    expect((await imported({ 'a.parquet': writer.getBytes() })).stderr).toContain(
+      'its schema is damaged',
+    )
+  })
+
   test('may count no rows in its footer', async () => {
     const writer = new ByteWriter()
     const file = new ParquetWriter({

@@ -25,7 +25,7 @@ function fileOf(values: readonly unknown[], type: ColumnType, groupRows = Infini
     for (const row of rows) column.add(row)
     file.writeGroup(column.leaves(), rows.length)
   }
-  file.finish()
+  file.finish([])
   return file.take().slice().buffer
 }
 

@@ -1,5 +1,6 @@
 import { type CompressionCodec, type FileMetaData, parquetMetadata } from 'hyparquet'
 import { CompressionCodecs } from 'hyparquet/src/constants.js'
+import { markGeoColumns } from 'hyparquet/src/geoparquet.js'
 import { deserializeTCompactProtocol } from 'hyparquet/src/thrift.js'
 import { asBuffer } from '../../../bytes/views.ts'
 import { type Reader, readerOf, skipList, skipStruct } from './thrift.ts'
@@ -60,7 +61,12 @@ export function readFooter(read: ReadBytes, size: number): Footer {
   })
   const rest = Buffer.concat(parts)
   rest.writeUInt32LE(rest.length - TRAILER_BYTES, rest.length - TRAILER_BYTES)
-  return { metadata: parquetMetadata(rest), groups }
+  const metadata = parquetMetadata(rest, { geoparquet: false })
+  // The library's search for columns of geometry never ends if a count is negative.
+  if (metadata.schema.some(({ num_children: count = 0 }) => !Number.isInteger(count) || count < 0))
+    throw new Error('its schema is damaged')
+  markGeoColumns(metadata.schema, metadata.key_value_metadata)
+  return { metadata, groups }
 }
 
 type Struct = Readonly<Partial<Record<`field_${1 | 3 | 4 | 5 | 9 | 11}`, unknown>>>
