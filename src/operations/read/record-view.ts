@@ -131,7 +131,7 @@ export type NextView = () => RecordView | undefined
  */
 export function viewsOf(
   { batch, count, payload, records }: SelectedBatch,
-  reused = new ViewsInPlace(),
+  reused: ViewsInPlace,
 ): NextView {
   const isWhole = count !== undefined && count > 0 && payload !== undefined
   const isInPlace =
