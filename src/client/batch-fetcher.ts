@@ -53,6 +53,7 @@ export class BatchFetcher {
   #agreedEpoch: number | undefined
   #ready: Iterator<FetchEvent> | undefined
   #ahead: Ahead | undefined
+  #isEarly = false
   #isRefreshed = false
   #empty = 0
 
@@ -109,6 +110,15 @@ export class BatchFetcher {
     response.then(settle, settle)
   }
 
+  /**
+   * Fetches before it is this partition's turn. The response counts only if it holds the whole range, because retention may delete
+   * the records that follow it before the turn comes. A failure may be over by then too.
+   */
+  fetchEarly(): void {
+    this.#isEarly = true
+    this.fetchAhead()
+  }
+
   refresh(): void {
     this.#isRefreshed = true
     this.fetchAhead()
@@ -137,13 +147,24 @@ export class BatchFetcher {
     const isPolling = !this.#isBehind
     this.#fetcher.readers.add(this)
     this.fetchAhead()
-    const fetched = await this.#ahead?.response
+    const response = this.#ahead?.response
+    const fetched = await (this.#isEarly
+      ? response
+          ?.then((early) => (this.#holdsAll(early) ? early : undefined))
+          .catch(() => undefined)
+      : response)
+    this.#isEarly = false
     this.#ahead = undefined
     this.#isRefreshed = false
     if (fetched !== undefined) this.#ready = this.#eventsOf(fetched)[Symbol.iterator]()
     // A partition that has just caught up does not poll yet: its fetch would wait at the broker, and delay those that are behind.
     if (isPolling || this.#isBehind) this.fetchAhead()
     return this.next()
+  }
+
+  #holdsAll({ data: { records } }: Fetched): boolean {
+    const last = Buffer.isBuffer(records) ? wholeBatches(records).at(-1) : undefined
+    return last !== undefined && last.lastOffset + 1n >= this.#waitsUntil
   }
 
   #eventsOf({ data, leaderEpoch, outside, mayBeCut }: Fetched): Iterable<FetchEvent> {

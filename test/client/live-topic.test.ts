@@ -44,11 +44,11 @@ async function createAgain(at: string, values: string[]) {
   return 'pass' as const
 }
 
-async function deleteBefore(at: string, offset: string) {
+async function deleteBefore(at: string, offset: string, partition = 0) {
   const admin = await adminOf(at)
   // kafkajs loads the metadata only here.
   await admin.fetchTopicOffsets('t')
-  await admin.deleteTopicRecords({ topic: 't', partitions: [{ partition: 0, offset }] })
+  await admin.deleteTopicRecords({ topic: 't', partitions: [{ partition, offset }] })
   return 'pass' as const
 }
 
@@ -87,6 +87,15 @@ describe('reading to the end', () => {
     await put(at, numbered(4))
     beforeFetch(broker, 1, () => deleteBefore(at, '2'))
     expect(await read(at)).toMatchObject({ values: ['2', '3'], exitStatus: 0 })
+  })
+
+  it('begins at a log start that has moved while an earlier partition was read', async () => {
+    const { broker, at } = await start(2)
+    await put(at, LARGE, 0)
+    await put(at, LARGE, 1)
+    beforeFetch(broker, 2, () => deleteBefore(at, '11', 1))
+    const { values, exitStatus, stderr } = await read(at)
+    expect([values.length, exitStatus, stderr]).toEqual([13, 0, ''])
   })
 
   it('fails if records are deleted in the middle', async () => {

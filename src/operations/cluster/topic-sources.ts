@@ -138,7 +138,7 @@ class TopicSources implements TopicChanges {
         if (!this.#unread.delete(next)) return
         const batches = new BatchFetcher(this.#fetcherFor(selection.isolation), next, range)
         this.#readAhead.set(next, batches)
-        batches.fetchAhead()
+        batches.fetchEarly()
       }
       // A failure is met again when the partition is opened.
       offsets.rangeOf(next, selection).then(begin, () => undefined)
