@@ -132,7 +132,7 @@ async function write(): Promise<void> {
 async function trim(): Promise<void> {
   const client = await Cluster.connect({ bootstrap: cluster.bootstrap })
   try {
-    const [leader = -1] = await client.leadersOf('trimmed')
+    const leader = (await client.leadersOf('trimmed')).partitions[0]?.leader ?? -1
     // −1 is the high watermark.
     const topics = [{ name: 'trimmed', partitions: [{ partitionIndex: 0, offset: -1n }] }]
     await client.send(leader, DELETE_RECORDS, { topics, timeoutMs: 5000 })
@@ -195,7 +195,7 @@ try {
   if (statuses.some((status) => status !== 0)) problems.push(`exit statuses ${statuses.join()}`)
   const client = await Cluster.connect({ bootstrap: cluster.bootstrap })
   for (const [topic] of TOPICS) {
-    const [leader = -1] = await client.leadersOf(topic)
+    const leader = (await client.leadersOf(topic)).partitions[0]?.leader ?? -1
     const name = `${topic}-0`
     const found = logDifference(join(root, name), join(cluster.broker(leader).root, name))
     if (found !== undefined) problems.push(`${name} differs from its leader ${leader}: ${found}`)
