@@ -31,6 +31,6 @@ export interface ClientSettings extends ClientCredentials {
   readonly requestTimeoutMs: number
   /** Batches carry a producer id and a sequence, by which a broker recognizes one that is sent again. */
   readonly isIdempotent: boolean
-  /** How often a reader that follows a topic looks for new partitions. */
+  /** How long a reader uses what it knows of a topic's partitions and their offsets. */
   readonly metadataMaxAgeMs: number
 }

@@ -31,6 +31,12 @@ async function read(at: string, ...argv: string[]) {
 
 const topicAt = (at: string) => ['--bootstrap-server', at, '--topic', 't']
 
+function maxAge(ms: number) {
+  const file = join(temporaryFolder(), 'client.properties')
+  writeFileSync(file, `metadata.max.age.ms=${ms}\n`)
+  return ['--command-config', file]
+}
+
 function beforeFetch(broker: Broker, nth: number, work: () => Promise<Intervention<'Fetch'>>) {
   let count = 0
   broker.intercept('Fetch', () => (++count === nth ? work() : 'pass'))
@@ -60,10 +66,17 @@ describe('reading to the end', () => {
       broker.intercept('Fetch', () => 'pass'),
       broker.intercept('ListOffsets', () => 'pass'),
     ]
-    expect((await read(at)).values).toEqual(
+    expect((await read(at, ...maxAge(3_600_000))).values).toEqual(
       numbered(50).flatMap((n) => [n, String(Number(n) + 50)]),
     )
     expect(seen.map(({ calls }) => calls)).toEqual([1, 2])
+  })
+
+  it('takes a new end for a partition whose turn comes late', async () => {
+    const { broker, at } = await start(2)
+    await put(at, ['a', 'b'])
+    beforeFetch(broker, 1, () => put(at, ['c', 'd']).then(() => 'pass'))
+    expect((await read(at, ...maxAge(0))).values).toEqual(['a', 'b', 'd'])
   })
 
   it('merges partitions whose batches are larger than their share of a response', async () => {
@@ -157,9 +170,7 @@ describe('--follow', () => {
   it('reads a new partition from its start', async () => {
     const { at } = await start()
     await put(at, ['old', 'last'])
-    const file = join(temporaryFolder(), 'client.properties')
-    writeFileSync(file, 'metadata.max.age.ms=100\n')
-    const reader = follow(at, '--last', '1', '--command-config', file)
+    const reader = follow(at, '--last', '1', ...maxAge(100))
     await expect.poll(reader.values).toEqual(['last'])
     reader.child.kill('SIGSTOP')
     await (await adminOf(at)).createPartitions({ topicPartitions: [{ topic: 't', count: 2 }] })

@@ -11,13 +11,40 @@ import {
 } from '../../client/list-offsets.ts'
 import type { TopicPartition } from '../../client/topic-partition.ts'
 import { OffsetOutOfRangeError } from '../../errors.ts'
+import { performance } from '../../platform/timers.ts'
 import type { SourceSelection } from '../read/record-source.ts'
 
 /**
- * Turns selections into offsets. Each kind of offset is listed once for all partitions, so that they end where they ended when
- * reading began, however long it takes.
+ * Turns selections into offsets. Partitions that are opened at about the same time share a listing. A later one gets a new listing,
+ * because compaction may have replaced its records by ones beyond the old end. A partition that is opened again keeps its offsets.
  */
 export class TopicOffsets {
+  readonly #cluster: Cluster
+  readonly #partitions: readonly TopicPartition[]
+  readonly #opened = new Map<TopicPartition, OffsetListing>()
+  #latest: OffsetListing | undefined
+
+  constructor(cluster: Cluster, partitions: readonly TopicPartition[]) {
+    this.#cluster = cluster
+    this.#partitions = partitions
+  }
+
+  listingFor(from: TopicPartition): OffsetListing {
+    let listing = this.#opened.get(from)
+    if (listing === undefined) {
+      if (this.#latest === undefined || this.#latest.isOld) {
+        const unopened = this.#partitions.filter((each) => !this.#opened.has(each))
+        this.#latest = new OffsetListing(this.#cluster, unopened)
+      }
+      this.#opened.set(from, (listing = this.#latest))
+    }
+    return listing
+  }
+}
+
+/** The offsets of partitions at one time. Each kind of offset is listed once for all of them, when it is first needed. */
+export class OffsetListing {
+  #listedAtMs = performance.now()
   readonly #cluster: Cluster
   readonly #partitions: readonly TopicPartition[]
   readonly #listings = new Map<OffsetTarget, ReturnType<typeof listOffsets>>()
@@ -26,6 +53,10 @@ export class TopicOffsets {
   constructor(cluster: Cluster, partitions: readonly TopicPartition[]) {
     this.#cluster = cluster
     this.#partitions = partitions
+  }
+
+  get isOld(): boolean {
+    return performance.now() >= this.#listedAtMs + this.#cluster.settings.metadataMaxAgeMs
   }
 
   /** The range without regard to `last` and `follow`. Throws OffsetOutOfRangeError for a start outside log start .. high watermark. */
@@ -80,23 +111,31 @@ export class TopicOffsets {
     return offset < 0n ? undefined : offset
   }
 
+  async #list(
+    topic: string,
+    partitions: readonly TopicPartition[],
+    target: OffsetTarget,
+  ): ReturnType<typeof listOffsets> {
+    const cluster = this.#cluster
+    const listed = await listOffsets(cluster, partitions, [target])
+    // ListOffsets knows no topic ids. The lookup fails if these are the offsets of a topic that has replaced ours.
+    await cluster.retrying(() => cluster.currentLeadersOf(topic))
+    this.#listedAtMs = performance.now()
+    return listed
+  }
+
   #listed(from: TopicPartition, target: OffsetTarget): Promise<ListedOffset> {
     const cluster = this.#cluster
-    const shared = this.#listings.get(target) ?? listOffsets(cluster, this.#partitions, [target])
+    const shared = this.#listings.get(target) ?? this.#list(from.topic, this.#partitions, target)
     this.#listings.set(target, shared)
     let attempts = 0
     const attempt = async (): Promise<ListedOffset> => {
-      // The lookup fails for a topic that was replaced meanwhile.
-      if (++attempts > 1) await cluster.currentLeadersOf(from.topic)
-      const listing = attempts > 1 ? listOffsets(cluster, [from], [target]) : shared
+      const listing = ++attempts > 1 ? this.#list(from.topic, [from], target) : shared
       const found = (await listing).get(from.name)
       if (typeof found === 'function') return found(target)
       throw found ?? from.refused(undefined, 'returns no offset of')
     }
     // A listing has repeated all other failures itself.
-    return cluster.retrying(
-      attempt,
-      (error) => attempts > 1 || error.kafkaError === 'LEADER_NOT_AVAILABLE',
-    )
+    return cluster.retrying(attempt, (error) => error.kafkaError === 'LEADER_NOT_AVAILABLE')
   }
 }

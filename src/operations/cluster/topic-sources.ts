@@ -13,7 +13,7 @@ import { performance } from '../../platform/timers.ts'
 import type { RecordSource, SourceSelection, TopicChanges } from '../read/record-source.ts'
 import { startOfLast } from './last-records.ts'
 import { PartitionReader } from './partition-reader.ts'
-import { TopicOffsets } from './topic-offsets.ts'
+import { type OffsetListing, TopicOffsets } from './topic-offsets.ts'
 
 /** Partitions that are read in turn get their first records in groups of this size, so that small ones cost no request each. */
 const READ_AHEAD_PARTITIONS = 64
@@ -67,7 +67,10 @@ class TopicSources implements TopicChanges {
       topic: each.topic,
       partition: each.partition,
       open: async (selection) =>
-        new PartitionReader(await this.#batchesOf(each, selection, offsets), selection),
+        new PartitionReader(
+          await this.#batchesOf(each, selection, offsets.listingFor(each)),
+          selection,
+        ),
       isBeingWritten: () => false,
       sizeInBytes: undefined,
     }))
@@ -105,7 +108,7 @@ class TopicSources implements TopicChanges {
   async #batchesOf(
     from: TopicPartition,
     selection: SourceSelection,
-    offsets: TopicOffsets,
+    offsets: OffsetListing,
   ): Promise<BatchFetcher> {
     const { last, follow, startAt, isolation, control, maxDecompressedBytes } = selection
     const fetcher = this.#fetcherFor(isolation)
@@ -131,7 +134,7 @@ class TopicSources implements TopicChanges {
     return batches
   }
 
-  #readAheadOf(from: TopicPartition, selection: SourceSelection, offsets: TopicOffsets): void {
+  #readAheadOf(from: TopicPartition, selection: SourceSelection, offsets: OffsetListing): void {
     const later = [...this.#unread].filter(({ partition }) => partition > from.partition)
     for (const next of later.slice(0, READ_AHEAD_PARTITIONS - 1)) {
       const begin = (range: OffsetRange): void => {
