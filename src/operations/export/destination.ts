@@ -101,6 +101,10 @@ export async function exportToFile(
   let writtenBytes = 0
   try {
     const after = resume ? resumeAt(file, format, isLabelled) : undefined
+    if (file.isNew && after?.partition !== undefined && after.partition !== sources[0]?.name) {
+      const text = `--resume continues in ${after.partition}, and does not add new records of the partitions before it; --force without --resume exports all again`
+      onNote(text, false)
+    }
     const {
       writer,
       from,
