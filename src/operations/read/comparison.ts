@@ -104,10 +104,11 @@ function order(field: JsonField, value: Value, fold: Fold): number {
 /** Orders two numbers that have the same nearest double. */
 function orderOfDigits(text: string, wanted: Decimal): number {
   const held = parseDecimal(text) ?? wanted
+  const lengths = [held.digits.length, wanted.digits.length]
   const isSameDouble =
     text.includes('.') &&
-    held.digits.length <= DOUBLE_PRINTS_DIGITS &&
-    wanted.digits.length <= DOUBLE_KEEPS_DIGITS
+    Math.max(...lengths) <= DOUBLE_PRINTS_DIGITS &&
+    Math.min(...lengths) <= DOUBLE_KEEPS_DIGITS
   return isSameDouble ? 0 : compareDecimals(held, wanted)
 }
 
