@@ -109,6 +109,24 @@ describe('typed columns', () => {
     ])
   })
 
+  test('note a field that stays JSON because of its width', async () => {
+    const cart = Object.fromEntries(Array.from({ length: 301 }, (_, i) => [`n${i}`, 1]))
+    const json = JSON.stringify({ id: 1, cart })
+    const dir = await partition(`a:${json}\nb:{"cart":{"n0":{}}}\n`)
+    const file = join(temporaryFolder(), 'out.parquet')
+    const run = await runCommand(Export, [dir, '--output', file, '--value-as', 'decoded'])
+    expect(run.exitStatus).toBe(0)
+    expect(run.stderr).toMatch(/the column "value\.cart.* stays? JSON/)
+  })
+
+  test('note a list with very many columns', async () => {
+    const items = Array.from({ length: 1001 }, (_, i) => ({ [`a${i % 9}`]: { [`b${i}`]: 1 } }))
+    const dir = await partition(`a:${JSON.stringify({ items })}\n`)
+    const file = join(temporaryFolder(), 'out.parquet')
+    const run = await runCommand(Export, [dir, '--output', file, '--value-as', 'decoded'])
+    expect(run.stderr).toContain('the list "value.items" has 1001 columns')
+  })
+
   test('leave what cannot be decoded in a column of its own', async () => {
     const dir = await partition('a:{"x":1}\nb:oops\n')
     const file = join(temporaryFolder(), 'out.parquet')

@@ -36,11 +36,13 @@ export class TypedValue {
 }
 
 export const JSON_TYPE: ColumnType = { kind: 'json' }
+/** Stands for objects that would take too many columns. */
+export const TOO_WIDE_TYPE: ColumnType = { kind: 'json' }
 export const NULL_TYPE: ColumnType = { kind: 'null' }
 const INTEGER_TYPE: ColumnType = { kind: 'integer' }
 const DOUBLE_TYPE: ColumnType = { kind: 'double' }
 /** Objects inside each other multiply their fields, and each column costs memory in every row group. */
-const MAX_COLUMNS = 10_000
+export const MAX_COLUMNS = 10_000
 /** An object with more fields is a table of its own: its names are data. */
 export const MAX_FIELDS = 300
 const MAX_INT64 = 2n ** 63n - 1n
@@ -53,8 +55,8 @@ const WIDER: Readonly<Partial<Record<ColumnType['kind'], readonly ColumnType['ki
 
 /** The type that takes the values of both. */
 export function unifiedType(a: ColumnType, b: ColumnType): ColumnType {
-  if (a === b || b.kind === 'null') return a
-  if (a.kind === 'null') return b
+  if (a === b || b.kind === 'null' || a.kind === 'json') return a
+  if (a.kind === 'null' || b.kind === 'json') return b
   if (a.kind === 'record' && b.kind === 'record') return unifiedRecord(a, b.fields)
   if (a.kind === 'list' && b.kind === 'list') {
     const item = unifiedType(a.item, b.item)
@@ -88,17 +90,17 @@ function unifiedRecord(a: RecordType, b: ReadonlyMap<string, ColumnType>): Colum
 
 /** The type of objects with these fields, which it takes over. While there are too many columns, the widest field becomes JSON. */
 export function recordType(fields: Map<string, ColumnType>): ColumnType {
-  if (fields.size > MAX_FIELDS) return JSON_TYPE
+  if (fields.size > MAX_FIELDS) return TOO_WIDE_TYPE
   while (columnCountOfAll(fields) > MAX_COLUMNS) {
     const [widest] = [...fields].reduce((a, b) => (columnCount(b[1]) > columnCount(a[1]) ? b : a))
-    fields.set(widest, JSON_TYPE)
+    fields.set(widest, TOO_WIDE_TYPE)
   }
   return { kind: 'record', fields }
 }
 
 const columnCounts = new WeakMap<RecordType, number>()
 
-function columnCount(type: ColumnType): number {
+export function columnCount(type: ColumnType): number {
   if (type.kind !== 'record') return type.kind === 'list' ? columnCount(type.item) : 1
   let count = columnCounts.get(type)
   if (count === undefined) columnCounts.set(type, (count = columnCountOfAll(type.fields)))

@@ -46,7 +46,8 @@ export function typeWithJson(
   end: number,
   depth = 0,
 ): ColumnType {
-  if (known.kind === 'json' || depth > MAX_DEPTH) return JSON_TYPE
+  if (known.kind === 'json') return known
+  if (depth > MAX_DEPTH) return JSON_TYPE
   switch (bytes[start] ?? 0) {
     case LETTER_N:
       return known

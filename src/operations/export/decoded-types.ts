@@ -9,6 +9,7 @@ import type { PartitionColumns } from '../read/record-json.ts'
 import type { RecordView } from '../read/record-view.ts'
 import type { ExportWriter } from './row.ts'
 import { exportRecords, type ExportSelection } from './run.ts'
+import { widthNotes } from './width-notes.ts'
 
 type Part = 'key' | 'value'
 
@@ -90,6 +91,8 @@ export async function decodedTypes(
     // The export itself comes upon it, too.
     if (!isDamage(error)) throw error
   }
+  for (const note of parts.flatMap((part) => widthNotes(types[part], part)))
+    selection.onNote(note, false)
   return {
     types: { ...types, undecoded: [...undecoded] },
     sources: sources.map((source) =>

@@ -26,9 +26,10 @@ export interface ParquetOptions {
   readonly codec: (typeof PARQUET_CODECS)[number]
 }
 
-/** A row group is held in memory until it is written, so both bound it. */
+/** A row group is held in memory until it is written, so all of these bound it. */
 const GROUP_ROWS = 50_000
 const GROUP_BYTES = 16 * 1024 * 1024
+const GROUP_LIST_LEVELS = 50_000_000
 
 const required = { repetition_type: 'REQUIRED' } as const
 const optional = { repetition_type: 'OPTIONAL' } as const
@@ -86,7 +87,9 @@ export async function parquetWriter(
       rows++
       size += 64 + view.key.length + view.value.length
       for (const { key, value } of view.headers) size += 64 + key.length + (value?.length ?? 0)
-      return rows < GROUP_ROWS && size < GROUP_BYTES ? undefined : [writeGroup()]
+      const levels = (table.typed.key?.listLevels ?? 0) + (table.typed.value?.listLevels ?? 0)
+      const hasRoom = rows < GROUP_ROWS && size < GROUP_BYTES && levels < GROUP_LIST_LEVELS
+      return hasRoom ? undefined : [writeGroup()]
     },
     flush: writeGroup,
     end: () => {

@@ -23,6 +23,8 @@ export class TypedColumn {
   readonly schema: SchemaElement[] = []
   /** The paths of the leaves that hold JSON as text. */
   readonly jsonColumns: string[][] = []
+  /** The levels in the row group that lists have caused. Each item has one in every leaf below it, however few fields it has. */
+  listLevels = 0
   readonly #members = new Map<Field, string[]>()
   readonly #leaves: LeafColumn[] = []
   readonly #newLeaf: (path: Path) => LeafColumn
@@ -39,9 +41,10 @@ export class TypedColumn {
     else this.#root.add(decoded instanceof TypedValue ? decoded.value : decoded, 0)
   }
 
-  /** The leaves in the order of the schema, with all rows so far. */
+  /** The leaves in the order of the schema, with all rows so far, which end a row group. */
   leaves(): readonly LeafColumn[] {
     this.#root.flush()
+    this.listLevels = 0
     return this.#leaves
   }
 
@@ -63,7 +66,13 @@ export class TypedColumn {
         { name, converted_type: 'LIST', num_children: 1, ...optional },
         { name: 'list', repetition_type: 'REPEATED', num_children: 1 },
       )
-      return new Field(above.length, listContent(this.#field('element', type.item, path), path))
+      const leavesBefore = this.#leaves.length
+      const item = this.#field('element', type.item, path)
+      const width = this.#leaves.length - leavesBefore
+      return new Field(
+        above.length,
+        listContent(item, path, (count) => (this.listLevels += Math.max(count, 1) * width)),
+      )
     }
     if (type.kind === 'record' && type.fields.size > 0) {
       const path = pathTo({ name, num_children: type.fields.size, ...optional })
@@ -160,24 +169,27 @@ function noJson(): void {
 }
 
 /** @param path down to the repeated group */
-function listContent(item: Field, path: Path): Content {
+function listContent(item: Field, path: Path, onItems: (count: number) => void): Content {
   const empty = path.length - 1
   const continued = path.filter((each) => each.repetition_type === 'REPEATED').length
   return {
     below: [item],
     add: (value, repetition) => {
       const items = value as readonly unknown[]
+      onItems(items.length)
       if (items.length === 0) item.addNull(empty, repetition, 1)
       for (let i = 0; i < items.length; i++) item.add(items[i], i === 0 ? repetition : continued)
     },
     addJson: (bytes, start, end, repetition) => {
       assert(bytes[start] === OPEN_LIST, 'a value is not the list that its type says')
       if (end - start === '[]'.length) item.addNull(empty, repetition, 1)
-      for (let at = start + 1; at < end - 1;) {
+      let count = 0
+      for (let at = start + 1; at < end - 1; count++) {
         const itemEnd = afterValue(bytes, at, end)
-        item.addJson(bytes, at, itemEnd, at === start + 1 ? repetition : continued)
+        item.addJson(bytes, at, itemEnd, count === 0 ? repetition : continued)
         at = itemEnd + 1
       }
+      onItems(count)
     },
   }
 }

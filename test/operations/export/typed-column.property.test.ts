@@ -14,6 +14,7 @@ import { typeWithJson } from '../../../src/operations/decode/json-type.ts'
 import { LeafColumn, ParquetFile } from '../../../src/operations/export/parquet-file.ts'
 import { Runs } from '../../../src/operations/export/parquet-runs.ts'
 import { TypedColumn } from '../../../src/operations/export/typed-column.ts'
+import { widthNotes } from '../../../src/operations/export/width-notes.ts'
 import { parseJsonExact } from '../../../src/text/exact-json.ts'
 
 function fileOf(values: readonly unknown[], type: ColumnType, groupRows = Infinity): ArrayBuffer {
@@ -114,6 +115,15 @@ test('nested values with gaps come back from any number of row groups', async ()
   )
 })
 
+test('each item of a list counts for all its leaves until the row group ends', () => {
+  const type = typeOfValue([{ a: 1, b: 1, c: 1 }])
+  const column = new TypedColumn('value', type, (path) => new LeafColumn(path, { codec: 'none' }))
+  for (const row of [[{}, {}], [], new JsonValue(Buffer.from('[{},{}]'))]) column.add(row)
+  expect(column.listLevels).toBe(15)
+  column.leaves()
+  expect(column.listLevels).toBe(0)
+})
+
 test('a column leaves its dictionary when its values stop repeating, and has the bounds of all', async () => {
   const values = Array.from({ length: 3000 }, (_, i) =>
     (i < 2000 ? `a${i % 3}` : `b${i}`).padEnd(400),
@@ -137,7 +147,9 @@ test('the widest field stays JSON if there would be too many columns', () => {
   const json = Buffer.from(JSON.stringify({ id: 1, cart: wide(wide(1)) }))
   const leavesOf = (type: ColumnType): string[] =>
     type.kind === 'record' ? [...type.fields.values()].flatMap(leavesOf) : [type.kind]
-  const leaves = leavesOf(typeWithJson(NULL_TYPE, json, 0, json.length))
+  const type = typeWithJson(NULL_TYPE, json, 0, json.length)
+  expect(widthNotes(type, 'value').join()).toMatch(/"value\.cart.* stays? JSON/)
+  const leaves = leavesOf(type)
   expect(leaves[0]).toBe('integer')
   expect(leaves.length).toBeLessThanOrEqual(10_000)
 })
