@@ -12,6 +12,7 @@ import { clusterFlags } from '../cli/flags/cluster.ts'
 import { nowOf } from '../cli/flags/common.ts'
 import { importFlags, importOptionsOf } from '../cli/flags/import.ts'
 import { withProgress } from '../cli/progress.ts'
+import { printText } from '../cli/terminal.ts'
 import { countRecords, dryRunFileSystem } from '../operations/append/dry-run.ts'
 import { recordFeed } from '../operations/append/feed.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
@@ -19,7 +20,8 @@ import { openImport } from '../operations/input/import.ts'
 import { allowsLargeRows } from '../operations/input/limits.ts'
 import { type PreviewRecord, withPreview } from '../operations/input/preview.ts'
 import { isPartitionName } from '../operations/locate/destination.ts'
-import { dryRunText, type ImportDryRun } from '../render/import-text.ts'
+import { plural } from '../render/format.ts'
+import { type ImportDryRun, previewText } from '../render/import-text.ts'
 
 export type ImportResult = AppendResult | ImportDryRun | { readonly error: ErrorJson }
 
@@ -132,7 +134,10 @@ batch is rejected, earlier batches are kept and reported, and the exit status is
   }
 
   #reportDryRun(result: ImportDryRun): ImportResult {
-    this.print(dryRunText(result, this.width))
+    // Scripts read the count from stdout.
+    if (!this.jsonEnabled() && result.firstRecords.length > 0)
+      printText('stderr', previewText(result, this.width), this.color)
+    this.print(`${plural(result.records, 'record')} would be appended\n`)
     return result
   }
 }

@@ -1,7 +1,7 @@
 import type { ImportDecisions } from '../operations/input/decisions.ts'
 import type { PreviewRecord } from '../operations/input/preview.ts'
 import { escapeLine } from '../text/escape.ts'
-import { formatTime, plural } from './format.ts'
+import { formatTime } from './format.ts'
 import { renderTable } from './table.ts'
 
 /** What `import --dry-run` has found. */
@@ -14,16 +14,14 @@ export interface ImportDryRun {
 
 const MAX_CELL_LENGTH = 200
 
-export function dryRunText({ records, layout, firstRecords }: ImportDryRun, width: number): string {
-  const total = `${plural(records, 'record')} would be appended\n`
-  if (firstRecords.length === 0) return total
+export function previewText({ layout, firstRecords }: ImportDryRun, width: number): string {
   const rows = firstRecords.map(({ timestamp, key, value }) => [
     timestamp === null ? '(now)' : formatTime(timestamp),
     cellOf(key),
     cellOf(value),
   ])
   const table = renderTable({ head: ['timestamp', 'key', 'value'], rows, width })
-  return `${layoutText(layout)}\n${table.trimEnd()}\n\n${total}`
+  return `${layoutText(layout)}\n${table.trimEnd()}\n\n`
 }
 
 function layoutText(layout: ImportDecisions): string {

@@ -215,7 +215,7 @@ describe('import --dry-run', () => {
       '--dry-run',
     ]
     const stdin = 'id;name\n\x1b7;Ada\n;Bob\n9;Cy\n10;Di\n'
-    expect((await runCommand(Import, argv, { stdin })).stdout).toMatchInlineSnapshot(`
+    expect((await runCommand(Import, argv, { stdin })).stderr).toMatchInlineSnapshot(`
       "format     csv
       delimiter  semicolon
       names      line 1
@@ -230,7 +230,6 @@ describe('import --dry-run', () => {
       (now)      (null)  {"id":null,"name":"Bob"}
       (now)      9       {"id":"9","name":"Cy"}
 
-      4 records would be appended
       "
     `)
     expect(
@@ -281,10 +280,7 @@ describe('import --dry-run', () => {
         ...config,
         '--dry-run',
       ])
-      expect([run.exitStatus, run.stdout.split('\n\n').at(-1)]).toEqual([
-        0,
-        '5,000 records would be appended\n',
-      ])
+      expect(run).toMatchObject({ exitStatus: 0, stdout: '5,000 records would be appended\n' })
     }
     expect(contents()).toEqual(before)
     expect(existsSync(join(root, 'fresh-0'))).toBe(false)
