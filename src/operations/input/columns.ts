@@ -27,6 +27,8 @@ export interface ColumnChoice {
   readonly timestamp?: string | undefined
   /** Every row becomes a JSON value, even if the table has a column `value`. */
   readonly isWholeRow?: boolean | undefined
+  /** Other rows of the input have values, so a row without one may be a record whose null was left out. */
+  readonly omitsNulls?: boolean | undefined
 }
 
 /** Which column fills each field of a record, -1 for none. */
@@ -37,6 +39,8 @@ export interface Layout extends Readonly<Record<Field, number>> {
   readonly takesJson: boolean
   /** All values are null, and only the absence of other columns says that this is meant. */
   readonly hasKeysAlone: boolean
+  /** It has columns that records do not have. */
+  readonly hasOtherColumns: boolean
   /** The column `offset`, if it is what shows that rows without values are records. */
   readonly offset: number
   /** Fields in which `{"base64":"…"}` is JSON like any other, because their column is not named `key` or `value`. */
@@ -105,10 +109,11 @@ export function layoutOf(
   const has = (...all: string[]): boolean => all.every((name) => lowerNames.includes(name))
   // Any table may have a column such as "offset" or "sequence". Only together do they show records that were read from a log.
   const isFromLog = has('timestamptype') || has('topic', 'partition', 'offset')
-  const hasOffsets = !isFromLog && has('offset', 'timestamp')
+  const hasOffsets = !isFromLog && (has('offset', 'timestamp') || has('offset', 'partition'))
+  const hasOtherColumns = foreign.length > 0
+  const isOfRecords = isFromLog || hasOffsets || choice?.omitsNulls === true
   const hasData =
-    foreign.length > 0 ||
-    (!isFromLog && !hasOffsets && (unused.length > 0 || has('topic') !== has('partition')))
+    hasOtherColumns || (!isOfRecords && (unused.length > 0 || has('topic') !== has('partition')))
   const lacksValues = choice !== undefined && columns.value === -1
   const plainJson = (['key', 'value'] as const).filter(
     (field) => !/^(?:key|value)$/i.test(choice?.[field] ?? field),
@@ -123,7 +128,7 @@ export function layoutOf(
       undecodedKey,
       ...(choice.timestamp !== undefined && { timestamp }),
     }
-    return { ...WHOLE_ROW, ...kept, plainJson }
+    return { ...WHOLE_ROW, ...kept, plainJson, hasOtherColumns }
   }
   if (!isChosen) refuseIncomplete(columns, foreign, choice !== undefined)
   const isExport = has('offset')
@@ -137,6 +142,7 @@ export function layoutOf(
     takesJson: isChosen || isKcat,
     hasKeysAlone: lacksValues && !isFromLog,
     offset: lacksValues && hasOffsets ? find('offset') : -1,
+    hasOtherColumns,
     plainJson,
     guessed: unnamed.filter((field) => isChosen && !isKcat && !names.includes(field)),
     dropped,

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { YearLastDates } from '../../../src/operations/input/dates.ts'
+import { JsonReader } from '../../../src/operations/input/json/reader.ts'
 import { readText } from '../../support/input.ts'
 
 async function valuesOf(...input: Parameters<typeof readText>): Promise<(string | null)[]> {
@@ -28,13 +29,53 @@ describe('line 1 is the header', () => {
   test.each([
     'People\nname;age\nAda;36\n',
     'People\n\nname;city\nAda;Bonn\n',
+    'People\nname;city\nAda;Bonn\n',
+    'Account,12345678\n\nname,city\nAda,Bonn\n',
+    'Report,Staff,2026-01-02\nname,age\nAda,36\n',
     'People;\nname;city\nAda;Bonn\n',
   ])('unless it is evidently a title, as in %j', async (text) => {
     expect(await valuesOf(text, 'csv')).toEqual([expect.stringContaining('"name":"Ada"')])
   })
 })
 
+test.each([
+  ['Sales 2026\nteam;town\nred;Bonn\n', '{"team":"red","town":"Bonn"}'],
+  ['Prices\nitem;cost\npen;$5\nink;n/a\npad;$7\n', '{"item":"pen","cost":"$5"}'],
+  ['Created,2026-01-02\nkey,value\na,x\n', 'x'],
+])('the title of %j is skipped', async (text, first) => {
+  expect((await valuesOf(text, 'csv'))[0]).toBe(first)
+})
+
+test('a later row that may be the header gets a note', async () => {
+  const text = 'Report,Staff\n\nkey,value\na,x\n'
+  expect((await readText(text, 'csv')).notes.join()).toContain('--skip-lines 2')
+  expect(await valuesOf(text, 'csv', { csv: { skipLines: 2 } })).toEqual(['x'])
+})
+
 describe('a tombstone', () => {
+  test.each(['"topic":"t"', '"offset":1', '"partition":0'])(
+    'comes from a record with %s whose null was left out',
+    async (field) => {
+      const lines = [`{"key":"a","value":"1",${field}}`, `{"key":"b",${field}}`]
+      expect(await valuesOf(lines.join('\n'), 'ndjson')).toEqual(['1', null])
+      expect(await valuesOf(lines.reverse().join('\n'), 'ndjson', { chunkBytes: 9 })).toEqual([
+        null,
+        '1',
+      ])
+    },
+  )
+
+  test('does not hold up the records of a pipe', () => {
+    const reader = new JsonReader({
+      columns: {},
+      encodings: { key: 'utf8', value: 'utf8' },
+      onNote: () => undefined,
+    })
+    expect([
+      ...reader.read(Buffer.from('{"key":"a","value":"1"}\n{"key":"b"}\n'), false),
+    ]).toHaveLength(2)
+  })
+
   test.each(['offset', 'sequence', 'topic', 'partition', 'producerId'])(
     'does not come from the columns key and %s',
     async (name) => {
@@ -49,6 +90,8 @@ describe('a tombstone', () => {
   })
 
   test.each([
+    ['csv', 'key,partition,offset\na,0,5\n', [null], 1],
+    ['ndjson', '{"key":"a"}\n{"key":"b","value":"x","by":"me"}\n{"key":"c"}', [null, 'x', null], 2],
     ['csv', 'key,timestamp\na,5\n', [null], 1],
     ['ndjson', '{"key":"a"}\n{"key":"b","value":"x"}\n{"key":"c"}', [null, 'x', null], 1],
     ['ndjson', '{"topic":"t","key":"a","timestamp":5,"partition":0,"offset":0}', [null], 0],

@@ -156,7 +156,7 @@ function withoutOutranked(
     if (lineOf(dialect) > headerLine) return false
     if (!isOneColumn || title.cells.length > 1 || bareQuotesOf(dialect) < bareQuotesOf(usual))
       return true
-    if (isEvidentHeader(rows, chosen)) return true
+    if (isEvidentHeader(rows, dialect.titles, chosen)) return true
     onNote(
       `the table is read as one column, because line ${title.line} has no delimiter; if it is a title, give --delimiter ${delimiterNameOf(syntax)}`,
     )

@@ -7,6 +7,13 @@ const MAX_TITLE_ROWS = 30
 /** A number, a date, JSON, an address of mail or the web, or a UUID. */
 const DATA = /^(?:[-+]?[\d.,:/ -]*\d$|[{[].*["\d]|\S+@\S+\.\w+$|https?:|[\da-f]{8}-[\da-f]{4}-)/i
 
+/** Many tables have a column of such a name, and hardly any has it as data. */
+const USUAL_NAME =
+  /^(?:(?:\w+[_ ])?id|(?:\w+[_ ]|first|last|user|vor|nach)?name|sku|timestamp|description)$/i
+/** A comment, a label with its text, or words with a year. */
+const TITLE = /^#|: |\s(?:19|20)\d\d\b/
+const YEAR = /^(?:19|20)\d\d\b(?![-./])/
+
 /**
  * Which row of a sample names the columns. It is the first one, unless a later row heads a table and all above it look like titles.
  *
@@ -36,25 +43,36 @@ export function findHeader(rows: readonly SampleRow[], chosen: readonly string[]
 /** Whether more than its number of fields shows that the first of these rows is a header. */
 export function isEvidentHeader(
   [header, ...below]: readonly SampleRow[],
+  titles: readonly SampleRow[],
   chosen: readonly string[],
 ): boolean {
   if (header === undefined) return false
-  if (hasWanted(header, chosen)) return true
-  if (header.followsBlankLine && below[0]?.followsBlankLine !== true && !isProse(header))
-    return true
-  const namesData = (name: string, column: number): boolean =>
-    name !== '' &&
-    !isData(name) &&
-    hasData(below, column) &&
-    below.every(({ cells: { [column]: cell = '' } }) => cell === '' || isData(cell))
-  return header.cells.some(namesData)
+  if (hasWanted(header, chosen) || hasUsualName(header) || namesData(header, below)) return true
+  if (isProse(header)) return false
+  return (
+    (header.followsBlankLine && below[0]?.followsBlankLine !== true) ||
+    titles.some(({ cells }) => TITLE.test(cells[0] ?? ''))
+  )
+}
+
+function hasUsualName({ cells }: SampleRow): boolean {
+  return cells.some((cell) => USUAL_NAME.test(cell.trim()))
+}
+
+/** Whether a word stands above a column of numbers, dates or the like. A few cells may be words such as "n/a". */
+function namesData(header: SampleRow, below: readonly SampleRow[]): boolean {
+  const isValue = (cell: string): boolean => isData(cell.replace(/[\p{Sc}%]/u, ''))
+  return header.cells.some((name, column) => {
+    const cells = below.map((row) => row.cells[column] ?? '').filter((cell) => cell !== '')
+    return name !== '' && !isValue(name) && cells.filter(isValue).length * 2 > cells.length
+  })
 }
 
 function wantedOf(chosen: readonly string[]): readonly string[] {
   return chosen.length > 0 ? chosen : ['key', 'value']
 }
 
-function hasWanted(row: SampleRow | undefined, chosen: readonly string[]): boolean {
+export function hasWanted(row: SampleRow | undefined, chosen: readonly string[]): boolean {
   return wantedOf(chosen).every((name) => hasCell(row, name))
 }
 
@@ -62,21 +80,27 @@ function hasCell(row: SampleRow | undefined, name: string): boolean {
   return row?.cells.some((cell) => cell.trim().toLowerCase() === name) === true
 }
 
-/** A title is narrower than the header, or a sentence, or a label with a date that stands apart. */
+/** A title is narrower than the header, or a sentence, or a label that stands apart or above evident names. */
 function followsTitles(rows: readonly SampleRow[], index: number): boolean {
   const header = rows[index]
   if (header === undefined) return false
+  const isOfRecords = hasWanted(header, [])
+  const hasNames =
+    isOfRecords || hasUsualName(header) || (index === 1 && namesData(header, rows.slice(2)))
+  const above = rows.slice(0, index)
+  // Years are common as the names of columns.
+  const beginsWithData = above[0]?.cells.some((cell) => isData(cell) && !YEAR.test(cell)) === true
+  const isApart = header.followsBlankLine || above.every(looksLikeData)
+  if (hasNames && isApart && beginsWithData && !looksLikeData(header)) return true
   const isLabel = ({ cells, extent }: SampleRow): boolean =>
     extent === 2 && (cells[0]?.endsWith(':') === true || /\d[-./]\d+[-./]\d/.test(cells[1] ?? ''))
-  return rows
-    .slice(0, index)
-    .every(
-      (row) =>
-        row.extent < header.extent ||
-        filledIn(row) * 2 <= filledIn(header) ||
-        (isProse(row) && !isProse(header)) ||
-        (header.followsBlankLine && isLabel(row)),
-    )
+  return above.every(
+    (row) =>
+      row.extent < header.extent ||
+      filledIn(row) * 2 <= filledIn(header) ||
+      (isProse(row) && !isProse(header)) ||
+      ((header.followsBlankLine || isOfRecords) && isLabel(row)),
+  )
 }
 
 /** In a sentence, a blank follows each comma or semicolon. */

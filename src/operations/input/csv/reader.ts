@@ -9,7 +9,7 @@ import type { TextReader } from '../text-reader.ts'
 import { asBuffer, Views } from '../../../bytes/views.ts'
 import { type CsvDialect, type CsvOptions, delimiterNameOf, dialectOf } from './dialect.ts'
 import { CsvFields, INCOMPLETE } from './fields.ts'
-import { hasData, looksLikeData } from './header.ts'
+import { hasData, hasWanted, looksLikeData } from './header.ts'
 
 const CLOSE_OBJECT = 0x7d
 const BLANK = 0x20
@@ -161,6 +161,11 @@ class CsvRows implements Row {
     }
     const table = new Table(names, this.#options)
     table.announce()
+    const other = below.find((row) => hasWanted(row, []))
+    if (hasHeader && table.layout.isWholeRow && other !== undefined)
+      onNote(
+        `line ${other.line} is read as data; if it names the columns, give --skip-lines ${other.line - 1}`,
+      )
     this.#options.onDecided?.({
       delimiter: delimiterNameOf(this.#dialect.syntax),
       headerLine: hasHeader ? line : undefined,

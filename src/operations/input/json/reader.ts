@@ -123,15 +123,17 @@ export class JsonReader implements TextReader, Row {
   }
 
   #otherTable(names: readonly Buffer[], isLast: boolean): Table | undefined {
-    const table = this.#tables.next(`[${names.join()}]`, (test) => this.#someAhead(test, isLast))
+    const table = this.#tables.next(`[${names.join()}]`, (test, waits) =>
+      this.#someAhead(test, waits && !isLast),
+    )
     this.#last = table && { table, names }
     return table
   }
 
   /** Whether the names of a later object pass the test; undefined until enough of the input is there. */
-  #someAhead(test: (names: string) => boolean, isLast: boolean): boolean | undefined {
+  #someAhead(test: (names: string) => boolean, waits: boolean): boolean | undefined {
     const { bytes } = this.#views
-    if (!isLast && bytes.length - this.position < LOOK_AHEAD_BYTES) return undefined
+    if (waits && bytes.length - this.position < LOOK_AHEAD_BYTES) return undefined
     const items = new JsonItems(this.#buffer)
     let names: readonly Buffer[] = []
     try {

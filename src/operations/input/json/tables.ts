@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../../errors.ts'
+import type { ColumnChoice, Layout } from '../columns.ts'
 import { Table, type TableOptions } from '../table.ts'
 
 /** The tables of so many sets of names are kept, if their names are short. */
@@ -19,8 +20,6 @@ export class JsonTables {
   /** The objects become whole values, although the user has not asked for that. */
   #isGuessed = false
   #takesKeysAlone = false
-  /** A record has had a field that records do not have. */
-  #hasOtherFields = false
 
   constructor(options: TableOptions) {
     this.#options = options
@@ -30,17 +29,29 @@ export class JsonTables {
    * The table of the next object; undefined if more of the input must be seen first. Throws InvalidArgumentError.
    *
    * @param names as a list of JSON
-   * @param someAhead whether the names of a later object pass a test; undefined if that is not known yet
+   * @param someAhead whether the names of a later object pass a test; undefined if it `waits` for more of the input
    */
   next(
     names: string,
-    someAhead: (test: (names: string) => boolean) => boolean | undefined,
+    someAhead: (test: (names: string) => boolean, waits: boolean) => boolean | undefined,
   ): Table | undefined {
-    let table = this.#tableOf(names)
     const isFirst = this.#last === undefined
+    // Only the first object waits, so that a tombstone does not hold up the records of a pipe.
+    const ahead = (test: (layout: Layout | undefined) => boolean): boolean | undefined =>
+      someAhead((later) => test(this.#layoutOf(later)), isFirst)
+    if (isFirst && this.#options.columns !== undefined) {
+      const { layout } = this.#tableOf(names)
+      const isOpen = !layout.hasOtherColumns && (layout.isWholeRow || layout.hasKeysAlone)
+      const { key, isWholeRow } = this.#options.columns
+      const omitsNulls =
+        isOpen && key === undefined && isWholeRow !== true ? ahead(hasValues) : hasValues(layout)
+      if (omitsNulls === undefined) return undefined
+      this.#choose({ omitsNulls })
+    }
+    let table = this.#tableOf(names)
     let { isWholeRow } = table.layout
     if (table.layout.hasKeysAlone && !this.#takesKeysAlone) {
-      const isData = this.#hasOtherFields || someAhead((later) => this.#isData(later))
+      const isData = ahead((later) => later === undefined || later.isWholeRow)
       if (isData === undefined) return undefined
       isWholeRow = isData
       this.#takesKeysAlone = !isData
@@ -54,7 +65,6 @@ export class JsonTables {
         },
       )
     }
-    this.#hasOtherFields ||= hasOtherFields(table)
     if (this.#isGuessed && table.hasColumn('value'))
       this.#options.onNote(
         'a later object has a field "value", but becomes a JSON value as a whole, like the first one',
@@ -63,21 +73,25 @@ export class JsonTables {
     return (this.#last = table)
   }
 
-  /** An object that would be refused as a record, such as one with the field `values`, counts as data too. */
-  #isData(names: string): boolean {
+  /** Undefined for an object that would be refused as a record, such as one with the field `values`. */
+  #layoutOf(names: string): Layout | undefined {
     try {
-      return hasOtherFields(this.#tableOf(names))
+      return this.#tableOf(names).layout
     } catch (error) {
-      if (error instanceof InvalidArgumentError) return true
+      if (error instanceof InvalidArgumentError) return undefined
       throw error
     }
   }
 
   #takeWholeRows(names: string): Table {
     this.#isGuessed = this.#options.columns?.isWholeRow !== true
-    this.#options = { ...this.#options, columns: { ...this.#options.columns, isWholeRow: true } }
-    this.#tables.clear()
+    this.#choose({ isWholeRow: true })
     return this.#tableOf(names)
+  }
+
+  #choose(choice: ColumnChoice): void {
+    this.#options = { ...this.#options, columns: { ...this.#options.columns, ...choice } }
+    this.#tables.clear()
   }
 
   #tableOf(names: string): Table {
@@ -98,6 +112,6 @@ export class JsonTables {
   }
 }
 
-function hasOtherFields({ layout }: Table): boolean {
-  return layout.isWholeRow || layout.dropped.length > 0
+function hasValues(layout: Layout | undefined): boolean {
+  return layout !== undefined && layout.value !== -1
 }
