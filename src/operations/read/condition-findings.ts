@@ -40,6 +40,10 @@ export class ConditionFindings {
     return this.known[UNPARSED] === 1
   }
 
+  hasSeen(field: JsonField): boolean {
+    return this.known[FIELDS + this.#fields.indexOf(field)] === 1
+  }
+
   hasAllFields(): boolean {
     return (this.#hasAllFields ||= !this.known.includes(0, PARSED))
   }

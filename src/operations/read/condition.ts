@@ -13,6 +13,8 @@ export class ConditionTest {
   readonly #root = new JsonField()
   /** The fields that are compared, with their paths as they were written. */
   readonly #fields = new Map<JsonField, string>()
+  /** The fields whose absence can make a condition true. */
+  readonly #negated = new Set<JsonField>()
   readonly #holds: () => boolean
   readonly #hasTexts: (value: Buffer) => boolean
 
@@ -42,6 +44,13 @@ export class ConditionTest {
     return this.#holds()
   }
 
+  /** The path of a field that no value had, and whose absence selects records. A mistyped name would select them all. */
+  get selectingAbsence(): string | undefined {
+    return [...this.#fields].find(
+      ([field]) => this.#negated.has(field) && !this.findings.hasSeen(field),
+    )?.[1]
+  }
+
   /** An object that lacks a wanted text cannot match, whether it is valid or not. */
   #lacksTexts(bytes: Buffer, start: number, end: number): boolean {
     if (end - start < TEXT_SEARCH_FROM_BYTES || !this.findings.hasAllFields()) return false
@@ -51,17 +60,18 @@ export class ConditionTest {
     return !this.#hasTexts(value) && !value.includes(BACKSLASH)
   }
 
-  #compile(expression: Expression, ignoreCase: boolean): () => boolean {
+  #compile(expression: Expression, ignoreCase: boolean, isNegated = false): () => boolean {
     if ('path' in expression) {
       const field = this.#root.fieldAt(expression.path.names)
       this.#fields.set(field, expression.path.text)
+      if (isNegated !== (expression.kind === 'null')) this.#negated.add(field)
       return comparisonTest(expression, field, ignoreCase)
     }
     if (expression.kind === 'not') {
-      const test = this.#compile(expression.part, ignoreCase)
+      const test = this.#compile(expression.part, ignoreCase, !isNegated)
       return () => !test()
     }
-    const tests = expression.parts.map((part) => this.#compile(part, ignoreCase))
+    const tests = expression.parts.map((part) => this.#compile(part, ignoreCase, isNegated))
     return expression.kind === 'and' ? allOf(tests) : () => tests.some((test) => test())
   }
 }

@@ -97,12 +97,14 @@ export async function prepareErasures(
   const sources = searching(decoded, search)(logs.map((target) => folderSource(target)))
   const erasures: PartitionErasure[] = []
   let isAllUnparsed = true
+  let hasMatches = false
   for (const target of targets) {
     const options = { ...given, config: { ...settingsOf(target.dir), ...given.config } }
     refuseErasure(target, options)
     const searched = sources[logs.indexOf(target)]
     const prepared = await prepare(target, searched, selection, options, onNote)
     isAllUnparsed &&= prepared.isUnparsed
+    hasMatches ||= prepared.offsets.runCount > 0
     erasures.push({
       ...target,
       erase: ({ dryRun }) => erasePartition(target, prepared, { ...options, dryRun }),
@@ -110,6 +112,13 @@ export async function prepareErasures(
   }
   // The results themselves say that no value is JSON.
   if (!isAllUnparsed) filter?.noteFindings(onNote)
+  const absent = hasMatches ? filter?.selectingAbsence : undefined
+  if (absent !== undefined) {
+    throw new InvalidArgumentError(
+      `--where selects records that lack the field ${absent}, but all of them lack it, so nothing was changed`,
+      { hint: 'correct the name, or select the records without this field in the condition' },
+    )
+  }
   return erasures
 }
 

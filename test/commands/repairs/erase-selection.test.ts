@@ -81,3 +81,15 @@ it.each([
   await succeeds(Erase, dir, '--where', condition)
   expect(await succeeds(Read, dir, '--template=%k')).toBe(keys(others))
 })
+
+it.each(['# IS NULL', 'NOT # = 1', '# NOT IN (1)'])(
+  'erases by "%s" only if some record has the field',
+  async (condition) => {
+    const dir = await partitionOf('a|{"consent":1}\nb|{}\n')
+    const where = (name: string) => `--where=${condition.replace('#', name)}`
+    expect(await runCommand(Erase, [dir, where('consnet')])).toMatchObject({ exitStatus: 2 })
+    expect(await succeeds(Read, dir, '--template=%k')).toBe('ab')
+    await succeeds(Erase, dir, where('consent'))
+    expect(await succeeds(Read, dir, '--template=%k')).toBe('a')
+  },
+)
