@@ -179,13 +179,17 @@ export class NodeConnection {
 
   /** Sends a request, and returns the bytes of its response. */
   async #frameFor<Q, A>(
-    { request }: Exchange<Q, A>,
+    { request, capacity }: Exchange<Q, A>,
     apiVersion: number,
     value: Q,
     maxBytes?: number,
   ): Promise<Buffer> {
     const correlationId = (this.#correlationId = (this.#correlationId + 1) | 0)
-    const bytes = writeRequest(request, { apiVersion, correlationId, clientId: CLIENT_ID }, value)
+    const bytes = writeRequest(
+      request,
+      { apiVersion, correlationId, clientId: CLIENT_ID, capacity },
+      value,
+    )
     const frame = await this.#socket.exchange(bytes, this.#timeoutMs, maxBytes)
     if (frame.readInt32BE() === correlationId) return frame
     throw new MalformedMessageError(

@@ -136,10 +136,12 @@ export function writeRequest<T>(
     readonly apiVersion: number
     readonly correlationId: number
     readonly clientId: string | null
+    /** The bytes to set aside, for a large request that would be copied several times while it grows. */
+    readonly capacity?: number | undefined
   },
   value: T,
 ): Buffer {
-  const writer = new ProtocolWriter()
+  const writer = new ProtocolWriter(request.capacity)
   writeUnsizedRequest(writer, message, request, value)
   writer.view().writeInt32BE(writer.length - FRAME_SIZE_BYTES)
   return writer.view()

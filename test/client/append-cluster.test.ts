@@ -1,3 +1,4 @@
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 import { parseJsonExact } from '../../src/render/json.ts'
@@ -95,6 +96,19 @@ describe('append to a topic', () => {
     expect(found.map(({ value }) => value).sort()).toEqual([...values].sort())
     await append(address, ['--partition', '1', '-K', ':'], 'a:1\nb:2\nc:3\n')
     expect((await contents(join(dir, 'orders-1'))).length).toBe((spread[1]?.length ?? 0) + 3)
+  })
+
+  it('keeps every record of an input that is larger than the queue of batches', async () => {
+    const { dir, address } = await start()
+    const file = join(temporaryFolder(), 'lines')
+    const lines = Array.from(
+      { length: 6000 },
+      (_, i) => `${String(i).padEnd(1000, `.${i}`)}\n`,
+    ).join('')
+    writeFileSync(file, lines)
+    await append(address, [file])
+    const { stdout } = await runCommand(Read, [join(dir, 'orders-0'), '--template', '%s\\n'])
+    expect(stdout === lines).toBe(true)
   })
 
   it('shows what was accepted before a refusal', async () => {

@@ -120,10 +120,11 @@ function builtIn(name: PartitionerName, options: PartitionerOptions): Partitione
     hash: (key: Uint8Array) => number,
     isKey: (key: Uint8Array) => boolean,
   ): Partitioner => ({
-    partitionFor: (record, hasRoom) =>
-      record.key !== null && isKey(record.key)
-        ? hash(record.key)
-        : sticky.partitionFor(record, hasRoom),
+    partitionFor: (record, hasRoom) => {
+      // A reader's record makes a new view each time that its key is asked for.
+      const { key } = record
+      return key !== null && isKey(key) ? hash(key) : sticky.partitionFor(record, hasRoom)
+    },
   })
   switch (name) {
     case 'murmur2':

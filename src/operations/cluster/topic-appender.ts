@@ -42,6 +42,8 @@ interface Lane {
   readonly producer: Producer | undefined
   nextSequence: number
   builder: BatchBuilder | undefined
+  /** What the builder was given to build in. */
+  memory?: Buffer
   totals: PartitionTotals | undefined
 }
 
@@ -58,6 +60,8 @@ export class TopicAppender implements RecordSink {
   readonly #lanes: readonly Lane[]
   readonly #options: TopicAppenderOptions
   readonly #partitioner: Partitioner
+  /** The memory of acknowledged batches. New buffers that wait for a response would cause full garbage collections. */
+  readonly #spare: Buffer[] = []
 
   private constructor(
     topic: string,
@@ -109,15 +113,18 @@ export class TopicAppender implements RecordSink {
       partition === undefined ? this.#partitioner.partitionFor(record, hasRoom) : 0,
     )
     if (lane.builder?.appendWithin(batchBytes, timestamp, record) !== true) {
-      finishBatch(lane)
+      finishBatch(lane, this.#spare)
+      lane.memory =
+        this.#spare.pop() ?? Buffer.allocUnsafeSlow(Math.min(batchBytes, DEFAULT_BATCH_BYTES))
       lane.builder = new BatchBuilder({
+        memory: lane.memory,
         compressionType,
         allowsBefore1970: true,
         ...(lane.producer && { ...lane.producer, baseSequence: lane.nextSequence }),
       })
       lane.builder.append(timestamp, record)
     }
-    if (lane.builder.uncompressedSize >= batchBytes) finishBatch(lane)
+    if (lane.builder.uncompressedSize >= batchBytes) finishBatch(lane, this.#spare)
   }
 
   #lane(partition: number): Lane {
@@ -132,7 +139,7 @@ export class TopicAppender implements RecordSink {
   }
 
   flush(): Promise<void> {
-    for (const lane of this.#lanes) finishBatch(lane)
+    for (const lane of this.#lanes) finishBatch(lane, this.#spare)
     return this.#sendDownTo(0)
   }
 
@@ -170,14 +177,18 @@ function newProducer(cluster: Cluster): Promise<Producer | undefined> {
   })
 }
 
-function finishBatch(lane: Lane): void {
-  const { builder } = lane
+function finishBatch(lane: Lane, spare: Buffer[]): void {
+  const { builder, memory } = lane
   lane.builder = undefined
   const bytes = builder?.build()
-  if (builder === undefined || bytes === undefined) return
+  if (builder === undefined || bytes === undefined || memory === undefined) return
+  // A batch that is compressed, or larger than the memory, has a buffer of its own.
+  const isInMemory = bytes.buffer === memory.buffer
+  if (!isInMemory) spare.push(memory)
   const { count } = builder
   lane.nextSequence = incrementSequence(lane.nextSequence, count)
   lane.partition.send(bytes, (firstOffset) => {
+    if (isInMemory) spare.push(memory)
     const { totals } = lane
     lane.totals = {
       partition: lane.partition.name,
