@@ -27,6 +27,8 @@ export interface CommandRow {
   readonly isPiped?: boolean
   /** A short command runs so many times in each round. */
   readonly times?: number
+  /** So many rounds come first and are not recorded, for a load that Kafka's JVM has not compiled yet. */
+  readonly warmUps?: number
   /** Measures something else than the time until a command ends. */
   readonly measure?: (command: readonly string[], place: Workplace) => Promise<Run>
   readonly peer?: {
@@ -277,6 +279,7 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
   },
   {
     id: 'cluster-append',
+    warmUps: 3,
     work: '`append -K` to Kafka, 24 partitions',
     args: async ({ kafka }) => ['append', ...clusterArgs(await kafka.empty(24)), '-K', '\t'],
     stdin: (inputs) => inputs.lines,

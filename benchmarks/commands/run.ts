@@ -94,13 +94,14 @@ async function measure(chosen: readonly CommandRow[]): Promise<CommandResults> {
   const results: Record<string, RowResult> = {}
   try {
     for (const row of chosen) {
-      const { id, args, peer, times = 1 } = row
+      const { id, args, peer, times = 1, warmUps = 0 } = row
       const result = { rows: inputs.rows, kafkats: [] as Run[], peer: [] as Run[] }
-      for (let round = 0; round < Number(values.runs) * times; round++) {
+      for (let round = -warmUps; round < Number(values.runs) * times; round++) {
         const other = values['no-peers'] ? undefined : await peer?.command(place)
         result.kafkats.push(await run(inputs.kafkats(await args(place)), row))
         if (other !== undefined) result.peer.push(await run(other, row))
       }
+      for (const runs of [result.kafkats, result.peer]) runs.splice(0, warmUps)
       console.error(id, JSON.stringify(result))
       results[id] = result
     }
