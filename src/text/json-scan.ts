@@ -21,10 +21,10 @@ export const BLANK = 0x20
 const PLUS = 0x2b
 const MINUS = 0x2d
 const POINT = 0x2e
-const ZERO = 0x30
-const NINE = 0x39
+export const ZERO = 0x30
+export const NINE = 0x39
 const LETTER_E = 0x65
-const LETTER_U = 0x75
+export const LETTER_U = 0x75
 const LOWER_CASE_BIT = 0x20
 
 const ESCAPED = tableOf('"\\/bfnrt')

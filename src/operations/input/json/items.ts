@@ -1,24 +1,25 @@
 import { InvalidArgumentError } from '../../../errors.ts'
 import { compactJson } from '../../../text/compact-json.ts'
+import {
+  BACKSLASH,
+  BLANK,
+  CLOSE_LIST,
+  CLOSE_OBJECT,
+  COLON,
+  COMMA,
+  LETTER_N,
+  LETTER_U,
+  NINE,
+  OPEN_LIST,
+  OPEN_OBJECT,
+  QUOTE,
+  ZERO,
+} from '../../../text/json-scan.ts'
 import { MAX_COLUMNS, MAX_JSON_DEPTH } from '../limits.ts'
 import type { RowBuffer } from '../row-buffer.ts'
 import type { CellKind } from '../row.ts'
 import { LINE_FEED } from '../text-reader.ts'
 import { Views } from '../../../bytes/views.ts'
-
-export const OPEN_OBJECT = 0x7b
-export const OPEN_LIST = 0x5b
-export const CLOSE_LIST = 0x5d
-export const COMMA = 0x2c
-const CLOSE_OBJECT = 0x7d
-const COLON = 0x3a
-const QUOTE = 0x22
-const BACKSLASH = 0x5c
-const BLANK = 0x20
-const ZERO = 0x30
-const NINE = 0x39
-const LETTER_N = 0x6e
-const LETTER_U = 0x75
 
 /** The bytes end before the JSON does. */
 export const INCOMPLETE = -1

@@ -6,17 +6,8 @@ import type { CellKind, Row } from '../row.ts'
 import type { Table, TableOptions } from '../table.ts'
 import { LINE_FEED, type TextReader } from '../text-reader.ts'
 import { asBuffer, Views } from '../../../bytes/views.ts'
-import {
-  CLOSE_LIST,
-  COMMA,
-  INCOMPLETE,
-  isBlank,
-  JsonItems,
-  notJson,
-  OPEN_LIST,
-  OPEN_OBJECT,
-  unexpectedAt,
-} from './items.ts'
+import { CLOSE_LIST, COMMA, OPEN_LIST, OPEN_OBJECT } from '../../../text/json-scan.ts'
+import { INCOMPLETE, isBlank, JsonItems, notJson, unexpectedAt } from './items.ts'
 import { normalJson } from './normal.ts'
 import { JsonTables } from './tables.ts'
 

@@ -4,15 +4,8 @@ import { decodeBytes, decodeText } from '../encoding.ts'
 import { type Headers, NO_HEADERS, quoted } from '../record.ts'
 import { RowBuffer } from '../row-buffer.ts'
 import { asBuffer, Views } from '../../../bytes/views.ts'
-import {
-  CLOSE_LIST,
-  INCOMPLETE,
-  isBlank,
-  JsonItems,
-  jsonKindOf,
-  OPEN_LIST,
-  OPEN_OBJECT,
-} from './items.ts'
+import { CLOSE_LIST, OPEN_LIST, OPEN_OBJECT } from '../../../text/json-scan.ts'
+import { INCOMPLETE, isBlank, JsonItems, jsonKindOf } from './items.ts'
 
 /** The parts of a record that are JSON inside a cell. They are read as bytes, because kcat prints headers that are not UTF-8. */
 
