@@ -22,7 +22,7 @@ test.each(Object.entries(FILES))('%s is imported under a heap of 80 MB', async (
   const cwd = temporaryFolder()
   writeFileSync(join(cwd, name), contents())
   const env = { NODE_OPTIONS: '--max-old-space-size=80' }
-  const run = await runBin(['import', join(cwd, 'new-0'), join(cwd, name), '--dry-run'], { env })
+  const run = await runBin(['import', join(cwd, 'new-0'), join(cwd, name)], { env })
   expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
 })
 
