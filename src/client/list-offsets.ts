@@ -2,6 +2,7 @@ import { groupBy } from '../collections/group-by.ts'
 import { ERROR_CODES, errorName } from '../error-codes.ts'
 import { KafkatsError } from '../errors.ts'
 import type { ListOffsetsPartitionResponse } from '../protocol/messages/list-offsets-response.ts'
+import { MAX_TIMESTAMP } from '../storage/index.ts'
 import { byPartitionName } from './by-partition-name.ts'
 import { type Cluster, isRetriable, metadataRequest } from './cluster.ts'
 import { LIST_OFFSETS, METADATA } from './exchanges.ts'
@@ -34,7 +35,7 @@ export interface OffsetTarget {
 export const LOG_START: OffsetTarget = { timestamp: EARLIEST }
 export const LOCAL_LOG_START: OffsetTarget = { timestamp: -4n, isOptional: true }
 /** The record with the largest timestamp. */
-export const NEWEST: OffsetTarget = { timestamp: -3n, isOptional: true }
+export const NEWEST: OffsetTarget = { timestamp: MAX_TIMESTAMP, isOptional: true }
 export const LAST_STABLE: OffsetTarget = { timestamp: LATEST, isCommitted: true }
 export const HIGH_WATERMARK: OffsetTarget = { timestamp: LATEST }
 export const LOG_END: OffsetTarget = { timestamp: LATEST, isUnreplicated: true }
@@ -158,5 +159,8 @@ async function listAt(
 function listOffsetsFor(
   timestamp: bigint,
 ): typeof LIST_OFFSETS & { readonly firstVersion: number } {
-  return { ...LIST_OFFSETS, firstVersion: timestamp === -3n ? 7 : timestamp === -4n ? 8 : 2 }
+  return {
+    ...LIST_OFFSETS,
+    firstVersion: timestamp === MAX_TIMESTAMP ? 7 : timestamp === -4n ? 8 : 2,
+  }
 }

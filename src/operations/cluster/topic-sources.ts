@@ -10,6 +10,7 @@ import { type Isolation, TopicFetcher } from '../../client/topic-fetcher.ts'
 import { partitionsOfTopic, TopicPartition } from '../../client/topic-partition.ts'
 import { Condition } from '../../concurrency/condition.ts'
 import { performance } from '../../platform/timers.ts'
+import type { TopicChoice } from '../locate/source.ts'
 import type { RecordSource, SourceSelection, TopicChanges } from '../read/record-source.ts'
 import { startOfLast } from './last-records.ts'
 import { PartitionReader } from './partition-reader.ts'
@@ -18,18 +19,13 @@ import { type OffsetListing, TopicOffsets } from './topic-offsets.ts'
 /** Partitions that are read in turn get their first records in groups of this size, so that small ones cost no request each. */
 const READ_AHEAD_PARTITIONS = 64
 
-interface TopicChoice {
-  readonly topic: string
-  readonly partition?: number | undefined
-}
-
 /**
  * Connects to a cluster while `work` reads the partitions of a topic.
  *
  * Throws BrokerUnreachableError, and BrokerRefusedError for a topic or partition that does not exist.
  */
 export function withTopicSources<T>(
-  target: ClusterOptions & TopicChoice,
+  target: ClusterOptions & TopicChoice & { readonly topic: string },
   work: (sources: readonly RecordSource[], changes: TopicChanges) => Promise<T>,
 ): Promise<T> {
   return withCluster(target, async (cluster) => {
