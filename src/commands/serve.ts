@@ -1,5 +1,5 @@
 import { Args } from '@oclif/core'
-import { realpathSync, rmSync, statSync } from 'node:fs'
+import { realpathSync, statSync } from 'node:fs'
 import { isAbsolute } from 'node:path'
 import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
@@ -10,7 +10,8 @@ import type { SourceFlags } from '../cli/flags/remote.ts'
 import { DEFAULT_LISTEN, FREE_PORT, serveFlags } from '../cli/flags/serve.ts'
 import { LogLines } from '../cli/log-lines.ts'
 import { keepDebuggerClosed } from '../cli/signals.ts'
-import { runServed } from '../cli/serve/run.ts'
+import { checkControl } from '../cli/serve/control.ts'
+import { removeAddressFiles, runServed } from '../cli/serve/run.ts'
 import { type ServeFlags, settingsOf } from '../cli/serve/settings.ts'
 import { keepHeapSmall } from '../cli/serve/heap.ts'
 import { startServed } from '../cli/serve/start.ts'
@@ -47,8 +48,8 @@ to the checkpointed high watermark, or with --to-end up to the log end.
 A command after "--" runs with the broker's address in KAFKA_BOOTSTRAP_SERVERS and KAFKA_BROKERS, by default on a \
 free port. When the command ends, the broker stops and exits with the command's status.
 
---brokers runs a cluster for tests, with real replication and a controller. It logs elections and ISR changes, and \
---control lets a test make brokers fail.
+--brokers runs a cluster for tests, with real replication and a controller. It logs elections and ISR changes. \
+--control lets a test make requests fail, and with --brokers whole brokers.
 
 --config-file reads a Kafka server.properties. With process.roles=broker the node joins a cluster, and with \
 broker,controller it runs alone. Configs that have no effect are named on stderr.
@@ -110,10 +111,11 @@ The users file has one name:password or name:verifier on each line.`
     const { argv, flags } = await this.parse(Serve, own)
     const isRead = flags['read-only'] || flags.adopt !== undefined
     refuseUnfit(argv, flags, isRead)
-    const { 'ready-file': readyFile, metrics } = flags
+    const { 'ready-file': readyFile, 'control-file': controlFile, control, metrics } = flags
     const lines = new LogLines()
     lines.format = flags['log-format']
     const settings = await settingsOf(flags, argv[0] as string | undefined)
+    await checkControl(flags, settings)
     const paths = argv.length > 0 ? argv : [settings.dir]
     const source = isRead
       ? await this.open(paths, { ...flags, topic: undefined }, { skipsDamage: false })
@@ -123,24 +125,19 @@ The users file has one name:password or name:verifier on each line.`
     warnOfReaders(lines, [flags['sasl-users'], settings.secretsFile])
     const listen = command === undefined ? DEFAULT_LISTEN : FREE_PORT
     const print = (line: string): void => this.print(source?.shown(line) ?? line)
+    const announcement = { command, readyFile, control, controlFile, lines, print }
     if (flags.brokers !== undefined) {
       const { serveTestCluster } = await import('../cli/serve/test-cluster.ts')
       const onStarted = (): void => void (this.#hasStarted = true)
-      return serveTestCluster(settings, flags, {
-        command,
-        readyFile,
-        listen,
-        lines,
-        print,
-        onStarted,
-      })
+      return serveTestCluster(settings, flags, { ...announcement, listen, onStarted })
     }
     for (const each of source?.paths ?? [dir, ...moreDirs])
       requireDataRoot(each, source?.fs ?? diskFileSystem)
-    // The file of an earlier run would announce this one. That of a broker that runs stays.
+    // The files of an earlier run would announce this one. Those of a broker that runs stay.
     const isRefused = (): boolean =>
       !flags['read-only'] && rootLockState(diskFileSystem, dir) === 'held'
-    if (readyFile !== undefined && !isRefused()) rmSync(readyFile, { force: true })
+    const addressFiles = [readyFile, controlFile].filter((file) => file !== undefined)
+    if (addressFiles.length > 0 && !isRefused()) removeAddressFiles(announcement)
     if (source !== undefined && flags.adopt !== undefined)
       await this.#adopt(source, flags.adopt, flags)
     let fail = (): void => undefined
@@ -157,7 +154,7 @@ The users file has one name:password or name:verifier on each line.`
       source: served,
     })
     this.#hasStarted = true
-    if ([...paths.map(String), ...moreDirs, readyFile ?? dir].every((path) => isAbsolute(path)))
+    if ([...paths.map(String), ...moreDirs, ...addressFiles].every((path) => isAbsolute(path)))
       process.on('worker', leaveRemovedFolder)
     try {
       const opened = openedLines(broker.logs, {
@@ -169,10 +166,9 @@ The users file has one name:password or name:verifier on each line.`
         reasonOf,
       })
       for (const { text, level } of opened) lines.tell(source?.shown(text) ?? text, level)
-      await runServed(broker, { command, readyFile, advertise, metrics, lines, print, failed })
+      await runServed(broker, { ...announcement, advertise, metrics, failed })
     } finally {
       process.off('worker', leaveRemovedFolder)
-      if (readyFile !== undefined) rmSync(readyFile, { force: true })
       await broker.close()
       lines.end()
     }

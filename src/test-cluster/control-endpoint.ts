@@ -5,11 +5,13 @@ import { isErrorName } from '../error-codes.ts'
 import { BrokerUnreachableError, InvalidArgumentError, KafkatsError } from '../errors.ts'
 import { messageOf } from '../platform/system-errors.ts'
 import { type ApiName, APIS } from '../protocol/api-keys.ts'
+import { Broker } from '../server/broker.ts'
 import { isFailable } from '../server/interceptors/failed-answers.ts'
 import type { Interception, Intervention } from '../server/interceptors/interceptors.ts'
 import { isLoopback } from '../server/security/listener-rules.ts'
 import { formatHostPort, type HostPort } from '../text/host-port.ts'
 import type { TestCluster } from './cluster.ts'
+import { type ClusterView, SingleBrokerView } from './single-broker.ts'
 
 const MAX_BODY_BYTES = 4096
 
@@ -25,14 +27,16 @@ interface Route {
   readonly run: (values: readonly string[], parameters: Parameters) => Promise<unknown> | object
 }
 
-/** The operations of a test cluster over HTTP, for tests in other languages. Every response is JSON. */
+/** The operations of a test cluster or a single broker over HTTP, for tests in other languages. Every response is JSON. */
 export class ControlEndpoint {
-  readonly #cluster: TestCluster
+  readonly #served: Broker | TestCluster
+  readonly #view: ClusterView
   readonly #server: Server
   readonly #faults = new Map<number, readonly Interception[]>()
 
-  private constructor(cluster: TestCluster) {
-    this.#cluster = cluster
+  private constructor(served: Broker | TestCluster) {
+    this.#served = served
+    this.#view = served instanceof Broker ? new SingleBrokerView(served) : served
     this.#server = createServer((request, response) => {
       void this.#respond(request).then(([status, body]) => {
         response.writeHead(status, { 'content-type': 'application/json' })
@@ -42,9 +46,9 @@ export class ControlEndpoint {
   }
 
   /** Rejects with InvalidArgumentError for an address that is not loopback, or with the system's error, such as EADDRINUSE. */
-  static async open(cluster: TestCluster, address: HostPort): Promise<ControlEndpoint> {
+  static async open(served: Broker | TestCluster, address: HostPort): Promise<ControlEndpoint> {
     checkControlAddress(address)
-    const endpoint = new ControlEndpoint(cluster)
+    const endpoint = new ControlEndpoint(served)
     await once(endpoint.#server.listen(address), 'listening')
     return endpoint
   }
@@ -84,8 +88,15 @@ export class ControlEndpoint {
     }
   }
 
+  get #cluster(): TestCluster {
+    if (!(this.#served instanceof Broker)) return this.#served
+    throw new InvalidArgumentError('this request needs a test cluster, and a single broker runs', {
+      hint: 'serve a new directory with --brokers 1 or more',
+    })
+  }
+
   #status(): object {
-    const { bootstrapServers, brokers, partitions } = this.#cluster
+    const { bootstrapServers, brokers, partitions } = this.#view
     return { bootstrapServers, brokers, partitions }
   }
 
@@ -95,7 +106,7 @@ export class ControlEndpoint {
     {
       method: 'GET',
       path: '/topics/TOPIC/PARTITION',
-      run: ([topic = '', index]) => this.#cluster.partition(topic, integerOf('partition', index)),
+      run: ([topic = '', index]) => this.#view.partition(topic, integerOf('partition', index)),
     },
     {
       method: 'POST',
@@ -133,7 +144,7 @@ export class ControlEndpoint {
       path: '/settled',
       parameters: ['timeoutMs'],
       run: (_, parameters) =>
-        this.#cluster.settled({ timeoutMs: optionalInteger(parameters, 'timeoutMs') }),
+        this.#view.settled({ timeoutMs: optionalInteger(parameters, 'timeoutMs') }),
     },
   ]
 
@@ -146,7 +157,7 @@ export class ControlEndpoint {
     }
     const intervention = interventionOf(api, parameters)
     let left = optionalInteger(parameters, 'times') ?? Infinity
-    const fault = this.#cluster
+    const fault = this.#view
       .broker(id)
       .intercept(api as ApiName, () => (left-- > 0 ? intervention : 'pass'))
     this.#faults.set(id, [...(this.#faults.get(id) ?? []), fault])
@@ -155,7 +166,7 @@ export class ControlEndpoint {
 
   #removeFaults(id: number): object {
     // The faults of a stopped broker have ended with it, so only the id is checked.
-    if (!this.#cluster.brokers.some((broker) => broker.id === id)) this.#cluster.broker(id)
+    if (!this.#view.brokers.some((broker) => broker.id === id)) this.#view.broker(id)
     for (const fault of this.#faults.get(id) ?? []) fault.remove()
     this.#faults.delete(id)
     return {}

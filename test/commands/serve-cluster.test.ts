@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { request } from 'node:http'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -41,11 +41,35 @@ test('a command gets a cluster that it can control, and the log shows the failov
   expect(await runCommand(Diff, replicas)).toMatchObject({ exitStatus: 0 })
 })
 
+test('a single broker has a control endpoint too, whose URL is in a file', async () => {
+  const [dir, files] = [temporaryFolder(), temporaryFolder()]
+  const script = `process.chdir(process.argv[1])
+    const url = fs.readFileSync('url', 'utf8').trim()
+    const call = (method, path) => fetch(url + path, { method }).then((each) => each.json())
+    Promise.all([
+      url === process.env.KAFKATS_CONTROL_URL,
+      call('GET', '/settled'),
+      call('POST', '/brokers/1/faults?api=Produce&action=close'),
+      call('POST', '/brokers/1/kill'),
+    ]).then((seen) => fs.writeFileSync('seen', JSON.stringify(seen)))`
+  const flags = ['--topic=orders', '--control=127.0.0.1:0', '--control-file', join(files, 'url')]
+  await runCommand(Serve, [dir, ...flags, '--', process.execPath, '-e', script, files])
+  expect(JSON.parse(readFileSync(join(files, 'seen'), 'utf8'))).toMatchObject([
+    true,
+    { brokers: [{ id: 1, dir }], partitions: [{ topic: 'orders', leader: 1, isr: [1] }] },
+    { api: 'Produce' },
+    { hint: 'serve a new directory with --brokers 1 or more' },
+  ])
+  expect(readdirSync(files)).toEqual(['seen'])
+  expect(readdirSync(dir)).toContain('orders-0')
+})
+
 test.each([
   [['--brokers', '3', '--listen', '0.0.0.0:0'], 'a test cluster listens on loopback only'],
   [['--brokers', '3', '--control', '0.0.0.0:0'], 'the control endpoint listens on loopback only'],
   [['--brokers', '3', '--read-only'], '--read-only'],
-  [['--control', '127.0.0.1:0'], '--brokers'],
+  [['--control-file', 'url'], '--control'],
+  [['--control=127.0.0.1:0', '--control-file=url', '--ready-file=./url'], 'the same file'],
 ])('%j is refused', async (flags, message) => {
   const { stderr, exitStatus } = await runCommand(Serve, [temporaryFolder(), ...flags])
   expect([exitStatus, stderr]).toEqual([2, expect.stringContaining(message)])

@@ -76,11 +76,16 @@ export const serveFlags = {
     ],
   }),
   control: addressFlag({
-    summary: 'Serve an HTTP endpoint on loopback that stops, kills and isolates brokers.',
+    summary: 'Serve an HTTP endpoint on loopback with which tests inject faults.',
     description:
-      'It also moves leaders and makes requests fail; docs/test-broker.md lists its paths. A command after "--" finds it in KAFKATS_CONTROL_URL.',
+      'It makes requests fail, and with --brokers it stops, kills and isolates brokers and moves leaders; docs/test-broker.md lists its paths. A command after "--" finds it in KAFKATS_CONTROL_URL.',
     helpGroup: 'TEST CLUSTER',
-    dependsOn: ['brokers'],
+  }),
+  'control-file': Flags.string({
+    summary: 'Write the URL of --control to FILE when ready; FILE is removed at the end.',
+    helpValue: 'FILE',
+    helpGroup: 'TEST CLUSTER',
+    dependsOn: ['control'],
   }),
   'bootstrap-controller': Flags.string({
     summary: 'Join the cluster of these controllers, separated by commas.',

@@ -1,21 +1,30 @@
-import { renameSync, writeFileSync } from 'node:fs'
-import type { Broker } from '../../server/index.ts'
+import { renameSync, rmSync, writeFileSync } from 'node:fs'
+import type { Broker, TestCluster } from '../../server/index.ts'
 import { runChild } from '../child-command.ts'
 import { formatHostPort, type HostPort } from '../../text/host-port.ts'
 import type { LogLines } from '../log-lines.ts'
 import { stopSignal } from '../signals.ts'
 import { startError } from '../start-error.ts'
+import { openControl } from './control.ts'
 
-export interface RunOptions {
+/** How a broker or a test cluster is announced once it is ready. */
+export interface Announcement {
   /** Runs beside the broker, and ends it. */
   readonly command: readonly string[] | undefined
   /** Is written when the broker is ready. */
   readonly readyFile: string | undefined
+  /** Where the control endpoint listens. */
+  readonly control: HostPort | undefined
+  /** Gets the URL of the control endpoint before `readyFile` is written. */
+  readonly controlFile: string | undefined
+  readonly lines: LogLines
+  readonly print: (line: string) => void
+}
+
+export interface RunOptions extends Announcement {
   /** What the command is given; the bound address by default. */
   readonly advertise: HostPort | undefined
   readonly metrics: HostPort | undefined
-  readonly lines: LogLines
-  readonly print: (line: string) => void
   /** Resolves if the broker cannot go on. */
   readonly failed: Promise<void>
 }
@@ -25,32 +34,50 @@ export async function runServed(broker: Broker, options: RunOptions): Promise<vo
   const { advertise: { host, port } = broker.address, metrics, lines } = options
   if (metrics !== undefined) await serveMetrics(broker, metrics, lines)
   const advertised = formatHostPort({ host, port: port === 0 ? broker.address.port : port })
-  await runAnnounced({ bound: formatHostPort(broker.address), advertised }, options)
+  await runAnnounced(broker, { bound: formatHostPort(broker.address), advertised }, options)
 }
 
-/** {@link runServed} for whatever listens on the addresses. @param options.env further variables for the command */
+/** {@link runServed} for whatever listens on the addresses. */
 export async function runAnnounced(
+  served: Broker | TestCluster,
   { bound, advertised }: { readonly bound: string; readonly advertised: string },
-  options: Pick<RunOptions, 'command' | 'lines' | 'print' | 'readyFile'> & {
-    readonly failed?: Promise<void>
-    readonly env?: Readonly<Record<string, string>> | undefined
-  },
+  options: Announcement & { readonly failed?: Promise<void> },
 ): Promise<void> {
-  const { command, readyFile, lines, failed } = options
-  lines.stopWaiting()
-  // A signal that follows the announcement at once must already stop the broker cleanly.
-  const stopped = command === undefined ? stopSignal() : undefined
-  if (readyFile !== undefined) {
-    writeFileSync(`${readyFile}.tmp`, `${bound}\n`)
-    renameSync(`${readyFile}.tmp`, readyFile)
+  const { command, control, lines, failed } = options
+  const endpoint = control && (await openControl(served, control))
+  try {
+    if (endpoint !== undefined) lines.tell(`control endpoint on ${endpoint.url}`)
+    lines.stopWaiting()
+    // A signal that follows the announcement at once must already stop the broker cleanly.
+    const stopped = command === undefined ? stopSignal() : undefined
+    if (endpoint !== undefined) writeAddressFile(options.controlFile, endpoint.url)
+    writeAddressFile(options.readyFile, bound)
+    if (command === undefined) {
+      options.print(`listening on ${bound}`)
+      await Promise.race([stopped, failed].filter((end) => end !== undefined))
+      return
+    }
+    const env = {
+      KAFKA_BOOTSTRAP_SERVERS: advertised,
+      KAFKA_BROKERS: advertised,
+      ...(endpoint && { KAFKATS_CONTROL_URL: endpoint.url }),
+    }
+    process.exitCode = await runChild(command, env, (reason) => lines.tell(reason, 'error'))
+  } finally {
+    await endpoint?.close()
+    removeAddressFiles(options)
   }
-  if (command === undefined) {
-    options.print(`listening on ${bound}`)
-    await Promise.race([stopped, failed].filter((end) => end !== undefined))
-    return
-  }
-  const env = { KAFKA_BOOTSTRAP_SERVERS: advertised, KAFKA_BROKERS: advertised, ...options.env }
-  process.exitCode = await runChild(command, env, (reason) => lines.tell(reason, 'error'))
+}
+
+export function removeAddressFiles({ readyFile, controlFile }: Announcement): void {
+  for (const file of [readyFile, controlFile]) if (file !== undefined) rmSync(file, { force: true })
+}
+
+/** The file appears with its content, because a script may be waiting for it. */
+function writeAddressFile(file: string | undefined, address: string): void {
+  if (file === undefined) return
+  writeFileSync(`${file}.tmp`, `${address}\n`)
+  renameSync(`${file}.tmp`, file)
 }
 
 async function serveMetrics(broker: Broker, wanted: HostPort, lines: LogLines): Promise<void> {

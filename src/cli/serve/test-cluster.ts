@@ -1,10 +1,8 @@
-import { rmSync } from 'node:fs'
 import { type BrokerSettings, startCluster } from '../../server/index.ts'
-import { checkControlAddress, ControlEndpoint } from '../../test-cluster/control-endpoint.ts'
 import { parseHostPort } from '../../text/host-port.ts'
 import { parseConfig, parseFirstTopic } from '../flags/parse.ts'
 import { startError } from '../start-error.ts'
-import { runAnnounced, type RunOptions } from './run.ts'
+import { type Announcement, removeAddressFiles, runAnnounced } from './run.ts'
 import type { ServeFlags } from './settings.ts'
 import { observersOf } from './start.ts'
 
@@ -12,17 +10,16 @@ import { observersOf } from './start.ts'
 export async function serveTestCluster(
   settings: BrokerSettings & { readonly dir: string },
   flags: ServeFlags,
-  options: Pick<RunOptions, 'command' | 'lines' | 'print' | 'readyFile'> & {
+  options: Announcement & {
     readonly listen: string
     readonly onStarted: () => void
   },
 ): Promise<void> {
-  const { lines, readyFile } = options
+  const { lines } = options
   const { dir, brokerConfig, tls, sasl, listen = parseHostPort(options.listen) } = settings
-  const { brokers, control } = flags
-  if (control !== undefined) checkControlAddress(control)
-  // The file of an earlier run would announce this one.
-  if (readyFile !== undefined) rmSync(readyFile, { force: true })
+  const { brokers } = flags
+  // The files of an earlier run would announce this one.
+  removeAddressFiles(options)
   const { onFailure, onTaskFailure } = observersOf(lines)
   const topics = (flags.topic ?? []).map(parseFirstTopic)
   const cluster = await startCluster({
@@ -38,20 +35,10 @@ export async function serveTestCluster(
     throw startError(error, { ...listen, port })
   })
   options.onStarted()
-  let endpoint: ControlEndpoint | undefined
   try {
-    if (control !== undefined) {
-      endpoint = await ControlEndpoint.open(cluster, control).catch((error: unknown) => {
-        throw startError(error, control, '--control')
-      })
-      lines.tell(`control endpoint on ${endpoint.url}`)
-    }
     const address = cluster.bootstrapServers.join()
-    const env = endpoint && { KAFKATS_CONTROL_URL: endpoint.url }
-    await runAnnounced({ bound: address, advertised: address }, { ...options, env })
+    await runAnnounced(cluster, { bound: address, advertised: address }, options)
   } finally {
-    if (readyFile !== undefined) rmSync(readyFile, { force: true })
-    await endpoint?.close()
     await cluster.close()
     lines.end()
   }

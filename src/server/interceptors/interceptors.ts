@@ -92,6 +92,11 @@ export class Interceptors {
     return this.#entries.has(apiKey)
   }
 
+  /** Removes all interceptors. */
+  clear(): void {
+    this.#entries.clear()
+  }
+
   /** Ends all delays; the delayed requests' connections close. */
   stop(): void {
     this.#stopped.abort()

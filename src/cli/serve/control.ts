@@ -1,0 +1,36 @@
+import { resolve } from 'node:path'
+import { InvalidArgumentError } from '../../errors.ts'
+import type { Broker, BrokerSettings, TestCluster } from '../../server/index.ts'
+import type { ControlEndpoint } from '../../test-cluster/control-endpoint.ts'
+import type { HostPort } from '../../text/host-port.ts'
+import { startError } from '../start-error.ts'
+import type { ServeFlags } from './settings.ts'
+
+/** Refuses a wrong `--control` before a broker starts. The endpoint's module is loaded only with that flag. */
+export async function checkControl(flags: ServeFlags, settings: BrokerSettings): Promise<void> {
+  const { control, 'control-file': controlFile, 'ready-file': readyFile } = flags
+  if (control === undefined) return
+  if (settings.controllers !== undefined) {
+    throw new InvalidArgumentError(
+      '--control is for tests, not for a broker that joins a cluster',
+      {
+        hint: '--brokers 3 starts a test cluster',
+      },
+    )
+  }
+  if (controlFile && readyFile && resolve(controlFile) === resolve(readyFile))
+    throw new InvalidArgumentError('--control-file and --ready-file name the same file')
+  const { checkControlAddress } = await import('../../test-cluster/control-endpoint.ts')
+  checkControlAddress(control)
+}
+
+/** Opens the endpoint of `--control`, which the caller must close. */
+export async function openControl(
+  served: Broker | TestCluster,
+  address: HostPort,
+): Promise<ControlEndpoint> {
+  const { ControlEndpoint } = await import('../../test-cluster/control-endpoint.ts')
+  return ControlEndpoint.open(served, address).catch((error: unknown) => {
+    throw startError(error, address, '--control')
+  })
+}
