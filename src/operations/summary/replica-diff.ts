@@ -1,16 +1,7 @@
-import { basename } from 'node:path'
-import type { CorruptBatchError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
-import { batchFrom, type FileSystem, hasLiveWriter } from '../../storage/index.ts'
-import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
-import { rootStateOf, type PartitionPath } from '../locate/resolve-path.ts'
-
-/** The place of a batch in one replica. */
-export interface BatchPlace {
-  /** Name of the `.log` file. */
-  readonly file: string
-  readonly position: number
-}
+import type { FileSystem } from '../../storage/index.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
+import { type BatchPlace, type OnDamage, ReplicaCursor } from './replica-cursor.ts'
 
 export interface FirstDifference extends BatchPlace {
   /** First offset of the batch; `file` and `position` are those of A, or of B if only B has it. */
@@ -73,7 +64,7 @@ export type PartitionDiff =
   | { readonly partition: string; readonly onlyIn: 'a' | 'b' }
 
 const MAX_RANGES = 1000
-const MAX_DAMAGE = 1000
+export const MAX_DAMAGE = 1000
 
 /**
  * Compares two replicas batch by batch in offset order, by all bytes of each batch; how they are cut into segments does not
@@ -86,79 +77,83 @@ export function* diffReplicas(
   replicaB: PartitionPath,
 ): Generator<number, ReplicaDiff, void> {
   const damage = new DamageList()
-  const a = new Side(fs, replicaA, damage.of('a'))
-  const b = new Side(fs, replicaB, damage.of('b'))
+  const a = new ReplicaCursor(fs, replicaA, damage.of('a'))
+  const b = new ReplicaCursor(fs, replicaB, damage.of('b'))
+  const comparison = new Comparison(a, b)
+  yield* walkReplicas([a, b], (lastOffset) => comparison.step(lastOffset))
+  const compared = comparison.result()
+  const { list, more } = damage
+  const same = compared.firstDifference === null && list.length === 0
+  return { same, ...compared, damage: list, moreDamage: more }
+}
+
+/**
+ * Reads any number of replicas side by side, each of them once, and closes them. Yields how many bytes it has passed.
+ *
+ * @param step gets the smallest last offset of their batches; the replicas whose batch ends there advance afterwards
+ */
+export function* walkReplicas(
+  cursors: readonly ReplicaCursor[],
+  step: (lastOffset: bigint) => void,
+): Generator<number, void, void> {
   try {
-    const comparison = new Comparison(a, b)
-    while (comparison.step()) yield a.bytesPassed + b.bytesPassed
-    const compared = comparison.result()
-    const { list, more } = damage
-    const same = compared.firstDifference === null && list.length === 0
-    return { same, ...compared, damage: list, moreDamage: more }
+    for (const cursor of cursors) cursor.advance()
+    for (;;) {
+      const ends = cursors.map(({ batch }) => batch?.lastOffset)
+      const lastOffset = smallestOf(ends)
+      if (lastOffset === undefined) return
+      step(lastOffset)
+      for (const [at, cursor] of cursors.entries()) if (ends[at] === lastOffset) cursor.advance()
+      yield cursors.reduce((sum, { bytesPassed }) => sum + bytesPassed, 0)
+    }
   } finally {
-    a.close()
-    b.close()
+    for (const cursor of cursors) cursor.close()
   }
 }
 
+export function smallestOf(offsets: readonly (bigint | undefined)[]): bigint | undefined {
+  return offsets.reduce(
+    (min, each) => (min === undefined || (each !== undefined && each < min) ? each : min),
+    undefined,
+  )
+}
+
 class Comparison {
-  readonly #a: Side
-  readonly #b: Side
+  readonly #a: ReplicaCursor
+  readonly #b: ReplicaCursor
+  readonly #onlyA = new AloneBatches()
+  readonly #onlyB = new AloneBatches()
   /** Offsets below it are in one replica only because it begins earlier. */
-  readonly #sharedFrom: bigint | undefined
+  #sharedFrom: bigint | undefined
   #common: { readonly offset: bigint; readonly epoch: number } | undefined
   #differs = false
   #first: FirstDifference | null = null
 
-  constructor(a: Side, b: Side) {
+  constructor(a: ReplicaCursor, b: ReplicaCursor) {
     this.#a = a
     this.#b = b
-    const [startA, startB] = [a.batch?.baseOffset, b.batch?.baseOffset]
-    if (startA !== undefined && startB !== undefined) {
-      this.#sharedFrom = startA > startB ? startA : startB
+  }
+
+  step(lastOffset: bigint): void {
+    const [batchA, batchB] = [this.#a.batch, this.#b.batch]
+    const sharedFrom = (this.#sharedFrom ??= laterStartOf(batchA, batchB))
+    if (batchA !== undefined && this.#a.hasBatchOf(this.#b)) {
+      if (!this.#differs) this.#common = { offset: lastOffset, epoch: batchA.partitionLeaderEpoch }
+      this.#onlyA.runs.end()
+      this.#onlyB.runs.end()
+      return
     }
-  }
-
-  /** @returns false at the end of both */
-  step(): boolean {
-    const [a, b] = [this.#a, this.#b]
-    const [batchA, batchB] = [a.batch, b.batch]
-    if (batchA === undefined && batchB === undefined) return false
-    if (batchA === undefined) this.#takeAlone(undefined, b)
-    else if (batchB === undefined) this.#takeAlone(a, undefined)
-    else if (isSame(batchA, batchB) || a.isCutTo(batchB) || b.isCutTo(batchA)) {
-      if (!this.#differs) {
-        this.#common = { offset: batchA.lastOffset, epoch: batchA.partitionLeaderEpoch }
-      }
-      a.pass()
-      b.pass()
-    } else if (batchA.lastOffset < batchB.baseOffset) this.#takeAlone(a, undefined)
-    else if (batchB.lastOffset < batchA.baseOffset) this.#takeAlone(undefined, b)
-    else this.#takeAlone(a, b)
-    return true
-  }
-
-  /** The next batch of one side, or of both if they overlap and differ. */
-  #takeAlone(a: Side | undefined, b: Side | undefined): void {
-    const [batchA, batchB] = [a?.batch, b?.batch]
-    const offset = [batchA?.baseOffset, batchB?.baseOffset].reduce((min, each) =>
-      min === undefined || (each !== undefined && each < min) ? each : min,
+    // The difference is in one batch, or in both if they overlap.
+    const [a, b] = [this.#a, this.#b].map(({ batch, place }) =>
+      batch !== undefined && batch.baseOffset <= lastOffset ? { batch, place } : undefined,
     )
+    const offset = smallestOf([a?.batch.baseOffset, b?.batch.baseOffset]) ?? lastOffset
     const place = a?.place ?? b?.place
-    if (offset === undefined || place === undefined) return
-    this.#first ??= { ...place, offset, a: a?.place ?? null, b: b?.place ?? null }
-    const ends = [batchA?.lastOffset, batchB?.lastOffset].filter((end) => end !== undefined)
-    if (this.#sharedFrom === undefined || ends.some((end) => end >= (this.#sharedFrom ?? 0n))) {
-      this.#differs = true
-    }
-    // If one reaches further, the rest of the other's may still overlap it.
-    if (
-      a !== undefined &&
-      (batchB === undefined || (batchA?.lastOffset ?? 0n) <= batchB.lastOffset)
-    ) {
-      if (b !== undefined && batchB?.lastOffset === batchA?.lastOffset) b.takeAlone()
-      a.takeAlone()
-    } else b?.takeAlone()
+    if (place !== undefined)
+      this.#first ??= { ...place, offset, a: a?.place ?? null, b: b?.place ?? null }
+    if (lastOffset >= sharedFrom) this.#differs = true
+    if (batchA?.lastOffset === lastOffset) this.#onlyA.add(batchA)
+    if (batchB?.lastOffset === lastOffset) this.#onlyB.add(batchB)
   }
 
   result(): Omit<ReplicaDiff, 'same' | 'damage' | 'moreDamage'> {
@@ -166,18 +161,16 @@ class Comparison {
       commonOffset: this.#common?.offset ?? null,
       commonEpoch: this.#common?.epoch ?? null,
       firstDifference: this.#first,
-      onlyA: this.#a.alone(),
-      onlyB: this.#b.alone(),
+      onlyA: this.#onlyA.result(),
+      onlyB: this.#onlyB.result(),
     }
   }
 }
 
-function isSame(a: Batch, b: Batch): boolean {
-  // The bytes of a compressed batch of magic 0 or 1 hold its offsets; v2 has its own before them.
-  return a.sizeInBytes === b.sizeInBytes && a.buffer.equals(b.buffer)
+function laterStartOf(a: Batch | undefined, b: Batch | undefined): bigint {
+  if (a === undefined || b === undefined) return 0n
+  return a.baseOffset > b.baseOffset ? a.baseOffset : b.baseOffset
 }
-
-type OnDamage = (damage: Omit<ReplicaDamage, 'replica'>) => void
 
 class DamageList {
   readonly list: ReplicaDamage[] = []
@@ -191,121 +184,48 @@ class DamageList {
   }
 }
 
-/** One replica, its next batch, and what it was found to have alone. */
-class Side {
-  readonly #walker: PartitionWalk
-  readonly #fs: FileSystem
-  readonly #partition: PartitionPath
-  readonly #logStartOffset: bigint
-  readonly #onDamage: OnDamage
+/** Joins ranges of offsets into runs, and keeps the first of those. */
+export class OffsetRuns {
   readonly #ranges: { firstOffset: bigint; lastOffset: bigint }[] = []
-  #isInRun = false
-  #runs = 0
-  #batches = 0
-  #records = 0
-  #bytes = 0
-  batch: Batch | undefined
-  place: BatchPlace | undefined
-  bytesPassed = 0
+  #open: { firstOffset: bigint; lastOffset: bigint } | undefined
+  #more = 0
 
-  constructor(fs: FileSystem, partition: PartitionPath, onDamage: OnDamage) {
-    this.#fs = fs
-    this.#partition = partition
-    this.#onDamage = onDamage
-    this.#logStartOffset = rootStateOf(partition)?.logStartOffset ?? 0n
-    this.#walker = new PartitionWalk(readOnlyContext(fs, partition.dir), {
-      read: 'whole',
-      startOffset: this.#logStartOffset,
-    })
-    this.#advance()
-  }
-
-  #advance(): void {
-    this.batch = undefined
-    this.place = undefined
-    let message = ''
-    for (let event = this.#walker.next(); event !== undefined; event = this.#walker.next()) {
-      switch (event.kind) {
-        case 'batch':
-          this.batch = event.batch
-          this.place = { file: event.segment, position: event.position }
-          return
-        case 'damage':
-          ;({ message } = event.error)
-          break
-        case 'skipped': {
-          const { file, position, bytes } = event
-          this.#onDamage({ file: basename(file), position, bytes, message })
-          break
-        }
-        case 'tail':
-          this.#tail(event.error)
-          return
-        case 'corrected': // not asked for
-        case 'passed': // only in a search
-          break
-      }
+  add({ firstOffset, lastOffset }: OffsetRange): void {
+    if (this.#open !== undefined) {
+      this.#open.lastOffset = lastOffset
+      return
     }
+    this.#open = { firstOffset, lastOffset }
+    if (this.#ranges.length < MAX_RANGES) this.#ranges.push(this.#open)
+    else this.#more++
   }
 
-  /** An incomplete end of a log that is being written is not damage. */
-  #tail({ file = '', position = 0, message }: CorruptBatchError): void {
-    const { dir, root } = this.#partition
-    if (hasLiveWriter(this.#fs, dir, root)) return
-    const bytes = (this.#fs.stat(file)?.size ?? position) - position
-    this.#onDamage({ file: basename(file), position, bytes, message })
+  /** The next range begins a new run. */
+  end(): void {
+    this.#open = undefined
   }
 
-  /** Whether the other replica's batch is the part of this one's from the log start offset on, as `copy` writes it. */
-  isCutTo(other: Batch): boolean {
-    const { batch } = this
-    const start = this.#logStartOffset
-    if (batch === undefined || batch.baseOffset >= start || other.baseOffset !== start) return false
-    return isSame(batchFrom(batch, start), other)
-  }
-
-  /** Continues after a batch that both have. */
-  pass(): void {
-    this.bytesPassed += this.batch?.sizeInBytes ?? 0
-    this.#isInRun = false
-    this.#advance()
-  }
-
-  /** Counts the batch as one that only this replica has, and continues. */
-  takeAlone(): void {
-    const { batch } = this
-    if (batch === undefined) return
-    const { baseOffset, lastOffset, sizeInBytes } = batch
-    this.bytesPassed += sizeInBytes
-    this.#batches++
-    this.#bytes += sizeInBytes
-    this.#records += batch.count ?? countRecords(batch)
-    const range = this.#ranges.at(-1)
-    if (this.#isInRun) {
-      if (range !== undefined && this.#runs <= MAX_RANGES) range.lastOffset = lastOffset
-    } else {
-      this.#isInRun = true
-      this.#runs++
-      if (this.#runs <= MAX_RANGES) this.#ranges.push({ firstOffset: baseOffset, lastOffset })
-    }
-    this.#advance()
-  }
-
-  alone(): Alone {
-    return {
-      ranges: this.#ranges,
-      moreRanges: this.#runs - this.#ranges.length,
-      batches: this.#batches,
-      records: this.#records,
-      bytes: this.#bytes,
-    }
-  }
-
-  close(): void {
-    this.#walker.close()
+  result(): Pick<Alone, 'ranges' | 'moreRanges'> {
+    return { ranges: this.#ranges, moreRanges: this.#more }
   }
 }
 
-function countRecords(batch: Batch): number {
-  return [...batch.records()].length
+class AloneBatches {
+  readonly runs = new OffsetRuns()
+  readonly #counts = { batches: 0, records: 0, bytes: 0 }
+
+  add(batch: Batch): void {
+    this.#counts.batches++
+    this.#counts.records += countRecords(batch)
+    this.#counts.bytes += batch.sizeInBytes
+    this.runs.add({ firstOffset: batch.baseOffset, lastOffset: batch.lastOffset })
+  }
+
+  result(): Alone {
+    return { ...this.runs.result(), ...this.#counts }
+  }
+}
+
+export function countRecords(batch: Batch): number {
+  return batch.count ?? [...batch.records()].length
 }

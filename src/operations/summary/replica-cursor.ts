@@ -1,0 +1,107 @@
+import { basename } from 'node:path'
+import type { CorruptBatchError } from '../../errors.ts'
+import type { Batch } from '../../records/batch.ts'
+import { batchFrom, type FileSystem, hasLiveWriter } from '../../storage/index.ts'
+import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
+import { rootStateOf, type PartitionPath } from '../locate/resolve-path.ts'
+
+/** The place of a batch in one replica. */
+export interface BatchPlace {
+  /** Name of the `.log` file. */
+  readonly file: string
+  readonly position: number
+}
+
+/** Bytes of a replica that are no intact batch. */
+export interface DamagedBytes extends BatchPlace {
+  readonly bytes: number
+  readonly message: string
+}
+
+export type OnDamage = (damage: DamagedBytes) => void
+
+/** The intact batches of one replica, from its log start offset on. It stands before the first until it is advanced. Close it. */
+export class ReplicaCursor {
+  /** As the log directory has checkpointed it, or 0. */
+  readonly logStartOffset: bigint
+  readonly #walker: PartitionWalk
+  readonly #fs: FileSystem
+  readonly #partition: PartitionPath
+  readonly #onDamage: OnDamage
+  /** Undefined at the end. It is valid until the cursor advances. */
+  batch: Batch | undefined
+  place: BatchPlace | undefined
+  bytesPassed = 0
+
+  constructor(fs: FileSystem, partition: PartitionPath, onDamage: OnDamage) {
+    this.#fs = fs
+    this.#partition = partition
+    this.#onDamage = onDamage
+    this.logStartOffset = rootStateOf(partition)?.logStartOffset ?? 0n
+    this.#walker = new PartitionWalk(readOnlyContext(fs, partition.dir), {
+      read: 'whole',
+      startOffset: this.logStartOffset,
+    })
+  }
+
+  advance(): void {
+    this.bytesPassed += this.batch?.sizeInBytes ?? 0
+    this.batch = undefined
+    this.place = undefined
+    let message = ''
+    for (let event = this.#walker.next(); event !== undefined; event = this.#walker.next()) {
+      switch (event.kind) {
+        case 'batch':
+          this.batch = event.batch
+          this.place = { file: event.segment, position: event.position }
+          return
+        case 'damage':
+          ;({ message } = event.error)
+          break
+        case 'skipped': {
+          const { file, position, bytes } = event
+          this.#onDamage({ file: basename(file), position, bytes, message })
+          break
+        }
+        case 'tail':
+          this.#tail(event.error)
+          return
+        case 'corrected': // not asked for
+        case 'passed': // only in a search
+          break
+      }
+    }
+  }
+
+  /** An incomplete end of a log that is being written is not damage. */
+  #tail({ file = '', position = 0, message }: CorruptBatchError): void {
+    const { dir, root } = this.#partition
+    if (hasLiveWriter(this.#fs, dir, root)) return
+    const bytes = (this.#fs.stat(file)?.size ?? position) - position
+    this.#onDamage({ file: basename(file), position, bytes, message })
+  }
+
+  /** Whether both stand at the same bytes, apart from records below a log start offset. */
+  hasBatchOf(other: ReplicaCursor): boolean {
+    const [own, theirs] = [this.batch, other.batch]
+    if (own === undefined || theirs === undefined) return false
+    return isSame(own, theirs) || this.#isCutTo(theirs) || other.#isCutTo(own)
+  }
+
+  /** Whether the other replica's batch is the part of this one's from the log start offset on, as `copy` writes it. */
+  #isCutTo(other: Batch): boolean {
+    const { batch } = this
+    const start = this.logStartOffset
+    if (batch === undefined || batch.baseOffset >= start || other.baseOffset !== start) return false
+    return isSame(batchFrom(batch, start), other)
+  }
+
+  close(): void {
+    this.#walker.close()
+  }
+}
+
+function isSame(a: Batch, b: Batch): boolean {
+  // The bytes of a compressed batch of magic 0 or 1 hold its offsets; v2 has its own before them.
+  return a.sizeInBytes === b.sizeInBytes && a.buffer.equals(b.buffer)
+}
