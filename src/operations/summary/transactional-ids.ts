@@ -3,7 +3,7 @@ import { readTransactionRecord } from '../../protocol/coordinator-record.ts'
 import type { TransactionLogValue } from '../../protocol/messages/transaction-log-value.ts'
 import { KafkatsError } from '../../errors.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
-import { intactBatches } from '../scan/intact-batches.ts'
+import { intactBatches } from '../locate/intact-batches.ts'
 
 export const TRANSACTIONS_TOPIC = '__transaction_state'
 

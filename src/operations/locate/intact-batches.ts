@@ -1,7 +1,7 @@
 import type { KafkatsError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
-import { type PartitionPath, rootStateOf } from '../locate/resolve-path.ts'
-import { PartitionWalk, readOnlyContext } from './partition-walk.ts'
+import { type PartitionPath, rootStateOf } from './resolve-path.ts'
+import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 
 /** From the log start on. What is damaged is put into `errors`. */
 export function* intactBatches(
