@@ -85,7 +85,7 @@ export class NodeLayout {
   })
 
   readonly #state = once(() => {
-    const dir = this.#metadataDir()
+    const dir = this.metadataDir
     if (dir === undefined) return undefined
     return this.#stateOf === undefined ? this.metadata.found?.state : this.#stateOf(dir)
   })
@@ -146,7 +146,13 @@ export class NodeLayout {
     const state = this.topic(topic)?.partitions.get(partition)
     if (state === undefined) return undefined
     const hasOtherReplicas = state.replicas.some((id) => id !== (this.nodeId ?? state.replicas[0]))
-    return { topic, partition, name, whereabouts: this.#find(name, state), hasOtherReplicas }
+    return {
+      topic,
+      partition,
+      name,
+      whereabouts: this.whereaboutsOf(name, state),
+      hasOtherReplicas,
+    }
   }
 
   /** All partitions of the cluster that the named directories do not have, in the order of topics and numbers. */
@@ -190,7 +196,7 @@ export class NodeLayout {
     return (topicIdIn(this.fs, join(dir, name)) ?? known.topicId) !== known.topicId
   }
 
-  #find(name: string, { replicas, directories }: PartitionState): Whereabouts {
+  protected whereaboutsOf(name: string, { replicas, directories }: PartitionState): Whereabouts {
     const replica = this.nodeId === undefined ? 0 : replicas.indexOf(this.nodeId)
     if (replica === -1) return { kind: 'other-brokers', brokers: replicas }
     const directory = this.#namedWith(directories[replica])?.path

@@ -42,12 +42,22 @@ export function refuseVolume(fs: FileSystem, dir: string, shown: string): void {
       hint: 'wait for the command that writes it, or run that command again',
     })
   }
-  const found = logDirectoriesBelow(fs, dir, shown).map(shellQuoted)
-  if (found.length === 0) return
-  throw new NotAPartitionError(`${shown} is neither a partition nor a log directory`, {
-    file: shown,
-    hint: `name the log ${found.length === 1 ? 'directory' : 'directories'} below it: ${namesText(found)}`,
-  })
+  const below = logDirectoriesBelow(fs, dir, shown)
+  if (below.length > 0) throw new VolumeError(shown, below)
+}
+
+/** A directory has log directories further down. */
+export class VolumeError extends NotAPartitionError {
+  override readonly name = 'NotAPartitionError'
+  readonly below: readonly string[]
+
+  constructor(shown: string, below: readonly string[]) {
+    super(`${shown} is neither a partition nor a log directory`, {
+      file: shown,
+      hint: `name the log ${below.length === 1 ? 'directory' : 'directories'} below it: ${namesText(below.map(shellQuoted))}`,
+    })
+    this.below = below
+  }
 }
 
 /** The paths, from `shown` on, of the directories that have a broker's files or a directory with segments. Links are not followed. */

@@ -10,10 +10,13 @@ import {
   needLog,
   type PartitionPath,
   type ResolvedPath,
-  resolvePath,
   segmentOf,
   shownOn,
 } from './resolve-path.ts'
+import { ClusterPaths } from './cluster-paths.ts'
+import { groupByCluster, resolvePaths } from './clusters.ts'
+import { choiceNotes, repeatNotes } from './replica-notes.ts'
+import type { PartitionReplicas } from './replicas.ts'
 
 const MAX_LISTED = 10
 
@@ -24,6 +27,8 @@ export interface TopicChoice {
 }
 
 export interface SourceOptions extends TopicChoice {
+  /** `logs` and `partitions` give every replica in the log directories of a cluster, and not only the best. */
+  readonly allReplicas?: boolean | undefined
   /** Takes each sentence on what reading does without. */
   readonly onNote?: ((text: string) => void) | undefined
 }
@@ -39,6 +44,9 @@ export interface NamedLog {
  * What paths, a topic and a partition stand for on a file system. Every command and function that reads asks this class for its
  * nodes and partitions, and `openSource` makes one for paths that may lead into buckets and archives.
  *
+ * Of the log directories of a cluster, `logs`, `partitions` and the nodes give the best replica of each partition, and note the choice.
+ * `named`, `chosen` and `chosenPaths` have all replicas, for those who check or change files.
+ *
  * Paths are resolved once, when they are first needed. That throws NotAPartitionError for a path that is nothing of Kafka's, and
  * InvalidArgumentError for a topic or a partition that is not there.
  */
@@ -47,23 +55,27 @@ export class Source implements TopicChoice {
   readonly paths: readonly string[]
   readonly topic: string | undefined
   readonly partition: number | undefined
+  readonly allReplicas: boolean
   /** The flags with which another command reaches the same buckets. */
   readonly remoteFlags: readonly string[] = []
   readonly #onNote: SourceOptions['onNote']
   #named: readonly ResolvedPath[] | undefined
   #node: NodePaths | undefined
+  #clusters: readonly ClusterPaths[] | undefined
+  readonly #noted = new Set<string>()
 
   constructor(fs: FileSystem, paths: readonly string[], options: SourceOptions = {}) {
     this.fs = fs
     this.paths = paths
     this.topic = options.topic
     this.partition = options.partition
+    this.allReplicas = options.allReplicas === true
     this.#onNote = options.onNote
   }
 
-  /** What each path is, whatever topic is chosen. */
+  /** What each path is, whatever topic is chosen. The log directories of a cluster take the place of their parent. */
   get named(): readonly ResolvedPath[] {
-    return (this.#named ??= this.paths.map((path) => resolvePath(path, this.fs)))
+    return (this.#named ??= resolvePaths(this.paths, this.fs))
   }
 
   /** The same without other topics: their paths are left out, and a log directory has only the chosen partitions. */
@@ -85,6 +97,41 @@ export class Source implements TopicChoice {
     )
   }
 
+  /** The clusters of which the log directories of several nodes are named. */
+  get clusters(): readonly ClusterPaths[] {
+    return (this.#clusters ??= groupByCluster(this.named, this.fs).map(
+      (roots) => new ClusterPaths(roots, this.fs),
+    ))
+  }
+
+  /** Undefined unless all paths are log directories of one cluster, and of several of its nodes. */
+  get cluster(): ClusterPaths | undefined {
+    const [first] = this.clusters
+    return this.named.every((found) => this.#clusterOf(found) === first) ? first : undefined
+  }
+
+  /** The ranked replicas of each chosen partition of {@link clusters}. It notes nothing. */
+  replicas(): readonly PartitionReplicas[] {
+    this.#requireAmong(this.named.flatMap(partitionsAt))
+    return this.clusters.flatMap((cluster) => this.#replicasIn(cluster))
+  }
+
+  /** {@link chosen} with each cluster as one log directory that has the best replicas. */
+  best(): readonly ResolvedPath[] {
+    if (this.allReplicas) return this.chosen
+    const done = new Set<ClusterPaths>()
+    const best = this.chosen.flatMap((found): ResolvedPath[] => {
+      const cluster = this.#clusterOf(found)
+      if (cluster === undefined) return [found]
+      if (done.has(cluster)) return []
+      done.add(cluster)
+      return [{ ...needDataRoot(found), node: cluster.layout, partitions: this.#bestIn(cluster) }]
+    })
+    const roots = best.filter((found) => found.kind === 'data-root')
+    this.#noteOnce(repeatNotes(roots.flatMap(currentPartitions)))
+    return best
+  }
+
   /** Whether a list is named: several paths, a log directory, or without any path a cluster, however many partitions they have. */
   get isList(): boolean {
     if (this.paths.length > 1) return true
@@ -98,7 +145,7 @@ export class Source implements TopicChoice {
 
   /** The chosen logs, those of each path in the order of topics and numbers. A file must be the `.log` of a segment. */
   logs(): readonly NamedLog[] {
-    const logs = this.chosen.flatMap((found): NamedLog[] =>
+    const logs = this.best().flatMap((found): NamedLog[] =>
       found.kind === 'file'
         ? [{ partition: found.partition, segment: segmentOf(found) }]
         : withLogs(found).map((partition) => ({ partition, segment: undefined })),
@@ -109,7 +156,7 @@ export class Source implements TopicChoice {
 
   /** The chosen partitions that have a log. A file stands for its whole partition, which is noted. */
   partitions(): readonly PartitionPath[] {
-    const partitions = this.chosen.flatMap((found) => {
+    const partitions = this.best().flatMap((found) => {
       if (found.kind !== 'file') return withLogs(found)
       const { name, shown, partition } = found
       if (parseFileName(name) === undefined) {
@@ -125,16 +172,20 @@ export class Source implements TopicChoice {
     return partitions
   }
 
-  /** The one node whose log directories are named, with all its partitions. Throws InvalidArgumentError for other paths. */
+  /** The one node whose log directories are named, or a cluster as one node, with all its partitions. Throws InvalidArgumentError for other paths. */
   node(): NodePaths {
-    return (this.#node ??= nodeOf(this.named, this.fs))
+    const { cluster } = this
+    if (cluster === undefined) return (this.#node ??= nodeOf(this.named, this.fs))
+    this.#noteChoice(cluster)
+    return (this.#node ??= cluster.asNode(cluster.best()))
   }
 
   /** {@link node} with only the chosen partitions. */
   chosenNode(): NodePaths {
-    const { node } = this.node()
     const roots = new Map(this.chosen.map(needDataRoot).map((root) => [root.dir, root]))
-    return { node, roots: [...roots.values()] }
+    const { cluster } = this
+    if (cluster !== undefined) return cluster.asNode(this.#bestIn(cluster))
+    return { node: this.node().node, roots: [...roots.values()] }
   }
 
   /** {@link node}, after a note on each of its files that is damaged and done without. */
@@ -171,15 +222,20 @@ export class Source implements TopicChoice {
   noteAbsent(): void {
     const roots = this.named.filter((found) => found.kind === 'data-root')
     const here = new Set(roots.flatMap(currentPartitions).map(({ name }) => name))
-    const absent = groupByNode(roots, this.fs)
-      .flatMap(({ node }) => node.absentPartitions())
+    const alone = roots.filter((root) => this.#clusterOf(root) === undefined)
+    const absent = groupByNode(alone, this.fs)
+      .map(({ node }) => node)
+      .concat(this.clusters.map(({ layout }) => layout))
+      .flatMap((node) => node.absentPartitions())
       .filter((each) => !here.has(each.name) && isChosen(this, each))
     this.#noteAll(absenceNotes([...new Map(absent.map((each) => [each.name, each])).values()]))
   }
 
   /** Notes which offsets are only in remote storage. */
   noteRemote(): void {
-    const partitions = this.chosen.filter(({ kind }) => kind !== 'file').flatMap(partitionsAt)
+    const partitions = this.best()
+      .filter(({ kind }) => kind !== 'file')
+      .flatMap(partitionsAt)
     this.#noteAll(remoteNotes(partitions, 'are left out'))
   }
 
@@ -187,6 +243,30 @@ export class Source implements TopicChoice {
   noteLeftOut(): void {
     this.noteAbsent()
     this.noteRemote()
+  }
+
+  #clusterOf(found: ResolvedPath): ClusterPaths | undefined {
+    if (found.kind !== 'data-root') return undefined
+    return this.clusters.find(({ roots }) => roots.some(({ dir }) => dir === found.dir))
+  }
+
+  #replicasIn(cluster: ClusterPaths): readonly PartitionReplicas[] {
+    return cluster.replicas(this.topic).filter((each) => isChosen(this, each))
+  }
+
+  #bestIn(cluster: ClusterPaths): readonly PartitionPath[] {
+    this.#noteChoice(cluster)
+    return cluster.best(this.topic).filter((each) => isChosen(this, each))
+  }
+
+  #noteChoice(cluster: ClusterPaths): void {
+    const { layout } = cluster
+    this.#noteOnce([...layout.metadataNotes, ...choiceNotes(this.#replicasIn(cluster), layout)])
+  }
+
+  #noteOnce(texts: readonly string[]): void {
+    this.#noteAll(texts.filter((text) => !this.#noted.has(text)))
+    for (const text of texts) this.#noted.add(text)
   }
 
   #noteAll(texts: readonly string[]): void {

@@ -1,0 +1,86 @@
+import { join } from 'node:path'
+import { groupBy } from '../../collections/group-by.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { ifReadable, logDirectoryAt } from '../../internal-topics/placement/directories.ts'
+import { type FileSystem, logFileName, segmentBases, topicIdIn } from '../../storage/index.ts'
+import { believedHeaders } from '../scan/believed-headers.ts'
+import { VolumeError } from './below.ts'
+import {
+  currentPartitions,
+  type DataRootPath,
+  type PartitionPath,
+  type ResolvedPath,
+  resolvePath,
+} from './resolve-path.ts'
+
+/**
+ * The log directories of each cluster of which several nodes are among the paths. A directory that names no cluster id, because its
+ * `meta.properties` is lost or is that of an old Kafka, belongs to the cluster with which it has a topic in common.
+ */
+export function groupByCluster(
+  paths: readonly ResolvedPath[],
+  fs: FileSystem,
+): readonly (readonly DataRootPath[])[] {
+  const all = paths.filter((found) => found.kind === 'data-root')
+  const roots = [...new Map(all.map((root) => [root.dir, root])).values()]
+  if (roots.length < 2 || !areOfSeveralNodes(roots)) return []
+  const byId = groupBy(roots, ({ dir }) => logDirectoryAt(fs, dir).meta?.clusterId)
+  const withoutId = byId.get(undefined) ?? []
+  let groups = [...byId].flatMap(([id, group]) => (id === undefined ? [] : [[...group]]))
+  const marks = new Map(withoutId.length === 0 ? [] : roots.map((root) => [root, marksOf(root)]))
+  for (const root of withoutId) {
+    const own = new Set(marks.get(root))
+    const related = groups.filter((group) =>
+      group.some((other) => marks.get(other)?.some((mark) => own.has(mark))),
+    )
+    const withId = related.filter((group) => group.some((other) => !withoutId.includes(other)))
+    if (withId.length > 1) continue
+    groups = [...groups.filter((group) => !related.includes(group)), [...related.flat(), root]]
+  }
+  return groups.filter(areOfSeveralNodes)
+}
+
+function areOfSeveralNodes(roots: readonly DataRootPath[]): boolean {
+  return new Set(roots.flatMap(({ node }) => node.nodeId ?? [])).size > 1
+}
+
+/** What only the directories of one cluster have in common: topic ids, and before Kafka had those, batches. */
+function marksOf(root: DataRootPath): readonly string[] {
+  return currentPartitions(root)
+    .filter(({ topic }) => topic !== METADATA_TOPIC)
+    .flatMap((each) => topicIdIn(each.fs, each.dir) ?? ifReadable(() => firstBatchesOf(each)) ?? [])
+}
+
+function firstBatchesOf({ fs, dir, name }: PartitionPath): readonly string[] {
+  return segmentBases(fs, dir).flatMap((base) => {
+    for (const { crc } of believedHeaders(fs, join(dir, logFileName(base))))
+      return `${name} ${base} ${crc}`
+    return []
+  })
+}
+
+/**
+ * {@link resolvePath} of each path. A directory above log directories stands for them if they all are of one cluster, and
+ * the paths have several of its nodes. Throws NotAPartitionError.
+ */
+export function resolvePaths(paths: readonly string[], fs: FileSystem): readonly ResolvedPath[] {
+  const volumes = new Map<VolumeError, readonly ResolvedPath[]>()
+  const all = paths.flatMap((path) => {
+    try {
+      return resolvePath(path, fs)
+    } catch (error) {
+      if (!(error instanceof VolumeError)) throw error
+      const below = ifReadable(() => error.below.map((each) => resolvePath(each, fs)))
+      if (below === undefined) throw error
+      volumes.set(error, below)
+      return below
+    }
+  })
+  const clusters = volumes.size === 0 ? [] : groupByCluster(all, fs)
+  for (const [error, below] of volumes) {
+    const hasAll = (roots: readonly DataRootPath[]): boolean =>
+      below.every((found) => found.kind !== 'file' && roots.some(({ dir }) => dir === found.dir))
+    if (!clusters.some(hasAll)) throw error
+  }
+  return all
+}

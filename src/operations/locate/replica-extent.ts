@@ -1,0 +1,133 @@
+import { join } from 'node:path'
+import { KafkatsError } from '../../errors.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
+import { logFileName, LogSegment, segmentBases, type SegmentContext } from '../../storage/index.ts'
+import { HeaderCheck, knownEpochs } from '../scan/header-check.ts'
+import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
+import { type PartitionPath, rootStateOf } from './resolve-path.ts'
+
+/** How far the log of a replica reaches. */
+export interface ReplicaExtent {
+  /** The first offset that can be read here. */
+  readonly logStartOffset: bigint
+  /** The offset after the last intact batch, or the base offset of a later segment. */
+  readonly logEndOffset: bigint
+  /** Above `logEndOffset` if the checkpoints show that the log was once longer. */
+  readonly formerEndOffset: bigint
+  /** From the checkpoint; 0 without one. */
+  readonly highWatermark: bigint
+  /** The leader epoch of the last batch; -1 without one. */
+  readonly lastEpoch: number
+  /** The greatest timestamp of the last intact batch; -1 without one. */
+  readonly lastTimestamp: bigint
+  readonly bytes: number
+  /** What the last batches are like. Damage further up is not looked for. */
+  readonly end: 'clean' | 'torn' | 'damaged'
+}
+
+interface Tail {
+  readonly last: { epoch: number; nextOffset: bigint; timestamp: bigint } | undefined
+  readonly end: ReplicaExtent['end']
+}
+
+const NO_EXTENT: ReplicaExtent = {
+  logStartOffset: 0n,
+  logEndOffset: 0n,
+  formerEndOffset: 0n,
+  highWatermark: 0n,
+  lastEpoch: NO_PARTITION_LEADER_EPOCH,
+  lastTimestamp: -1n,
+  bytes: 0,
+  end: 'damaged',
+}
+
+/** Reads the last batches of a replica. A log that cannot be opened counts as empty and damaged. */
+export function extentOf(partition: PartitionPath): ReplicaExtent {
+  try {
+    return readExtent(partition)
+  } catch (error) {
+    if (error instanceof KafkatsError) return NO_EXTENT
+    throw error
+  }
+}
+
+function readExtent(partition: PartitionPath): ReplicaExtent {
+  const context = readOnlyContext(partition.fs, partition.dir)
+  const { fs, dir } = context
+  const bases = segmentBases(fs, dir)
+  if (bases.length === 0) return NO_EXTENT
+  const state = rootStateOf(partition)
+  const { last, end } = tailOf(context, bases)
+  const logEndOffset = greatest(last?.nextOffset, bases.at(-1))
+  const formerEndOffset = greatest(logEndOffset, state?.recoveryPoint, state?.highWatermark)
+  // The checkpoint also lists epochs without records, so it counts only where the last batch is damaged or has expired.
+  const isLost = last === undefined || (end === 'damaged' && formerEndOffset > last.nextOffset)
+  const epochs = isLost && formerEndOffset > 0n ? knownEpochs(fs, dir) : []
+  const listed = epochs.findLast(({ startOffset }) => startOffset < formerEndOffset) ?? epochs[0]
+  return {
+    logStartOffset: greatest(bases[0], state?.logStartOffset),
+    logEndOffset,
+    formerEndOffset,
+    highWatermark: state?.highWatermark ?? 0n,
+    lastEpoch: listed?.epoch ?? last?.epoch ?? NO_PARTITION_LEADER_EPOCH,
+    lastTimestamp: last?.timestamp ?? -1n,
+    bytes: bases.reduce((sum, base) => sum + (fs.stat(join(dir, logFileName(base)))?.size ?? 0), 0),
+    end,
+  }
+}
+
+/** Goes back segment by segment until one has an intact batch. */
+function tailOf(context: SegmentContext, bases: readonly bigint[]): Tail {
+  let end: Tail['end'] = 'clean'
+  for (const base of bases.toReversed()) {
+    const indexed = ifReadable(() => offsetNearEnd(context, base)) ?? base
+    let tail = walkFrom(context, base, indexed)
+    // The index may be wrong.
+    if (indexed > base && (tail.last === undefined || tail.end === 'damaged'))
+      tail = walkFrom(context, base, base)
+    if (end === 'clean') ({ end } = tail)
+    if (tail.last !== undefined) return { last: tail.last, end }
+  }
+  return { last: undefined, end }
+}
+
+/** The last index entry but one, because the header of the last batch is judged by the batch before it. */
+function offsetNearEnd(context: SegmentContext, base: bigint): bigint {
+  const segment = LogSegment.open(context, base)
+  try {
+    const { offsetIndex } = segment
+    return offsetIndex.lookup(greatest(base, offsetIndex.lastOffset - 1n)).offset
+  } finally {
+    segment.closeHandles()
+  }
+}
+
+function walkFrom(context: SegmentContext, segment: bigint, startOffset: bigint): Tail {
+  const range = { startOffset, fromSegment: segment, toSegment: segment + 1n }
+  const headers = HeaderCheck.ofPartition(context.fs, context.dir)
+  let last: Tail['last']
+  let end: Tail['end'] = 'clean'
+  try {
+    for (const event of new PartitionWalk(context, { read: 'whole', ...range })) {
+      if (event.kind === 'damage') end = 'damaged'
+      if (event.kind === 'tail' && end === 'clean') end = 'torn'
+      if (event.kind !== 'batch') continue
+      const { batch, claim, position } = event
+      const corrected = headers.correctEpoch(batch, { segment, end: position + batch.sizeInBytes })
+      if (corrected !== undefined) end = 'damaged'
+      last = {
+        epoch: corrected ?? claim.epoch ?? NO_PARTITION_LEADER_EPOCH,
+        nextOffset: claim.lastOffset + 1n,
+        timestamp: batch.maxTimestamp,
+      }
+    }
+  } finally {
+    headers.close()
+  }
+  return { last, end }
+}
+
+function greatest(...offsets: readonly (bigint | undefined)[]): bigint {
+  return offsets.reduce<bigint>((most, each = 0n) => (each > most ? each : most), 0n)
+}

@@ -1,0 +1,103 @@
+import { groupBy } from '../../collections/group-by.ts'
+import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
+import { topicIdIn, type TopicPartition } from '../../storage/index.ts'
+import { extentOf, type ReplicaExtent } from './replica-extent.ts'
+import type { PartitionPath } from './resolve-path.ts'
+
+/** A partition directory of a node. */
+export interface PlacedPartition {
+  readonly path: PartitionPath
+  /** Undefined if the node's `meta.properties` cannot be read. */
+  readonly brokerId: number | undefined
+}
+
+export interface Replica extends PlacedPartition, ReplicaExtent {
+  readonly topicId: string | undefined
+  /** It is left from another topic of the same name, and is never chosen. */
+  readonly isOfOtherTopic: boolean
+}
+
+export interface PartitionReplicas extends TopicPartition {
+  /** `topic-partition` */
+  readonly name: string
+  /** Ranked, with the best first. */
+  readonly replicas: readonly Replica[]
+  /** The one that is read; undefined if all are of another topic. */
+  readonly best: Replica | undefined
+}
+
+type Found = Omit<Replica, 'isOfOtherTopic'>
+
+/** What is compared, in order. The greater value wins. */
+type Criteria<T> = readonly ((each: T) => number | bigint | boolean)[]
+
+/** The epoch goes before the log end because a leader that was cut off may have the longest log (KIP-966). */
+const REPLICA_CRITERIA: Criteria<Replica> = [
+  (each) => !each.isOfOtherTopic,
+  (each) => each.lastEpoch,
+  (each) => each.logEndOffset,
+  // If only a damaged replica had the last records, reading it reports their loss.
+  (each) => each.end === 'damaged' && each.formerEndOffset > each.logEndOffset,
+  (each) => each.end !== 'damaged',
+  (each) => each.end === 'clean',
+  (each) => -each.logStartOffset,
+  // A replica that has lost a segment in the middle is smaller.
+  (each) => each.bytes,
+  (each) => each.highWatermark,
+  (each) => -(each.brokerId ?? Infinity),
+]
+
+/**
+ * Ranks the replicas of each partition of one topic.
+ * @param knownId the id that the metadata log gives the topic
+ */
+export function rankReplicas(
+  placed: readonly PlacedPartition[],
+  knownId: string | undefined,
+): readonly PartitionReplicas[] {
+  const found = placed
+    .toSorted((a, b) => (a.path.dir < b.path.dir ? -1 : 1))
+    .map(({ path, brokerId }) => ({
+      ...{ path, brokerId, topicId: topicIdIn(path.fs, path.dir) },
+      ...extentOf(path),
+    }))
+  const id = currentTopicId(found, knownId)
+  const all = found.map((each) => ({ ...each, isOfOtherTopic: (each.topicId ?? id) !== id }))
+  return [...groupBy(ranked(all, REPLICA_CRITERIA), ({ path }) => path.name).values()]
+    .flatMap((replicas) => {
+      const [first] = replicas
+      if (first === undefined) return []
+      const { name, topic, partition } = first.path
+      return { name, topic, partition, replicas, best: first.isOfOtherTopic ? undefined : first }
+    })
+    .sort(byTopicAndNumber)
+}
+
+/** If the metadata log does not decide, the topic that was written last counts, or else the one that more brokers have. */
+function currentTopicId(found: readonly Found[], knownId: string | undefined): string | undefined {
+  const byId = groupBy(
+    found.filter(({ topicId }) => topicId !== undefined),
+    ({ topicId }) => topicId,
+  )
+  if (byId.has(knownId)) return knownId
+  const topics = Array.from(byId, ([id, replicas]) => ({
+    id,
+    writtenAt: replicas.reduce((at, each) => Math.max(at, Number(each.lastTimestamp)), -1),
+    brokerCount: new Set(replicas.map(({ brokerId }) => brokerId)).size,
+  }))
+  const areWritten = topics.every(({ writtenAt }) => writtenAt >= 0)
+  return ranked(topics, [
+    (each) => areWritten && each.writtenAt,
+    (each) => each.brokerCount,
+    (each) => each.writtenAt,
+  ])[0]?.id
+}
+
+/** Puts the best first. Equal ones keep their order. */
+export function ranked<T>(all: readonly T[], criteria: Criteria<T>): T[] {
+  return all.toSorted((a, b) => {
+    const deciding = criteria.find((valueOf) => valueOf(a) !== valueOf(b))
+    if (deciding === undefined) return 0
+    return deciding(a) > deciding(b) ? -1 : 1
+  })
+}
