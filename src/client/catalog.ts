@@ -1,4 +1,5 @@
 import { ERROR_CODES } from '../error-codes.ts'
+import type { DescribeConfigsRequest } from '../protocol/messages/describe-configs-request.ts'
 import type { DescribeConfigsResourceResult } from '../protocol/messages/describe-configs-response.ts'
 import type { MetadataResponseTopic } from '../protocol/messages/metadata-response.ts'
 import { type Cluster, metadataRequest } from './cluster.ts'
@@ -26,9 +27,9 @@ export interface TopicSetting {
   readonly isOwn: boolean
 }
 
-const TOPIC_RESOURCE = 2
+export const TOPIC_RESOURCE = 2
 /** Where a setting comes from. Kafka: common/requests/DescribeConfigsResponse.ConfigSource */
-const TOPIC_CONFIG = 1
+export const TOPIC_CONFIG = 1
 const DEFAULT_CONFIG = 5
 
 /** All topics that the user may see, each with its id. Throws BrokerRefusedError for a Kafka before 2.8. */
@@ -56,7 +57,17 @@ export async function readSettings(
   topics: readonly string[],
 ): Promise<ReadonlyMap<string, readonly TopicSetting[] | undefined>> {
   if (topics.length === 0) return new Map()
-  const { results } = await cluster.sendToAny(DESCRIBE_CONFIGS, {
+  const { results } = await cluster.sendToAny(DESCRIBE_CONFIGS, topicConfigsRequest(topics))
+  return new Map(
+    results.map(({ errorCode, resourceName, configs }) => [
+      resourceName,
+      errorCode === ERROR_CODES.NONE ? settingsIn(configs) : undefined,
+    ]),
+  )
+}
+
+export function topicConfigsRequest(topics: readonly string[]): DescribeConfigsRequest {
+  return {
     resources: topics.map((resourceName) => ({
       resourceType: TOPIC_RESOURCE,
       resourceName,
@@ -64,13 +75,7 @@ export async function readSettings(
     })),
     includeSynonyms: false,
     includeDocumentation: false,
-  })
-  return new Map(
-    results.map(({ errorCode, resourceName, configs }) => [
-      resourceName,
-      errorCode === ERROR_CODES.NONE ? settingsIn(configs) : undefined,
-    ]),
-  )
+  }
 }
 
 function settingsIn(configs: readonly DescribeConfigsResourceResult[]): TopicSetting[] {

@@ -1,12 +1,16 @@
 import type { Message } from '../protocol/message.ts'
 import { API_VERSIONS_REQUEST } from '../protocol/messages/api-versions-request.ts'
 import { API_VERSIONS_RESPONSE } from '../protocol/messages/api-versions-response.ts'
+import { CREATE_TOPICS_REQUEST } from '../protocol/messages/create-topics-request.ts'
+import { CREATE_TOPICS_RESPONSE } from '../protocol/messages/create-topics-response.ts'
 import { DESCRIBE_CLUSTER_REQUEST } from '../protocol/messages/describe-cluster-request.ts'
 import { DESCRIBE_CLUSTER_RESPONSE } from '../protocol/messages/describe-cluster-response.ts'
 import { DESCRIBE_CONFIGS_REQUEST } from '../protocol/messages/describe-configs-request.ts'
 import { DESCRIBE_CONFIGS_RESPONSE } from '../protocol/messages/describe-configs-response.ts'
 import { FETCH_REQUEST } from '../protocol/messages/fetch-request.ts'
 import { FETCH_RESPONSE } from '../protocol/messages/fetch-response.ts'
+import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../protocol/messages/incremental-alter-configs-request.ts'
+import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../protocol/messages/incremental-alter-configs-response.ts'
 import { INIT_PRODUCER_ID_REQUEST } from '../protocol/messages/init-producer-id-request.ts'
 import { INIT_PRODUCER_ID_RESPONSE } from '../protocol/messages/init-producer-id-response.ts'
 import { LIST_GROUPS_REQUEST } from '../protocol/messages/list-groups-request.ts'
@@ -126,6 +130,16 @@ export const DESCRIBE_CONFIGS = {
   request: DESCRIBE_CONFIGS_REQUEST,
   response: DESCRIBE_CONFIGS_RESPONSE,
   lastVersion: 4,
+} as const
+export const INCREMENTAL_ALTER_CONFIGS = {
+  request: INCREMENTAL_ALTER_CONFIGS_REQUEST,
+  response: INCREMENTAL_ALTER_CONFIGS_RESPONSE,
+  lastVersion: 1,
+} as const
+export const CREATE_TOPICS = {
+  request: CREATE_TOPICS_REQUEST,
+  response: CREATE_TOPICS_RESPONSE,
+  lastVersion: 7,
 } as const
 export const LIST_GROUPS = {
   request: LIST_GROUPS_REQUEST,

@@ -11,7 +11,8 @@ import type { BrokerSetting } from '../server/config/broker-settings.ts'
 import type { RequestContext } from '../server/network/request-context.ts'
 import { type InternalTopic, internalTopic } from '../server/topics/internal-topics.ts'
 import { type ControllerChannel, isNotController } from './controller-channel.ts'
-import { CREATE_TOPICS, ENVELOPE } from './exchanges.ts'
+import { CREATE_TOPICS } from '../client/exchanges.ts'
+import { ENVELOPE } from './exchanges.ts'
 import { envelopeOf } from './forwarding.ts'
 
 const CREATION_MS = 30_000

@@ -10,8 +10,6 @@ import { BROKER_HEARTBEAT_REQUEST } from '../protocol/messages/broker-heartbeat-
 import { BROKER_HEARTBEAT_RESPONSE } from '../protocol/messages/broker-heartbeat-response.ts'
 import { BROKER_REGISTRATION_REQUEST } from '../protocol/messages/broker-registration-request.ts'
 import { BROKER_REGISTRATION_RESPONSE } from '../protocol/messages/broker-registration-response.ts'
-import { CREATE_TOPICS_REQUEST } from '../protocol/messages/create-topics-request.ts'
-import { CREATE_TOPICS_RESPONSE } from '../protocol/messages/create-topics-response.ts'
 import { DESCRIBE_ACLS_REQUEST } from '../protocol/messages/describe-acls-request.ts'
 import { DESCRIBE_ACLS_RESPONSE } from '../protocol/messages/describe-acls-response.ts'
 import { DESCRIBE_QUORUM_REQUEST } from '../protocol/messages/describe-quorum-request.ts'
@@ -54,11 +52,6 @@ export const ASSIGN_DIRECTORIES = {
   request: ASSIGN_REPLICAS_TO_DIRS_REQUEST,
   response: ASSIGN_REPLICAS_TO_DIRS_RESPONSE,
   lastVersion: 0,
-} as const
-export const CREATE_TOPICS = {
-  request: CREATE_TOPICS_REQUEST,
-  response: CREATE_TOPICS_RESPONSE,
-  lastVersion: 7,
 } as const
 export const ENVELOPE = {
   request: ENVELOPE_REQUEST,

@@ -1,6 +1,4 @@
 import assert from 'node:assert/strict'
-import { ERROR_CODES, errorName } from '../../error-codes.ts'
-import { BrokerRefusedError } from '../../errors.ts'
 import {
   defaultPartitioner,
   type Partitioner,
@@ -11,9 +9,8 @@ import { BatchBuilder } from '../../records/batch-builder.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import type { RecordInput } from '../../records/record.ts'
 import { incrementSequence } from '../../records/record-batch.ts'
-import { type Cluster, isRetriable } from '../../client/cluster.ts'
-import { INIT_PRODUCER_ID } from '../../client/exchanges.ts'
-import { refusal } from '../../client/refusal.ts'
+import type { Cluster } from '../../client/cluster.ts'
+import { newProducer, type Producer } from '../../client/producer-id.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
 import { type PartitionProducer, TopicProducer } from '../../client/topic-producer.ts'
 
@@ -29,11 +26,6 @@ export interface TopicAppenderOptions {
 
 /** The input is not read while more than this waits to be acknowledged. */
 const MAX_QUEUED_BYTES = 4 * 1024 * 1024
-
-interface Producer {
-  readonly producerId: bigint
-  readonly producerEpoch: number
-}
 
 /** A partition while it is appended to. */
 interface Lane {
@@ -84,7 +76,7 @@ export class TopicAppender implements RecordSink {
   ): Promise<TopicAppender> {
     const { partition } = options
     const partitions = await partitionsOfTopic(cluster, topic, { partition, create: true })
-    const producer = cluster.settings.isIdempotent ? await newProducer(cluster) : undefined
+    const producer = await newProducer(cluster)
     const sender = new TopicProducer(cluster, producer !== undefined)
     const lanes = partitions.map((each) => ({
       partition: sender.to(each),
@@ -151,30 +143,6 @@ export class TopicAppender implements RecordSink {
       throw error
     }
   }
-}
-
-/** Undefined if the cluster refuses for good, as a Kafka before 2.8 does to a user without IDEMPOTENT_WRITE. */
-function newProducer(cluster: Cluster): Promise<Producer | undefined> {
-  const attempt = async (): Promise<Producer> => {
-    const {
-      errorCode,
-      producerId = -1n,
-      producerEpoch,
-    } = await cluster.sendToAny(INIT_PRODUCER_ID, {
-      transactionalId: null,
-      transactionTimeoutMs: 0x7fffffff,
-      producerId: -1n,
-      producerEpoch: -1,
-      enable2Pc: false,
-      keepPreparedTxn: false,
-    })
-    if (errorCode === ERROR_CODES.NONE) return { producerId, producerEpoch }
-    throw refusal(errorName(errorCode), `${cluster.bootstrap} gives out no producer id`)
-  }
-  return cluster.retrying(attempt).catch((error: unknown) => {
-    if (error instanceof BrokerRefusedError && !isRetriable(error)) return undefined
-    throw error
-  })
 }
 
 function finishBatch(lane: Lane, spare: Buffer[]): void {

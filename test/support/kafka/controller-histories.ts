@@ -2,14 +2,10 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
+import { CREATE_TOPICS } from '../../../src/client/exchanges.ts'
 import { MetadataObserver } from '../../../src/client/metadata-observer.ts'
 import { type Address, NodeConnection } from '../../../src/client/node-connection.ts'
-import {
-  CREATE_TOPICS,
-  ALTER_PARTITION,
-  HEARTBEAT,
-  REGISTRATION,
-} from '../../../src/cluster-broker/exchanges.ts'
+import { ALTER_PARTITION, HEARTBEAT, REGISTRATION } from '../../../src/cluster-broker/exchanges.ts'
 import { errorName } from '../../../src/error-codes.ts'
 import type { PartitionState } from '../../../src/internal-topics/metadata/partition-state.ts'
 import { SUPPORTED_FEATURES } from '../../../src/internal-topics/metadata/releases.ts'
