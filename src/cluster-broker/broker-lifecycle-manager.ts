@@ -175,6 +175,11 @@ export class BrokerLifecycleManager {
     this.#changed.notifyAll()
   }
 
+  /** Sends the next heartbeat without waiting for the end of the interval. */
+  hurry(): void {
+    this.#changed.notifyAll()
+  }
+
   /** Ends the heartbeats. */
   async stop(): Promise<void> {
     this.#isStopped = true

@@ -46,6 +46,8 @@ export interface LeaderPartitionOptions {
   readonly now: () => number
   /** `replica.lag.time.max.ms` */
   readonly maxLagMs: number
+  /** Whether a follower stays in the ISR however long it lags. Only a test cluster knows that of its brokers. */
+  readonly isAlive?: ((brokerId: number) => boolean) | undefined
   readonly minInsyncReplicas: () => number
   /** The epoch of a broker that may join the ISR; undefined if it is unknown, fenced or shutting down. */
   readonly epochOf: (brokerId: number) => bigint | undefined
@@ -237,13 +239,13 @@ export class LeaderPartition implements Followers {
 
   /** Proposes to remove the followers that have not caught up for too long. It is called periodically. */
   checkLag(): void {
-    const { nodeId } = this.#options
+    const { nodeId, isAlive } = this.#options
     const { isr } = this.#state
     // A declined proposal, a lower `min.insync.replicas` or the passing of time may allow the high watermark to
     // rise.
     if (this.#raiseHighWatermark()) this.#options.onProgress()
     if (this.#proposed !== undefined) return
-    const inSync = isr.filter((id) => id === nodeId || this.#isCaughtUp(id))
+    const inSync = isr.filter((id) => id === nodeId || this.#isCaughtUp(id) || isAlive?.(id))
     if (inSync.length < isr.length) this.#propose(inSync)
   }
 

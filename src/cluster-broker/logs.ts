@@ -6,6 +6,7 @@ import { backUpLosses, ensureRoomFor, lossText, shortenedText } from '../server/
 import { planRecovery } from '../server/start/plan.ts'
 import {
   diskFileSystem,
+  type FileSystem,
   isOutOfSpace,
   LogDirectories,
   type LogManagerOptions,
@@ -74,9 +75,12 @@ export function refuseDamaged(logs: LogDirectories): void {
 }
 
 /** Writes `meta.properties` into the directories that have none, or one without a directory id. */
-export function formatNewDirectories(directories: readonly IdentifiedDirectory[]): void {
+export function formatNewDirectories(
+  fs: FileSystem,
+  directories: readonly IdentifiedDirectory[],
+): void {
   for (const directory of directories.filter(({ isNew }) => isNew)) {
     const path = join(directory.path, META_PROPERTIES_NAME)
-    writeMetaProperties(diskFileSystem, path, directory, wallClockMs())
+    writeMetaProperties(fs, path, directory, wallClockMs())
   }
 }

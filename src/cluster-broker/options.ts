@@ -7,6 +7,7 @@ import type { BrokerConfig } from '../server/config/broker-config.ts'
 import { DEFAULT_HOST } from '../server/listen.ts'
 import { checkListener } from '../server/security/listener-rules.ts'
 import { brokerConfigOf } from '../server/start/common.ts'
+import type { FileSystem } from '../storage/index.ts'
 import type { NamedListener } from './pending-listener.ts'
 import { protectionOf } from './security-protocol.ts'
 
@@ -50,6 +51,10 @@ export interface ClusterBrokerOptions extends Pick<
   readonly controllerCredentials?: Credentials | undefined
   /** Opens every connection to another node. A test cluster replaces it to cut the network. */
   readonly open?: OpenConnection | undefined
+  /** Whether another broker of a test cluster runs and is connected. Its lag is then a pause of the shared process, so it stays in the ISR. */
+  readonly isAlive?: ((brokerId: number) => boolean) | undefined
+  /** Writes the logs; the disk unless given. A temporary test cluster passes one without fsync. */
+  readonly fs?: FileSystem | undefined
   /** Receives what an operator should know, such as a slow start, a lost controller or a truncated replica. */
   readonly onNotice?: ((text: string, level: 'info' | 'warn') => void) | undefined
   /** Receives each change of leader, ISR or replicas of a partition that this broker has a replica of. */

@@ -145,6 +145,7 @@ export class Replication {
         },
       ),
       alterPartitions: this.#alterPartitions,
+      isAlive: options.isAlive,
       onFailure: (task, error) => failed(task)(error),
       onDiskFailure: (error, partition) => this.#diskFailed(error, partition),
       onPlaced: (assignment) => this.#assignments.report(assignment),

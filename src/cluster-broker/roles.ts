@@ -40,6 +40,8 @@ export interface RolesOptions {
   readonly replicas: ReplicaManager
   readonly fetchers: ReplicaFetcherManager
   readonly alterPartitions: AlterPartitionManager
+  /** See `ClusterBrokerOptions.isAlive`. */
+  readonly isAlive?: ((brokerId: number) => boolean) | undefined
   readonly onFailure: (task: string, error: unknown) => void
   /** The disk of a partition, or else of the error's file, has failed. The broker must no longer lead what is on it. */
   readonly onDiskFailure: (error: unknown, partition?: TopicPartition) => void
@@ -307,6 +309,7 @@ export class Roles {
       state,
       now: () => performance.now(),
       maxLagMs: config.number('replica.lag.time.max.ms'),
+      isAlive: this.#options.isAlive,
       minInsyncReplicas: () => minInsyncReplicas(config, this.#now.image, topic),
       epochOf: (id) => this.#epochOf(id),
       rackOf: config.get('replica.selector.class') === '' ? undefined : (id) => this.#rackOf(id),

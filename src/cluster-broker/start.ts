@@ -5,6 +5,7 @@ import { apiHandlers } from '../server/handlers/index.ts'
 import { Interceptors } from '../server/interceptors/interceptors.ts'
 import { sharesOf } from '../server/listen.ts'
 import type { RequestDispatcher } from '../server/network/request-dispatcher.ts'
+import { DelayedFetch } from '../server/replicas/delayed-fetch.ts'
 import type { BrokerServices } from '../server/services.ts'
 import { createDispatcher, logOptionsOf } from '../server/start/common.ts'
 import { usableTopicProperties } from '../server/topics/usable-configs.ts'
@@ -85,8 +86,10 @@ async function start(setup: BrokerSetup, onFailedStart: OnFailedStart): Promise<
   await lifecycle.catchUp()
 
   // 3. Open the logs with the configs of their topics.
+  const { fs = diskFileSystem } = options
   const logOptions: LogManagerOptions = {
     ...logOptionsOf(config, options),
+    fs,
     areReplicas: true,
     configOf: (topic) =>
       usableTopicProperties(config, metadata.image.topicConfigs.get(topic), topic),
@@ -98,7 +101,7 @@ async function start(setup: BrokerSetup, onFailedStart: OnFailedStart): Promise<
   refuseDamaged(logs)
   for (const { failure } of logs.directories) if (failure) failed('log directories')(failure)
   lifecycle.directoriesFailed(logs.failedIds)
-  formatNewDirectories(directories)
+  formatNewDirectories(fs, directories)
 
   // 4. Lead and follow partitions.
   const forwarding = controllers.newChannel(FORWARDING_MS)
@@ -134,6 +137,12 @@ async function start(setup: BrokerSetup, onFailedStart: OnFailedStart): Promise<
     losses: [...losses, ...replication.strays],
     onClosed: options.onClosed,
     metrics: () => replicationMetrics(replication.roles, logs),
+    hurry: () => {
+      lifecycle.hurry()
+      services.replicas.purgatory.expireIf(
+        (each) => each instanceof DelayedFetch && each.isOfFollower,
+      )
+    },
     handOver: () => {
       replication.roles.isLeaving = true
       return lifecycle.controlledShutdown()

@@ -29,8 +29,12 @@ const STALE = ERROR_CODES.STALE_BROKER_EPOCH
  *
  * Kafka: core/server/ControllerApis.scala
  */
-export function brokerApis(controls: Controls): ApiHandler[] {
-  return [...lifecycleApis(controls), ...replicaApis(controls), ...metadataLogApis(controls)]
+export function brokerApis(controls: Controls, fetchWaitMs?: number): ApiHandler[] {
+  return [
+    ...lifecycleApis(controls),
+    ...replicaApis(controls),
+    ...metadataLogApis(controls, fetchWaitMs),
+  ]
 }
 
 function lifecycleApis({ cluster }: Controls): ApiHandler[] {
@@ -119,7 +123,7 @@ function replicaApis({ cluster, replication }: Controls): ApiHandler[] {
   return [{ ...alterPartition, versions: [3, 3] }, assignDirectories]
 }
 
-function metadataLogApis({ log }: Controls): ApiHandler[] {
+function metadataLogApis({ log }: Controls, fetchWaitMs?: number): ApiHandler[] {
   return [
     serveApi({
       api: APIS.DescribeCluster,
@@ -139,7 +143,7 @@ function metadataLogApis({ log }: Controls): ApiHandler[] {
       cost: { waitsForOthers: true },
       handle: async ({ topics, maxWaitMs }, { advertised }) => {
         const { fetchOffset = 0n } = topics[0]?.partitions[0] ?? {}
-        if (fetchOffset === log.endOffset) await log.nextWrite(maxWaitMs)
+        if (fetchOffset === log.endOffset) await log.nextWrite(fetchWaitMs ?? maxWaitMs)
         const partition: PartitionData = {
           partitionIndex: 0,
           errorCode: ERROR_CODES[fetchOffset > log.endOffset ? 'OFFSET_OUT_OF_RANGE' : 'NONE'],

@@ -17,14 +17,15 @@ export interface SessionOptions {
   /**
    * Whether a broker is known to be running and connected. Its session then never expires. Brokers in
    * the controller's own process fall silent whenever a test blocks the event loop, and that must not
-   * cause elections.
+   * cause elections. A broker that is known to be gone is not unfenced by a heartbeat that was still queued.
    */
-  readonly isAlive?: ((brokerId: number) => boolean) | undefined
+  readonly isAlive?: ((brokerId: number, brokerEpoch: bigint) => boolean) | undefined
 }
 
 /** What the heartbeats of a broker have said. */
 interface Session {
-  readonly heardAt: number
+  /** When the broker last sent one, or was last known to be alive. */
+  heardAt: number
   readonly metadataOffset: bigint
   /** The last record of the broker's controlled shutdown. The other brokers must see it before this one may stop. */
   readonly shutdownOffset: bigint | undefined
@@ -71,7 +72,7 @@ export class ClusterControl {
     if (request.clusterId !== this.#log.clusterId) return 'INCONSISTENT_CLUSTER_ID'
     if (known?.incarnationId === incarnationId) return known.brokerEpoch
     // Kafka also lets a fenced broker wait until its session is over, which would only slow a test down.
-    if (known?.fenced === false && !this.#hasExpired(brokerId)) {
+    if (known?.fenced === false && !this.#hasExpired(known)) {
       return 'DUPLICATE_BROKER_REGISTRATION'
     }
     const fault = this.#registrationFault(request)
@@ -125,7 +126,8 @@ export class ClusterControl {
     this.#failDirectories(broker, request.offlineLogDirs)
     if (broker.fenced) {
       shouldShutDown = wantShutDown
-      if (!wantShutDown && !wantFence && isCaughtUp) this.#unfence(broker)
+      const isGone = this.#isAlive(broker) === false
+      if (!wantShutDown && !wantFence && isCaughtUp && !isGone) this.#unfence(broker)
     } else if (shutdownOffset !== undefined) {
       shouldShutDown = !this.#leadsAny(brokerId) && this.#haveAllSeen(shutdownOffset)
     } else if (wantShutDown && !wantFence && this.#leadsAny(brokerId)) {
@@ -143,7 +145,9 @@ export class ClusterControl {
   /** Fences the brokers whose heartbeats have stopped, one at a time, so that each election sees the one before. */
   fenceExpired(): void {
     for (const broker of [...this.#brokers.values()]) {
-      if (!this.#hasExpired(broker.brokerId)) continue
+      const session = this.#sessions.get(broker.brokerId)
+      if (session && this.#isAlive(broker) === true) session.heardAt = performance.now()
+      if (!this.#hasExpired(broker)) continue
       this.#fence(broker, `it has sent no heartbeat for ${this.#options.sessionTimeoutMs} ms`)
     }
   }
@@ -167,11 +171,14 @@ export class ClusterControl {
     return first
   }
 
-  #hasExpired(brokerId: number): boolean {
-    const { sessionTimeoutMs, isAlive } = this.#options
-    const session = this.#sessions.get(brokerId)
-    if (session === undefined || isAlive?.(brokerId) === true) return false
-    return performance.now() - session.heardAt > sessionTimeoutMs
+  #isAlive({ brokerId, brokerEpoch }: RegisterBrokerRecord): boolean | undefined {
+    return this.#options.isAlive?.(brokerId, brokerEpoch)
+  }
+
+  #hasExpired(broker: RegisterBrokerRecord): boolean {
+    const session = this.#sessions.get(broker.brokerId)
+    if (session === undefined || this.#isAlive(broker) === true) return false
+    return performance.now() - session.heardAt > this.#options.sessionTimeoutMs
   }
 
   #fence(broker: RegisterBrokerRecord, reason: string): void {

@@ -17,6 +17,7 @@ import { type Authorizer, configuredAuthorizer } from '../server/security/author
 import type { AdminServices } from '../server/services.ts'
 import { ConfigDescriber } from '../server/topics/config-description.ts'
 import { ConfigManager } from '../server/topics/config-manager.ts'
+import { diskFileSystem, type FileSystem } from '../storage/index.ts'
 import { brokerApis } from './broker-apis.ts'
 import { ClusterControl, type SessionOptions } from './cluster-control.ts'
 import { envelopeHandler } from './envelope.ts'
@@ -29,12 +30,16 @@ import { TopicControl } from './topic-control.ts'
 /** The release whose controller this one decides like. It also sets the features of a new cluster. */
 const RELEASE = '4.1'
 /** How often in one session timeout the controller looks for brokers whose session is over. */
-const CHECKS_PER_SESSION = 8
+const CHECKS_PER_SESSION = 3
 
 export interface ControllerOptions
   extends SessionOptions, Pick<BrokerOptions, 'advertised' | 'onTaskFailure' | 'port'> {
   /** The directory of the metadata log; created if it is missing. */
   readonly dir: string
+  /** The disk unless given. */
+  readonly fs?: FileSystem | undefined
+  /** How long a fetch waits for new metadata, in place of the time that the broker asks for. */
+  readonly fetchWaitMs?: number | undefined
   /** Has the defaults of topics, such as `num.partitions`, and the authorizer's configs. */
   readonly config: BrokerConfig
   /** Resolves when the brokers have applied the metadata. The response to a forwarded request waits for it. */
@@ -75,7 +80,8 @@ export class Controller implements Controls {
 
   /** Resolves when the controller accepts connections, by default on a free port. */
   static async start(options: ControllerOptions): Promise<Controller> {
-    const log = new ControllerLog(options.dir, options.onLog ?? (() => undefined))
+    const { fs = diskFileSystem, dir, onLog = () => undefined } = options
+    const log = new ControllerLog(fs, dir, onLog)
     try {
       const controller = new Controller(log, options)
       await controller.#listen()
@@ -95,7 +101,7 @@ export class Controller implements Controls {
       nodeId === CONTROLLER_ID ? admin : this.#adminHandlers(this.adminServices(nodeId))
     const handlers: readonly ApiHandler[] = [
       ...admin,
-      ...brokerApis(this),
+      ...brokerApis(this, this.#options.fetchWaitMs),
       envelopeHandler(handlersFor, this.#authorizer, this.#options.whenApplied),
       apiVersionsHandler(
         () => handlers,

@@ -18,7 +18,7 @@ import { OFFSET_POSITION } from '../records/layout.ts'
 import { nextEpoch, openMetadataLog } from '../server/metadata/open-log.ts'
 import { writeOf } from '../server/metadata/write.ts'
 import {
-  diskFileSystem as disk,
+  type FileSystem,
   type Log,
   META_PROPERTIES_NAME,
   readMetaProperties,
@@ -57,7 +57,7 @@ export class ControllerLog {
    * @param onChange is told of each change of a partition's leader, ISR or replicas
    * @throws PartitionLockedError if another controller has the directory
    */
-  constructor(dir: string, onChange: (text: string) => void) {
+  constructor(disk: FileSystem, dir: string, onChange: (text: string) => void) {
     disk.makeDirectory(dir)
     const found = readMetadataLog(disk, dir)
     this.#onChange = onChange
@@ -65,7 +65,7 @@ export class ControllerLog {
     this.epoch = nextEpoch(found)
     this.#log = runToCompletion(openMetadataLog(disk, dir, found))
     try {
-      this.clusterId = clusterIdIn(dir)
+      this.clusterId = clusterIdIn(disk, dir)
       this.#batches = this.#log.segments.flatMap(({ logPath }) => batchesOf(readFileSync(logPath)))
       writeQuorumState(disk, join(this.#log.dir, QUORUM_STATE_NAME), {
         version: 0,
@@ -165,7 +165,7 @@ function batchesOf(segment: Buffer): StoredBatch[] {
 }
 
 /** Reads `meta.properties`, or writes one for a new cluster. */
-function clusterIdIn(dir: string): string {
+function clusterIdIn(disk: FileSystem, dir: string): string {
   const path = join(dir, META_PROPERTIES_NAME)
   const known = disk.exists(path) ? readMetaProperties(disk, path).clusterId : undefined
   if (known !== undefined) return known

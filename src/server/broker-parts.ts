@@ -21,6 +21,8 @@ export interface BrokerParts extends BoundListener {
   readonly onClosed: (() => void) | undefined
   /** The metrics of replication, which a broker of a cluster adds. */
   readonly metrics?: (() => Iterable<Metric>) | undefined
+  /** See `Broker.hurry`. */
+  readonly hurry?: (() => void) | undefined
   /** The controlled shutdown of a cluster's broker, during which it still serves clients. */
   readonly handOver?: (() => Promise<void>) | undefined
   /** Ends the heartbeats and the replication of a cluster's broker. */

@@ -25,6 +25,11 @@ const CLOSE_GRACE_MS = 5000
 export class Broker {
   /** @internal */
   readonly services: BrokerServices
+  /**
+   * Makes a cluster's broker send its next heartbeat, and respond to the waiting fetches of its followers, at once.
+   * @internal
+   */
+  readonly hurry: () => void
   readonly #logs: LogRegistry
   readonly #listener: Listener
   readonly #listeners: readonly BoundListener[]
@@ -49,6 +54,7 @@ export class Broker {
 
   private constructor(options: BrokerParts) {
     this.services = options.services
+    this.hurry = options.hurry ?? (() => undefined)
     this.#logs = options.logs
     this.#listener = options.listener
     this.#listeners = [options, ...(options.moreEntrances ?? [])]

@@ -48,7 +48,7 @@ export {
   readCheckpoint,
 } from './checkpoints/text-checkpoint.ts'
 export { type ConfigProperties, type LogConfig, parseLogConfig } from './config/log-config.ts'
-export { diskFileSystem } from './files/disk.ts'
+export { diskFileSystem, unsyncedFileSystem } from './files/disk.ts'
 export {
   ForwardingFile,
   ForwardingFileSystem,

@@ -5,22 +5,24 @@ import { inspect } from 'node:util'
 import { endpointOf } from '../cluster-broker/nodes.ts'
 import type { ClusterBrokerOptions } from '../cluster-broker/options.ts'
 import { startClusterBroker } from '../cluster-broker/start.ts'
+import { waitUntil } from '../server/testing/wait-until.ts'
 import { Controller } from '../controller/controller.ts'
 import type { Located } from '../controller/replication-control.ts'
-import { BrokerUnreachableError, InvalidArgumentError } from '../errors.ts'
-import { performance, sleep } from '../platform/timers.ts'
+import { InvalidArgumentError } from '../errors.ts'
+import { clearInterval, setInterval } from '../platform/timers.ts'
 import type { Broker } from '../server/broker.ts'
 import { createInitialTopics } from '../server/initial-topics.ts'
 import { securityProtocolOf } from '../server/security/protocol.ts'
 import { brokerConfigOf } from '../server/start/common.ts'
+import { diskFileSystem, type FileSystem, unsyncedFileSystem } from '../storage/index.ts'
 import type { HostPort } from '../text/host-port.ts'
 import { brokerDirectory, checkClusterDirectory, controllerDirectory } from './directory.ts'
 import { Network } from './network.ts'
-import { type ClusterOptions, type ClusterSetup, clusterSetupOf } from './options.ts'
-import { pendingMetadata, replicationCheck } from './progress.ts'
+import { type ClusterOptions, type ClusterSetup, clusterSetupOf, IDLE_MS } from './options.ts'
+import { brokersWithNews, pendingMetadata, replicationCheck } from './progress.ts'
 
-const POLL_MS = 5
-const TIMEOUT_MS = 30_000
+/** How often brokers with news are hurried. Looking for them costs far less than heartbeats and fetches at this rate. */
+const HURRY_MS = 100
 /** How long `close()` lets the replicas of a kept directory catch up. */
 const CLOSING_MS = 2000
 /** How long the response to an admin request waits for the brokers. */
@@ -58,6 +60,8 @@ interface Node {
   broker: Broker | undefined
   /** From the beginning of its start to the end of its stop. Its session does not expire meanwhile, unless it is isolated. */
   isUp: boolean
+  /** The broker epoch of its last run that has ended, whose requests may still be queued at the controller. */
+  endedEpoch?: bigint | undefined
   /** Ends when the operations on this broker that were asked for so far have ended. */
   operations: Promise<unknown>
 }
@@ -73,6 +77,7 @@ export class TestCluster {
   readonly #nodes: readonly Node[]
   readonly #network = new Network((address) => this.#brokerAt(address))
   readonly #controller: Controller
+  readonly #hurryTimer = setInterval(() => this.#hurry(), HURRY_MS)
   #closing: Promise<void> | undefined
   #isClosed = false
 
@@ -98,7 +103,9 @@ export class TestCluster {
       const controller = await Controller.start({
         ...{ config, sessionTimeoutMs: setup.sessionTimeoutMs, onTaskFailure: setup.onTaskFailure },
         dir: controllerDirectory(dir),
-        isAlive: (id) => cluster !== undefined && cluster.#isAlive(id),
+        fs: fileSystemOf(setup),
+        fetchWaitMs: IDLE_MS,
+        isAlive: (id, epoch) => cluster !== undefined && cluster.#isAlive(id, epoch),
         whenApplied: () => cluster && cluster.#whenApplied(),
         onLog: (text) => setup.onLog?.(text, 'info'),
       })
@@ -255,9 +262,7 @@ export class TestCluster {
    * Resolves when all replicas on running brokers are in sync, and have the records that their leaders have now.
    * Isolated brokers and partitions without a leader are left out.
    */
-  async settled({
-    timeoutMs = TIMEOUT_MS,
-  }: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
+  async settled({ timeoutMs }: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     const replicated = replicationCheck(this.#controller, this.#reachable)
     const fenced = (): string | undefined =>
       this.#nodes.map(({ id }) => this.#pendingFencing(id, !this.#reachable(id))).find(Boolean)
@@ -283,6 +288,7 @@ export class TestCluster {
     await Promise.all(this.#nodes.map(({ operations }) => operations))
     const stops = this.#nodes.flatMap(({ broker }) => broker?.halt('clean') ?? [])
     await Promise.allSettled(stops)
+    clearInterval(this.#hurryTimer)
     await this.#controller.close()
     if (!isKept) rmSync(this.dir, { recursive: true, force: true })
     await Promise.all(stops)
@@ -301,12 +307,15 @@ export class TestCluster {
       hidesInterBrokerListener: true,
       clientListeners: [{ name: securityProtocolOf({ sasl, tls }), host, port, sasl, tls }],
       open: this.#network.openerOf(nodeId),
+      isAlive: (id) => this.#reachable(id) !== undefined,
+      fs: fileSystemOf(this.#setup),
       onNotice: (text, level) => onLog?.(`broker ${nodeId}: ${text}`, level),
       onFatal: (error) => {
         onTaskFailure('leaving the cluster', error)
         this.stop(nodeId).catch((second: unknown) => onTaskFailure('stop', second))
       },
       onClosed: () => {
+        node.endedEpoch = node.broker?.services.metadata.brokerEpoch
         node.broker = undefined
         node.isUp = false
         this.#network.reconnect(nodeId)
@@ -331,7 +340,7 @@ export class TestCluster {
   }
 
   #untilFenced(id: number, isFenced: boolean): Promise<void> {
-    const timeoutMs = this.#setup.sessionTimeoutMs + TIMEOUT_MS
+    const timeoutMs = this.#setup.sessionTimeoutMs + this.#setup.timeoutMs
     return this.#until(() => this.#pendingFencing(id, isFenced), timeoutMs)
   }
 
@@ -344,23 +353,24 @@ export class TestCluster {
    * Waits until nothing is pending and the brokers have applied the metadata, or until the cluster is closed.
    * @param pending says what is still waited for
    */
-  async #until(pending: () => string | undefined, timeoutMs = TIMEOUT_MS): Promise<void> {
-    const deadline = performance.now() + timeoutMs
-    while (!this.#isClosed) {
-      const reason = pendingMetadata(this.#controller, this.#reachable) ?? pending()
-      if (reason === undefined) return
-      if (performance.now() > deadline) {
-        throw new BrokerUnreachableError(`after ${timeoutMs} ms, ${reason}`)
-      }
-      await sleep(POLL_MS)
-    }
+  #until(pending: () => string | undefined, timeoutMs = this.#setup.timeoutMs): Promise<void> {
+    return waitUntil(() => {
+      if (this.#isClosed) return undefined
+      return pendingMetadata(this.#controller, this.#reachable) ?? pending()
+    }, timeoutMs)
+  }
+
+  #hurry(): void {
+    for (const broker of brokersWithNews(this.#controller, this.#reachable)) broker.hurry()
   }
 
   readonly #reachable = (id: number): Broker | undefined =>
     this.#network.isIsolated(id) ? undefined : this.#nodes[id - 1]?.broker
 
-  #isAlive(id: number): boolean {
-    return this.#isClosed || (this.#nodes[id - 1]?.isUp === true && !this.#network.isIsolated(id))
+  #isAlive(id: number, brokerEpoch: bigint): boolean {
+    const node = this.#nodes[id - 1]
+    const isUp = node?.isUp === true && node.endedEpoch !== brokerEpoch
+    return this.#isClosed || (isUp && !this.#network.isIsolated(id))
   }
 
   #brokerAt({ port }: HostPort): number | undefined {
@@ -391,6 +401,11 @@ export class TestCluster {
   #ensureOpen(): void {
     if (this.#isClosed) throw new InvalidArgumentError('the cluster is closed')
   }
+}
+
+/** A killed broker loses nothing without fsync, because the page cache outlives it. */
+function fileSystemOf({ dir }: ClusterSetup): FileSystem {
+  return dir === undefined ? unsyncedFileSystem : diskFileSystem
 }
 
 function statusOf({ topic, index, state }: Located): PartitionStatus {

@@ -1,7 +1,11 @@
+import { MAX_INT32 } from '../bytes/limits.ts'
 import { type OpenConnection, openConnection } from '../client/open-connection.ts'
 import type { Address, NodeConnection } from '../client/node-connection.ts'
 import { BrokerUnreachableError } from '../errors.ts'
 import { formatHostPort } from '../text/host-port.ts'
+
+/** A connection is closed when its node stops or is isolated, so a timeout could only mistake a pause of the process for a failure. */
+const NO_TIMEOUT_MS = MAX_INT32
 
 /** The connections between the nodes of a test cluster. It can cut a broker off from all other nodes; clients are not affected. */
 export class Network {
@@ -17,9 +21,11 @@ export class Network {
 
   /** The function with which one broker opens its connections. */
   openerOf(brokerId: number): OpenConnection {
-    return async (address, ...rest) => {
+    return async (address, credentials, _timeoutMs, signal) => {
       const ends = [brokerId, this.#nodeAt(address)]
-      const connection = this.#isCut(ends) ? undefined : await openConnection(address, ...rest)
+      const connection = this.#isCut(ends)
+        ? undefined
+        : await openConnection(address, credentials, NO_TIMEOUT_MS, signal)
       // One of the two may have been isolated while the connection was being opened.
       if (connection === undefined || this.#isCut(ends)) {
         await connection?.close()

@@ -33,6 +33,8 @@ export interface ClusterOptions extends Pick<
   readonly host?: string | undefined
   /** The port of broker 1; the others take the following ones. Free ports unless given. */
   readonly port?: number | undefined
+  /** How long the start, an operation or a wait may take; 30 s unless given. */
+  readonly timeoutMs?: number | undefined
   /** Receives a line for each election, change of an ISR, fencing and truncation. */
   readonly onLog?: ((line: string, level: 'info' | 'warn') => void) | undefined
 }
@@ -40,6 +42,8 @@ export interface ClusterOptions extends Pick<
 /** All brokers share one event loop and the process's file descriptors. */
 const MAX_BROKERS = 16
 const MAX_PORT = 65_535
+/** How often the nodes of an idle cluster exchange requests. */
+export const IDLE_MS = 4000
 
 const SHARED = [
   'brokerConfig',
@@ -62,11 +66,13 @@ const OPTION_TYPES: Readonly<Record<keyof ClusterOptions, OptionType>> = {
   >),
   brokers: 'integer',
   onLog: 'function',
+  timeoutMs: 'integer',
 }
 
 /** The options of a cluster after they were checked, with their defaults. */
 export interface ClusterSetup extends ClusterOptions {
   readonly brokers: number
+  readonly timeoutMs: number
   readonly brokerConfig: ConfigProperties
   /** `broker.session.timeout.ms`, which only the controller uses. */
   readonly sessionTimeoutMs: number
@@ -75,7 +81,7 @@ export interface ClusterSetup extends ClusterOptions {
 /** @throws InvalidArgumentError, InvalidConfigError */
 export function clusterSetupOf(given: ClusterOptions): ClusterSetup {
   const options = checkedOptions(given, 'startCluster', OPTION_TYPES)
-  const { brokers = 3, host = DEFAULT_HOST, port = 0 } = options
+  const { brokers = 3, host = DEFAULT_HOST, port = 0, timeoutMs = 30_000 } = options
   if (brokers < 1 || brokers > MAX_BROKERS) {
     throw new InvalidArgumentError(`a test cluster has 1 to ${MAX_BROKERS} brokers, not ${brokers}`)
   }
@@ -101,16 +107,17 @@ export function clusterSetupOf(given: ClusterOptions): ClusterSetup {
     const text = JSON.stringify(timeout)
     throw new InvalidConfigError(`broker.session.timeout.ms is ${text}, not a positive integer`)
   }
-  return { ...options, brokers, brokerConfig, sessionTimeoutMs: Number(timeout) }
+  return { ...options, brokers, timeoutMs, brokerConfig, sessionTimeoutMs: Number(timeout) }
 }
 
 /** Short timers, small internal topics, and as many replicas as in production where there are enough brokers. */
 function defaultsFor(brokers: number): ConfigProperties {
   const replicas = String(Math.min(3, brokers))
   return {
-    'broker.heartbeat.interval.ms': '100',
+    // These two apply only to an idle cluster, because brokers with news are hurried.
+    'broker.heartbeat.interval.ms': String(IDLE_MS),
+    'replica.fetch.wait.max.ms': String(IDLE_MS),
     'replica.lag.time.max.ms': '5000',
-    'replica.fetch.wait.max.ms': '100',
     'replica.fetch.backoff.ms': '20',
     // A test may then choose a short session for its consumers, which bounds a rebalance after a crash.
     'group.min.session.timeout.ms': '100',

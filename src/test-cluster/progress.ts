@@ -59,3 +59,40 @@ export function replicationCheck(
   }
   return () => Array.from(controller.replication.partitions(), pendingOf).find(Boolean)
 }
+
+/**
+ * The reachable brokers that have news for the controller or a follower which only the next heartbeat or the next
+ * response to a fetch would bring.
+ */
+export function brokersWithNews(
+  { log, replication }: Controller,
+  reachable: Reachable,
+): Set<Broker> {
+  const found = new Set<Broker>()
+  const registered = [...log.state.brokers.values()]
+  // A controlled shutdown ends when the heartbeats of all others say that they know of it.
+  const isOneLeaving = registered.some((each) => each.inControlledShutdown && !each.fenced)
+  for (const { brokerId, fenced } of registered) {
+    const broker = reachable(brokerId)
+    if (broker !== undefined && (fenced || isOneLeaving)) found.add(broker)
+  }
+  for (const { topic, index, state } of replication.partitions()) {
+    const leader = reachable(state.leader)
+    const led = leader?.services.replicas.partition(topic.name, index)
+    if (leader === undefined || typeof led !== 'object') continue
+    const isBehind = (id: number): boolean => {
+      const copy = reachable(id)?.logs.logs.get(led.key)?.log
+      if (copy === undefined) return false
+      const { logEndOffset, highWatermark } = led.log
+      return (
+        !state.isr.includes(id) ||
+        copy.logEndOffset !== logEndOffset ||
+        copy.highWatermark < highWatermark
+      )
+    }
+    // The low watermark is also too low while a follower's fetch does not include the partition yet.
+    const isStartUnknown = (led.followers?.lowWatermark ?? 0n) < led.log.logStartOffset
+    if (isStartUnknown || state.replicas.some(isBehind)) found.add(leader)
+  }
+  return found
+}

@@ -47,6 +47,10 @@ export class DelayedFetch implements DelayedOperation {
     this.keys = [...this.#indexes.keys()]
   }
 
+  get isOfFollower(): boolean {
+    return this.#fetch.follower !== undefined
+  }
+
   /** Reads only the partition that has changed. The others are read once there are enough bytes. */
   tryComplete(key?: string): boolean {
     const fetch = this.#fetch

@@ -132,7 +132,14 @@ export class Purgatory {
   /** Expires every operation, and from now on every new one. The broker calls this when it shuts down. */
   expireAll(): void {
     this.#isStopped = true
-    for (const waiting of [...this.#waiting]) this.#try(waiting, () => this.#expire(waiting))
+    this.expireIf(() => true)
+  }
+
+  /** Expires some operations before their time has passed. */
+  expireIf(isChosen: (operation: DelayedOperation) => boolean): void {
+    for (const waiting of [...this.#waiting]) {
+      if (isChosen(waiting.operation)) this.#try(waiting, () => this.#expire(waiting))
+    }
   }
 
   #expire(waiting: Waiting): void {

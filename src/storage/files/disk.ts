@@ -228,7 +228,7 @@ function requireRegularFile(action: string, path: string, stats: fs.Stats): void
   })
 }
 
-function open(path: string, mode: OpenMode): DiskFile {
+function open(path: string, mode: OpenMode, File = DiskFile): DiskFile {
   return attempt('open', path, () => {
     const isNew = mode === 'create-new' || (mode === 'create' && !fs.existsSync(path))
     const fd = fs.openSync(path, FLAGS[mode])
@@ -236,7 +236,7 @@ function open(path: string, mode: OpenMode): DiskFile {
       const stats = fs.fstatSync(fd)
       requireRegularFile('open', path, stats)
       if (isNew) inheritPermissions(path, 'file')
-      return new DiskFile(path, fd, stats)
+      return new File(path, fd, stats)
     } catch (error) {
       fs.closeSync(fd)
       throw error
@@ -394,4 +394,21 @@ export const diskFileSystem: FileSystem = {
       },
     }
   },
+}
+
+class UnsyncedFile extends DiskFile {
+  override sync(): void {}
+
+  override syncAhead(): Promise<void> {
+    return Promise.resolve()
+  }
+}
+
+/** The real disk without fsync, for files that nobody needs after a crash of the machine. */
+export const unsyncedFileSystem: FileSystem = {
+  ...diskFileSystem,
+  open: (path, mode) => open(path, mode, UnsyncedFile),
+  syncDirectory: () => undefined,
+  syncDirectoryAside: () => Promise.resolve(),
+  openDisk: undefined,
 }
