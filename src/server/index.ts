@@ -100,7 +100,7 @@ function refuseReplicas({ topics = {}, lenientReplication = false }: StartOption
 /**
  * Starts several brokers and a controller in this process, by default three on free ports of 127.0.0.1, and resolves
  * when every partition has a leader and all its replicas in sync. It is for tests: the controller is a single one,
- * and everything listens on loopback. {@link TestCluster.close}, or `await using`, stops it.
+ * and listens on loopback. {@link TestCluster.close}, or `await using`, stops it.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<TestCluster> {
   // Loaded on first use, so that a program with one broker does not pay for it.

@@ -82,12 +82,11 @@ export class TestCluster {
   #isClosed = false
 
   private constructor(setup: ClusterSetup, dir: string, controller: Controller) {
-    const first = Number(setup.port ?? 0)
     this.dir = dir
     this.#setup = setup
     this.#controller = controller
     this.#nodes = Array.from({ length: setup.brokers }, (_, i) => ({
-      ...{ id: i + 1, dir: brokerDirectory(dir, i + 1), port: first === 0 ? 0 : first + i },
+      ...{ id: i + 1, dir: brokerDirectory(dir, i + 1), port: portOf(i + 1, setup.port) },
       ...{ address: '', broker: undefined, isUp: false, operations: Promise.resolve() },
     }))
   }
@@ -297,6 +296,8 @@ export class TestCluster {
   #optionsOf(node: Node): ClusterBrokerOptions {
     const { brokerConfig, clock, config, host, sasl, tls, onFailure, onLog } = this.#setup
     const { id: nodeId, dir, port } = node
+    const { allowAnonymous, advertised: first } = this.#setup
+    const advertised = first && { host: first.host, port: portOf(nodeId, first.port) }
     const onTaskFailure = (task: string, error: unknown): void =>
       this.#setup.onTaskFailure?.(`broker ${nodeId}: ${task}`, error)
     return {
@@ -305,7 +306,17 @@ export class TestCluster {
       port: 0,
       listenerName: INTER_BROKER_LISTENER,
       hidesInterBrokerListener: true,
-      clientListeners: [{ name: securityProtocolOf({ sasl, tls }), host, port, sasl, tls }],
+      clientListeners: [
+        {
+          name: securityProtocolOf({ sasl, tls }),
+          host,
+          port,
+          advertised,
+          allowAnonymous,
+          sasl,
+          tls,
+        },
+      ],
       open: this.#network.openerOf(nodeId),
       isAlive: (id) => this.#reachable(id) !== undefined,
       fs: fileSystemOf(this.#setup),
@@ -401,6 +412,11 @@ export class TestCluster {
   #ensureOpen(): void {
     if (this.#isClosed) throw new InvalidArgumentError('the cluster is closed')
   }
+}
+
+/** The brokers have consecutive ports, unless the first is 0. */
+function portOf(brokerId: number, first = 0): number {
+  return Number(first) === 0 ? 0 : Number(first) + brokerId - 1
 }
 
 /** A killed broker loses nothing without fsync, because the page cache outlives it. */

@@ -1,7 +1,7 @@
 import { InvalidArgumentError, InvalidConfigError } from '../errors.ts'
 import type { BrokerOptions, InitialTopic } from '../server/broker-options.ts'
 import { DEFAULT_HOST } from '../server/listen.ts'
-import { isLoopback } from '../server/security/listener-rules.ts'
+import { checkListener } from '../server/security/listener-rules.ts'
 import {
   BROKER_OPTION_TYPES,
   checkedOptions,
@@ -18,7 +18,14 @@ export interface ClusterTopic extends InitialTopic {
 /** Options of `startCluster`. Those shared with `startBroker` apply to every broker. */
 export interface ClusterOptions extends Pick<
   BrokerOptions,
-  'brokerConfig' | 'clock' | 'config' | 'onFailure' | 'onTaskFailure' | 'sasl' | 'tls'
+  | 'allowAnonymous'
+  | 'brokerConfig'
+  | 'clock'
+  | 'config'
+  | 'onFailure'
+  | 'onTaskFailure'
+  | 'sasl'
+  | 'tls'
 > {
   /** How many brokers there are; 3 unless given. Their ids count from 1. */
   readonly brokers?: number | undefined
@@ -29,10 +36,12 @@ export interface ClusterOptions extends Pick<
    * Without it the cluster uses a temporary directory that `close()` removes.
    */
   readonly dir?: string | undefined
-  /** A loopback address; 127.0.0.1 unless given. */
+  /** Where the brokers listen for clients; 127.0.0.1 unless given. Replication and the controller stay on loopback. */
   readonly host?: string | undefined
   /** The port of broker 1; the others take the following ones. Free ports unless given. */
   readonly port?: number | undefined
+  /** The address of broker 1 that clients are told; the others have the following ports. Port 0 stands for the bound ports. */
+  readonly advertised?: BrokerOptions['advertised']
   /** How long the start, an operation or a wait may take; 30 s unless given. */
   readonly timeoutMs?: number | undefined
   /** Receives a line for each election, change of an ISR, fencing and truncation. */
@@ -46,6 +55,8 @@ const MAX_PORT = 65_535
 export const IDLE_MS = 4000
 
 const SHARED = [
+  'advertised',
+  'allowAnonymous',
   'brokerConfig',
   'clock',
   'config',
@@ -85,13 +96,17 @@ export function clusterSetupOf(given: ClusterOptions): ClusterSetup {
   if (brokers < 1 || brokers > MAX_BROKERS) {
     throw new InvalidArgumentError(`a test cluster has 1 to ${MAX_BROKERS} brokers, not ${brokers}`)
   }
-  if (!isLoopback(host)) {
-    throw new InvalidArgumentError(`a test cluster listens on loopback only, not on ${host}`, {
-      hint: "for several machines, run brokers with Kafka's controllers: see docs/cluster.md",
-    })
-  }
-  if (Number(port) + brokers - 1 > MAX_PORT) {
-    throw new InvalidArgumentError(`${brokers} brokers do not fit on the ports from ${port} on`)
+  const { advertised, allowAnonymous = false, sasl } = options
+  // Each broker checks this too, but only after the controller has written its directory.
+  checkListener({
+    host,
+    allowAnonymous,
+    isAdvertised: advertised !== undefined,
+    hasUsers: sasl !== undefined,
+  })
+  for (const first of [port, advertised?.port ?? 0]) {
+    if (Number(first) + brokers - 1 <= MAX_PORT) continue
+    throw new InvalidArgumentError(`${brokers} brokers do not fit on the ports from ${first} on`)
   }
   for (const [name, { replicationFactor = 1 }] of Object.entries(options.topics ?? {})) {
     if (replicationFactor >= 1 && replicationFactor <= brokers) continue

@@ -65,7 +65,8 @@ test('a single broker has a control endpoint too, whose URL is in a file', async
 })
 
 test.each([
-  [['--brokers', '3', '--listen', '0.0.0.0:0'], 'a test cluster listens on loopback only'],
+  [['--brokers', '3', '--listen', '0.0.0.0:0'], 'without authentication'],
+  [['--brokers', '3', '--listen', '0.0.0.0:0', '--allow-anonymous'], '--advertise'],
   [['--brokers', '3', '--control', '0.0.0.0:0'], 'the control endpoint listens on loopback only'],
   [['--brokers', '3', '--read-only'], '--read-only'],
   [['--control-file', 'url'], '--control'],

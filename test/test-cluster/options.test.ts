@@ -43,7 +43,9 @@ const MISTAKES: readonly (readonly [(options: never) => Promise<unknown>, ...Mis
   [startBroker, { readOnly: 'false' }, 'must be true or false'],
   [startCluster, { brokers: 0 }, 'a test cluster has 1 to 16 brokers, not 0'],
   [startCluster, { brokers: [1, 2] }, 'must be a whole number'],
-  [startCluster, { host: '0.0.0.0' }, 'listens on loopback only'],
+  [startCluster, { host: '0.0.0.0' }, 'without authentication'],
+  [startCluster, { host: '0.0.0.0', allowAnonymous: true }, 'clients cannot connect to 0.0.0.0'],
+  [startCluster, { advertised: { host: 'localhost', port: 65_535 } }, '3 brokers do not fit'],
   [startCluster, { port: 65_535 }, '3 brokers do not fit'],
   [startCluster, { brokerConfig: { 'broker.session.timeout.ms': '1s' } }, 'not a positive integer'],
 ]

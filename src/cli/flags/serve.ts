@@ -66,12 +66,12 @@ export const serveFlags = {
   brokers: Flags.integer({
     summary: 'Run a test cluster of N brokers and a controller in this process.',
     description:
-      'The brokers listen on loopback, on the port of --listen and the following ones. DIR gets the log directories broker1, broker2, and so on. Topics have three replicas, or N if that is fewer.',
+      'Broker 1 has the ports of --listen and --advertise, and the others have the following ones. DIR gets the log directories broker1, broker2, and so on. Topics have three replicas, or N if that is fewer.',
     helpValue: 'N',
     helpGroup: 'TEST CLUSTER',
     min: 1,
     exclusive: [
-      ...['accept-loss', 'adopt', 'advertise', 'allow-anonymous', 'bootstrap-controller'],
+      ...['accept-loss', 'adopt', 'bootstrap-controller'],
       ...['config-file', 'metrics', 'no-backup', 'read-only', 'release-version'],
     ],
   }),

@@ -1,5 +1,5 @@
 import { type BrokerSettings, startCluster } from '../../server/index.ts'
-import { parseHostPort } from '../../text/host-port.ts'
+import { formatHostPort, parseHostPort } from '../../text/host-port.ts'
 import { parseConfig, parseFirstTopic } from '../flags/parse.ts'
 import { startError } from '../start-error.ts'
 import { type Announcement, removeAddressFiles, runAnnounced } from './run.ts'
@@ -26,6 +26,8 @@ export async function serveTestCluster(
     ...{ dir, brokers, brokerConfig, tls, sasl, onFailure, onTaskFailure },
     host: listen.host,
     port: listen.port,
+    advertised: settings.advertise,
+    allowAnonymous: settings.allowAnonymous,
     config: parseConfig(flags.config ?? []),
     topics: Object.fromEntries(topics.map(({ name, ...topic }) => [name, topic])),
     onLog: (line, level) => lines.tell(line, level),
@@ -36,8 +38,10 @@ export async function serveTestCluster(
   })
   options.onStarted()
   try {
-    const address = cluster.bootstrapServers.join()
-    await runAnnounced(cluster, { bound: address, advertised: address }, options)
+    const advertised = cluster.bootstrapServers.join()
+    const ports = cluster.brokers.map(({ id }) => cluster.broker(id).address.port)
+    const bound = ports.map((port) => formatHostPort({ host: listen.host, port })).join()
+    await runAnnounced(cluster, { bound, advertised }, options)
   } finally {
     await cluster.close()
     lines.end()
