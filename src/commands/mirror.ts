@@ -2,6 +2,7 @@ import { Args, Flags } from '@oclif/core'
 import { BaseCommand } from '../cli/base/base-command.ts'
 import { connectionFlags, connectionOf } from '../cli/flags/cluster.ts'
 import { sizeFlag } from '../cli/flags/common.ts'
+import { parseRetention } from '../cli/flags/parse.ts'
 import { withProgress } from '../cli/progress.ts'
 import type { MirrorResult } from '../mirror/mirror.ts'
 import { requireDataRoot } from '../operations/locate/data-root.ts'
@@ -19,11 +20,17 @@ are copied too, so "kafkats serve DIR --read-only" serves what the cluster had.
 
 Run the same command again to continue, even after a crash. Like a replica, the mirror deletes records that the \
 cluster deletes. If the cluster loses records, as in an unclean leader election, or a topic is deleted and created \
-again, the old copy is kept in a directory beside the partition.`
+again, the old copy is kept in a directory beside the partition.
+
+For a backup, add --keep. Records and committed offsets then stay for that long after the cluster has deleted them, \
+nothing is compacted, and a topic that is created again leaves the earlier one with its configs and offsets. The \
+directory remembers the choice, and --keep 0 ends it.`
   static override examples = [
     {
-      description: 'Back up all topics as they are now.',
-      command: '<%= config.bin %> mirror backup --bootstrap-server kafka.example:9092 --once',
+      description:
+        'Back up all topics as they are now, and keep for 30 days what the cluster deletes.',
+      command:
+        '<%= config.bin %> mirror backup --bootstrap-server kafka.example:9092 --once --keep 30d',
     },
     {
       description: 'Follow some topics at up to 20 MiB a second, until interrupted.',
@@ -60,6 +67,12 @@ again, the old copy is kept in a directory beside the partition.`
     once: Flags.boolean({
       summary: 'Stop after the records that existed when the command started.',
     }),
+    keep: Flags.custom<number>({
+      summary:
+        'Keep what the cluster deletes for this long, such as 30d or forever [default: as in the last run].',
+      helpValue: 'DURATION',
+      parse: (text) => Promise.resolve(parseRetention(text)),
+    })(),
     rate: sizeFlag({ summary: 'Copy at most SIZE a second.' }),
   }
 
@@ -73,6 +86,7 @@ again, the old copy is kept in a directory beside the partition.`
         mirror(target, args.dir, {
           topics: flags.topic,
           internal: flags.internal,
+          keepMs: flags.keep,
           once: flags.once,
           bytesPerSecond: flags.rate,
           signal,

@@ -7,9 +7,11 @@ import type {
   ConfigValues,
   MetadataChange,
   MetadataImage,
+  TopicImage,
 } from '../internal-topics/metadata/image.ts'
 import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
-import { InvalidArgumentError } from '../errors.ts'
+import { CorruptBatchError, InvalidArgumentError, LossNotAcceptedError } from '../errors.ts'
+import { MIRROR_NAME } from '../internal-topics/placement/mirror-directory.ts'
 import { BrokerConfig } from '../server/config/broker-config.ts'
 import { TOPIC_CONFIGS } from '../server/config/topic-config-table.ts'
 import { KraftMetadataStore } from '../server/metadata/kraft-metadata-store.ts'
@@ -23,11 +25,11 @@ import {
   isLivePartitionFolder,
   type Log,
   LogManager,
+  type OfflineLog,
   replaceFile,
 } from '../storage/index.ts'
+import { shellQuoted } from '../text/shell-quoted.ts'
 
-/** Makes a log directory a mirror. Brokers ignore the file. */
-const MIRROR_NAME = 'kafkats-mirror.json'
 const MAX_BYTES = 65_536
 
 /** What a mirror was made of. */
@@ -35,6 +37,8 @@ export interface MirrorOrigin {
   readonly clusterId: string
   /** Kafka's own topics are copied, so the groups' offsets are the cluster's records. */
   readonly internal: boolean
+  /** How long the mirror keeps what the cluster has deleted; the file has `"forever"` for Infinity. */
+  readonly keepMs: number
 }
 
 /** A topic of the cluster; its settings are undefined if the user may not see them. */
@@ -47,10 +51,15 @@ export interface MirroredTopic extends ClusterTopic {
  * mistake does not join the one it comes from. Topics keep their ids, and partitions their leader epochs.
  */
 export class MirrorFolder {
+  /** As the user named it. */
+  readonly root: string
   readonly logs: LogManager
   readonly #store: KraftMetadataStore
+  readonly #keeps: boolean
 
-  private constructor(logs: LogManager, store: KraftMetadataStore) {
+  private constructor(root: string, logs: LogManager, store: KraftMetadataStore, keeps: boolean) {
+    this.root = root
+    this.#keeps = keeps
     this.logs = logs
     this.#store = store
   }
@@ -61,22 +70,51 @@ export class MirrorFolder {
    */
   static open(root: string, origin: MirrorOrigin): MirrorFolder {
     ensureMirrorOf(root, origin.clusterId)
+    const { keepMs } = origin
+    const text = JSON.stringify({ ...origin, keepMs: keepMs === Infinity ? 'forever' : keepMs })
+    const onLocked = (): void =>
+      replaceFile(diskFileSystem, join(root, MIRROR_NAME), Buffer.from(`${text}\n`))
+    return MirrorFolder.#open(root, { keeps: keepMs > 0, onLocked })
+  }
+
+  /** Makes a log directory of a directory that holds the partitions of one topic. */
+  static openAround(
+    root: string,
+    topic: TopicImage,
+    configs: ConfigValues = new Map(),
+  ): MirrorFolder {
+    const { name, topicId, partitions } = topic
+    const changes: MetadataChange[] = [
+      { kind: 'create-topic', name, topicId, partitionCount: partitions.length, configs },
+      ...epochChanges(topic, undefined),
+    ]
+    return MirrorFolder.#open(root, { keeps: true, changes })
+  }
+
+  static #open(
+    root: string,
+    options: {
+      readonly keeps: boolean
+      readonly onLocked?: () => void
+      readonly changes?: readonly MetadataChange[]
+    },
+  ): MirrorFolder {
+    const { keeps, onLocked, changes = [] } = options
     planMetadata(root)
     const found = readMetadataImage(root)
     let store: KraftMetadataStore | undefined
     const logs = LogManager.open(root, {
-      // What recovery removes is fetched again.
-      acceptLoss: true,
+      // What recovery removes is fetched again, but the cluster may no longer have what a mirror keeps.
+      acceptLoss: !keeps,
       alwaysRebuilds: true,
-      configOf: (topic) => logProperties(topic, (store?.image ?? found)?.topicConfigs.get(topic)),
-      onLocked: () => {
-        const text = `${JSON.stringify(origin)}\n`
-        replaceFile(diskFileSystem, join(root, MIRROR_NAME), Buffer.from(text))
-      },
+      configOf: (topic) =>
+        logProperties(topic, (store?.image ?? found)?.topicConfigs.get(topic), keeps),
+      onLocked,
     })
     try {
       store = KraftMetadataStore.open(root)
-      const folder = new MirrorFolder(logs, store)
+      const folder = new MirrorFolder(root, logs, store, keeps)
+      folder.#apply(changes)
       folder.#reconcile()
       return folder
     } catch (error) {
@@ -103,24 +141,32 @@ export class MirrorFolder {
    */
   update(topics: readonly MirroredTopic[]): readonly StrayFolder[] {
     const { image } = this.#store
-    const replaced = topics.filter(({ name, topicId }) => {
-      const known = image.topics.get(name)
-      return known !== undefined && known.topicId !== topicId
-    })
     const strays = this.#apply(
-      replaced.map(({ name }) => ({
-        kind: 'delete-topic',
-        topicId: image.topics.get(name)?.topicId ?? '',
-      })),
+      this.replacedBy(topics).map(({ topicId }) => ({ kind: 'delete-topic', topicId })),
     )
     this.#apply(topics.flatMap((topic) => changesFor(topic, this.#store.image)))
     for (const { name } of topics) {
       const configs = this.#store.image.topicConfigs.get(name)
       if (configs !== image.topicConfigs.get(name)) {
-        this.logs.updateConfig(name, logProperties(name, configs))
+        this.logs.updateConfig(name, logProperties(name, configs, this.#keeps))
       }
     }
     return strays
+  }
+
+  /** The topics of the mirror whose names now belong to other topics. */
+  replacedBy(topics: readonly ClusterTopic[]): readonly TopicImage[] {
+    return topics.flatMap(({ name, topicId }) => {
+      const known = this.image.topics.get(name)
+      return known === undefined || known.topicId === topicId ? [] : known
+    })
+  }
+
+  /** Deletes a topic and its records. */
+  remove({ name: topic, topicId, partitions }: TopicImage): void {
+    this.#store.apply([{ kind: 'delete-topic', topicId }])
+    this.logs.delete(partitions.map((_, partition) => ({ topic, partition })))
+    this.logs.removeAllDeleted()
   }
 
   /** The log of the groups' offsets, which is made if it is missing. */
@@ -148,7 +194,7 @@ export class MirrorFolder {
   #reconcile(): readonly StrayFolder[] {
     const strays = reconcileFolders(this.#store.image.topics, this.logs)
     const [failure] = this.logs.offline.values()
-    if (failure !== undefined) throw failure.error
+    if (failure !== undefined) throw errorOf(failure)
     return strays
   }
 
@@ -173,10 +219,26 @@ const CHANGES_FOLDERS: readonly MetadataChange['kind'][] = [
   'delete-topic',
 ]
 
+function errorOf({ dir, error }: OfflineLog): unknown {
+  if (!(error instanceof LossNotAcceptedError)) return error
+  const recover = `kafkats recover ${shellQuoted(dir)}`
+  return new CorruptBatchError(error.message, {
+    file: error.file,
+    position: error.position,
+    hint: `"${recover} --salvage DIR" copies them; after "${recover} --yes", the mirror fetches again what the cluster still has`,
+  })
+}
+
 /** What the cluster deletes goes, and nothing else: while it cannot be reached, the mirror may be all there is. */
-function logProperties(topic: string, configs: ConfigValues | undefined): ConfigProperties {
+function logProperties(
+  topic: string,
+  configs: ConfigValues | undefined,
+  keeps: boolean,
+): ConfigProperties {
   const properties = topicProperties(new BrokerConfig(), configs, topic)
-  return { ...properties, 'retention.ms': '-1', 'retention.bytes': '-1' }
+  // Compaction deletes records too.
+  const policy = keeps && topic !== OFFSETS_TOPIC ? { 'cleanup.policy': 'delete' } : {}
+  return { ...properties, ...policy, 'retention.ms': '-1', 'retention.bytes': '-1' }
 }
 
 function changesFor(topic: MirroredTopic, image: MetadataImage): MetadataChange[] {
@@ -196,6 +258,14 @@ function changesFor(topic: MirroredTopic, image: MetadataImage): MetadataChange[
       changes.push({ kind: 'configure', resource: { type: 'topic', name }, values })
     }
   }
+  return [...changes, ...epochChanges(topic, known)]
+}
+
+function epochChanges(
+  { topicId, partitions }: ClusterTopic | TopicImage,
+  known: TopicImage | undefined,
+): MetadataChange[] {
+  const changes: MetadataChange[] = []
   for (const [partition, { leaderEpoch }] of partitions.entries()) {
     if (leaderEpoch <= (known?.partitions[partition]?.leaderEpoch ?? 0)) continue
     changes.push({ kind: 'begin-epoch', topicId, partition, leaderEpoch })
@@ -252,8 +322,12 @@ export function originOf(root: string): MirrorOrigin | undefined {
   if (!existsSync(path)) return undefined
   try {
     const text = diskFileSystem.readFile(path, MAX_BYTES).toString()
-    const { clusterId, internal } = JSON.parse(text) as Partial<Record<string, unknown>>
-    if (typeof clusterId === 'string') return { clusterId, internal: internal === true }
+    const { clusterId, internal, keepMs = 0 } = JSON.parse(text) as Partial<Record<string, unknown>>
+    if (typeof clusterId === 'string') {
+      // A time that is not understood must not remove anything.
+      const isTime = typeof keepMs === 'number' && keepMs >= 0
+      return { clusterId, internal: internal === true, keepMs: isTime ? keepMs : Infinity }
+    }
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error
   }

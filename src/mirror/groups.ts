@@ -24,27 +24,29 @@ export class MirroredOffsets {
     return this.#replay.groups().length
   }
 
-  /**
-   * Appends what has changed.
-   * @param reaches whether the copy of the partition has the records below the offset; an offset beyond it would be out of range
-   * for a consumer
-   * @param follows whether the topic is being mirrored; offsets of others stay as they are
-   */
-  update(
-    { commits, unknown, isComplete }: GroupCommits,
-    reaches: (commit: GroupCommit) => boolean,
-    follows: (topic: string) => boolean,
-  ): void {
+  get commits(): readonly GroupCommit[] {
+    const { offsets } = this.#replay
+    return this.#replay
+      .groups()
+      .flatMap(({ groupId }) => [...offsets.keysOf(groupId)])
+      .flatMap((key) => {
+        const committed = offsets.get(key)
+        if (committed === undefined) return []
+        const { offset, leaderEpoch, metadata } = committed
+        return { ...key, offset, leaderEpoch, metadata }
+      })
+  }
+
+  /** Appends those that have changed. */
+  commit(commits: readonly GroupCommit[]): void {
     const { offsets } = this.#replay
     const records: CoordinatorRecord[] = []
-    const left = new Set<string>()
     for (const commit of commits) {
-      left.add(textOf(commit))
       const { offset, leaderEpoch, metadata } = commit
       const known = offsets.get(commit)
       const isKnown =
         known?.offset === offset && known.leaderEpoch === leaderEpoch && known.metadata === metadata
-      if (isKnown || !reaches(commit)) continue
+      if (isKnown) continue
       records.push(
         offsetRecord(commit, {
           offset,
@@ -57,12 +59,29 @@ export class MirroredOffsets {
         }),
       )
     }
-    for (const { groupId } of isComplete ? this.#replay.groups() : []) {
-      if (unknown.has(groupId)) continue
-      for (const key of offsets.keysOf(groupId)) {
-        if (follows(key.topic) && !left.has(textOf(key))) records.push(offsetTombstone(key))
-      }
-    }
+    this.#appendAll(records)
+  }
+
+  /** The offsets of the mirror that the cluster certainly no longer has. */
+  missingFrom({ commits, unknown, isComplete }: GroupCommits): readonly GroupCommit[] {
+    if (!isComplete) return []
+    const left = new Set(commits.map(offsetKeyText))
+    return this.commits.filter((each) => !unknown.has(each.group) && !left.has(offsetKeyText(each)))
+  }
+
+  remove(keys: readonly OffsetKey[]): void {
+    this.#appendAll(keys.map((key) => offsetTombstone(key)))
+  }
+
+  /** Removes durably the offsets of topics that are gone, so that they never count for a later topic of the same name. */
+  removeTopics(isGone: (topic: string) => boolean): void {
+    const gone = this.commits.filter(({ topic }) => isGone(topic))
+    if (gone.length === 0) return
+    this.remove(gone)
+    this.#log.flush()
+  }
+
+  #appendAll(records: readonly CoordinatorRecord[]): void {
     for (let at = 0; at < records.length; at += RECORDS_PER_BATCH) {
       this.#append(records.slice(at, at + RECORDS_PER_BATCH))
     }
@@ -79,6 +98,6 @@ export class MirroredOffsets {
   }
 }
 
-function textOf({ group, topic, partition }: OffsetKey): string {
+export function offsetKeyText({ group, topic, partition }: OffsetKey): string {
   return `${topic}-${partition}/${group}`
 }

@@ -9,15 +9,23 @@ import { BrokerConfig } from '../server/config/broker-config.ts'
 import { TopicPatterns } from '../server/groups/consumer/topic-patterns.ts'
 import { Condition } from '../concurrency/condition.ts'
 import { ReplicaFetcher, isPassing } from '../client/replica-fetcher/replica-fetcher.ts'
+import { restoreCommand } from '../internal-topics/placement/mirror-directory.ts'
+import { Deletions } from './deletions.ts'
 import { MirrorFolder, originOf } from './folder.ts'
-import { MirroredOffsets } from './groups.ts'
-import { mirroredPartition, type PartitionNote } from './partition.ts'
+import { MirroredOffsets, offsetKeyText } from './groups.ts'
+import { MirrorCopy } from './partition.ts'
+import { Removals } from './removals.ts'
+import { moveReplacedTopic } from './replaced.ts'
 
 export interface MirrorOptions {
   /** Names or regular expressions; all topics by default. */
   readonly topics?: readonly string[] | undefined
   /** Also Kafka's own topics. */
   readonly internal?: boolean | undefined
+  /** How long to keep what the cluster has deleted, up to Infinity; by default as in the last run, and at first 0. */
+  readonly keepMs?: number | undefined
+  /** The clock of `keepMs`. */
+  readonly now?: (() => number) | undefined
   /** End at the high watermarks of the start. */
   readonly once?: boolean | undefined
   readonly bytesPerSecond?: number | undefined
@@ -48,6 +56,8 @@ export interface MirrorResult {
   readonly groups: number | undefined
   /** What this run copied. */
   readonly bytes: number
+  /** How long the mirror keeps what the cluster deletes; -1 is forever. */
+  readonly keepMs: number
 }
 
 const REFRESH_MS = 30_000
@@ -66,15 +76,23 @@ export async function mirror(
   root: string,
   options: MirrorOptions = {},
 ): Promise<MirrorResult> {
+  const stored = originOf(root)
   // A mirror that began with Kafka's own topics always has them.
-  const internal = options.internal === true || originOf(root)?.internal === true
+  const internal = options.internal === true || stored?.internal === true
+  const keepMs = options.keepMs ?? stored?.keepMs ?? 0
+  if (internal && keepMs > 0) {
+    throw new InvalidArgumentError(
+      'a mirror cannot have both --keep and --internal, because an exact copy of __consumer_offsets deletes the offsets that the cluster deletes',
+      { hint: 'use a directory for each; committed offsets are copied without --internal too' },
+    )
+  }
   const cluster = await Cluster.connect(target)
   const selection = new Selection(options.topics, internal)
   try {
     const catalog = await cluster.retrying(() => readCatalog(cluster))
     await selection.check(catalog, cluster)
-    const folder = MirrorFolder.open(root, { clusterId: catalog.clusterId, internal })
-    const mirroring = new Mirroring(cluster, folder, selection, options)
+    const folder = MirrorFolder.open(root, { clusterId: catalog.clusterId, internal, keepMs })
+    const mirroring = new Mirroring(cluster, folder, selection, { ...options, keepMs })
     const failures: unknown[] = []
     try {
       await mirroring.run(catalog)
@@ -88,7 +106,14 @@ export async function mirror(
       failures.push(error)
     }
     if (failures.length > 0) throw failures[0]
-    return { root, clusterId: catalog.clusterId, partitions, groups, bytes }
+    return {
+      root,
+      clusterId: catalog.clusterId,
+      partitions,
+      groups,
+      bytes,
+      keepMs: keepMs === Infinity ? -1 : keepMs,
+    }
   } finally {
     selection.close()
     await cluster.close()
@@ -165,6 +190,9 @@ class Mirroring {
   readonly #following: ReplicaFetcher
   readonly #changed = new Condition()
   readonly #offsets: MirroredOffsets | undefined
+  readonly #now: () => number
+  readonly #deletions: Deletions
+  #removals = new Removals()
   /** What the groups have committed when that was read last. */
   #commits: GroupCommits | undefined
   #isStale = false
@@ -187,6 +215,8 @@ class Mirroring {
     this.#folder = folder
     this.#selection = selection
     this.#options = options
+    this.#now = options.now ?? Date.now
+    this.#deletions = new Deletions(folder.root, options.keepMs ?? 0, this.#now)
     if (!selection.internal) this.#offsets = new MirroredOffsets(folder.offsetsLog())
     this.#following = new ReplicaFetcher({
       cluster,
@@ -234,9 +264,11 @@ class Mirroring {
     } finally {
       signal?.removeEventListener('abort', onAbort)
       await background.stop()
-      await this.#following.stop()
+      await this.#following.stop().finally(() => this.#noteRemovals())
     }
     this.#writeCommits()
+    this.#noteRemovals()
+    this.#deletions.save()
     this.#folder.logs.deleteOldSegments()
     if (once && signal?.aborted !== true) this.#ensureComplete()
   }
@@ -281,6 +313,8 @@ class Mirroring {
         this.#isStale = true
       }
       this.#report(REPORT_MS)
+      if (this.#options.once !== true) this.#noteRemovals()
+      this.#deletions.save()
       refreshedAt = Date.now()
     }
   }
@@ -294,6 +328,7 @@ class Mirroring {
       selected.map(({ name }) => name),
     )
     const topics = selected.map((topic) => ({ ...topic, settings: settings.get(topic.name) }))
+    if (this.#deletions.areKept) this.#keepReplaced(selected)
     for (const { name, aside, why } of this.#folder.update(topics)) {
       this.#note(`${name} was renamed to ${aside}: ${why}`)
     }
@@ -306,6 +341,26 @@ class Mirroring {
     this.#commits = await readGroupCommits(this.#cluster, catalog.brokers)
   }
 
+  /** Makes way for the topics that have taken the names of mirrored ones. */
+  #keepReplaced(topics: readonly ClusterTopic[]): void {
+    const folder = this.#folder
+    // The commits were read before this catalog, so they are the last ones of the topics that it lacks.
+    this.#writeCommits()
+    for (const topic of folder.replacedBy(topics)) {
+      const { name } = topic
+      const commits = this.#offsets?.commits.filter((each) => each.topic === name) ?? []
+      const dir = moveReplacedTopic(folder, topic, { commits, nowMs: this.#now() })
+      this.#commits &&= {
+        ...this.#commits,
+        commits: this.#commits.commits.filter((each) => each.topic !== name),
+      }
+      this.#note(
+        `${name} was deleted and created again; ${restoreCommand(dir, name)} restores the earlier topic`,
+      )
+    }
+    this.#offsets?.removeTopics((name) => !folder.image.topics.has(name))
+  }
+
   #place(topics: readonly ClusterTopic[]): void {
     const copies = new Map(this.#following.copies.map((copy) => [copy.name, copy]))
     for (const { name: topic, topicId, isInternal, partitions } of topics) {
@@ -314,9 +369,15 @@ class Mirroring {
         let copy = copies.get(name)
         copies.delete(name)
         if (copy?.topicId !== topicId) {
-          const log = this.#folder.log(topic, partition)
-          const onNote = (note: PartitionNote): void => this.#note(noteText(name, note))
-          copy = mirroredPartition({ topic, partition, topicId, log, onNote })
+          copy = new MirrorCopy({
+            topic,
+            partition,
+            topicId,
+            log: this.#folder.log(topic, partition),
+            deletions: this.#deletions,
+            onNote: (text) => this.#note(text),
+            onRemoved: (offsetCount) => this.#removals.addRecords(name, offsetCount),
+          })
           this.#following.add(copy, isInternal)
         }
         // A broker may answer with what it knew before.
@@ -332,17 +393,29 @@ class Mirroring {
   }
 
   #writeCommits(): void {
-    if (this.#commits === undefined) return
+    if (this.#commits === undefined || this.#offsets === undefined) return
     const copies = new Map(this.#following.copies.map((copy) => [copy.name, copy]))
     const topics = new Set(Array.from(copies.values(), ({ topic }) => topic))
-    this.#offsets?.update(
-      this.#commits,
-      ({ topic, partition, offset }) => {
+    const { commits } = this.#commits
+    // An offset beyond the end of the copy would be out of range for a consumer.
+    this.#offsets.commit(
+      commits.filter(({ topic, partition, offset }) => {
         const copy = copies.get(`${topic}-${partition}`)
         return copy !== undefined && offset <= copy.log.logEndOffset
-      },
-      (topic) => topics.has(topic),
+      }),
     )
+    const due = this.#offsets
+      .missingFrom(this.#commits)
+      .filter(({ topic }) => topics.has(topic))
+      .filter((each) => this.#deletions.see(offsetKeyText(each), each.offset) === each.offset)
+    this.#offsets.remove(due)
+    for (const { group } of due) this.#removals.addGroup(group)
+    for (const each of [...commits, ...due]) this.#deletions.forget(offsetKeyText(each))
+  }
+
+  #noteRemovals(): void {
+    for (const text of this.#removals.notes(this.#deletions.areKept)) this.#note(text)
+    this.#removals = new Removals()
   }
 
   /** Notes partitions that have failed for some time, once each. */
@@ -369,16 +442,5 @@ class Mirroring {
 
   #note(text: string): void {
     this.#options.onNote?.(text)
-  }
-}
-
-function noteText(name: string, note: PartitionNote): string {
-  switch (note.kind) {
-    case 'diverged': {
-      const { offset, logEndOffset, aside } = note
-      return `the cluster has lost offsets ${offset} to ${logEndOffset - 1n} of ${name}; the mirror keeps them in ${aside}`
-    }
-    case 'missed':
-      return `the cluster deleted offsets ${note.offset} to ${note.logStartOffset - 1n} of ${name} before they were copied`
   }
 }

@@ -1,4 +1,4 @@
-import { formatBytes, formatCount, plural } from './format.ts'
+import { formatBytes, formatCount, formatDuration, plural } from './format.ts'
 import { renderTable } from './table.ts'
 
 /** What `mirror` returns, as far as it is shown. */
@@ -10,9 +10,13 @@ export interface ShownMirror {
   }[]
   readonly groups: number | undefined
   readonly bytes: number
+  readonly keepMs: number
 }
 
-export function mirrorText({ partitions, groups, bytes }: ShownMirror, width: number): string {
+export function mirrorText(
+  { partitions, groups, bytes, keepMs }: ShownMirror,
+  width: number,
+): string {
   const table = renderTable({
     head: ['partition', 'log start', 'log end'],
     align: ['left', 'right', 'right'],
@@ -24,5 +28,7 @@ export function mirrorText({ partitions, groups, bytes }: ShownMirror, width: nu
     width,
   })
   const offsets = groups === undefined ? '' : `, offsets of ${plural(groups, 'group')}`
-  return `${table}\n${plural(partitions.length, 'partition')}${offsets}, ${formatBytes(bytes)} copied`
+  const time = keepMs < 0 ? 'forever' : `for ${formatDuration(keepMs)}`
+  const kept = keepMs === 0 ? '' : `\nWhat the cluster deletes is kept ${time}.`
+  return `${table}\n${plural(partitions.length, 'partition')}${offsets}, ${formatBytes(bytes)} copied${kept}`
 }

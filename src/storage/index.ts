@@ -103,6 +103,7 @@ export {
   PARTITION_METADATA_NAME,
   type PartitionFileKind,
   partitionFolderName,
+  REPLACED_TOPICS_FOLDER,
   SNAPSHOT_SUFFIX,
   snapshotFileName,
   STRAY_FOLDER_SUFFIX,

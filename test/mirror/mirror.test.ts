@@ -4,99 +4,17 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import Mirror from '../../src/commands/mirror.ts'
-import { mirror, type MirrorOptions, type MirrorResult } from '../../src/mirror/mirror.ts'
-import { GroupReplay } from '../../src/internal-topics/groups/replay.ts'
-import { OFFSET_COMMIT_REQUEST } from '../../src/protocol/messages/offset-commit-request.ts'
-import { OFFSET_COMMIT_RESPONSE } from '../../src/protocol/messages/offset-commit-response.ts'
-import { BatchBuilder } from '../../src/records/batch-builder.ts'
-import { failNext, type Broker, type BrokerOptions } from '../../src/server/index.ts'
+import type { MirrorResult } from '../../src/mirror/mirror.ts'
+import { failNext } from '../../src/server/index.ts'
 import { Log } from '../../src/storage/index.ts'
 import { runToCompletion } from '../../src/concurrency/steps.ts'
 import { FIXTURES } from '../support/fixtures.ts'
+import { addressOf, commit, committed, logsOf, once, produce, source } from '../support/mirrored.ts'
 import { runCommand } from '../support/run-command.ts'
-import { connected, served } from '../support/server/served.ts'
+import { served } from '../support/server/served.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
 const SCHEMA = fileURLToPath(new URL('../../schemas/mirror.json', import.meta.url))
-const addressOf = (broker: Broker): string => `127.0.0.1:${broker.address.port}`
-
-const source = (options: Partial<BrokerOptions> = {}): Promise<Broker> =>
-  served({ brokerConfig: { 'offsets.topic.num.partitions': '1' }, ...options })
-
-/** Appends batches of three records to a partition. */
-function produce(broker: Broker, topic: string, batches: number, partition = 0): void {
-  const { replicas } = broker.services
-  const target = replicas.partition(topic, partition)
-  if (typeof target === 'string') throw new Error(target)
-  for (let i = 0; i < batches; i++) {
-    const builder = new BatchBuilder({ compressionType: i % 2 === 0 ? 'none' : 'gzip' })
-    for (let n = 0; n < 3; n++) {
-      builder.append(1767225600000n, {
-        key: null,
-        value: Buffer.from(`${target.log.logEndOffset}`),
-      })
-    }
-    expect(replicas.append(target, builder.build() ?? Buffer.alloc(0)).errorCode).toBe(0)
-  }
-}
-
-async function commit(broker: Broker, group: string, offset: bigint): Promise<void> {
-  for (const step of broker.services.topics.internal('__consumer_offsets')) await step
-  const client = await connected(broker)
-  const messages = { request: OFFSET_COMMIT_REQUEST, response: OFFSET_COMMIT_RESPONSE }
-  const { topics } = await client.call(messages, 8, {
-    groupId: group,
-    generationIdOrMemberEpoch: -1,
-    memberId: '',
-    groupInstanceId: null,
-    retentionTimeMs: -1n,
-    topics: [
-      {
-        name: 'orders',
-        topicId: 'AAAAAAAAAAAAAAAAAAAAAA',
-        partitions: [
-          {
-            partitionIndex: 0,
-            committedOffset: offset,
-            committedLeaderEpoch: -1,
-            committedMetadata: 'here',
-          },
-        ],
-      },
-    ],
-  })
-  expect(topics[0]?.partitions[0]?.errorCode).toBe(0)
-}
-
-/** What a group has committed in a directory that may be written to. */
-function committed(root: string, group: string): bigint | undefined {
-  const log = Log.open(join(root, '__consumer_offsets-0'), { readOnly: true })
-  const replay = new GroupReplay()
-  for (const batch of log.batches()) replay.add(0, batch)
-  log.close()
-  return replay.offsets.get({ group, topic: 'orders', partition: 0 })?.offset
-}
-
-/** The bytes of a partition's segments, by name. */
-function logsOf(dir: string): Record<string, string> {
-  const names = readdirSync(dir).filter((name) => name.endsWith('.log'))
-  return Object.fromEntries(names.map((name) => [name, readFileSync(join(dir, name), 'hex')]))
-}
-
-async function once(
-  broker: Broker,
-  root: string,
-  options: MirrorOptions = {},
-): Promise<MirrorResult & { readonly notes: readonly string[] }> {
-  const notes: string[] = []
-  const onNote = (text: string): void => void notes.push(text)
-  const result = await mirror({ bootstrap: addressOf(broker) }, root, {
-    once: true,
-    onNote,
-    ...options,
-  })
-  return { ...result, notes }
-}
 
 it('has the logs, topic ids, settings and groups of the cluster, and serves them', async () => {
   const broker = await source()
@@ -229,7 +147,7 @@ describe('a mirror that runs', () => {
     await expect.poll(() => committed(root, 'billing')).toBe(14n)
     stop.abort()
     const { partitions, notes } = await running
-    expect(notes).toEqual([])
+    expect(notes).toEqual([expect.stringMatching(/^removed the records at 4 offsets of orders-0/)])
     expect(partitions).toMatchObject([
       { partition: 'orders-0', logStartOffset: 4n, logEndOffset: 15n },
       { partition: 'orders-1', logEndOffset: 3n },

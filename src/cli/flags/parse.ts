@@ -45,6 +45,19 @@ const MS_OF_UNIT: Readonly<Record<string, bigint>> = {
   w: 604_800_000n,
 }
 
+/** Milliseconds from `90s`, `12h`, `30d` or `0`, and Infinity from `forever`. */
+export function parseRetention(text: string): number {
+  const trimmed = text.trim()
+  if (trimmed === 'forever') return Infinity
+  if (trimmed === '0') return 0
+  const [, count, unit = ''] = /^(\d+) ?([a-z]+)$/.exec(trimmed) ?? []
+  const ms = Number(count) * Number(MS_OF_UNIT[unit])
+  if (Number.isSafeInteger(ms)) return ms
+  throw new InvalidArgumentError(
+    `"${text}" is not a duration: give a number with a unit, such as 12h, 30d or 8w, or "forever"`,
+  )
+}
+
 /** Units that other programs count in, and the number of digits that a time of 2001 to 2033 has then. */
 const OTHER_UNITS = [
   { digits: 10, unit: 'seconds', toMs: (value: bigint) => value * 1000n },

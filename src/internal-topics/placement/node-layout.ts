@@ -173,7 +173,9 @@ export class NodeLayout {
   strayPartitions(): readonly string[] {
     return this.#named().flatMap(({ path }) =>
       this.#list(path).filter((name) =>
-        isCheckpointedFolder(name) ? this.#isStray(path, name) : name.endsWith(STRAY_FOLDER_SUFFIX),
+        isCheckpointedFolder(name)
+          ? this.#isStray(path, name)
+          : parsePartitionFolder(name)?.suffix === STRAY_FOLDER_SUFFIX,
       ),
     )
   }

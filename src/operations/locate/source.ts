@@ -1,8 +1,13 @@
+import { resolve } from 'node:path'
 import { InvalidArgumentError, NotAPartitionError } from '../../errors.ts'
 import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { absenceNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { type FileSystem, parseFileName, type TopicPartition } from '../../storage/index.ts'
 import { damageNotes } from './damage-notes.ts'
+import {
+  mirrorNotes,
+  replacedTopicNotes,
+} from '../../internal-topics/placement/mirror-directory.ts'
 import { groupByNode, needDataRoot, nodeOf, type NodePaths } from './nodes.ts'
 import {
   currentPartitions,
@@ -218,7 +223,7 @@ export class Source implements TopicChoice {
     this.#noteAll(damageNotes(all.filter((each) => isChosen(this, each))))
   }
 
-  /** Notes which partitions the metadata log has and the named log directories lack. */
+  /** Notes which partitions the metadata log has and the named log directories lack, and what a mirror has set aside. */
   noteAbsent(): void {
     const roots = this.named.filter((found) => found.kind === 'data-root')
     const here = new Set(roots.flatMap(currentPartitions).map(({ name }) => name))
@@ -229,6 +234,13 @@ export class Source implements TopicChoice {
       .flatMap((node) => node.absentPartitions())
       .filter((each) => !here.has(each.name) && isChosen(this, each))
     this.#noteAll(absenceNotes([...new Map(absent.map((each) => [each.name, each])).values()]))
+    this.#noteAll(roots.flatMap((root) => mirrorNotes(this.fs, root, this.topic)))
+  }
+
+  /** Notes the log directories inside a mirror, for those who take everything else of it. */
+  noteReplacedTopics(): void {
+    const roots = this.paths.map((shown) => ({ dir: resolve(shown), shown }))
+    this.#noteAll(roots.flatMap((root) => replacedTopicNotes(this.fs, root)))
   }
 
   /** Notes which offsets are only in remote storage. */

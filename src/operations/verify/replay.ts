@@ -130,7 +130,12 @@ export class ProducerReplay {
   ): PassedMarker | undefined {
     if (baseOffset > this.#nextOffset) this.#gap(baseOffset)
     this.#nextOffset = nextOffset
-    if (this.#isOff || !batch.hasProducerId) return undefined
+    if (this.#isOff) return undefined
+    if (!batch.hasProducerId) {
+      // A mirror writes empty batches for the offsets that it missed.
+      if (batch.count === 0) this.#gap(nextOffset)
+      return undefined
+    }
     const say = (code: FindingCode, message: string): void => {
       this.#reporter.report(
         code,

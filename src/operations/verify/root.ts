@@ -15,6 +15,7 @@ import {
   readMetaProperties,
   readOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
+  REPLACED_TOPICS_FOLDER,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   topicIdIn,
 } from '../../storage/index.ts'
@@ -50,7 +51,7 @@ import { compactionOf } from '../../internal-topics/placement/compaction.ts'
 
 const CLEAN_SHUTDOWN_NAME = '.kafka_cleanshutdown'
 /** The directories of a log directory that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */
-const OWN_FOLDERS = ['remote-log-index-cache', CLEAN_SHUTDOWN_NAME]
+const OWN_FOLDERS = ['remote-log-index-cache', CLEAN_SHUTDOWN_NAME, REPLACED_TOPICS_FOLDER]
 
 export const ROOT_FILE_NAMES: readonly string[] = [
   META_PROPERTIES_NAME,

@@ -42,6 +42,7 @@ export async function verifySource(
 ): Promise<Omit<VerifyResult, 'findings'>> {
   const { deep = false, failOn = 'error', signal } = options
   if (source.topic !== undefined) source.noteAbsent()
+  else source.noteReplacedTopics()
   const { fs, mounted, chosenPaths: paths } = source
   const buckets = ownChecks ?? (mounted && (await import('./bucket.ts')).bucketChecks(mounted))
   let ok = true

@@ -133,6 +133,12 @@ export const DELETE_FOLDER_SUFFIX = '-delete'
 export const STRAY_FOLDER_SUFFIX = '-stray'
 export const FUTURE_FOLDER_SUFFIX = '-future'
 
+/**
+ * The directory in which a mirror keeps the topics that were replaced by others of their names. It is named like a stray
+ * partition, because Kafka does not start with other directories in a log directory.
+ */
+export const REPLACED_TOPICS_FOLDER = 'topics-0.replaced-stray'
+
 export type FolderSuffix = '-delete' | '-stray' | '-future'
 
 export interface PartitionFolder {
@@ -147,6 +153,7 @@ export interface PartitionFolder {
  * The topic may be cut (-delete, -stray) and is not checked: see {@link isValidTopicName}.
  */
 export function parsePartitionFolder(name: string): PartitionFolder | undefined {
+  if (name === REPLACED_TOPICS_FOLDER) return undefined
   const suffix = /-(?:delete|stray|future)$/.exec(name)?.[0] as FolderSuffix | undefined
   // A topic may be called "to-delete", but then its directory is "to-delete-0".
   if (suffix !== undefined && !/^\S+-\S+\.\S+-(?:delete|stray|future)$/.test(name)) return undefined

@@ -1,0 +1,66 @@
+import { join } from 'node:path'
+import { ifReadable } from './directories.ts'
+import { namesText } from './notes.ts'
+import {
+  type FileSystem,
+  REPLACED_TOPICS_FOLDER,
+  STRAY_FOLDER_SUFFIX,
+type TopicPartition,
+} from '../../storage/index.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
+
+/** This file makes a log directory a mirror. Brokers ignore it. */
+export const MIRROR_NAME = 'kafkats-mirror.json'
+
+/** The name of a replaced topic's log directory until it is complete. */
+export const UNFINISHED_TOPIC = 'unfinished'
+
+/** A log directory and its partition directories, with their paths as the user would write them. */
+interface NamedRoot {
+  readonly dir: string
+  readonly shown: string
+  readonly partitions: readonly (TopicPartition & { readonly name: string; readonly shown: string })[]
+}
+
+/** Sentences on the records that a mirror keeps outside of its partitions, of one topic or of all. */
+export function mirrorNotes(fs: FileSystem, root: NamedRoot, topic?: string): string[] {
+  if (ifReadable(() => fs.exists(join(root.dir, MIRROR_NAME))) !== true) return []
+  return [...replacedTopicNotes(fs, root, topic), ...strayNotes(root, topic)]
+}
+
+/** One sentence for each name that had earlier topics. Each is the log directory `NAME/TIME`. */
+export function replacedTopicNotes(fs: FileSystem, root: Omit<NamedRoot, 'partitions'>, topic?: string): string[] {
+  const list = (name: string): readonly string[] =>
+    ifReadable(() => fs.list(join(root.dir, REPLACED_TOPICS_FOLDER, name))) ?? []
+  return list('')
+    .filter((name) => name === (topic ?? name))
+    .flatMap((name) => {
+      const times = list(name).filter((time) => time !== UNFINISHED_TOPIC)
+      const last = times.sort().at(-1)
+      if (last === undefined) return []
+      const command = restoreCommand(join(root.shown, REPLACED_TOPICS_FOLDER, name, last), name)
+      return times.length === 1
+        ? `an earlier topic ${name} is left out; ${command} restores it`
+        : `${times.length} earlier topics ${name} are left out; ${command} restores the last, and the others are beside it`
+    })
+}
+
+/** The command renames the topic, because the cluster has another one of its name. */
+export function restoreCommand(dir: string, topic: string): string {
+  const renaming = `${topic}=${topic}-old`
+  return `"kafkats restore ${shellQuoted(dir)} --rename ${shellQuoted(renaming)} --bootstrap-server HOST:PORT"`
+}
+
+function strayNotes({ partitions }: NamedRoot, topic: string | undefined): string[] {
+  const strays = partitions.filter(
+    (each) => each.name.endsWith(STRAY_FOLDER_SUFFIX) && each.topic === (topic ?? each.topic),
+  )
+  const [first] = strays
+  if (first === undefined) return []
+  const names = namesText([...new Set(strays.map((each) => `${each.topic}-${each.partition}`))])
+  const [where, which] =
+    strays.length === 1 ? ['a stray directory', 'it'] : ['stray directories', 'the first']
+  return [
+    `earlier records of ${names} are in ${where}, and are left out; "kafkats read ${shellQuoted(first.shown)}" reads ${which}`,
+  ]
+}

@@ -1,0 +1,91 @@
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { diskFileSystem, replaceFile } from '../storage/index.ts'
+
+const DELETIONS_NAME = 'kafkats-mirror-deletions.json'
+
+/** The time to keep has so many periods. The deletions of one period share an entry, which bounds the file. */
+const PERIODS = 32
+
+/** The mirror first saw at this time that the cluster had deleted everything below the offset. */
+interface Deletion {
+  readonly seenMs: number
+  readonly offset: bigint
+}
+
+/**
+ * Decides when a mirror follows the cluster's deletions. The time counts from when a deletion was first seen, and not from
+ * the timestamps of the records, so old records are kept as long as new ones.
+ */
+export class Deletions {
+  readonly #path: string
+  readonly #keepMs: number
+  readonly #now: () => number
+  /** Offsets rise in each list. */
+  readonly #seen: Map<string, readonly Deletion[]>
+  #hasChanged = false
+
+  /** @param keepMs 0 follows deletions at once, and Infinity never */
+  constructor(root: string, keepMs: number, now: () => number) {
+    this.#path = join(root, DELETIONS_NAME)
+    this.#keepMs = keepMs
+    this.#now = now
+    this.#seen = readDeletions(this.#path)
+  }
+
+  get areKept(): boolean {
+    return this.#keepMs > 0
+  }
+
+  /**
+   * Records that the cluster has deleted everything below an offset.
+   * @param key names a partition, or a group's offset in one
+   * @returns the offset below which the mirror may delete too; undefined if it must keep everything
+   */
+  see(key: string, offset: bigint): bigint | undefined {
+    if (!this.areKept) return offset
+    if (this.#keepMs === Infinity) return undefined
+    const now = this.#now()
+    const isDue = ({ seenMs }: Deletion): boolean => now - seenMs >= this.#keepMs
+    const periodOf = (ms: number): number => Math.floor((ms * PERIODS) / this.#keepMs)
+    let seen = this.#seen.get(key) ?? []
+    if (seen.at(-1)?.offset !== offset) {
+      const earlier = seen
+        .slice(Math.max(0, seen.findLastIndex(isDue)))
+        .filter((each) => each.offset < offset && periodOf(each.seenMs) !== periodOf(now))
+      seen = [...earlier, { seenMs: now, offset }]
+      this.#seen.set(key, seen)
+      this.#hasChanged = true
+    }
+    return seen.findLast(isDue)?.offset
+  }
+
+  forget(key: string): void {
+    if (this.#seen.delete(key)) this.#hasChanged = true
+  }
+
+  save(): void {
+    if (!this.#hasChanged) return
+    const rows = [...this.#seen].flatMap(([key, seen]) =>
+      seen.map(({ seenMs, offset }) => [key, seenMs, String(offset)]),
+    )
+    replaceFile(diskFileSystem, this.#path, Buffer.from(`${JSON.stringify(rows)}\n`))
+    this.#hasChanged = false
+  }
+}
+
+/** A damaged file counts as empty, which only makes the mirror keep records longer. */
+function readDeletions(path: string): Map<string, readonly Deletion[]> {
+  const seen = new Map<string, readonly Deletion[]>()
+  if (!existsSync(path)) return seen
+  const text = readFileSync(path, 'utf8')
+  try {
+    for (const [key, seenMs, offset] of JSON.parse(text) as [string, unknown, string][]) {
+      if (typeof seenMs !== 'number') return new Map()
+      seen.set(key, [...(seen.get(key) ?? []), { seenMs, offset: BigInt(offset) }])
+    }
+    return seen
+  } catch {
+    return new Map()
+  }
+}

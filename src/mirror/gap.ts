@@ -1,0 +1,53 @@
+import { NO_TIMESTAMP } from '../records/batch.ts'
+import { buildEndTransactionMarker, writeRecordBatchHeader } from '../records/batch-builder.ts'
+import { RECORD_BATCH_OVERHEAD } from '../records/layout.ts'
+import type { Log } from '../storage/index.ts'
+
+/** A batch stores the distance of its offsets in an int32. */
+const MAX_BATCH_OFFSETS = 1n << 30n
+
+/**
+ * Moves the log end over offsets that were never copied. They become empty batches, as compaction leaves them, because a
+ * gap between segments would look like a lost file.
+ *
+ * The markers of open transactions may be among those offsets, so the transactions are aborted, as far as there are offsets
+ * for their markers. Otherwise they would hide all later records from readers of committed ones, or end as their producer's
+ * next transaction does.
+ * @returns the first offsets of the aborted transactions
+ */
+export function fillGap(log: Log, endOffset: bigint): readonly bigint[] {
+  const partitionLeaderEpoch = log.leaderEpochs.latestEpoch ?? 0
+  const { producerState } = log
+  const aborted: bigint[] = []
+  for (const { producerId, firstOffset } of producerState.ongoingTransactions()) {
+    const producer = producerState.producer(producerId)
+    if (producer === undefined || log.logEndOffset === endOffset) continue
+    const { producerEpoch, coordinatorEpoch, lastTimestamp: timestamp } = producer
+    const baseOffset = log.logEndOffset
+    log.appendAsFollower(
+      buildEndTransactionMarker(
+        { type: 'ABORT', coordinatorEpoch: Math.max(0, coordinatorEpoch) },
+        { producerId, producerEpoch, timestamp, baseOffset, partitionLeaderEpoch },
+      ),
+    )
+    aborted.push(firstOffset)
+  }
+  while (log.logEndOffset < endOffset) {
+    const left = endOffset - log.logEndOffset
+    const header = Buffer.alloc(RECORD_BATCH_OVERHEAD)
+    writeRecordBatchHeader(header, {
+      baseOffset: log.logEndOffset,
+      lastOffsetDelta: Number(left < MAX_BATCH_OFFSETS ? left : MAX_BATCH_OFFSETS) - 1,
+      partitionLeaderEpoch,
+      attributes: 0,
+      baseTimestamp: NO_TIMESTAMP,
+      maxTimestamp: NO_TIMESTAMP,
+      producerId: -1n,
+      producerEpoch: -1,
+      baseSequence: -1,
+      recordsCount: 0,
+    })
+    log.appendAsFollower(header)
+  }
+  return aborted
+}
