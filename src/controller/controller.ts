@@ -7,7 +7,6 @@ import type { BrokerOptions } from '../server/broker-options.ts'
 import { BrokerConfig } from '../server/config/broker-config.ts'
 import { adminHandlers } from '../server/handlers/admin.ts'
 import { apiVersionsHandler } from '../server/handlers/api-versions.ts'
-import { Interceptors } from '../server/interceptors/interceptors.ts'
 import { listen } from '../server/listen.ts'
 import { configRecords } from '../server/metadata/change-records.ts'
 import type { ApiHandler } from '../server/network/api-handler.ts'
@@ -59,8 +58,6 @@ export class Controller implements Controls {
   readonly cluster: ClusterControl
   readonly replication: ReplicationControl
   readonly topics: TopicControl
-  /** For tests of brokers: lets them see, delay and drop what the brokers send. */
-  readonly interceptors = new Interceptors()
   readonly #options: ControllerOptions
   readonly #authorizer: Authorizer | undefined
   #listener: Listener | undefined
@@ -108,7 +105,7 @@ export class Controller implements Controls {
         () => services.metadata,
       ),
     ]
-    const dispatcher = new RequestDispatcher(handlers, { interceptors: this.interceptors })
+    const dispatcher = new RequestDispatcher(handlers)
     // The limits that a test sets for its clients' connections must not lock out the brokers.
     this.#listener = await listen({ port, advertised, onFailure }, new BrokerConfig(), dispatcher)
     this.#sessionTimer = setInterval(() => {
@@ -145,7 +142,6 @@ export class Controller implements Controls {
 
   async close(): Promise<void> {
     clearInterval(this.#sessionTimer)
-    this.interceptors.stop()
     for (const connection of this.#listener?.connections ?? []) connection.close()
     await this.#listener?.close(0)
     this.log.close()

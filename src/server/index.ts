@@ -19,16 +19,18 @@ export {
 export { Broker } from './broker.ts'
 export type { BrokerOptions, TlsIdentity } from './broker-options.ts'
 export { type BrokerSettings, withServerProperties } from './config/settings-file.ts'
-export type { FailableApi } from './interceptors/failed-answers.ts'
+export type { FailableApi } from './interceptors/error-responses/index.ts'
+export type { InjectedError } from './interceptors/error-names.ts'
 export type { Clock } from './scheduling/clock.ts'
 export type { FirstTopic, InitialTopic } from './broker-options.ts'
 export {
   failNext,
   type InterceptedRequest,
-  type Interception,
   type Interceptor,
   type Intervention,
-} from './interceptors/interceptors.ts'
+  type LenientInterceptor,
+} from './interceptors/intervention.ts'
+export type { Interception } from './interceptors/interceptors.ts'
 export type { Endpoint } from './network/listener.ts'
 export type { SaslOptions } from './security/authentication.ts'
 export {

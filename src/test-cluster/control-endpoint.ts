@@ -1,13 +1,16 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { isErrorName } from '../error-codes.ts'
 import { BrokerUnreachableError, InvalidArgumentError, KafkatsError } from '../errors.ts'
 import { messageOf } from '../platform/system-errors.ts'
 import { type ApiName, APIS } from '../protocol/api-keys.ts'
 import { Broker } from '../server/broker.ts'
-import { isFailable } from '../server/interceptors/failed-answers.ts'
-import type { Interception, Intervention } from '../server/interceptors/interceptors.ts'
+import type { Interception } from '../server/interceptors/interceptors.ts'
+import {
+  checkedIntervention,
+  interveneNext,
+  type Intervention,
+} from '../server/interceptors/intervention.ts'
 import { isLoopback } from '../server/security/listener-rules.ts'
 import { formatHostPort, type HostPort } from '../text/host-port.ts'
 import type { TestCluster } from './cluster.ts'
@@ -155,11 +158,11 @@ export class ControlEndpoint {
         `api must be the name of a Kafka API, such as Produce, not "${api}"`,
       )
     }
-    const intervention = interventionOf(api, parameters)
-    let left = optionalInteger(parameters, 'times') ?? Infinity
+    const intervention = interventionOf(api as ApiName, parameters)
+    const times = optionalInteger(parameters, 'times') ?? Infinity
     const fault = this.#view
       .broker(id)
-      .intercept(api as ApiName, () => (left-- > 0 ? intervention : 'pass'))
+      .intercept(api as ApiName, interveneNext(times, intervention))
     this.#faults.set(id, [...(this.#faults.get(id) ?? []), fault])
     return Object.fromEntries(parameters)
   }
@@ -237,7 +240,7 @@ function fieldsOf(body: string): Iterable<readonly [string, string]> {
   }
 }
 
-function interventionOf(api: string, parameters: Parameters): Intervention {
+function interventionOf(api: ApiName, parameters: Parameters): Intervention {
   const [error, action] = [parameters.get('error'), parameters.get('action')]
   const delayMs = optionalInteger(parameters, 'delayMs')
   const wrong = (message: string): InvalidArgumentError =>
@@ -247,9 +250,7 @@ function interventionOf(api: string, parameters: Parameters): Intervention {
   let then: Intervention = 'pass'
   if (error !== undefined) {
     if (action !== undefined) throw wrong('a fault cannot have both an error and an action')
-    if (!isErrorName(error)) throw wrong(`Kafka has no error ${error}`)
-    if (!isFailable(api)) throw wrong(`kafkats cannot build an error response to ${api}`)
-    then = { error }
+    then = checkedIntervention(api, { error })
   } else if (action === 'close' || action === 'close-after') then = action
   else if (action !== undefined) throw wrong(`there is no action ${action}`)
   else if (delayMs === undefined) throw wrong('the fault does nothing')

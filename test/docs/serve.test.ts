@@ -1,7 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { BROKER_SETTINGS } from '../../src/server/config/broker-settings.ts'
-import { FAILED_ANSWERS } from '../../src/server/interceptors/failed-answers.ts'
+import { apiHandlers } from '../../src/server/handlers/index.ts'
+import { isFailable } from '../../src/server/interceptors/error-responses/index.ts'
+import { served } from '../support/server/served.ts'
 
 const page = (name: string): string =>
   readFileSync(new URL(`../../docs/${name}`, import.meta.url), 'utf8')
@@ -16,9 +18,13 @@ describe('the pages on tests', () => {
     expect(page(name)).toContain(code.replace("'../../src/server/index.ts'", "'kafkats/server'"))
   })
 
-  it('names every api that can be answered with an error', () => {
-    const text = page('test-broker.md').split('Error responses are available')[1] ?? ''
-    for (const api of Object.keys(FAILED_ANSWERS)) expect(text).toMatch(new RegExp(`\\b${api}\\b`))
+  it('names every api that cannot be answered with an error', async () => {
+    const others = apiHandlers((await served()).services)
+      .map(({ api }) => api.name)
+      .filter((name) => !isFailable(name) && !/Share|DelegationToken/.test(name))
+    expect(page('test-broker.md')).toContain(
+      `except ${others.join(', ')}, and those of share groups and delegation tokens`,
+    )
   })
 })
 

@@ -1,6 +1,6 @@
 import { int32Key } from '../../collections/safe-key.ts'
 import { mapStepByStep, type Steps } from '../../concurrency/steps.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { FETCH_REQUEST, type FetchRequest } from '../../protocol/messages/fetch-request.ts'
 import { FETCH_RESPONSE, type FetchResponse } from '../../protocol/messages/fetch-response.ts'
@@ -17,7 +17,7 @@ import {
   type Follower,
   readFetch,
 } from '../replicas/fetch-reader.ts'
-import type { FetchContext, FetchTarget } from '../replicas/fetch-session.ts'
+import type { FetchContext, FetchSessionError, FetchTarget } from '../replicas/fetch-session.ts'
 import { readRemoteFetch } from '../replicas/remote-fetch.ts'
 import { failedRead, type ReadResult } from '../replicas/replica-reader.ts'
 import { STEADY_CLOCK } from '../scheduling/clock.ts'
@@ -69,17 +69,7 @@ function* handleFetch(
   const { connection, schedule } = context
 
   // 1. The fetch session turns an incremental request into the full list of partitions.
-  const targets = targetsOf(request)
-  if (targets.length > MANY_ELEMENTS) yield
-  const session = services.fetchSessions.open({
-    sessionId: request.sessionId,
-    sessionEpoch: request.sessionEpoch,
-    usesTopicIds: context.apiVersion >= TOPIC_ID_VERSION,
-    targets,
-    forgotten: request.forgottenTopicsData.flatMap(({ topic, topicId, partitions }) =>
-      partitions.map((partition) => ({ topic, topicId, partition })),
-    ),
-  })
+  const session = yield* openSession(services, request, context)
   if (typeof session === 'string')
     return { errorCode: ERROR_CODES[session], sessionId: 0, responses: [] }
 
@@ -106,6 +96,39 @@ function* handleFetch(
     connection.mute(Math.min(request.maxWaitMs, POLL_MS), STEADY_CLOCK)
   }
   return yield* fetchResponse(services, pending, results)
+}
+
+/** Responds as if every partition had failed. The session goes on, and has the partitions that an incremental request omits. */
+export function* failedFetch(
+  services: BrokerServices,
+  request: FetchRequest,
+  context: RequestContext,
+  error: ErrorName,
+): Steps<FetchResponse> {
+  const session = yield* openSession(services, request, context)
+  if (typeof session === 'string')
+    return { errorCode: ERROR_CODES[session], sessionId: 0, responses: [] }
+  const fetch = yield* resolveFetch(services, request, session, context)
+  const results = fetch.parts.map(() => failedRead(error))
+  return yield* fetchResponse(services, { fetch, session, context }, results)
+}
+
+function* openSession(
+  services: BrokerServices,
+  request: FetchRequest,
+  context: RequestContext,
+): Steps<FetchContext | FetchSessionError> {
+  const targets = targetsOf(request)
+  if (targets.length > MANY_ELEMENTS) yield
+  return services.fetchSessions.open({
+    sessionId: request.sessionId,
+    sessionEpoch: request.sessionEpoch,
+    usesTopicIds: context.apiVersion >= TOPIC_ID_VERSION,
+    targets,
+    forgotten: request.forgottenTopicsData.flatMap(({ topic, topicId, partitions }) =>
+      partitions.map((partition) => ({ topic, topicId, partition })),
+    ),
+  })
 }
 
 /** Lists each partition once. Of a repeated partition the last entry counts, in the position of the first. */

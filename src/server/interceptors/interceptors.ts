@@ -1,44 +1,24 @@
+import assert from 'node:assert'
+import { inspect } from 'node:util'
 import { isPromise } from 'node:util/types'
 import { InvalidArgumentError } from '../../errors.ts'
 import { sleep } from '../../platform/timers.ts'
 import { APIS, type ApiName } from '../../protocol/api-keys.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import { readRequestStart } from '../../protocol/frame.ts'
 import type { ProtocolReader } from '../../protocol/reader.ts'
+import type { BrokerOptions } from '../broker-options.ts'
 import type { ApiHandler } from '../network/api-handler.ts'
 import type { Answer } from '../network/connection.ts'
-import { FAILED_ANSWERS, isFailable, type FailableApi, type RequestOf } from './failed-answers.ts'
-import type { RequestContext } from '../network/request-context.ts'
-
-/** A request as an interceptor sees it, before it is handled. */
-export interface InterceptedRequest<A extends ApiName = ApiName> {
-  readonly api: A
-  readonly apiVersion: number
-  readonly clientId: string | null
-  /** The connection's number, from 1. */
-  readonly connectionId: number
-  /** `ANONYMOUS` on a listener without authentication. */
-  readonly user: string
-  /** The request's fields by Kafka's names. Records in it are valid until the interceptor has answered. */
-  readonly body: A extends FailableApi ? RequestOf<A> : unknown
-}
-
-/** What happens to a request. */
-export type Intervention<A extends ApiName = ApiName> =
-  /** It is served. */
-  | 'pass'
-  /** The connection ends; the request is not handled. */
-  | 'close'
-  /** It is served, and the connection ends before the answer. */
-  | 'close-after'
-  /** After a delay `then`, which is `pass` by default. */
-  | { readonly delayMs: number; readonly then?: Intervention<A> }
-  /** The answer has an error for every topic, partition or group that the request names; the request is not handled. */
-  | (A extends FailableApi ? { readonly error: ErrorName } : never)
-
-export type Interceptor<A extends ApiName = ApiName> = (
-  request: InterceptedRequest<A>,
-) => Intervention<A> | Promise<Intervention<A>>
+import type { RequestInterceptor } from '../network/request-dispatcher.ts'
+import type { BrokerServices } from '../services.ts'
+import type { PendingRequest } from './error-responses/failure.ts'
+import { ERROR_RESPONSES, isFailable } from './error-responses/index.ts'
+import {
+  checkedIntervention,
+  type InterceptedRequest,
+  type Intervention,
+  type LenientInterceptor,
+} from './intervention.ts'
 
 /** A registered interceptor. */
 export interface Interception {
@@ -48,14 +28,11 @@ export interface Interception {
   [Symbol.dispose](): void
 }
 
-/** An interceptor that fails the next `times` requests and passes the others. */
-export function failNext<A extends FailableApi>(times: number, error: ErrorName): Interceptor<A> {
-  let left = times
-  return () => (left-- > 0 ? { error } : 'pass') as Intervention<A>
-}
+/** What happens to a request once its delays are over. */
+type Decision = Exclude<Intervention, { readonly delayMs: number }>
 
 interface Entry {
-  readonly fn: Interceptor
+  readonly fn: LenientInterceptor
   calls: number
 }
 
@@ -67,11 +44,14 @@ export class Interceptors {
   readonly #entries = new Map<number, Entry[]>()
   readonly #stopped = new AbortController()
 
-  /** @throws InvalidArgumentError for a name that is not an api's */
-  add<A extends ApiName>(api: A, fn: Interceptor<A>): Interception {
-    const known = (APIS as Readonly<Record<string, (typeof APIS)[ApiName]>>)[api]
-    if (known === undefined) throw new InvalidArgumentError(`Kafka has no API ${api}`)
-    const entry: Entry = { fn: fn as unknown as Interceptor, calls: 0 }
+  /** @throws InvalidArgumentError for a name that is not an API's, or if `fn` is not a function */
+  add<A extends ApiName>(api: A, fn: LenientInterceptor<A>): Interception {
+    if (!Object.hasOwn(APIS, api)) throw new InvalidArgumentError(`Kafka has no API ${api}`)
+    if (typeof fn !== 'function') {
+      throw new InvalidArgumentError(`an interceptor must be a function, not ${inspect(fn)}`)
+    }
+    const known = APIS[api]
+    const entry: Entry = { fn: fn as unknown as LenientInterceptor, calls: 0 }
     this.#entries.set(known.key, [entry, ...(this.#entries.get(known.key) ?? [])])
     const remove = (): void => {
       const others = (this.#entries.get(known.key) ?? []).filter((each) => each !== entry)
@@ -87,11 +67,6 @@ export class Interceptors {
     }
   }
 
-  /** Whether an interceptor of this api is registered. */
-  concern(apiKey: number): boolean {
-    return this.#entries.has(apiKey)
-  }
-
   /** Removes all interceptors. */
   clear(): void {
     this.#entries.clear()
@@ -102,69 +77,52 @@ export class Interceptors {
     this.#stopped.abort()
   }
 
-  async handle(
-    request: {
-      readonly frame: Buffer
-      readonly context: RequestContext
-      readonly correlationId: number
-    },
-    handler: ApiHandler,
-  ): Promise<Answer> {
-    const { frame, context, correlationId } = request
-    const serve = (): Answer | Promise<Answer> =>
-      handler.handle(readerOf(frame, handler), context, correlationId)
-    const seen: InterceptedRequest = {
-      api: context.api.name as ApiName,
-      apiVersion: context.apiVersion,
-      clientId: context.clientId,
-      connectionId: context.connection.id,
-      user: context.session.principal,
-      body: handler.read(readerOf(frame, handler), context.apiVersion),
+  /**
+   * Returns what the dispatcher of one listener needs to apply the interceptors.
+   * @param onFailure receives what an interceptor throws, which is a process warning otherwise
+   */
+  forListener(services: BrokerServices, onFailure: BrokerOptions['onFailure']): RequestInterceptor {
+    return {
+      concerns: (apiKey) => this.#entries.has(apiKey),
+      handle: async ({ frame, context, correlationId }, handler) => {
+        const readBody = (): ProtocolReader => readerOf(frame, handler)
+        const { api, apiVersion, clientId, connection, session } = context
+        const request: InterceptedRequest = {
+          api: api.name as ApiName,
+          apiVersion,
+          clientId,
+          connectionId: connection.id,
+          user: session.principal,
+          body: handler.read(readBody(), apiVersion),
+        }
+        const decision = await this.#decide(request, connection.signal).catch((error: unknown) => {
+          if (onFailure === undefined) warnOf(request, error)
+          else onFailure(error, connection)
+          return 'close' as const
+        })
+        return carryOut(decision, { readBody, context, correlationId, handler, services })
+      },
     }
-    for (const entry of this.#entries.get(context.api.key) ?? []) {
+  }
+
+  /** @param closed aborts when the request's connection closes */
+  async #decide(request: InterceptedRequest, closed: AbortSignal): Promise<Decision> {
+    const { api } = request
+    for (const entry of this.#entries.get(APIS[api].key) ?? []) {
       entry.calls++
-      let intervention = await this.#unlessStopped(entry.fn(seen))
+      let intervention = checkedIntervention(api, await this.#unlessStopped(entry.fn(request)))
       while (typeof intervention === 'object' && 'delayMs' in intervention) {
-        const { delayMs, then = 'pass' } = intervention
-        intervention = await this.#unlessStopped(
-          sleep(delayMs, {
-            signal: AbortSignal.any([this.#stopped.signal, context.connection.signal]),
-          }).then(
-            (): Intervention => then,
-            (): Intervention => 'close',
-          ),
-        )
+        const signal = AbortSignal.any([this.#stopped.signal, closed])
+        await sleep(intervention.delayMs, { signal }).catch(() => undefined)
+        intervention = signal.aborted ? 'close' : (intervention.then ?? 'pass')
       }
-      if (intervention === 'pass') continue
-      if (intervention === 'close') return 'close'
-      if (intervention === 'close-after') {
-        const answer = await serve()
-        if (typeof answer === 'object') answer.release?.()
-        return 'close'
-      }
-      const { name } = context.api
-      if (!isFailable(name)) {
-        throw new InvalidArgumentError(
-          `an interceptor answers ${name} with ${intervention.error}, but kafkats cannot build that answer`,
-          {
-            hint: `it can for ${Object.keys(FAILED_ANSWERS).join(', ')}; use 'close' for other apis`,
-          },
-        )
-      }
-      return FAILED_ANSWERS[name].answer(
-        readerOf(frame, handler),
-        context,
-        correlationId,
-        ERROR_CODES[intervention.error],
-      )
+      if (intervention !== 'pass') return intervention
     }
-    return serve()
+    return 'pass'
   }
 
   /** A broker that stops does not wait for an interceptor that never answers. */
-  #unlessStopped(
-    intervention: Intervention | Promise<Intervention>,
-  ): Intervention | Promise<Intervention> {
+  #unlessStopped(intervention: unknown): unknown {
     // An async interceptor in a Jest test returns a promise of another realm, which `instanceof` would miss.
     if (!isPromise(intervention)) return intervention
     const { signal } = this.#stopped
@@ -175,6 +133,27 @@ export class Interceptors {
       intervention.then(resolve, reject).finally(() => signal.removeEventListener('abort', close))
     })
   }
+}
+
+async function carryOut(decision: Decision, pending: PendingRequest): Promise<Answer> {
+  const { readBody, context, correlationId, handler } = pending
+  if (decision === 'close') return 'close'
+  if (typeof decision === 'object') {
+    const { name } = context.api
+    assert(isFailable(name), `an error for ${name} has been refused`)
+    return ERROR_RESPONSES[name].answer(pending, decision.error)
+  }
+  const answer = await handler.handle(readBody(), context, correlationId)
+  if (decision === 'pass') return answer
+  if (typeof answer === 'object') answer.release?.()
+  return 'close'
+}
+
+function warnOf({ api }: InterceptedRequest, error: unknown): void {
+  process.emitWarning(`an interceptor of ${api} failed, so the connection was closed`, {
+    code: 'KAFKATS_INTERCEPTOR_FAILED',
+    detail: inspect(error),
+  })
 }
 
 /** A reader at the body of a request. */

@@ -6,7 +6,6 @@ import { ERROR_CODES } from '../../error-codes.ts'
 import type { ApiHandler } from './api-handler.ts'
 import type { Answer, Connection } from './connection.ts'
 import { freeBuffer } from '../../bytes/free-buffer.ts'
-import type { Interceptors } from '../interceptors/interceptors.ts'
 import type { Endpoint } from './listener.ts'
 import type { ClientSession, RequestContext } from './request-context.ts'
 import { keptName } from '../long-names.ts'
@@ -23,6 +22,19 @@ export interface RequestGate {
   admit(context: RequestContext): 'pass' | Promise<never>
 }
 
+/** Takes the requests of some APIs in the place of their handlers, for tests. */
+export interface RequestInterceptor {
+  concerns(apiKey: number): boolean
+  handle(
+    request: {
+      readonly frame: Buffer
+      readonly context: RequestContext
+      readonly correlationId: number
+    },
+    handler: ApiHandler,
+  ): Promise<Answer>
+}
+
 /**
  * Reads a request's header, builds its context and passes it to the handler of its API. As in
  * Kafka, a malformed frame or an unsupported API or version closes the connection without a
@@ -34,7 +46,7 @@ export interface RequestGate {
 export class RequestDispatcher {
   readonly #handlers: ReadonlyMap<number, ApiHandler>
   readonly #gate: RequestGate | undefined
-  readonly #interceptors: Interceptors | undefined
+  readonly #interceptors: RequestInterceptor | undefined
   readonly #authorizer: Authorizer | undefined
   readonly #sessions = new WeakMap<Connection, ClientSession>()
   readonly #requests = new Map<string, number>()
@@ -43,7 +55,7 @@ export class RequestDispatcher {
     handlers: Iterable<ApiHandler>,
     options: {
       readonly gate?: RequestGate | undefined
-      readonly interceptors?: Interceptors | undefined
+      readonly interceptors?: RequestInterceptor | undefined
       /** Without an authorizer, every client may do everything. */
       readonly authorizer?: Authorizer | undefined
     } = {},
@@ -98,7 +110,7 @@ export class RequestDispatcher {
     )
     const admitted = this.#gate?.admit(context) ?? 'pass'
     if (admitted !== 'pass') return admitted
-    if (this.#interceptors?.concern(api.key) === true) {
+    if (this.#interceptors?.concerns(api.key) === true) {
       return this.#interceptors.handle({ frame, context, correlationId }, handler)
     }
     // Large frames would pile up until the next garbage collection, so they are freed by hand.

@@ -53,5 +53,6 @@ export function createDispatcher(
     stored: storedVerifiers(() => metadata.image),
   }))
   const handlers = options.handlersOf?.(gate) ?? apiHandlers(services, gate)
-  return new RequestDispatcher(handlers, { gate, interceptors: options.interceptors, authorizer })
+  const interceptors = options.interceptors?.forListener(services, listener.onFailure)
+  return new RequestDispatcher(handlers, { gate, interceptors, authorizer })
 }

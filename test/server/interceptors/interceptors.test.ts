@@ -7,13 +7,14 @@ import { LIST_OFFSETS_REQUEST } from '../../../src/protocol/messages/list-offset
 import { LIST_OFFSETS_RESPONSE } from '../../../src/protocol/messages/list-offsets-response.ts'
 import { METADATA_REQUEST } from '../../../src/protocol/messages/metadata-request.ts'
 import { METADATA_RESPONSE } from '../../../src/protocol/messages/metadata-response.ts'
-import { OFFSET_FOR_LEADER_EPOCH_REQUEST } from '../../../src/protocol/messages/offset-for-leader-epoch-request.ts'
 import { PRODUCE_REQUEST } from '../../../src/protocol/messages/produce-request.ts'
 import { PRODUCE_RESPONSE } from '../../../src/protocol/messages/produce-response.ts'
+import { SASL_HANDSHAKE_REQUEST } from '../../../src/protocol/messages/sasl-handshake-request.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { failNext, startBroker, type Broker, type StartOptions } from '../../../src/server/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { processWarnings } from '../../support/process-warnings.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 import { useFakeTimers } from '../../support/fake-timers.ts'
 
@@ -87,6 +88,49 @@ describe('intercept', () => {
     seen.remove()
     await produce(client)
     expect(seen.calls).toBe(3)
+  })
+
+  it.each(['NOT_LEADER_FOR_PARTITION', 6] as const)('takes the error %s', async (error) => {
+    const broker = await start()
+    const client = await connected(broker)
+    for (const fn of [
+      failNext<'Produce'>(1, error),
+      () => ({ error }),
+      () => ({ delayMs: 1, error }),
+    ]) {
+      const interception = broker.intercept('Produce', fn)
+      expect(await produce(client)).toBe(ERROR_CODES.NOT_LEADER_OR_FOLLOWER)
+      interception.remove()
+    }
+  })
+
+  it.each(['NOT_LEADER', 'NONE', 'toString', 0, 999, undefined])('failNext refuses %s', (error) => {
+    expect(() => failNext(1, error as never)).toThrow(String(error))
+  })
+
+  it('passes the request if the interceptor returns nothing', async () => {
+    const broker = await start()
+    broker.intercept('Produce', () => {})
+    broker.intercept('Produce', () => Promise.resolve())
+    const client = await connected(broker)
+    expect([await produce(client), await endOffset(client)]).toEqual([0, 1n])
+  })
+
+  it.each<[string, () => unknown]>([
+    ['an assertion', () => expect.fail('an assertion')],
+    ['a rejection', () => Promise.reject(new Error('a rejection'))],
+    ['Kafka has no error OOPS', () => ({ delayMs: 1, then: { error: 'OOPS' } })],
+    ['NONE means success', () => ({ error: 'NONE' })],
+    ["cannot return 'drop'", () => 'drop'],
+    ['cannot return 1', () => 1],
+    ['cannot return { errorCode: 6 }', () => ({ errorCode: 6 })],
+    ["cannot return { delayMs: '1s' }", () => ({ delayMs: '1s' })],
+    ['did you mean then?', () => ({ delayMs: 1, than: 'close' })],
+  ])('acknowledges nothing, and warns: %s', async (text, fn) => {
+    const [broker, warnings] = [await start(), processWarnings()]
+    broker.intercept('Produce', fn as never)
+    await expect(produce(await connected(broker))).rejects.toThrow('closed')
+    expect(warnings).toEqual([expect.stringContaining(text)])
   })
 
   it('shows the decoded request', async () => {
@@ -189,11 +233,11 @@ describe('intercept', () => {
     const broker = await start({ onFailure: (error) => failures.push(error) })
     expect(() => broker.intercept('Produced' as ApiName, () => 'pass')).toThrow('no API Produced')
     const asJavaScript = (() => ({ error: 'UNKNOWN_SERVER_ERROR' })) as unknown as () => 'pass'
-    broker.intercept('OffsetForLeaderEpoch', asJavaScript)
+    broker.intercept('SaslHandshake', asJavaScript)
     const client = await connected(broker)
-    client.send(OFFSET_FOR_LEADER_EPOCH_REQUEST, 3, { replicaId: -1, topics: [] })
+    client.send(SASL_HANDSHAKE_REQUEST, 1, { mechanism: 'PLAIN' })
     expect(await client.receive()).toBeUndefined()
-    expect(String(failures[0])).toContain('kafkats cannot build that answer')
+    expect(String(failures[0])).toContain('kafkats cannot build an error response to SaslHandshake')
   })
 })
 

@@ -1,0 +1,108 @@
+import { runToCompletion } from '../../../concurrency/steps.ts'
+import { ALTER_REPLICA_LOG_DIRS_REQUEST } from '../../../protocol/messages/alter-replica-log-dirs-request.ts'
+import { ALTER_REPLICA_LOG_DIRS_RESPONSE } from '../../../protocol/messages/alter-replica-log-dirs-response.ts'
+import { DELETE_RECORDS_REQUEST } from '../../../protocol/messages/delete-records-request.ts'
+import { DELETE_RECORDS_RESPONSE } from '../../../protocol/messages/delete-records-response.ts'
+import { DESCRIBE_LOG_DIRS_REQUEST } from '../../../protocol/messages/describe-log-dirs-request.ts'
+import { DESCRIBE_LOG_DIRS_RESPONSE } from '../../../protocol/messages/describe-log-dirs-response.ts'
+import { DESCRIBE_PRODUCERS_REQUEST } from '../../../protocol/messages/describe-producers-request.ts'
+import { DESCRIBE_PRODUCERS_RESPONSE } from '../../../protocol/messages/describe-producers-response.ts'
+import { FETCH_REQUEST } from '../../../protocol/messages/fetch-request.ts'
+import { FETCH_RESPONSE } from '../../../protocol/messages/fetch-response.ts'
+import { LIST_OFFSETS_REQUEST } from '../../../protocol/messages/list-offsets-request.ts'
+import { LIST_OFFSETS_RESPONSE } from '../../../protocol/messages/list-offsets-response.ts'
+import { OFFSET_FOR_LEADER_EPOCH_REQUEST } from '../../../protocol/messages/offset-for-leader-epoch-request.ts'
+import { OFFSET_FOR_LEADER_EPOCH_RESPONSE } from '../../../protocol/messages/offset-for-leader-epoch-response.ts'
+import { PRODUCE_REQUEST } from '../../../protocol/messages/produce-request.ts'
+import { PRODUCE_RESPONSE } from '../../../protocol/messages/produce-response.ts'
+import { failedFetch } from '../../handlers/fetch.ts'
+import { partsOf } from '../../handlers/produce-part.ts'
+import { produceReply } from '../../handlers/produce-response.ts'
+import { rejected } from '../../replicas/replica-appender.ts'
+import { failing, onPartitions } from './failure.ts'
+
+/** The error responses of the APIs that read and write the logs of partitions. */
+export const PARTITION_ERRORS = {
+  Produce: failing(PRODUCE_REQUEST, PRODUCE_RESPONSE, (request, { error, context, services }) => {
+    const parts = partsOf(request).map((part) => ({
+      ...part,
+      name: services.metadata.image.topicsById.get(part.topic.topicId)?.name ?? part.topic.name,
+      result: rejected(error),
+    }))
+    return produceReply(services, request, context, parts)
+  }),
+  Fetch: failing(FETCH_REQUEST, FETCH_RESPONSE, (request, failure) => {
+    const { error, errorCode, is, version, context, services } = failure
+    const isOfSession = is(
+      'FETCH_SESSION_ID_NOT_FOUND',
+      'FETCH_SESSION_TOPIC_ID_ERROR',
+      'INVALID_FETCH_SESSION_EPOCH',
+    )
+    if (isOfSession && version >= 7) return { errorCode, responses: [] }
+    return runToCompletion(failedFetch(services, request, context, error))
+  }),
+  ListOffsets: failing(
+    LIST_OFFSETS_REQUEST,
+    LIST_OFFSETS_RESPONSE,
+    ({ topics }, { errorCode }) => ({
+      topics: onPartitions(topics, { errorCode, timestamp: -1n }),
+    }),
+  ),
+  OffsetForLeaderEpoch: failing(
+    OFFSET_FOR_LEADER_EPOCH_REQUEST,
+    OFFSET_FOR_LEADER_EPOCH_RESPONSE,
+    ({ topics }, { errorCode }) => ({
+      topics: onPartitions(topics, { errorCode, leaderEpoch: -1 }),
+    }),
+  ),
+  DeleteRecords: failing(
+    DELETE_RECORDS_REQUEST,
+    DELETE_RECORDS_RESPONSE,
+    ({ topics }, { errorCode }) => ({
+      throttleTimeMs: 0,
+      topics: onPartitions(topics, { errorCode, lowWatermark: -1n }),
+    }),
+  ),
+  DescribeProducers: failing(
+    DESCRIBE_PRODUCERS_REQUEST,
+    DESCRIBE_PRODUCERS_RESPONSE,
+    ({ topics }, { errorCode }) => ({
+      throttleTimeMs: 0,
+      topics: topics.map(({ name, partitionIndexes }) => ({
+        name,
+        partitions: partitionIndexes.map((partitionIndex) => ({
+          partitionIndex,
+          errorCode,
+          activeProducers: [],
+        })),
+      })),
+    }),
+  ),
+  AlterReplicaLogDirs: failing(
+    ALTER_REPLICA_LOG_DIRS_REQUEST,
+    ALTER_REPLICA_LOG_DIRS_RESPONSE,
+    ({ dirs }, { errorCode }) => ({
+      throttleTimeMs: 0,
+      results: dirs
+        .flatMap(({ topics }) => topics)
+        .map(({ name, partitions }) => ({
+          topicName: name,
+          partitions: partitions.map((partitionIndex) => ({ partitionIndex, errorCode })),
+        })),
+    }),
+  ),
+  DescribeLogDirs: failing(
+    DESCRIBE_LOG_DIRS_REQUEST,
+    DESCRIBE_LOG_DIRS_RESPONSE,
+    (_, { errorCode, is, version, services }) => {
+      if (version >= 3 && !is('KAFKA_STORAGE_ERROR'))
+        return { throttleTimeMs: 0, errorCode, results: [] }
+      const results = services.logs.directories.map(({ path }) => ({
+        errorCode,
+        logDir: path,
+        topics: [],
+      }))
+      return { throttleTimeMs: 0, results }
+    },
+  ),
+}

@@ -1,0 +1,116 @@
+import { inspect } from 'node:util'
+import type { ErrorName } from '../../error-codes.ts'
+import { InvalidArgumentError } from '../../errors.ts'
+import type { ApiName } from '../../protocol/api-keys.ts'
+import { checkOptionNames, type OptionNames } from '../../text/option-names.ts'
+import { type InjectedError, injectedErrorOf } from './error-names.ts'
+import { type FailableApi, isFailable, type RequestOf } from './error-responses/index.ts'
+import { metadataErrorLevel } from './error-responses/topics.ts'
+
+/** A request as an interceptor sees it, before it is handled. */
+export interface InterceptedRequest<A extends ApiName = ApiName> {
+  readonly api: A
+  readonly apiVersion: number
+  readonly clientId: string | null
+  /** The connection's number, from 1. */
+  readonly connectionId: number
+  /** `ANONYMOUS` on a listener without authentication. */
+  readonly user: string
+  /** The request's fields by Kafka's names. Records in it are valid until the interceptor has answered. */
+  readonly body: A extends FailableApi ? RequestOf<A> : unknown
+}
+
+/** What happens to a request. */
+export type Intervention<A extends ApiName = ApiName> =
+  /** It is served. */
+  | 'pass'
+  /** The connection ends; the request is not handled. */
+  | 'close'
+  /** It is served, and the connection ends before the answer. */
+  | 'close-after'
+  /** After a delay `then`, which is `pass` by default. */
+  | { readonly delayMs: number; readonly then?: Intervention<A> }
+  /** The response has this error where Kafka would put it; the request is not handled. */
+  | (A extends FailableApi ? { readonly error: ErrorName } : never)
+
+export type Interceptor<A extends ApiName = ApiName> = (
+  request: InterceptedRequest<A>,
+) => Intervention<A> | Promise<Intervention<A>>
+
+/** An {@link Intervention} as a test may write it: nothing passes the request, and an error may have any of its names. */
+type LenientIntervention<A extends ApiName> =
+  | void
+  | Intervention<A>
+  | { readonly delayMs: number; readonly then?: LenientIntervention<A> }
+  | (A extends FailableApi ? { readonly error: InjectedError } : never)
+
+/** An {@link Interceptor} that may also return nothing, or an error by a client's name or by its code. */
+export type LenientInterceptor<A extends ApiName = ApiName> = (
+  request: InterceptedRequest<A>,
+) => LenientIntervention<A> | Promise<LenientIntervention<A>>
+
+const FIELDS: OptionNames = {
+  known: ['delayMs', 'error', 'then'],
+  refused: new Map([['action', 'did you mean then?']]),
+}
+/** Node runs a timer with a longer delay at once. */
+const MAX_DELAY_MS = 0x7fffffff
+
+/**
+ * Checks what an interceptor has returned, because most test runners check no types.
+ * @throws InvalidArgumentError
+ */
+export function checkedIntervention(api: ApiName, given: unknown): Intervention {
+  if (given === undefined || given === null || given === false) return 'pass'
+  if (given === 'pass' || given === 'close' || given === 'close-after') return given
+  if (typeof given === 'object' && ('delayMs' in given || 'error' in given)) {
+    checkOptionNames(given, 'the result of an interceptor', FIELDS)
+    const { delayMs = 0, error, then } = given as Record<string, unknown>
+    const isAmbiguous = error !== undefined && then !== undefined
+    if (!isAmbiguous && !Number.isNaN(Number(delayMs))) {
+      if (!('delayMs' in given)) return { error: checkedError(api, error) }
+      const next = checkedIntervention(api, error === undefined ? then : { error })
+      return { delayMs: Math.min(Number(delayMs), MAX_DELAY_MS), then: next }
+    }
+  }
+  throw new InvalidArgumentError(`an interceptor cannot return ${inspect(given, { depth: 0 })}`, {
+    hint: "return nothing, 'pass', 'close', 'close-after', { error } or { delayMs, then }",
+  })
+}
+
+function checkedError(api: ApiName, given: unknown): ErrorName {
+  const error = injectedErrorOf(given)
+  if (isFailable(api)) return error
+  throw new InvalidArgumentError(`kafkats cannot build an error response to ${api}`, {
+    hint: 'close the connection instead',
+  })
+}
+
+/**
+ * Returns an interceptor that fails the next `times` requests and passes the others.
+ * @throws InvalidArgumentError for an error that Kafka does not have
+ */
+export function failNext<A extends FailableApi>(
+  times: number,
+  error: InjectedError,
+): Interceptor<A> {
+  if (Number.isNaN(Number(times))) {
+    throw new InvalidArgumentError(
+      `failNext takes a number of requests first, not ${inspect(times)}`,
+    )
+  }
+  return interveneNext(times, { error: injectedErrorOf(error) }) as unknown as Interceptor<A>
+}
+
+/** Returns an interceptor for the next `times` requests. One whose response has no place for the error does not count. */
+export function interveneNext(times: number, intervention: Intervention): Interceptor {
+  let left = times
+  return (request) => (hasEffect(intervention, request) && left-- > 0 ? intervention : 'pass')
+}
+
+function hasEffect(intervention: Intervention, request: InterceptedRequest): boolean {
+  if (typeof intervention === 'string' || request.api !== 'Metadata') return true
+  if ('delayMs' in intervention) return hasEffect(intervention.then ?? 'pass', request)
+  const body = request.body as RequestOf<'Metadata'>
+  return metadataErrorLevel(body, request.apiVersion, intervention.error) !== undefined
+}
