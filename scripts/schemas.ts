@@ -22,6 +22,7 @@ const SCHEMAS = join(ROOT, 'schemas')
  * release has promised for the command stays as narrow as it was.
  */
 const MODES: Readonly<Record<string, { readonly flag: string; readonly type: RegExp }>> = {
+  diff: { flag: '--cluster', type: /^ClusterResult$/ },
   erase: { flag: '--topic', type: /\[\]$/ },
   groups: { flag: '--reset-offsets', type: /^OffsetReset$/ },
   metadata: { flag: '--bootstrap-server', type: /^MetadataSummary<null>$/ },
@@ -39,7 +40,7 @@ class SchemaWriter {
 
   of(type: ts.Type): Schema {
     const checker = this.#checker
-    if (type.isUnion()) return this.#union(type)
+    if (type.isUnion()) return this.anyOf(type.types)
     if (type.isStringLiteral() || type.isNumberLiteral()) return { const: type.value }
     const { flags } = type
     if (flags & ts.TypeFlags.StringLike) return { type: 'string' }
@@ -56,9 +57,9 @@ class SchemaWriter {
     return this.#object(type)
   }
 
-  #union(type: ts.UnionType): Schema {
+  anyOf(all: readonly ts.Type[]): Schema {
     const isBoolean = (each: ts.Type): boolean => (each.flags & ts.TypeFlags.BooleanLiteral) !== 0
-    const types = type.types.filter((each) => !(each.flags & ts.TypeFlags.Undefined))
+    const types = all.filter((each) => !(each.flags & ts.TypeFlags.Undefined))
     const hasBoth = types.filter(isBoolean).length === 2
     const schemas = types
       .filter((each) => !(hasBoth && isBoolean(each)))
@@ -155,11 +156,10 @@ for (const name of files) {
     await write(id, title, writer.of(type))
     continue
   }
-  for (const part of type.isUnion() ? type.types : [type]) {
-    if (!mode.type.test(checker.typeToString(part))) await write(id, title, writer.of(part))
-    else
-      await write(id + mode.flag, title.replace('--json', `${mode.flag} --json`), writer.of(part))
-  }
+  const parts = type.isUnion() ? type.types : [type]
+  const ofMode = parts.filter((part) => mode.type.test(checker.typeToString(part)))
+  await write(id, title, writer.anyOf(parts.filter((part) => !ofMode.includes(part))))
+  await write(id + mode.flag, title.replace('--json', `${mode.flag} --json`), writer.anyOf(ofMode))
 }
 const errors = program.getSourceFile(join(ROOT, 'src/operations/error-json.ts'))
 if (errors === undefined)

@@ -1,17 +1,24 @@
-import { Args } from '@oclif/core'
+import { Args, Flags } from '@oclif/core'
 import { EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { withOperationProgress } from '../cli/progress.ts'
+import type { Source } from '../operations/locate/source.ts'
 import type { PartitionDiff, ReplicaDiff } from '../operations/summary/replica-diff.ts'
 import { diffOf } from '../operations/summary/replica-pairs.ts'
+import { clusterDiffOf, type PartitionStates } from '../operations/summary/replica-states.ts'
+import { clusterDiffText } from '../render/summary/cluster-diff.ts'
 import { diffText, rootDiffText } from '../render/summary/diff.ts'
 import type { PartitionError } from '../operations/error-json.ts'
 
-type DiffResult = ReplicaDiff | readonly (PartitionDiff | PartitionError)[]
+type PairResult = ReplicaDiff | readonly (PartitionDiff | PartitionError)[]
 
-export default class Diff extends ReadingCommand<DiffResult> {
-  static override summary = 'Compare two replicas of a partition, or two log directories.'
+interface ClusterResult {
+  readonly partitions: readonly (PartitionStates | PartitionError)[]
+}
+
+export default class Diff extends ReadingCommand<PairResult | ClusterResult> {
+  static override summary = 'Compare two replicas, two log directories, or a cluster.'
   static override description = `Compares the batches of two partition directories byte for byte, including their \
 leader epochs. Segment boundaries do not matter, and offsets below the log start offset are ignored.
 
@@ -21,7 +28,12 @@ of them is damaged.
 
 Given two log directories, the command compares the partitions that have the same name and prints a line for each \
 that differs. With --json each item has "partition", and has "onlyIn" instead of a result if one directory lacks \
-the partition. The command is read-only.`
+the partition.
+
+Given more than two log directories of a cluster, or their parent, it shows which replica of each partition is best, \
+and which are behind, diverged, damaged or missing. For each it counts the records of other replicas that electing it \
+would lose. Here, different compaction or retention is no difference. Partitions whose replicas agree are listed only \
+with --topic or --json, and the metadata log only if --topic names it. The command is read-only.`
   static override examples = [
     {
       description: 'Compare a partition with its backup.',
@@ -37,23 +49,49 @@ the partition. The command is read-only.`
     },
   ]
   static override enableJsonFlag = true
+  static override strict = false
   static override args = {
     a: Args.string({
-      description: 'A partition directory, or a log directory.',
+      description: 'A partition directory, a log directory, or the parent of several.',
       required: true,
       ignoreStdin: true,
     }),
     b: Args.string({
-      description: 'Another replica of it, or another log directory.',
-      required: true,
+      description: 'Another replica of it, or another log directory; more may follow.',
       ignoreStdin: true,
     }),
   }
-  static override flags = topicFlags
+  static override flags = {
+    cluster: Flags.boolean({ summary: 'Compare as a cluster, even if only two paths are named.' }),
+    ...topicFlags,
+  }
 
-  override async run(): Promise<DiffResult> {
+  override async run(): Promise<PairResult | ClusterResult> {
     const { argv, flags } = await this.parse(Diff)
-    const source = await this.open(argv, flags)
+    const source = await this.open(argv, flags, { allReplicas: true })
+    return flags.cluster || argv.length !== 2 || source.named.length !== 2
+      ? this.#compareCluster(source)
+      : this.#comparePair(source)
+  }
+
+  async #compareCluster(source: Source): Promise<ClusterResult> {
+    const { partitions, failures } = await withOperationProgress('Comparing', (progress) =>
+      clusterDiffOf(source, progress),
+    )
+    if (partitions.some(({ replicas }) => replicas.some(({ state }) => state === 'damaged')))
+      this.setExitStatus(EXIT.corrupt)
+    else if (partitions.some(({ same }) => !same)) this.setExitStatus(EXIT.different)
+    const failed = failures.map(({ partition, error }) => this.partitionError(partition, error))
+    if (!this.jsonEnabled()) {
+      const { width, color } = this
+      const showsAll = source.topic !== undefined || partitions.length === 1
+      const isWritable = source.fs.mounts === undefined
+      this.print(clusterDiffText(partitions, { width, color, showsAll, isWritable }))
+    }
+    return { partitions: [...partitions, ...failed] }
+  }
+
+  async #comparePair(source: Source): Promise<PairResult> {
     const found = await withOperationProgress('Comparing', (progress) => diffOf(source, progress))
     const all = 'partitions' in found ? found.partitions : [found]
     if (all.some((each) => 'damage' in each && each.damage.length > 0))

@@ -35,7 +35,7 @@ test.each([
   ['bench write orders', 'Unexpected argument: orders\nHint: see "kafkats bench write --help"'],
   ['completion bash now', 'Unexpected argument: now\nHint: see "kafkats completion bash --help"'],
   ['serve', 'there is no directory to serve\nHint: name a directory'],
-  ['diff', 'A is missing (A partition directory, or a log directory); B is missing ('],
+  ['diff', 'A is missing (A partition directory, a log directory, or the parent of several)'],
   ['assign', '--members is missing; --topic is missing\n'],
   ['bench orders', 'bench orders is not a kafkats command'],
 ])('%s: the error names what is wrong', async (line, message) => {

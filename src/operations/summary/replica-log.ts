@@ -1,0 +1,171 @@
+import type { Batch } from '../../records/batch.ts'
+import { NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
+import type { LogRecord } from '../../records/record.ts'
+import { type EpochEntry, offsetOfFileName, segmentBases, SwapView } from '../../storage/index.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
+import { HeaderCheck, knownEpochs } from '../scan/header-check.ts'
+import { type BatchPlace, type DamagedBytes, ReplicaCursor } from './replica-cursor.ts'
+import { MAX_DAMAGE } from './replica-diff.ts'
+
+/** Offsets of a replica that are damaged, or gone although nothing should have removed them. */
+export interface DamagedOffsets {
+  readonly firstOffset: bigint
+  /** Included. Null if it is not known, as at the end of a log. */
+  readonly lastOffset: bigint | null
+  /** Where the damaged bytes begin; null if the batches are gone. */
+  readonly place: BatchPlace | null
+  readonly message: string
+}
+
+/** Whether compaction may have left gaps between the offsets of a topic. */
+export type Gaps = 'expected' | 'unexpected' | 'unknown'
+
+/** Why a replica lacks an offset. `removed` is by retention or compaction, and `incomplete` by another rewrite, such as an erasure. */
+export type Absence = 'removed' | 'incomplete' | 'damaged' | 'behind'
+
+/** A cursor that also knows what lies before its batch, and so can tell why its replica lacks an offset. */
+export class ReplicaLog extends ReplicaCursor {
+  /** The first offset that retention has left. */
+  readonly startOffset: bigint
+  readonly damage: DamagedOffsets[] = []
+  /** How many more there are than `damage` lists. */
+  moreDamage = 0
+  /** How many offsets cannot be read, without those of damage whose end is not known. */
+  unreadableOffsets = 0n
+  /** The leader epoch of the batch, or at the end of the last one. A damaged epoch is corrected. */
+  epoch = NO_PARTITION_LEADER_EPOCH
+  readonly #gaps: Gaps
+  readonly #lastSegment: bigint
+  readonly #epochs: readonly EpochEntry[]
+  readonly #check: HeaderCheck
+  /** The first damage that the cursor passed on its way to the batch. */
+  readonly #passed: { damage?: DamagedBytes | undefined }
+  #previousEpoch = NO_PARTITION_LEADER_EPOCH
+  /** The offset after the previous batch. */
+  #nextOffset: bigint
+  #gap: DamagedOffsets | undefined
+  #segment = { file: '', baseOffset: 0n }
+  #records: Iterator<LogRecord, void> | undefined
+  #record: LogRecord | void = undefined
+
+  constructor(partition: PartitionPath, gaps: Gaps) {
+    const passed: { damage?: DamagedBytes | undefined } = {}
+    super(partition.fs, partition, (damage) => (passed.damage ??= damage))
+    const { dir } = partition
+    const fs = SwapView.over(partition.fs, dir)
+    const bases = segmentBases(fs, dir)
+    const [firstSegment = 0n] = bases
+    this.#passed = passed
+    this.#gaps = gaps
+    this.startOffset = firstSegment > this.logStartOffset ? firstSegment : this.logStartOffset
+    this.#nextOffset = this.startOffset
+    this.#lastSegment = bases.at(-1) ?? 0n
+    this.#epochs = knownEpochs(fs, dir)
+    this.#check = HeaderCheck.ofPartition(fs, dir)
+  }
+
+  override advance(): void {
+    if (this.batch !== undefined) this.#nextOffset = this.batch.lastOffset + 1n
+    this.#previousEpoch = this.epoch
+    this.#gap = this.#records = undefined
+    super.advance()
+    const { batch, place } = this
+    if (place !== undefined && place.file !== this.#segment.file) {
+      this.#segment = { file: place.file, baseOffset: offsetOfFileName(place.file) ?? 0n }
+    }
+    this.#checkGap()
+    if (batch !== undefined && place !== undefined) this.#checkEpoch(batch, place)
+  }
+
+  #checkGap(): void {
+    const { damage } = this.#passed
+    this.#passed.damage = undefined
+    if (damage !== undefined) {
+      this.#reportGap(damage.message, { file: damage.file, position: damage.position })
+    } else if (this.#gaps === 'unexpected' && this.#isSegmentMissing) {
+      this.#reportGap('no segment has them, and the topic is not compacted')
+    }
+  }
+
+  /** No checksum covers the leader epoch, and a flipped bit in it must not pass for a divergence. */
+  #checkEpoch(batch: Batch, place: BatchPlace): void {
+    const end = place.position + batch.sizeInBytes
+    const right = this.#check.correctEpoch(batch, { segment: this.#segment.baseOffset, end })
+    this.epoch = right ?? batch.partitionLeaderEpoch
+    if (right === undefined) return
+    const message = `the leader epoch is ${batch.partitionLeaderEpoch} instead of ${right}`
+    this.#report({ firstOffset: batch.baseOffset, lastOffset: batch.lastOffset, place, message })
+  }
+
+  /** Where the offsets end that lie between the previous batch and this one. */
+  get #gapEnd(): bigint {
+    return this.batch?.baseOffset ?? this.#lastSegment
+  }
+
+  get #isSegmentMissing(): boolean {
+    const segment = this.batch === undefined ? this.#lastSegment : this.#segment.baseOffset
+    return segment > this.#nextOffset
+  }
+
+  #reportGap(message: string, place: BatchPlace | null = null): void {
+    const [firstOffset, end] = [this.#nextOffset, this.#gapEnd]
+    if (end > firstOffset) this.unreadableOffsets += end - firstOffset
+    this.#gap = { firstOffset, lastOffset: end > firstOffset ? end - 1n : null, place, message }
+    this.#report(this.#gap)
+  }
+
+  #report(damage: DamagedOffsets): void {
+    if (this.damage.length < MAX_DAMAGE) this.damage.push(damage)
+    else this.moreDamage++
+  }
+
+  /** The first record of the batch from an offset on. The offsets that are asked for must not decrease. */
+  recordFrom(offset: bigint): LogRecord | undefined {
+    const from = offset > this.startOffset ? offset : this.startOffset
+    if (this.#records === undefined) {
+      this.#records = this.batch?.records()
+      this.#record = this.#records?.next().value
+    }
+    while (this.#record !== undefined && this.#record.offset < from) {
+      this.#record = this.#records?.next().value
+    }
+    return this.#record ?? undefined
+  }
+
+  /** Whether the epochs of this replica rule out that it ever had, or will have, a record of this epoch at this offset. */
+  contradicts(offset: bigint, epoch: number): boolean {
+    if (epoch === NO_PARTITION_LEADER_EPOCH || this.epoch === NO_PARTITION_LEADER_EPOCH)
+      return false
+    if (epoch < this.#previousEpoch) return true
+    if (this.batch === undefined) return false
+    if (epoch > this.epoch) return true
+    // Compaction and damage leave the checkpoint as the only witness of where an epoch began.
+    return (
+      epoch < this.epoch &&
+      this.#epochs.some((each) => each.epoch > epoch && each.startOffset <= offset)
+    )
+  }
+
+  /** Says why it lacks an offset that another replica with the same history has, and reports a gap that nothing explains. */
+  explainAbsence(offset: bigint): Absence {
+    if (offset < this.startOffset) return 'removed'
+    const isInGap = offset < this.#gapEnd
+    if (!isInGap && this.batch === undefined)
+      return this.#gap?.lastOffset === null ? 'damaged' : 'behind'
+    if (isInGap && this.#gap !== undefined) return 'damaged'
+    if (this.#gaps === 'expected') return 'removed'
+    if (!isInGap || !this.#isSegmentMissing) return 'incomplete'
+    this.#reportGap('no segment has them, and nothing says that the topic is compacted')
+    return 'damaged'
+  }
+
+  /** Whether the offset is among the {@link unreadableOffsets}. */
+  isUnreadable(offset: bigint): boolean {
+    return this.#gap !== undefined && offset >= this.#nextOffset && offset < this.#gapEnd
+  }
+
+  override close(): void {
+    super.close()
+    this.#check.close()
+  }
+}

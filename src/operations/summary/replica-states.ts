@@ -1,0 +1,240 @@
+import { join } from 'node:path'
+import { groupBy } from '../../collections/group-by.ts'
+import { InvalidArgumentError } from '../../errors.ts'
+import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { cleanedTopics, compactionOf } from '../../internal-topics/placement/compaction.ts'
+import { namesText, remoteNotes } from '../../internal-topics/placement/notes.ts'
+import type { ClusterPaths } from '../locate/cluster-paths.ts'
+import type { PartitionReplicas, Replica } from '../locate/replicas.ts'
+import { isChosen, requireChosen, Source, type TopicChoice } from '../locate/source.ts'
+import { countedAfter, type OperationOptions, walkToEnd } from '../operation.ts'
+import type { Gaps } from './replica-log.ts'
+import { type Loss, replicaLosses, type ReplicaVerdict } from './replica-losses.ts'
+import type { RootDiff } from './replica-pairs.ts'
+
+export interface ReplicaState extends Omit<ReplicaVerdict, 'state'> {
+  /** Null if the `meta.properties` of its log directory cannot be read. */
+  readonly broker: number | null
+  /** The partition directory; null if there is none. */
+  readonly path: string | null
+  /** It is the one that the reading commands take. */
+  readonly isBest: boolean
+  /** Whether the metadata log places the partition on this broker; null if it does not have the partition. */
+  readonly isAssigned: boolean | null
+  /**
+   * The first that applies of `missing`, `other-topic` (it has another topic id), `damaged`, `diverged`, `incomplete` (records are
+   * gone from intact segments, as after an erasure), `behind` and `complete`.
+   */
+  readonly state: ReplicaVerdict['state'] | 'missing' | 'other-topic'
+  /** Null if it is missing. `lastEpoch` is the leader epoch of the last batch, or -1. */
+  readonly log: {
+    readonly topicId: string | null
+    readonly logStartOffset: bigint
+    readonly logEndOffset: bigint
+    readonly lastEpoch: number
+  } | null
+}
+
+export interface PartitionStates {
+  /** `topic-partition` */
+  readonly partition: string
+  /** Every replica is complete, and no offset is unreadable. */
+  readonly same: boolean
+  /** Ranked, with the best first. */
+  readonly replicas: readonly ReplicaState[]
+  /** Brokers whose replica was not compared, because its log directory was not named. */
+  readonly unnamedBrokers: readonly number[]
+  /** How many offsets the best replica once had that are now intact in none. They are in no count of lost records. */
+  readonly unreadableOffsets: bigint
+}
+
+export interface ClusterDiff extends Pick<RootDiff, 'failures'> {
+  readonly partitions: readonly PartitionStates[]
+}
+
+/** Compares the replicas of each partition of a cluster. Throws InvalidArgumentError unless the paths are of several of its nodes. */
+export async function clusterDiffOf(
+  source: Source,
+  options: OperationOptions,
+): Promise<ClusterDiff> {
+  const whole = withLogDirectories(source)
+  const cluster = needCluster(whole)
+  const chosen = chosenIn(cluster, whole)
+  requireChosen(whole, chosen, source.paths.join(', '))
+  source.noteDamage()
+  for (const text of notesOn(cluster, chosen)) source.note(text)
+  const gapsOf = gapsIn(cluster)
+  const totalBytes = chosen.reduce((sum, each) => sum + bytesOf(each), 0)
+  const partitions: PartitionStates[] = []
+  const failures: ClusterDiff['failures'][number][] = []
+  let done = 0
+  for (const each of chosen) {
+    try {
+      const walk = countedAfter(done, statesOf(each, cluster, gapsOf(each.topic)))
+      const states = await walkToEnd(walk, { ...options, totalBytes })
+      if (states.replicas.length > 0) partitions.push(states)
+    } catch (error) {
+      failures.push({ partition: each.name, error })
+    }
+    done += bytesOf(each)
+  }
+  return { partitions, failures }
+}
+
+/** The directories of one partition stand for that partition of their log directories. */
+function withLogDirectories(source: Source): Source {
+  const { named, paths, fs } = source
+  const replicas = named.filter((each) => each.kind === 'partition')
+  const [first] = replicas
+  if (first === undefined || named.length !== paths.length) return source
+  if (replicas.some(({ name, root }) => name !== first.name || root === undefined)) return source
+  requireChosen(source, replicas, paths.join(', '))
+  const roots = paths.map((path, at) => (named[at]?.kind === 'partition' ? join(path, '..') : path))
+  return new Source(fs, roots, { topic: first.topic, partition: first.partition })
+}
+
+function needCluster({ cluster, clusters, named }: Source): ClusterPaths {
+  if (cluster !== undefined) return cluster
+  const hint =
+    'name two paths to compare, or the log directories of several brokers of one cluster, or their parent'
+  const fail = (text: string): never => {
+    throw new InvalidArgumentError(text, { hint })
+  }
+  if (named.length === 1) return fail(`there is nothing to compare ${named[0]?.shown} with`)
+  const other = named.find(({ kind }) => kind !== 'data-root')
+  if (other !== undefined) return fail(`${other.shown} is not a log directory`)
+  const roots = clusters[0]?.roots
+  if (roots === undefined)
+    return fail('no two of the log directories are of different nodes of one cluster')
+  const foreign = named.find((each) => !roots.some(({ shown }) => shown === each.shown))
+  return fail(`${foreign?.shown} is not of the same cluster as ${roots[0]?.shown}`)
+}
+
+/** The metadata log counts only if it is asked for, because the nodes of a healthy cluster stop at different offsets of it. */
+function chosenIn(cluster: ClusterPaths, choice: TopicChoice): readonly PartitionReplicas[] {
+  const absent = cluster.layout.absentPartitions().map(({ name, topic, partition }) => ({
+    name,
+    topic,
+    partition,
+    replicas: [],
+    best: undefined,
+  }))
+  return [...cluster.replicas(choice.topic), ...absent]
+    .filter((each) =>
+      choice.topic === undefined ? each.topic !== METADATA_TOPIC : isChosen(choice, each),
+    )
+    .sort(byTopicAndNumber)
+}
+
+function notesOn(cluster: ClusterPaths, chosen: readonly PartitionReplicas[]): readonly string[] {
+  const { layout } = cluster
+  const notes = [
+    ...layout.metadataNotes,
+    ...remoteNotes(
+      chosen.flatMap(({ best }) => best?.path ?? []),
+      'are left out',
+    ),
+  ]
+  if (layout.metadata.found === undefined) {
+    notes.push(
+      "without a readable metadata log, missing replicas are not found; name a controller's log directory too",
+    )
+  }
+  const unnamed = chosen.flatMap((each) =>
+    placementOf(each, cluster).unnamed.map((broker) => ({ broker, name: each.name })),
+  )
+  for (const [broker, all] of groupBy(unnamed, ({ broker }) => broker)) {
+    const names = namesText(all.map(({ name }) => name))
+    notes.push(
+      `broker ${broker} has ${names} in a log directory that was not named, and may have more records`,
+    )
+  }
+  return notes
+}
+
+function gapsIn({ roots, layout }: ClusterPaths): (topic: string) => Gaps {
+  const cleaned = new Set(roots.flatMap(({ dir }) => [...cleanedTopics(layout.fs, dir)]))
+  return (topic) => {
+    const configs = layout.configsOf(topic)
+    const facts = { configs, clusterConfigs: layout.clusterConfigs, wasCleaned: false }
+    // The cleaner has left its gaps even if the topic is not compacted any more.
+    if (cleaned.has(topic) || compactionOf(topic, facts) !== undefined) return 'expected'
+    return configs === undefined ? 'unknown' : 'unexpected'
+  }
+}
+
+function isCompared({ path, isOfOtherTopic }: Replica): boolean {
+  return path.hasLog && !isOfOtherTopic
+}
+
+function bytesOf({ replicas }: PartitionReplicas): number {
+  return replicas.filter(isCompared).reduce((sum, { bytes }) => sum + bytes, 0)
+}
+
+/** The brokers that the metadata log gives a partition, and those of them whose replica is not among the paths. */
+interface Placement {
+  readonly assigned: readonly number[] | undefined
+  readonly missing: readonly number[]
+  readonly unnamed: readonly number[]
+}
+
+function placementOf(found: PartitionReplicas, { layout, nodes }: ClusterPaths): Placement {
+  const assigned = layout.topic(found.topic)?.partitions.get(found.partition)?.replicas
+  const absent = (assigned ?? [])
+    .filter((id) => !found.replicas.some(({ brokerId }) => brokerId === id))
+    .sort((a, b) => a - b)
+  const isNamed = (id: number): boolean =>
+    nodes.some(
+      ({ node }) =>
+        node.nodeId === id && node.absenceOf(found)?.whereabouts.kind !== 'other-directory',
+    )
+  return { assigned, missing: absent.filter(isNamed), unnamed: absent.filter((id) => !isNamed(id)) }
+}
+
+function* statesOf(
+  found: PartitionReplicas,
+  cluster: ClusterPaths,
+  gaps: Gaps,
+): Generator<number, PartitionStates, void> {
+  const { best } = found
+  const compared = found.replicas.filter(isCompared)
+  const losses = yield* replicaLosses(
+    compared.map(({ path }) => path),
+    gaps,
+  )
+  const { assigned, missing, unnamed } = placementOf(found, cluster)
+  const present = found.replicas.map((replica): ReplicaState => {
+    const {
+      brokerId: broker = null,
+      path,
+      topicId = null,
+      logStartOffset,
+      logEndOffset,
+      lastEpoch,
+    } = replica
+    return {
+      ...missingReplica(broker, losses.everything),
+      path: path.shown,
+      isBest: replica === best && path.hasLog,
+      isAssigned: broker === null ? null : (assigned?.includes(broker) ?? null),
+      ...(path.hasLog && {
+        state: 'other-topic',
+        log: { topicId, logStartOffset, logEndOffset, lastEpoch },
+      }),
+      ...losses.verdicts[compared.indexOf(replica)],
+    }
+  })
+  const replicas = [...present, ...missing.map((id) => missingReplica(id, losses.everything))]
+  const cutOff = best === undefined ? 0n : best.formerEndOffset - best.logEndOffset
+  const unreadableOffsets = losses.unreadableOffsets + cutOff
+  const same = unreadableOffsets === 0n && replicas.every(({ state }) => state === 'complete')
+  return { partition: found.name, same, replicas, unnamedBrokers: unnamed, unreadableOffsets }
+}
+
+function missingReplica(broker: number | null, lost: Loss): ReplicaState {
+  return {
+    ...{ broker, path: null, isBest: false, isAssigned: true, state: 'missing', log: null },
+    ...{ divergence: null, lost, removedRecords: 0, damage: [], moreDamage: 0, repairFrom: [] },
+  }
+}
