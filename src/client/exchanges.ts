@@ -9,6 +9,8 @@ import { DESCRIBE_CONFIGS_REQUEST } from '../protocol/messages/describe-configs-
 import { DESCRIBE_CONFIGS_RESPONSE } from '../protocol/messages/describe-configs-response.ts'
 import { FETCH_REQUEST } from '../protocol/messages/fetch-request.ts'
 import { FETCH_RESPONSE } from '../protocol/messages/fetch-response.ts'
+import { FIND_COORDINATOR_REQUEST } from '../protocol/messages/find-coordinator-request.ts'
+import { FIND_COORDINATOR_RESPONSE } from '../protocol/messages/find-coordinator-response.ts'
 import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../protocol/messages/incremental-alter-configs-request.ts'
 import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../protocol/messages/incremental-alter-configs-response.ts'
 import { INIT_PRODUCER_ID_REQUEST } from '../protocol/messages/init-producer-id-request.ts'
@@ -19,6 +21,8 @@ import { LIST_OFFSETS_REQUEST } from '../protocol/messages/list-offsets-request.
 import { LIST_OFFSETS_RESPONSE } from '../protocol/messages/list-offsets-response.ts'
 import { METADATA_REQUEST } from '../protocol/messages/metadata-request.ts'
 import { METADATA_RESPONSE } from '../protocol/messages/metadata-response.ts'
+import { OFFSET_COMMIT_REQUEST } from '../protocol/messages/offset-commit-request.ts'
+import { OFFSET_COMMIT_RESPONSE } from '../protocol/messages/offset-commit-response.ts'
 import { OFFSET_FETCH_REQUEST } from '../protocol/messages/offset-fetch-request.ts'
 import { OFFSET_FETCH_RESPONSE } from '../protocol/messages/offset-fetch-response.ts'
 import { PRODUCE_REQUEST } from '../protocol/messages/produce-request.ts'
@@ -145,6 +149,16 @@ export const LIST_GROUPS = {
   request: LIST_GROUPS_REQUEST,
   response: LIST_GROUPS_RESPONSE,
   lastVersion: 5,
+} as const
+export const FIND_COORDINATOR = {
+  request: FIND_COORDINATOR_REQUEST,
+  response: FIND_COORDINATOR_RESPONSE,
+  lastVersion: 3,
+} as const
+export const OFFSET_COMMIT = {
+  request: OFFSET_COMMIT_REQUEST,
+  response: OFFSET_COMMIT_RESPONSE,
+  lastVersion: 9,
 } as const
 /** Of several groups at once. */
 export const OFFSET_FETCH = {

@@ -24,10 +24,10 @@ points out offsets of deleted topics, offsets that are about to expire, and offs
 
 --bootstrap-server asks a running cluster instead, which does not report when an offset was committed.
 
---reset-offsets moves a group's offsets while the broker is stopped, with the options of kafka-consumer-groups.sh. \
-It prints the plan, and writes only with --execute; otherwise the command is read-only. An offset outside a log is \
-replaced by the log's start or end. The reset is refused if the group's partition of __consumer_offsets has other \
-replicas, because the new offsets would be lost when another replica leads.
+--reset-offsets moves a group's offsets, with the options of kafka-consumer-groups.sh. It prints the plan, and writes \
+only with --execute; otherwise the command is read-only. An offset outside a log is replaced by the log's start or \
+end. In a running cluster, the group must have no members. In a log directory, the broker must be stopped, and the \
+group's partition of __consumer_offsets must have no other replica, which would overwrite the new offsets.
 
 --export prints the plan as CSV, and --from-file reads it back. The rows are topic,partition,offset for one --group, \
 and otherwise group,topic,partition,offset. Groups and rows that are left out get a note.`
@@ -78,17 +78,16 @@ and otherwise group,topic,partition,offset. Groups and rows that are left out ge
       this.note('--group overrides --all-groups, so the other groups are left out')
     }
     if (flags['reset-offsets']) {
-      if (connection !== undefined) {
-        throw new InvalidArgumentError(
-          '--reset-offsets works on the log directory of a stopped broker',
-          {
-            hint: 'on a running cluster, kafka-consumer-groups.sh takes the same options',
-          },
-        )
-      }
-      const request = resetRequestOf(flags, nowOf(flags.now))
       const beforeChange = (): void => void this.interruption.hold()
-      const made = resetOffsets(source.notedNode(), { ...request, beforeChange })
+      const request = { ...resetRequestOf(flags, nowOf(flags.now)), beforeChange }
+      const made =
+        connection === undefined
+          ? resetOffsets(source.notedNode(), request)
+          : await (
+              await import('../operations/cluster/reset-offsets.ts')
+            ).resetOffsetsInCluster(connection, request, {
+              onError: (error) => this.reportError(error),
+            })
       const reset = { ...made, notes: made.notes.map((text) => source.shown(text)) }
       if (flags.export) await this.#export(reset, flags.group?.length !== 1)
       else this.print(resetText(reset, { width: this.width, color: this.color }))

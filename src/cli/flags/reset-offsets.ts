@@ -19,7 +19,7 @@ export const resetFlags = {
   }),
   // It needs no --reset-offsets, because people list groups with Kafka's --describe --all-groups.
   'all-groups': Flags.boolean({
-    summary: 'Reset every consumer group that this node keeps.',
+    summary: 'Reset every consumer group of the node or the cluster.',
     helpGroup: 'RESET',
   }),
   topic: Flags.string({
@@ -78,6 +78,7 @@ export const resetFlags = {
   'broker-is-stopped': Flags.boolean({
     ...repairFlags['broker-is-stopped'],
     dependsOn: ['reset-offsets'],
+    exclusive: ['bootstrap-server'],
   }),
 }
 

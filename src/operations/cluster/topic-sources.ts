@@ -34,6 +34,15 @@ export function withTopicSources<T>(
   })
 }
 
+/** The same sources for a caller that is connected already, and does not follow the topic. */
+export async function sourcesOfTopic(
+  cluster: Cluster,
+  choice: TopicChoice & { readonly topic: string },
+): Promise<readonly RecordSource[]> {
+  const partitions = await partitionsOfTopic(cluster, choice.topic, choice)
+  return new TopicSources(cluster, choice.topic).sourcesOf(partitions)
+}
+
 /** The partitions of a topic as sources of records that share their requests. */
 class TopicSources implements TopicChanges {
   readonly #cluster: Cluster

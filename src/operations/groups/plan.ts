@@ -33,6 +33,11 @@ export type ResetChoice = { readonly groupIds: readonly string[] | 'all' } & (
   ScopedGoal | { readonly file: OffsetsFile }
 )
 
+/** The time that has to be looked up in the logs, if any. */
+export function timestampOf(choice: ResetChoice): bigint | undefined {
+  return 'goal' in choice && choice.goal.kind === 'time' ? choice.goal.timestamp : undefined
+}
+
 export interface GroupToReset {
   readonly groupId: string
   /** By topic and partition. */

@@ -5,7 +5,13 @@ import { ensureNoBroker } from '../../storage/index.ts'
 import { livePartitions, type NodePaths } from '../locate/nodes.ts'
 import { commitOffsets, type CommitOptions } from './commit.ts'
 import { nameOf } from './new-offset.ts'
-import { planOffsets, type ResetChoice, type ResetOffset, selectTargets } from './plan.ts'
+import {
+  planOffsets,
+  type ResetChoice,
+  type ResetOffset,
+  selectTargets,
+  timestampOf,
+} from './plan.ts'
 import { homeOf, readAllGroups, readNamedGroups, RUNNING_CLUSTER } from './stored-groups.ts'
 import { storedLogLookup } from './stored-logs.ts'
 
@@ -48,9 +54,7 @@ export function resetOffsets(named: NodePaths, request: ResetRequest): OffsetRes
   const groups =
     groupIds === 'all' ? readAllGroups(stopped, now) : readNamedGroups(groupIds, stopped, now)
   const selections = selectTargets(request, groups, (topic) => named.node.topic(topic)?.partitions)
-  const timestamp =
-    'goal' in request && request.goal.kind === 'time' ? request.goal.timestamp : undefined
-  const { offsets, notes } = planOffsets(selections, storedLogLookup(stopped, timestamp))
+  const { offsets, notes } = planOffsets(selections, storedLogLookup(stopped, timestampOf(request)))
   // A dry run needs this too, because it refuses the groups whose partition has other replicas.
   const byHome = groupBy(offsets, ({ groupId }) => homeOf(groupId, stopped))
   if (execute) commitOffsets(byHome, found.image.features.get(METADATA_VERSION_FEATURE), request)

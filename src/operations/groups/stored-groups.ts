@@ -3,16 +3,17 @@ import { coordinatorPartition } from '../../internal-topics/coordinator-partitio
 import { GroupReplay, type ReplayedGroup } from '../../internal-topics/groups/replay.ts'
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { absenceNotes, namesText, whereaboutsText } from '../../internal-topics/placement/notes.ts'
-import { naturalOrder } from '../../text/natural-order.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import { intactBatches } from '../locate/intact-batches.ts'
 import { OFFSETS_RETENTION_MS } from '../summary/groups.ts'
+import { consumerGroups, namedGroup } from './choose-groups.ts'
 import { nameOf } from './new-offset.ts'
 import type { FoundGroups, GroupToReset } from './plan.ts'
 import type { StoppedNode } from './stored-logs.ts'
 
 /** The hint for what cannot be done on a stopped node. */
-export const RUNNING_CLUSTER = 'start the cluster, and use kafka-consumer-groups.sh --reset-offsets'
+export const RUNNING_CLUSTER =
+  'start the cluster, and give --bootstrap-server in place of the directory'
 
 /**
  * The groups with these names, which need not exist yet. Each partition of `__consumer_offsets` is replayed once.
@@ -29,15 +30,7 @@ export function readNamedGroups(
     const home = homeOf(groupId, stopped)
     const stored = replayed.get(home) ?? replayGroups(home, now)
     replayed.set(home, stored)
-    const group = stored.get(groupId)
-    if (group?.type === 'Share') {
-      throw new InvalidArgumentError(`${groupId} is a share group, which commits no offsets`, {
-        hint: 'start the broker, and use kafka-share-groups.sh --reset-offsets',
-      })
-    }
-    if (group !== undefined) return group
-    const notes = [`there is no group ${groupId} yet; these offsets create it`]
-    return { groupId, committed: new Map(), notes }
+    return namedGroup(groupId, stored.get(groupId))
   })
   return { groups, notes: [] }
 }
@@ -64,24 +57,11 @@ export function readAllGroups(stopped: StoppedNode, now: bigint): FoundGroups {
   const all = places
     .flatMap((place) => logs.get(nameOf(place)) ?? [])
     .flatMap((home) => [...replayGroups(home, now).values()])
-    .sort((a, b) => naturalOrder(a.groupId, b.groupId))
-  return {
-    groups: all.filter(isConsumerGroup),
-    notes: [
-      ...absenceNotes(absent).map((text) => `${text}; the groups kept there are left out`),
-      ...all
-        .filter((group) => !isConsumerGroup(group))
-        .map(
-          ({ groupId, protocolType }) =>
-            `the ${protocolType} group ${groupId} is left out, because it is not a consumer group`,
-        ),
-    ],
-  }
-}
-
-/** Kafka: clients/admin/ListGroupsOptions.java, forConsumerGroups */
-function isConsumerGroup({ protocolType }: ReplayedGroup): boolean {
-  return protocolType === null || protocolType === 'consumer'
+  const { groups, notes } = consumerGroups(all)
+  const elsewhere = absenceNotes(absent).map(
+    (text) => `${text}; the groups kept there are left out`,
+  )
+  return { groups, notes: [...elsewhere, ...notes] }
 }
 
 type StoredGroup = ReplayedGroup & GroupToReset

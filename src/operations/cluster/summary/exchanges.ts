@@ -10,8 +10,6 @@ import { DESCRIBE_SHARE_GROUP_OFFSETS_REQUEST } from '../../../protocol/messages
 import { DESCRIBE_SHARE_GROUP_OFFSETS_RESPONSE } from '../../../protocol/messages/describe-share-group-offsets-response.ts'
 import { DESCRIBE_TOPIC_PARTITIONS_REQUEST } from '../../../protocol/messages/describe-topic-partitions-request.ts'
 import { DESCRIBE_TOPIC_PARTITIONS_RESPONSE } from '../../../protocol/messages/describe-topic-partitions-response.ts'
-import { FIND_COORDINATOR_REQUEST } from '../../../protocol/messages/find-coordinator-request.ts'
-import { FIND_COORDINATOR_RESPONSE } from '../../../protocol/messages/find-coordinator-response.ts'
 import { LIST_PARTITION_REASSIGNMENTS_REQUEST } from '../../../protocol/messages/list-partition-reassignments-request.ts'
 import { LIST_PARTITION_REASSIGNMENTS_RESPONSE } from '../../../protocol/messages/list-partition-reassignments-response.ts'
 import { SHARE_GROUP_DESCRIBE_REQUEST } from '../../../protocol/messages/share-group-describe-request.ts'
@@ -51,11 +49,6 @@ export const DESCRIBE_TOPIC_PARTITIONS = {
   request: DESCRIBE_TOPIC_PARTITIONS_REQUEST,
   response: DESCRIBE_TOPIC_PARTITIONS_RESPONSE,
   lastVersion: 0,
-} as const
-export const FIND_COORDINATOR = {
-  request: FIND_COORDINATOR_REQUEST,
-  response: FIND_COORDINATOR_RESPONSE,
-  lastVersion: 3,
 } as const
 export const LIST_PARTITION_REASSIGNMENTS = {
   request: LIST_PARTITION_REASSIGNMENTS_REQUEST,

@@ -11,7 +11,7 @@ import {
 } from '../../../client/cluster.ts'
 import { LIST_GROUPS, METADATA } from '../../../client/exchanges.ts'
 import { refusal } from '../../../client/refusal.ts'
-import { FIND_COORDINATOR } from './exchanges.ts'
+import { findCoordinator } from '../../../client/group-coordinator.ts'
 import {
   describeGroup,
   type GroupAt,
@@ -28,12 +28,11 @@ import {
   nameOf,
   type Place,
 } from '../../../client/list-offsets.ts'
-import { placesOf, readTopics } from './partitions.ts'
+import { type NamedTopic, placesOf, readTopics } from './partitions.ts'
 
 const TYPES: readonly GroupAt['type'][] = ['Classic', 'Consumer', 'Share', 'Streams']
-const GROUP_KEY = 0
 
-type Group = GroupAt & GroupDescription & { readonly positions: readonly Position[] }
+export type ClusterGroup = GroupAt & GroupDescription & { readonly positions: readonly Position[] }
 
 /**
  * The groups of a cluster that the user may see, with their lag against the leaders' high watermarks.
@@ -64,22 +63,33 @@ export function groupsOfCluster(
     const places = topics.flatMap(placesOf).filter((place) => read.has(nameOf(place)))
     const ends = await listOffsets(cluster, places, [LOG_START, LAST_STABLE, HIGH_WATERMARK])
     errors.push(...new Set([...ends.values()].filter((each) => each instanceof KafkatsError)))
-    const offline =
-      topics
-        .find(({ name }) => name === OFFSETS_TOPIC)
-        ?.partitions.filter(({ leaderId }) => leaderId < 0) ?? []
-    if (offline.length > 0) {
-      const names = offline.map(({ partitionIndex }) => partitionIndex).join(', ')
-      errors.push(
-        refusal(
-          'COORDINATOR_NOT_AVAILABLE',
-          `groups may be missing, because these partitions of ${OFFSETS_TOPIC} have no leader: ${names}`,
-        ),
-      )
-    }
-    passErrors(errors, options)
+    passErrors([...errors, ...offlineCoordinators(topics)], options)
     return groups.map((group) => summaryOf(group, ends))
   })
+}
+
+/** Those of the groups that exist, with their members and offsets. */
+export async function readGroups(
+  cluster: Cluster,
+  groupIds: readonly string[] | 'all',
+): Promise<ClusterGroup[]> {
+  const wanted = groupIds === 'all' ? undefined : new Set(groupIds)
+  const all = await cluster.retrying(() => listGroups(cluster))
+  return Promise.all(
+    all
+      .filter(({ groupId }) => wanted?.has(groupId) ?? true)
+      .map((group) => readGroup(cluster, group)),
+  )
+}
+
+/** An error if there may be groups that no broker lists. */
+export function offlineCoordinators(topics: readonly NamedTopic[]): KafkatsError[] {
+  const { partitions = [] } = topics.find(({ name }) => name === OFFSETS_TOPIC) ?? {}
+  const offline = partitions.filter(({ leaderId }) => leaderId < 0)
+  if (offline.length === 0) return []
+  const names = offline.map(({ partitionIndex }) => partitionIndex).join(', ')
+  const message = `groups may be missing, because these partitions of ${OFFSETS_TOPIC} have no leader: ${names}`
+  return [refusal('COORDINATOR_NOT_AVAILABLE', message)]
 }
 
 /** Each broker lists the groups that it coordinates. */
@@ -102,7 +112,7 @@ async function listGroups(cluster: Cluster): Promise<GroupAt[]> {
   return [...byId.values()].sort((a, b) => (a.groupId < b.groupId ? -1 : 1))
 }
 
-function readGroup(cluster: Cluster, listed: GroupAt): Promise<Group> {
+function readGroup(cluster: Cluster, listed: GroupAt): Promise<ClusterGroup> {
   let isFirst = true
   return cluster.retrying(async () => {
     const group = isFirst
@@ -117,22 +127,12 @@ function readGroup(cluster: Cluster, listed: GroupAt): Promise<Group> {
   })
 }
 
-async function findCoordinator(cluster: Cluster, key: string): Promise<number> {
-  const { errorCode, nodeId } = await cluster.sendToAny(FIND_COORDINATOR, {
-    key,
-    keyType: GROUP_KEY,
-    coordinatorKeys: [],
-  })
-  if (errorCode === ERROR_CODES.NONE) return nodeId
-  throw refusal(errorName(errorCode), `the group ${key} has no coordinator`)
-}
-
 function assignedTo({ members }: GroupDescription): Place[] {
   return members.flatMap(({ assigned }) => assigned)
 }
 
 function summaryOf(
-  group: Group,
+  group: ClusterGroup,
   ends: ReadonlyMap<string, ListedOffsets | KafkatsError>,
 ): GroupSummary {
   const { groupId, type, state, protocolType, assignor, members, positions } = group

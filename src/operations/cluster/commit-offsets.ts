@@ -1,0 +1,21 @@
+import type { Cluster } from '../../client/cluster.ts'
+import { commitGroupOffsets, type OffsetToCommit } from '../../client/group-coordinator.ts'
+import { isOfCluster } from '../../client/refusal.ts'
+import { groupBy } from '../../collections/group-by.ts'
+import { mapInChunks } from '../../concurrency/map-in-chunks.ts'
+import type { KafkatsError } from '../../errors.ts'
+
+/** Commits the offsets of each group, whatever becomes of the others. @returns the error of each group that failed, by its id */
+export async function commitToCluster(
+  cluster: Cluster,
+  offsets: readonly (OffsetToCommit & { readonly groupId: string })[],
+): Promise<ReadonlyMap<string, KafkatsError>> {
+  const failures = new Map<string, KafkatsError>()
+  await mapInChunks([...groupBy(offsets, ({ groupId }) => groupId)], ([groupId, own]) =>
+    commitGroupOffsets(cluster, groupId, own).catch((error: unknown) => {
+      if (!isOfCluster(error)) throw error
+      failures.set(groupId, error)
+    }),
+  )
+  return failures
+}

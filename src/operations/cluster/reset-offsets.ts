@@ -1,0 +1,138 @@
+import { type Cluster, type ClusterOptions, withCluster } from '../../client/cluster.ts'
+import { hasMembers } from '../../client/group-coordinator.ts'
+import {
+  HIGH_WATERMARK,
+  listOffsets,
+  LOG_START,
+  nameOf,
+  NEWEST,
+  type Place,
+} from '../../client/list-offsets.ts'
+import { groupBy } from '../../collections/group-by.ts'
+import { KafkatsError } from '../../errors.ts'
+import { consumerGroups, namedGroup } from '../groups/choose-groups.ts'
+import type { LogLookup, LogOffsets } from '../groups/new-offset.ts'
+import { type GroupToReset, planOffsets, selectTargets, timestampOf } from '../groups/plan.ts'
+import type { OffsetReset, ResetRequest } from '../groups/reset-offsets.ts'
+import { passErrors, type SummaryOptions, yieldToEventLoop } from '../operation.ts'
+import { consume } from '../read/consume.ts'
+import { commitToCluster } from './commit-offsets.ts'
+import { type ClusterGroup, offlineCoordinators, readGroups } from './summary/groups.ts'
+import { readTopics } from './summary/partitions.ts'
+import { sourcesOfTopic } from './topic-sources.ts'
+
+/**
+ * Moves the committed offsets of groups in a running cluster. As in Kafka's tool, a group that has members or fails is left out of
+ * the result, and the others are moved.
+ *
+ * Throws InvalidArgumentError as the reset of a stopped node does, and the error of a group if none can be moved.
+ */
+export function resetOffsetsInCluster(
+  connection: ClusterOptions,
+  request: ResetRequest,
+  options: SummaryOptions,
+): Promise<OffsetReset> {
+  return withCluster(connection, async (cluster) => {
+    const { groupIds, execute } = request
+    const known = new Map(
+      (await readGroups(cluster, groupIds)).map((group) => [group.groupId, toReset(group)]),
+    )
+    const groups =
+      groupIds === 'all'
+        ? consumerGroups([...known.values()])
+        : { groups: [...new Set(groupIds)].map((id) => namedGroup(id, known.get(id))), notes: [] }
+    const { topics } = await readTopics(cluster)
+    const numbers = new Map(
+      topics.map(({ name, partitions }) => [name, new Set(partitions.keys())]),
+    )
+    const selections = selectTargets(request, groups, (topic) => numbers.get(topic))
+    const places = selections.flatMap(({ targets }) => targets)
+    const plan = planOffsets(selections, await logLookup(cluster, places, timestampOf(request)))
+
+    const failures = new Map<string, KafkatsError>()
+    for (const id of new Set(places.map(({ groupId }) => groupId))) {
+      if ((known.get(id)?.members.length ?? 0) > 0) failures.set(id, hasMembers(id))
+    }
+    const possible = (): OffsetReset['offsets'] =>
+      plan.offsets.filter(({ groupId }) => !failures.has(groupId))
+    if (execute) {
+      request.beforeChange?.()
+      for (const [id, error] of await commitToCluster(cluster, possible())) failures.set(id, error)
+    }
+    const offsets = possible()
+    const errors = [
+      ...(groupIds === 'all' ? offlineCoordinators(topics) : []),
+      ...failures.values(),
+    ]
+    const fatal = offsets.length === 0 ? errors.pop() : undefined
+    passErrors(errors, options)
+    if (fatal !== undefined) throw fatal
+    return { offsets, executed: execute, notes: plan.notes }
+  })
+}
+
+function toReset(group: ClusterGroup): ClusterGroup & GroupToReset {
+  const committed = new Map(
+    Array.from(
+      groupBy(group.positions, ({ topic }) => topic),
+      ([topic, own]) => [topic, new Map(own.map((each) => [each.partition, each]))],
+    ),
+  )
+  return { ...group, committed, notes: [] }
+}
+
+/** The lookup throws the error of a partition that has no leader. */
+async function logLookup(
+  cluster: Cluster,
+  all: readonly Place[],
+  timestamp: bigint | undefined,
+): Promise<LogLookup> {
+  const places = [...new Map(all.map((place) => [nameOf(place), place])).values()]
+  const time = timestamp === undefined ? undefined : { timestamp }
+  const listed = await listOffsets(cluster, places, [
+    LOG_START,
+    HIGH_WATERMARK,
+    ...(time === undefined ? [] : [time, NEWEST]),
+  ])
+  const logs = new Map<string, LogOffsets>()
+  for (const place of places) {
+    const at = listed.get(nameOf(place))
+    if (typeof at !== 'function') continue
+    let offsetAtTime: bigint | undefined
+    if (time !== undefined && at(time).offset >= 0n) offsetAtTime = at(time).offset
+    else if (time !== undefined && at(NEWEST).timestamp >= time.timestamp) {
+      offsetAtTime = await searchTime(cluster, place, time.timestamp)
+    }
+    logs.set(nameOf(place), {
+      logStartOffset: at(LOG_START).offset,
+      highWatermark: at(HIGH_WATERMARK).offset,
+      offsetAtTime,
+    })
+  }
+  return (place) => {
+    const failure = listed.get(nameOf(place))
+    if (failure instanceof KafkatsError) throw failure
+    return logs.get(nameOf(place)) ?? { whereabouts: undefined }
+  }
+}
+
+/** A broker finds no offset for a time whose first record lies below the log start, although later records reach that time. */
+async function searchTime(
+  cluster: Cluster,
+  place: Place,
+  startTimestamp: bigint,
+): Promise<bigint | undefined> {
+  const [source] = await sourcesOfTopic(cluster, place)
+  if (source === undefined) return undefined
+  const pass = await source.open({ startTimestamp })
+  let found: bigint | undefined
+  await consume(pass, source, {
+    ...{ skipDamaged: false, yieldToEventLoop, onNote: () => undefined },
+    take: ({ records }) => {
+      const [first] = records()
+      found = first?.offset
+      return found === undefined
+    },
+  }).finally(() => pass.close())
+  return found
+}

@@ -1,0 +1,36 @@
+import { InvalidArgumentError } from '../../errors.ts'
+import type { ReplayedGroup } from '../../internal-topics/groups/replay.ts'
+import { naturalOrder } from '../../text/natural-order.ts'
+import type { FoundGroups, GroupToReset } from './plan.ts'
+
+type KnownGroup = GroupToReset & Pick<ReplayedGroup, 'type' | 'protocolType'>
+
+/** The group that `--group` names, which need not exist yet. Throws InvalidArgumentError for a share group. */
+export function namedGroup(groupId: string, known: KnownGroup | undefined): GroupToReset {
+  if (known?.type === 'Share') {
+    throw new InvalidArgumentError(`${groupId} is a share group, which commits no offsets`, {
+      hint: 'use kafka-share-groups.sh --reset-offsets while the cluster runs',
+    })
+  }
+  const notes = [`there is no group ${groupId} yet; these offsets create it`]
+  return known ?? { groupId, committed: new Map(), notes }
+}
+
+/** The groups that `--all-groups` stands for, in the order of their names. */
+export function consumerGroups(known: readonly KnownGroup[]): FoundGroups {
+  const all = known.toSorted((a, b) => naturalOrder(a.groupId, b.groupId))
+  return {
+    groups: all.filter(isConsumerGroup),
+    notes: all
+      .filter((group) => !isConsumerGroup(group))
+      .map(
+        ({ groupId, protocolType }) =>
+          `the ${protocolType} group ${groupId} is left out, because it is not a consumer group`,
+      ),
+  }
+}
+
+/** Kafka: clients/admin/ListGroupsOptions.java, forConsumerGroups */
+function isConsumerGroup({ protocolType }: KnownGroup): boolean {
+  return protocolType === null || protocolType === 'consumer'
+}
