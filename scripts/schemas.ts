@@ -26,6 +26,7 @@ const MODES: Readonly<Record<string, { readonly flag: string; readonly type: Reg
   erase: { flag: '--topic', type: /\[\]$/ },
   groups: { flag: '--reset-offsets', type: /^OffsetReset$/ },
   metadata: { flag: '--bootstrap-server', type: /^MetadataSummary<null>$/ },
+  restore: { flag: '--bootstrap-server', type: /^ClusterRestore$/ },
   topics: { flag: '--bootstrap-server', type: /^readonly ListedTopic\[\]$/ },
 }
 

@@ -1,19 +1,37 @@
 import { Args } from '@oclif/core'
+import { EXIT } from '../cli/base/base-command.ts'
+import type { CommandLine } from '../cli/base/written-paths.ts'
+import { connectionOf } from '../cli/flags/cluster.ts'
+import {
+  type ClusterRestoreFlags,
+  clusterRestoreFlags,
+  planOptionsOf,
+} from '../cli/flags/restore.ts'
+import { withOperationProgress } from '../cli/progress.ts'
+import { canAsk } from '../cli/question.ts'
 import { repairFlags } from '../cli/flags/repair.ts'
 import { RepairCommand } from '../cli/base/repair-command.ts'
 import { InvalidArgumentError } from '../errors.ts'
+import type { ClusterRestore } from '../operations/cluster/restore/result.ts'
 import { newestBackup, restoreBackup } from '../operations/repair/restore.ts'
 import type { RepairResult } from '../operations/repair/result.ts'
 import { repairText } from '../render/repair/result.ts'
+import { damageText, restoredText, restorePlanText } from '../render/restore-text.ts'
 
-export default class Restore extends RepairCommand<RepairResult> {
-  static override summary = 'Undo a repair from its backup.'
-  static override description = `Commands that remove data back it up in a directory named kafkats-cut-TIME, inside \
-the partition directory or below --backup-dir. This command puts every byte back, including any damage, and then \
-removes the backup.
+const OF_REPAIR = { exclusive: ['bootstrap-server'] }
 
-It changes nothing if the backup is incomplete, or if the partition was written to after the repair. To undo \
-several repairs, restore the newest backup first.`
+export default class Restore extends RepairCommand<RepairResult | ClusterRestore> {
+  static override summary = 'Restore topics into a cluster, or undo a repair.'
+  static override description = `With --bootstrap-server, restores topics into a running cluster from a mirror, from log directories \
+or partition directories, or from an archive or a bucket of them. It creates the topics with their configs, sends the \
+committed records of each partition to the partition of the same number, reads them back, and lets each group \
+continue at the record at which it stood. It turns retention off, deletes nothing, and refuses a topic that has other \
+records. After an interruption the same command continues. See docs/mirror.md.
+
+Without it, undoes a repair. Commands that remove data back it up in a directory named kafkats-cut-TIME, inside the \
+partition directory or below --backup-dir. This command puts every byte back, including any damage, and then removes \
+the backup. It changes nothing if the backup is incomplete, or if the partition was written to after the repair. To \
+undo several repairs, restore the newest backup first.`
   static override examples = [
     {
       description: 'Truncate a partition, and undo that.',
@@ -29,20 +47,28 @@ several repairs, restore the newest backup first.`
   static override strict = false
   static override args = {
     backup: Args.string({
-      description: 'The directory kafkats-cut-TIME.',
+      description:
+        'The directory kafkats-cut-TIME, or with a cluster what to restore; then repeatable.',
       required: true,
       ignoreStdin: true,
     }),
   }
   static override flags = {
     'dry-run': repairFlags['dry-run'],
-    verbose: repairFlags.verbose,
-    'follow-links': repairFlags['follow-links'],
-    'broker-is-stopped': repairFlags['broker-is-stopped'],
+    verbose: { ...repairFlags.verbose, ...OF_REPAIR },
+    'follow-links': { ...repairFlags['follow-links'], ...OF_REPAIR },
+    'broker-is-stopped': { ...repairFlags['broker-is-stopped'], ...OF_REPAIR },
+    ...clusterRestoreFlags,
   }
 
-  override async run(): Promise<RepairResult> {
+  protected override sourceCount({ argv, flags }: CommandLine): number {
+    return flags['bootstrap-server'] === undefined ? 0 : argv.length
+  }
+
+  override async run(): Promise<RepairResult | ClusterRestore> {
     const { args, argv, flags } = await this.parse(Restore)
+    const { 'bootstrap-server': bootstrap } = flags
+    if (bootstrap !== undefined) return this.#intoCluster(argv, bootstrap, flags)
     if (argv.length > 1) {
       throw new InvalidArgumentError('restore takes one backup at a time, the newest first', {
         hint: `begin with ${newestBackup(argv as string[]) ?? args.backup}`,
@@ -51,6 +77,47 @@ several repairs, restore the newest backup first.`
     const options = this.optionsOf({ ...flags, 'no-backup': true })
     const result = restoreBackup(args.backup, options)
     this.print(repairText(result, this.layoutOf(flags)))
+    return result
+  }
+
+  async #intoCluster(
+    paths: readonly unknown[],
+    bootstrap: string,
+    flags: ClusterRestoreFlags & { readonly 'dry-run': boolean },
+  ): Promise<ClusterRestore> {
+    const { 'dry-run': dryRun, 'skip-damaged': skipDamaged, 'command-config': file } = flags
+    const connection = connectionOf(bootstrap, flags)
+    const options = planOptionsOf(flags)
+    const topic = flags.topic?.length === 1 ? flags.topic[0] : undefined
+    const source = await this.open(
+      paths,
+      { ...flags, topic },
+      { skipsDamage: skipDamaged === true },
+    )
+    const layout = { width: this.width, color: this.color }
+    const { restoreIntoCluster } = await import('../operations/cluster/restore/run.ts')
+    const result = await restoreIntoCluster(connection, source, {
+      ...{ ...options, dryRun, skipDamaged },
+      compares: !flags['no-compare'],
+      runPass: withOperationProgress,
+      onError: (error) => this.reportError(error),
+      onPlan: (plan) => {
+        this.print(restorePlanText(plan, layout))
+        for (const each of plan.damage) this.note(damageText(each))
+        if (plan.damage.length > 0) this.setExitStatus(EXIT.corrupt)
+      },
+      confirms: async (plan) =>
+        flags.yes ||
+        !canAsk() ||
+        this.confirms(this.jsonEnabled() ? restorePlanText(plan, layout) : ''),
+    })
+    const words = [
+      '--bootstrap-server',
+      connection.bootstrap,
+      ...(file === undefined ? [] : ['--command-config', file]),
+    ]
+    if (result.executed) this.print(restoredText(result, words, layout))
+    else if (dryRun) this.print('Nothing was changed, because this is a dry run.')
     return result
   }
 }

@@ -41,7 +41,12 @@ export class IndexedAborts {
     this.#bases = segmentBases(context.fs, context.dir)
   }
 
-  isAborted({ isTransactional, isControl, producerId, baseOffset }: Batch): boolean {
+  isAborted({
+    isTransactional,
+    isControl,
+    producerId,
+    baseOffset,
+  }: Pick<Batch, 'isTransactional' | 'isControl' | 'producerId' | 'baseOffset'>): boolean {
     if (!isTransactional || isControl || baseOffset >= this.endOffset) return false
     if (this.#from === undefined || baseOffset < this.#from) this.#startAt(baseOffset)
     while (baseOffset >= this.#decidedTo) this.#readNext()

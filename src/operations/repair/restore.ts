@@ -169,7 +169,7 @@ function readManifest(fs: FileSystem, path: string): BackupManifest {
   const newest = newestBackup(inside.map((name) => join(path, name)))
   const hint =
     newest === undefined
-      ? 'name a directory kafkats-cut-TIME, which a repair leaves in the partition directory'
+      ? 'name a directory kafkats-cut-TIME, which a repair leaves in the partition directory; --bootstrap-server restores topics into a cluster'
       : `the newest backup in it is ${newest}`
   if (!fs.exists(file)) {
     throw new InvalidInputError(`${backupDir} is not a backup: it has no ${BACKUP_MANIFEST_NAME}`, {

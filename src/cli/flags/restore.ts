@@ -1,0 +1,105 @@
+import { Flags, type Interfaces } from '@oclif/core'
+import { InvalidArgumentError } from '../../errors.ts'
+import type { PlanOptions } from '../../operations/cluster/restore/plan.ts'
+import { connectionFlags } from './cluster.ts'
+import { timeFlag } from './common.ts'
+import { parseConfig } from './parse.ts'
+import { remoteFlags } from './remote.ts'
+
+const MAX_REPLICATION_FACTOR = 32_767
+const REPEATABLE = { multiple: true, multipleNonGreedy: true } as const
+
+/** The flags that `restore` takes only with a cluster. */
+export const clusterRestoreFlags = {
+  'bootstrap-server': Flags.string({
+    summary: 'Restore topics and offsets into this running cluster.',
+    helpValue: 'HOST:PORT',
+    helpGroup: 'CLUSTER',
+  }),
+  ...connectionFlags,
+  ...withCluster({
+    topic: Flags.string({
+      summary: 'Restore only this topic of the source; repeatable.',
+      helpValue: 'NAME',
+      helpGroup: 'TOPIC',
+      ...REPEATABLE,
+    }),
+    rename: Flags.string({
+      summary: 'Give a topic another name in the cluster; repeatable.',
+      helpValue: 'OLD=NEW',
+      helpGroup: 'TOPIC',
+      ...REPEATABLE,
+    }),
+    'replication-factor': Flags.integer({
+      summary:
+        "Create topics with N replicas [default: the source's if above 1, else the cluster's].",
+      helpValue: 'N',
+      helpGroup: 'TOPIC',
+      min: 1,
+      max: MAX_REPLICATION_FACTOR,
+    }),
+    config: Flags.string({
+      summary: 'Set this config for all restored topics; repeatable.',
+      helpValue: 'NAME=VALUE',
+      helpGroup: 'TOPIC',
+      ...REPEATABLE,
+    }),
+    'no-groups': Flags.boolean({
+      summary: 'Do not restore the offsets of groups.',
+      helpGroup: 'TOPIC',
+    }),
+    'until-timestamp': timeFlag({
+      summary: 'Restore only records before TIME, and transactions that were committed before it.',
+      helpGroup: 'RANGE',
+    }),
+    'skip-damaged': Flags.boolean({
+      summary: 'Restore what can be read of a damaged source.',
+      helpGroup: 'RANGE',
+    }),
+    'no-compare': Flags.boolean({
+      summary: 'Do not read the restored records back.',
+      helpGroup: 'SAFETY',
+    }),
+    yes: Flags.boolean({
+      char: 'y',
+      summary: 'Write to the cluster without asking.',
+      helpGroup: 'SAFETY',
+    }),
+    ...remoteFlags,
+  }),
+}
+
+export type ClusterRestoreFlags = Omit<Interfaces.InferredFlags<typeof clusterRestoreFlags>, 'json'>
+
+function withCluster<F extends Interfaces.FlagInput>(flags: F): F {
+  const entries = Object.entries(flags).map(([name, flag]) => [
+    name,
+    { ...flag, dependsOn: ['bootstrap-server'] },
+  ])
+  return Object.fromEntries(entries) as F
+}
+
+/** Throws InvalidArgumentError for a value of the wrong form. */
+export function planOptionsOf(flags: ClusterRestoreFlags): PlanOptions {
+  return {
+    topics: flags.topic,
+    renames: renamesOf(flags.rename ?? []),
+    replicationFactor: flags['replication-factor'],
+    untilTimestamp: flags['until-timestamp'],
+    config: parseConfig(flags.config ?? []),
+    restoresGroups: !flags['no-groups'],
+  }
+}
+
+function renamesOf(values: readonly string[]): ReadonlyMap<string, string> {
+  const renames = new Map<string, string>()
+  for (const value of values) {
+    const [, old, name] = /^([^=]+)=([^=]+)$/.exec(value) ?? []
+    if (old === undefined || name === undefined)
+      throw new InvalidArgumentError(`--rename ${value} is not of the form OLD=NEW`)
+    if ((renames.get(old) ?? name) !== name)
+      throw new InvalidArgumentError(`--rename gives ${old} two names`)
+    renames.set(old, name)
+  }
+  return renames
+}

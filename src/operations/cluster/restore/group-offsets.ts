@@ -1,0 +1,111 @@
+import type { Cluster } from '../../../client/cluster.ts'
+import { nameOf, type Place } from '../../../client/list-offsets.ts'
+import type { KafkatsError } from '../../../errors.ts'
+import { GroupReplay } from '../../../internal-topics/groups/replay.ts'
+import { OFFSETS_TOPIC } from '../../../internal-topics/internal-topics.ts'
+import { absenceNotes, namesText } from '../../../internal-topics/placement/notes.ts'
+import { attempt } from '../../attempt.ts'
+import { livePartitions, type NodePaths } from '../../locate/nodes.ts'
+import { intactBatches } from '../../locate/intact-batches.ts'
+import { offlineCoordinators, readGroups } from '../summary/groups.ts'
+import { readTopics } from '../summary/partitions.ts'
+import type { RestoreDamage, RestoredOffset } from './result.ts'
+import type { TopicPlan } from './topic-plan.ts'
+
+export type SourceOffset = Place & Pick<RestoredOffset, 'groupId' | 'sourceOffset' | 'metadata'>
+export type TranslatedOffset = Omit<RestoredOffset, 'offsetBefore' | 'outcome'>
+
+/** The offsets that groups have committed in the source, however long ago. */
+export function sourceOffsets(
+  around: NodePaths,
+  onNote: (text: string) => void,
+): { readonly offsets: readonly SourceOffset[]; readonly damage: readonly RestoreDamage[] } {
+  const replay = new GroupReplay()
+  const damage = livePartitions(around)
+    .filter(({ topic }) => topic === OFFSETS_TOPIC)
+    .flatMap((home) => {
+      const errors: KafkatsError[] = []
+      attempt(errors, () => {
+        for (const batch of intactBatches(home, errors)) replay.add(home.partition, batch)
+      })
+      return errors.map((error) => damageOf(home.name, error))
+    })
+  const absent = around.node.absentPartitions().filter(({ topic }) => topic === OFFSETS_TOPIC)
+  for (const text of absenceNotes(absent))
+    onNote(`${text}; the groups that are kept there are left out`)
+  const groups = replay.groups()
+  const shared = groups.filter(({ type }) => type === 'Share').map(({ groupId }) => groupId)
+  if (shared.length > 0)
+    onNote(`share groups commit no offsets, and are left out: ${namesText(shared)}`)
+  const offsets = groups.flatMap(({ groupId }) =>
+    [...replay.offsets.ofGroup(groupId)].flatMap(([topic, own]) =>
+      Array.from(own, ([partition, { offset: sourceOffset, metadata }]) => ({
+        groupId,
+        topic,
+        partition,
+        sourceOffset,
+        metadata,
+      })),
+    ),
+  )
+  // To Kafka's clients, a negative offset means that none is committed.
+  return { offsets: offsets.filter(({ sourceOffset }) => sourceOffset >= 0n), damage }
+}
+
+/** Damage in one of Kafka's own topics, whose offsets mean nothing to the user. */
+export function damageOf(partition: string, { message }: KafkatsError): RestoreDamage {
+  return { partition, firstOffset: null, lastOffset: null, message }
+}
+
+/** A group's new offset is the base offset plus the records that are restored below its old one. */
+export function translateOffsets(
+  { target, partitions }: TopicPlan,
+  offsetsIn: (partition: number) => readonly SourceOffset[],
+  onNote: (text: string) => void,
+): TranslatedOffset[] {
+  return partitions.flatMap(({ partition, baseOffset, log }) =>
+    offsetsIn(partition).map((each) => {
+      const { groupId, sourceOffset } = each
+      if (sourceOffset > log.endOffset) {
+        onNote(
+          `the group ${groupId} had read ${log.path.name} up to offset ${sourceOffset}, but the source ends at ${log.endOffset}`,
+        )
+      }
+      return {
+        ...each,
+        topic: target.name,
+        offset: baseOffset + BigInt(log.recordsBelow(sourceOffset)),
+      }
+    }),
+  )
+}
+
+/** Decides which offsets are to be committed, by what the groups are doing in the cluster now. No group is moved back. */
+export async function decideOffsets(
+  cluster: Cluster,
+  offsets: readonly TranslatedOffset[],
+): Promise<RestoredOffset[]> {
+  if (offsets.length === 0) return []
+  await cluster.retrying(async () => {
+    const [offline] = offlineCoordinators((await readTopics(cluster)).topics)
+    if (offline !== undefined) throw offline
+  })
+  const groups = new Map(
+    (
+      await readGroups(
+        cluster,
+        offsets.map(({ groupId }) => groupId),
+      )
+    ).map(({ groupId, members, positions }) => [
+      groupId,
+      { members, committed: new Map(positions.map((each) => [nameOf(each), each.offset])) },
+    ]),
+  )
+  return offsets.map((each) => {
+    const { members = [], committed } = groups.get(each.groupId) ?? {}
+    const offsetBefore = committed?.get(nameOf(each)) ?? null
+    if (offsetBefore !== null && offsetBefore >= each.offset)
+      return { ...each, offsetBefore, outcome: 'kept' }
+    return { ...each, offsetBefore, outcome: members.length > 0 ? 'has-members' : 'committed' }
+  })
+}

@@ -1,0 +1,120 @@
+import type { Producer } from '../../../client/producer-id.ts'
+import type { PartitionProducer } from '../../../client/topic-producer.ts'
+import { BrokerRefusedError } from '../../../errors.ts'
+import { BatchBuilder, writeRecordBatchHeader } from '../../../records/batch-builder.ts'
+import {
+  NO_PARTITION_LEADER_EPOCH,
+  NO_PRODUCER_EPOCH,
+  NO_PRODUCER_ID,
+  NO_SEQUENCE,
+} from '../../../records/batch.ts'
+import type { CompressionType } from '../../../records/compression.ts'
+import { incrementSequence, type RecordBatch } from '../../../records/record-batch.ts'
+import type { SourceBatch } from './source-batch.ts'
+import { uncompressedLimit } from './topic-needs.ts'
+
+/** Smaller batches are joined, because a request can have only one batch of a partition. */
+const JOINED_BELOW_BYTES = 4 * 1024
+const BUILT_BATCH_BYTES = 128 * 1024
+const NO_PRODUCER = {
+  producerId: NO_PRODUCER_ID,
+  producerEpoch: NO_PRODUCER_EPOCH,
+  baseSequence: NO_SEQUENCE,
+}
+
+export interface SenderOptions {
+  readonly producer: Producer | undefined
+  readonly maxBatchBytes: number
+  /** The offset that the first record must get. */
+  readonly firstOffset: bigint
+}
+
+/** Sends the records of a source to one partition in their codec, and fails as soon as a batch gets other offsets than planned. */
+export class PartitionSender {
+  readonly #partition: PartitionProducer
+  readonly #producer: Producer | undefined
+  readonly #builtBytes: number
+  #nextOffset: bigint
+  #sequence = 0
+  #builder: BatchBuilder | undefined
+  #codec: CompressionType = 'none'
+
+  constructor(partition: PartitionProducer, options: SenderOptions) {
+    this.#partition = partition
+    this.#producer = options.producer
+    this.#builtBytes = Math.min(BUILT_BATCH_BYTES, uncompressedLimit(options.maxBatchBytes))
+    this.#nextOffset = options.firstOffset
+  }
+
+  add({ batch, whole, records }: SourceBatch): void {
+    if (whole !== undefined && !this.#isWorthJoining(whole)) return this.#sendWhole(whole)
+    const { compressionType } = batch
+    if (compressionType !== this.#codec) this.flush()
+    this.#codec = compressionType
+    for (const record of records()) {
+      if (this.#builder?.appendWithin(this.#builtBytes, record.timestamp, record) === true) continue
+      this.flush()
+      this.#builder = new BatchBuilder({
+        ...this.#producerFields(),
+        compressionType,
+        allowsBefore1970: true,
+      })
+      this.#builder.append(record.timestamp, record)
+    }
+  }
+
+  flush(): void {
+    const bytes = this.#builder?.build()
+    if (bytes !== undefined) this.#send(bytes, this.#builder?.count ?? 0)
+    this.#builder = undefined
+  }
+
+  /** A record that fits the topic only when it is compressed has to stay in the bytes that did fit. */
+  #isWorthJoining(whole: RecordBatch): boolean {
+    return whole.sizeInBytes < JOINED_BELOW_BYTES && whole.payload().length < this.#builtBytes / 2
+  }
+
+  #sendWhole(whole: RecordBatch): void {
+    this.flush()
+    const { lastOffsetDelta, baseTimestamp, maxTimestamp, count } = whole
+    const bytes = Buffer.from(whole.buffer.subarray(0, whole.sizeInBytes))
+    writeRecordBatchHeader(bytes, {
+      baseOffset: 0n,
+      lastOffsetDelta,
+      partitionLeaderEpoch: NO_PARTITION_LEADER_EPOCH,
+      attributes: whole.compressionId,
+      baseTimestamp,
+      maxTimestamp,
+      recordsCount: count,
+      ...this.#producerFields(),
+    })
+    this.#send(bytes, count)
+  }
+
+  #producerFields(): Producer & { readonly baseSequence: number } {
+    if (this.#producer === undefined) return NO_PRODUCER
+    const { producerId, producerEpoch } = this.#producer
+    return { producerId, producerEpoch, baseSequence: this.#sequence }
+  }
+
+  #send(bytes: Buffer, count: number): void {
+    const planned = this.#nextOffset
+    this.#nextOffset += BigInt(count)
+    this.#sequence = incrementSequence(this.#sequence, count)
+    this.#partition.send(bytes, (baseOffset) => {
+      if (baseOffset !== planned) throw new TargetChangedError(this.#partition.name, planned)
+    })
+  }
+}
+
+/** A partition has got other records than the restore has sent, so a repeated restore cannot continue there. */
+export class TargetChangedError extends BrokerRefusedError {
+  constructor(partition: string, offset: bigint) {
+    super(
+      `${partition} differs from the source at offset ${offset}: another producer has written to it, or it has lost records`,
+      {
+        hint: 'stop its producers, and restore it again with --rename or after deleting the topic',
+      },
+    )
+  }
+}

@@ -1,0 +1,83 @@
+import { countWhile } from '../../../collections/count-while.ts'
+import type { Batch } from '../../../records/batch.ts'
+import type { SourceBatch } from './source-batch.ts'
+
+/** How many records lie between two neighbouring positions, by the index of the later one. */
+type Counts = Map<number, number>
+
+export interface OpenTransaction {
+  readonly producerId: bigint
+  readonly firstOffset: bigint
+}
+
+/** Counts the records to restore below the positions of groups. Those of a transaction count when it ends. */
+export class RecordCounts {
+  readonly #positions: readonly bigint[]
+  readonly #counts: Counts = new Map()
+  readonly #open = new Map<bigint, OpenTransaction & { readonly counts: Counts }>()
+  /** For each producer, whether its batches up to an offset are restored. Neighbours with the same outcome share an entry. */
+  readonly #outcomes = new Map<bigint, { lastOffset: bigint; readonly isTaken: boolean }[]>()
+
+  constructor(positions: readonly bigint[]) {
+    this.#positions = [...new Set(positions)].sort((a, b) => (a < b ? -1 : 1))
+  }
+
+  get openTransactions(): readonly OpenTransaction[] {
+    return [...this.#open.values()]
+  }
+
+  add({ batch, count, whole, records }: SourceBatch): void {
+    const counts = batch.isTransactional ? this.#countsOfTransaction(batch) : this.#counts
+    const index = this.#indexAfter(batch.lastOffset)
+    if (whole !== undefined && this.#indexAfter(whole.baseOffset) === index)
+      raise(counts, index, count)
+    else for (const { offset } of records()) raise(counts, this.#indexAfter(offset), 1)
+  }
+
+  endTransaction(producerId: bigint, lastOffset: bigint, isTaken: boolean): void {
+    const { counts = [] } = this.#open.get(producerId) ?? {}
+    this.#open.delete(producerId)
+    if (isTaken) for (const [index, count] of counts) raise(this.#counts, index, count)
+    const outcomes = this.#outcomes.get(producerId) ?? []
+    this.#outcomes.set(producerId, outcomes)
+    const last = outcomes.at(-1)
+    if (last?.isTaken === isTaken) last.lastOffset = lastOffset
+    else outcomes.push({ lastOffset, isTaken })
+  }
+
+  /** Whether the records of a batch that was added have counted. */
+  has(batch: Batch): boolean {
+    if (!batch.isTransactional) return true
+    const { producerId, baseOffset } = batch
+    const outcomes = this.#outcomes.get(producerId) ?? []
+    const ended = countWhile(outcomes.length, (n) => (outcomes[n]?.lastOffset ?? 0n) < baseOffset)
+    return outcomes[ended]?.isTaken === true
+  }
+
+  /** All records, and those below each position. */
+  totals(): { readonly records: number; readonly below: ReadonlyMap<bigint, number> } {
+    let sum = 0
+    const below = new Map(
+      this.#positions.map((position, index) => [position, (sum += this.#counts.get(index) ?? 0)]),
+    )
+    return { records: sum + (this.#counts.get(this.#positions.length) ?? 0), below }
+  }
+
+  #countsOfTransaction({ producerId, baseOffset: firstOffset }: Batch): Counts {
+    const open = this.#open.get(producerId) ?? {
+      producerId,
+      firstOffset,
+      counts: new Map<number, number>(),
+    }
+    this.#open.set(producerId, open)
+    return open.counts
+  }
+
+  #indexAfter(offset: bigint): number {
+    return countWhile(this.#positions.length, (n) => (this.#positions[n] ?? 0n) <= offset)
+  }
+}
+
+function raise(counts: Counts, index: number, by: number): void {
+  counts.set(index, (counts.get(index) ?? 0) + by)
+}

@@ -1,0 +1,63 @@
+import type { ConfigProperties } from '../../../storage/index.ts'
+
+/** A place in the source that cannot be read. */
+export interface RestoreDamage {
+  /** The name of the partition in the source. */
+  readonly partition: string
+  /** The offsets that are affected; null if that is not known. */
+  readonly firstOffset: bigint | null
+  readonly lastOffset: bigint | null
+  readonly message: string
+}
+
+export interface RestoredPartition {
+  readonly partition: number
+  /** The committed records that the source has. */
+  readonly records: number
+  /** Those of them that the cluster had before this run. */
+  readonly recordsBefore: number
+  /** The offset of the first record in the cluster. The others follow it without a gap. */
+  readonly baseOffset: bigint
+}
+
+export interface RestoredTopic {
+  /** Its name in the cluster. */
+  readonly topic: string
+  readonly sourceTopic: string
+  readonly existed: boolean
+  readonly partitionCount: number
+  /** Null if the cluster chooses it and does not tell. */
+  readonly replicationFactor: number | null
+  /** The topic's own configs after the restore. */
+  readonly config: ConfigProperties
+  /** The configs that turn retention on again. Null stands for the brokers' default. */
+  readonly retention: Readonly<Record<string, string | null>>
+  /** The partitions that the source has. */
+  readonly partitions: readonly RestoredPartition[]
+}
+
+export interface RestoredOffset {
+  readonly groupId: string
+  /** The topic's name in the cluster. */
+  readonly topic: string
+  readonly partition: number
+  readonly sourceOffset: bigint
+  /** The offset of the same record in the cluster. */
+  readonly offset: bigint
+  readonly metadata: string
+  /** What the group had committed in the cluster; null for nothing. */
+  readonly offsetBefore: bigint | null
+  /** `kept`: the group is there or further already. After `has-members` and `failed` it is not. */
+  readonly outcome: 'committed' | 'kept' | 'has-members' | 'failed'
+}
+
+/** What a restore into a cluster has done, or would do. */
+export interface ClusterRestore {
+  /** False for a plan. */
+  readonly executed: boolean
+  /** The records were read back, and are those of the source. */
+  readonly compared: boolean
+  readonly topics: readonly RestoredTopic[]
+  readonly offsets: readonly RestoredOffset[]
+  readonly damage: readonly RestoreDamage[]
+}

@@ -1,0 +1,143 @@
+import {
+  type Cluster,
+  type ClusterOptions,
+  reworded,
+  withCluster,
+} from '../../../client/cluster.ts'
+import { hasMembers } from '../../../client/group-coordinator.ts'
+import { isOfCluster } from '../../../client/refusal.ts'
+import { mapInChunks } from '../../../concurrency/map-in-chunks.ts'
+import { type KafkatsError, LossNotAcceptedError } from '../../../errors.ts'
+import type { Source } from '../../locate/source.ts'
+import type { OperationOptions } from '../../operation.ts'
+import { commitToCluster } from '../commit-offsets.ts'
+import { sourcesOfTopic } from '../topic-sources.ts'
+import { compareRecords } from './compare.ts'
+import { decideOffsets } from './group-offsets.ts'
+import { TargetChangedError } from './partition-sender.ts'
+import { type PlanOptions, planRestore, type RestorePlan } from './plan.ts'
+import { readProgress } from './progress.ts'
+import type { ClusterRestore, RestoredOffset } from './result.ts'
+import { sendRecords } from './send.ts'
+import type { OnRead } from './source-log.ts'
+import { isIncomplete, type TopicPlan } from './topic-plan.ts'
+
+export interface RestoreOptions extends PlanOptions {
+  readonly dryRun: boolean
+  /** Restores what can be read of a damaged source. */
+  readonly skipDamaged: boolean
+  readonly compares: boolean
+  readonly onPlan: (plan: ClusterRestore) => void
+  /** Is asked before the first write. */
+  readonly confirms: (plan: ClusterRestore) => Promise<boolean>
+  /** Runs one pass over the source, and shows its progress. */
+  readonly runPass: <T>(name: string, work: (options: OperationOptions) => Promise<T>) => Promise<T>
+  /** Takes each failure after which there is still a result. */
+  readonly onError: (error: KafkatsError) => void
+}
+
+/**
+ * Restores topics and the offsets of their groups into a running cluster. What is left to do follows from the cluster alone, so the
+ * process may end at any point. The offsets come last, so that no group stands at a record that is not there.
+ *
+ * Throws as {@link planRestore}, and BrokerRefusedError or BrokerUnreachableError while it writes.
+ */
+export function restoreIntoCluster(
+  connection: ClusterOptions,
+  source: Source,
+  options: RestoreOptions,
+): Promise<ClusterRestore> {
+  return withCluster(connection, async (cluster) => {
+    const plan = await options.runPass('Checking', (progress) =>
+      planRestore(cluster, source, { ...options, ...progress }),
+    )
+    const { summary } = plan
+    options.onPlan(summary)
+    if (summary.damage.length > 0 && !options.skipDamaged) {
+      const hint =
+        'repair it first ("kafkats verify" says how), or restore the rest with --skip-damaged; the lacking records cannot be added afterwards'
+      options.onError(
+        new LossNotAcceptedError('nothing was changed, because the source is damaged', { hint }),
+      )
+      return summary
+    }
+    if (options.dryRun) reportMembers(summary.offsets, options)
+    if (options.dryRun || !(await options.confirms(summary))) return summary
+    try {
+      await restoreTopics(plan, options)
+      const offsets = await restoreOffsets(cluster, plan, options)
+      return { ...summary, executed: true, compared: options.compares, offsets }
+    } catch (error) {
+      if (!isOfCluster(error) || error instanceof TargetChangedError) throw error
+      const hints = [
+        error.hint ?? [],
+        'the restore is incomplete, and the same command continues it',
+      ]
+      throw reworded(error, error.message, hints.flat().join('; '))
+    }
+  })
+}
+
+async function restoreTopics({ topics }: RestorePlan, options: RestoreOptions): Promise<void> {
+  const incomplete = topics.filter(({ partitions }) => partitions.some(isIncomplete))
+  const paths = topics.flatMap(({ partitions }) =>
+    partitions.filter(isIncomplete).map(({ log }) => log.path),
+  )
+  const forEach = (
+    name: string,
+    work: (topic: TopicPlan, onRead: OnRead) => Promise<void>,
+  ): Promise<void> =>
+    options.runPass(name, async (progress) => {
+      const onRead = readProgress(paths, progress)
+      for (const topic of incomplete) await work(topic, onRead)
+    })
+  await mapInChunks(topics, ({ target, configs }) => target.prepare(configs.during))
+  await forEach('Restoring', sendRecords)
+  if (options.compares) await forEach('Comparing', readBack)
+  await mapInChunks(topics, ({ target, configs }) => target.alter(configs.during, configs.after))
+}
+
+/** Compares the records of this run; the plan has compared the earlier ones. */
+async function readBack({ target, partitions }: TopicPlan, onRead: OnRead): Promise<void> {
+  const sent = new Map(partitions.filter(isIncomplete).map((each) => [each.partition, each]))
+  for (const reader of await sourcesOfTopic(target.cluster, { topic: target.name })) {
+    const plan = sent.get(reader.partition)
+    if (plan === undefined) continue
+    const { log, baseOffset, records, recordsBefore } = plan
+    const range = {
+      startOffset: baseOffset + BigInt(recordsBefore),
+      endOffset: baseOffset + BigInt(records),
+    }
+    const { equal, differsAt } = await compareRecords(
+      reader,
+      log.batches(recordsBefore, onRead),
+      range,
+    )
+    if (recordsBefore + equal < records)
+      throw new TargetChangedError(reader.name, differsAt ?? range.startOffset + BigInt(equal))
+  }
+}
+
+async function restoreOffsets(
+  cluster: Cluster,
+  { summary }: RestorePlan,
+  options: RestoreOptions,
+): Promise<RestoredOffset[]> {
+  const offsets = await decideOffsets(cluster, summary.offsets)
+  const failures = await commitToCluster(
+    cluster,
+    offsets.filter(({ outcome }) => outcome === 'committed'),
+  )
+  reportMembers(offsets, options)
+  for (const error of failures.values()) options.onError(error)
+  return offsets.map((each) =>
+    each.outcome === 'committed' && failures.has(each.groupId)
+      ? { ...each, outcome: 'failed' }
+      : each,
+  )
+}
+
+function reportMembers(offsets: readonly RestoredOffset[], { onError }: RestoreOptions): void {
+  const active = offsets.filter(({ outcome }) => outcome === 'has-members')
+  for (const groupId of new Set(active.map((each) => each.groupId))) onError(hasMembers(groupId))
+}

@@ -1,0 +1,30 @@
+import type { Batch } from '../../../records/batch.ts'
+import { RecordBatch } from '../../../records/record-batch.ts'
+import type { LogRecord } from '../../../records/record.ts'
+import type { SelectedBatch } from '../../read/record-pass.ts'
+
+/** The records to restore of one batch. It is valid until the next batch is read. */
+export interface SourceBatch {
+  readonly batch: Batch
+  readonly count: number
+  /** The same batch if a producer can send its records as they are encoded: all are taken, without a gap, with timestamps of their own. */
+  readonly whole: RecordBatch | undefined
+  readonly records: () => Iterable<LogRecord>
+}
+
+/** @param untilTimestamp does not apply to the records of a transaction, since its marker decides for all of them */
+export function sourceBatchOf(
+  { batch, count, records }: SelectedBatch,
+  untilTimestamp: bigint | undefined,
+): SourceBatch {
+  const until = batch.isTransactional ? undefined : untilTimestamp
+  const isWhole =
+    batch instanceof RecordBatch &&
+    count === batch.lastOffsetDelta + 1 &&
+    batch.timestampType === 'CreateTime' &&
+    // Some producers leave the largest timestamp out of the header.
+    (until === undefined || (batch.maxTimestamp >= 0n && batch.maxTimestamp < until))
+  if (isWhole) return { batch, count, whole: batch, records }
+  const taken = [...records()].filter(({ timestamp }) => until === undefined || timestamp < until)
+  return { batch, count: taken.length, whole: undefined, records: () => taken }
+}

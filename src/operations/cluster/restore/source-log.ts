@@ -1,0 +1,188 @@
+import { InvalidInputError } from '../../../errors.ts'
+import { MAX_INT64 } from '../../../bytes/limits.ts'
+import type { PartitionPath } from '../../locate/resolve-path.ts'
+import { isDamage } from '../../read/damage.ts'
+import { IndexedAborts } from '../../read/indexed-aborts.ts'
+import type { SelectedBatch } from '../../read/record-pass.ts'
+import { folderSource, type RecordSource } from '../../read/record-source.ts'
+import { OpenTransactions } from '../../scan/open-transactions.ts'
+import { readOnlyContext } from '../../scan/partition-walk.ts'
+import { RecordCounts } from './record-counts.ts'
+import type { RestoreDamage } from './result.ts'
+import { type SourceBatch, sourceBatchOf } from './source-batch.ts'
+import { SourceDamage } from './source-damage.ts'
+import type { TopicNeeds } from './topic-needs.ts'
+
+/** Counts the bytes of the source that were read. The reader waits for what it returns. */
+export type OnRead = (bytes: number) => Promise<void> | undefined
+
+export interface SourceLogOptions {
+  readonly untilTimestamp: bigint | undefined
+  readonly isUncompacted: boolean
+  /** The offsets at which groups stand. */
+  readonly positions: readonly bigint[]
+  readonly needs: TopicNeeds
+  readonly onRead: OnRead
+  readonly onNote: (text: string) => void
+}
+
+/**
+ * The records to restore of one partition. A first pass decides which they are, so that every later pass gives the same ones, even
+ * while a mirror appends.
+ *
+ * They are what a consumer of committed records would get if a broker started on this log. That includes records above the
+ * checkpoint of the high watermark, which is some seconds old, and those behind a transaction that never ended.
+ */
+export class SourceLog {
+  readonly path: PartitionPath
+  readonly #source: RecordSource
+  readonly #options: SourceLogOptions
+  readonly #counts: RecordCounts
+  readonly #damage: SourceDamage
+  readonly #transactions = new OpenTransactions([])
+  /** The last offsets of the batches whose checksums are right, and whose records cannot be read. */
+  readonly #unreadable = new Set<bigint>()
+  /** Where the first batch ends, and how many of its records are taken. */
+  #head: string | undefined
+  #totals: ReturnType<RecordCounts['totals']> | undefined
+
+  private constructor(path: PartitionPath, options: SourceLogOptions) {
+    this.path = path
+    this.#source = folderSource(path)
+    this.#options = options
+    this.#counts = new RecordCounts(options.positions)
+    this.#damage = new SourceDamage(path, this.#source, options.isUncompacted)
+  }
+
+  static async read(path: PartitionPath, options: SourceLogOptions): Promise<SourceLog> {
+    const log = new SourceLog(path, options)
+    await log.#firstPass()
+    return log
+  }
+
+  get records(): number {
+    return this.#totals?.records ?? 0
+  }
+
+  get endOffset(): bigint {
+    return this.#damage.nextOffset
+  }
+
+  get damage(): readonly RestoreDamage[] {
+    return this.#damage.found
+  }
+
+  /** @param position one of {@link SourceLogOptions.positions} */
+  recordsBelow(position: bigint): number {
+    return this.#totals?.below.get(position) ?? 0
+  }
+
+  /** The records in order, without the first `skipped`. Throws InvalidInputError if the log has lost records since the first pass. */
+  async *batches(skipped: number, onRead: OnRead): AsyncGenerator<SourceBatch, void> {
+    const pass = await this.#source.open({ corrects: true, endOffset: this.endOffset })
+    try {
+      let isFirst = true
+      for (let passed = 0; passed < this.records;) {
+        const event = await pass.next()
+        if (event === undefined || event.kind === 'tail') throw this.#hasChanged()
+        if (event.kind !== 'batch' || this.#unreadable.has(event.batch.lastOffset)) continue
+        const found = sourceBatchOf(event, this.#options.untilTimestamp)
+        if (isFirst && headOf(found) !== this.#head) throw this.#hasChanged()
+        isFirst = false
+        if (found.count > 0 && this.#counts.has(found.batch)) {
+          const rest = Math.min((passed += found.count) - skipped, found.count)
+          if (rest === found.count) yield found
+          else if (rest > 0)
+            yield {
+              ...found,
+              count: rest,
+              whole: undefined,
+              records: () => [...found.records()].slice(-rest),
+            }
+        }
+        await onRead(found.batch.sizeInBytes)
+      }
+    } finally {
+      pass.close()
+    }
+  }
+
+  async #firstPass(): Promise<void> {
+    const { onRead, onNote } = this.#options
+    const { name } = this.path
+    const pass = await this.#source.open({ corrects: true, control: true })
+    try {
+      for (let event = await pass.next(); event !== undefined; event = await pass.next()) {
+        if ('error' in event) this.#damage.add(event.error, event.kind === 'tail')
+        if (event.kind === 'tail') break
+        if (event.kind !== 'batch') continue
+        this.#take(event)
+        await onRead(event.batch.sizeInBytes)
+      }
+    } finally {
+      pass.close()
+    }
+    if (this.#damage.end())
+      onNote(`${name} ends in an incomplete batch at offset ${this.endOffset}, which is left out`)
+    for (const { firstOffset } of this.#counts.openTransactions) {
+      onNote(
+        `the transaction that begins at offset ${firstOffset} of ${name} has not ended, so its records are left out`,
+      )
+    }
+    this.#totals = this.#counts.totals()
+  }
+
+  #take(event: SelectedBatch): void {
+    const { batch } = event
+    const { untilTimestamp, needs } = this.#options
+    try {
+      const found = batch.isControl ? undefined : sourceBatchOf(event, untilTimestamp)
+      if (found !== undefined) needs.add(found)
+      const ended = this.#transactions.observe(batch)
+      if (this.#damage.pass(event)) this.#endAbortedBefore(batch.baseOffset)
+      if (found !== undefined) {
+        this.#head ??= headOf(found)
+        this.#counts.add(found)
+      }
+      if (ended === undefined) return
+      const isInTime = untilTimestamp === undefined || batch.maxTimestamp < untilTimestamp
+      this.#counts.endTransaction(
+        ended.producerId,
+        ended.lastOffset,
+        ended.outcome === 'commit' && isInTime,
+      )
+    } catch (error) {
+      if (!isDamage(error)) throw error
+      this.#unreadable.add(batch.lastOffset)
+      this.#damage.add(error)
+    }
+  }
+
+  /** Damage may have taken an abort marker, and then the producer's next commit must not count for the aborted records. */
+  #endAbortedBefore(offset: bigint): void {
+    const { fs, dir, name } = this.path
+    for (const { producerId, firstOffset } of this.#counts.openTransactions) {
+      const first = { isTransactional: true, isControl: false, producerId, baseOffset: firstOffset }
+      if (new IndexedAborts(readOnlyContext(fs, dir), MAX_INT64).isAborted(first)) {
+        this.#counts.endTransaction(producerId, offset - 1n, false)
+      } else {
+        this.#options.onNote(
+          `the transaction that begins at offset ${firstOffset} of ${name} reaches into damage, so it may be incomplete or left out`,
+        )
+      }
+    }
+  }
+
+  #hasChanged(): InvalidInputError {
+    return new InvalidInputError(
+      `records were removed from ${this.path.shown} during the restore`,
+      {
+        hint: 'stop the mirror or the broker that writes there, or restore a copy of the directory',
+      },
+    )
+  }
+}
+
+function headOf({ batch, count }: SourceBatch): string {
+  return `${batch.lastOffset} ${count}`
+}

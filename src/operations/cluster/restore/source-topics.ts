@@ -1,0 +1,150 @@
+import { groupBy } from '../../../collections/group-by.ts'
+import { InvalidArgumentError } from '../../../errors.ts'
+import { byTopicAndNumber, isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
+import { cleanedTopics, compactionOf } from '../../../internal-topics/placement/compaction.ts'
+import { namesText } from '../../../internal-topics/placement/notes.ts'
+import { type ConfigProperties, isValidTopicName, topicIdIn } from '../../../storage/index.ts'
+import type { NodePaths } from '../../locate/nodes.ts'
+import type { PartitionPath } from '../../locate/resolve-path.ts'
+import { requireChosen, Source } from '../../locate/source.ts'
+
+export interface TopicSelection {
+  /** All topics by default. */
+  readonly topics?: readonly string[] | undefined
+  /** New names, by the names in the source. */
+  readonly renames: ReadonlyMap<string, string>
+}
+
+/** A topic as the source knows it. */
+export interface SourceTopic {
+  readonly name: string
+  readonly targetName: string
+  readonly partitions: readonly PartitionPath[]
+  /** Undefined if no metadata log has the topic. */
+  readonly layout:
+    { readonly partitionCount: number; readonly replicationFactor: number } | undefined
+  readonly configs: ConfigProperties
+  /** Nothing explains a gap between two of its segments. */
+  readonly isUncompacted: boolean
+  /** The offsets that groups have committed under its name are those of a later topic. */
+  readonly isReplaced: boolean
+}
+
+/** These name the brokers of the old cluster. */
+const THROTTLED_REPLICAS = /\.throttled\.replicas$/
+
+/** The log directories that are named, or that the named partitions are in. Undefined if they are in none. */
+export function nodeAroundSource(source: Source): NodePaths | undefined {
+  if (source.named.every(({ kind }) => kind === 'data-root')) return source.notedNode()
+  const roots = new Set(source.partitions().flatMap(({ root }) => root ?? []))
+  return roots.size === 0 ? undefined : new Source(source.fs, [...roots]).node()
+}
+
+/** The topics to restore, after notes on what is not known of them. Throws InvalidArgumentError for names that do not fit the source. */
+export function sourceTopics(
+  source: Source,
+  around: NodePaths | undefined,
+  selection: TopicSelection,
+): SourceTopic[] {
+  const cleaned = new Set(around?.roots.flatMap(({ dir }) => [...cleanedTopics(source.fs, dir)]))
+  const byName = groupBy(chosenPartitions(source, selection), ({ topic }) => topic)
+  const topics = Array.from(byName, ([name, partitions]): SourceTopic => {
+    const id = onlyTopicId(partitions)
+    const current = around?.node.topic(name)
+    const isReplaced = current !== undefined && (id ?? current.topicId) !== current.topicId
+    const state = isReplaced ? undefined : current
+    const configs = state && around?.node.configsOf(name)
+    const wasCleaned = !isReplaced && cleaned.has(name)
+    const compaction = compactionOf(name, {
+      configs,
+      clusterConfigs: state && around?.node.clusterConfigs,
+      wasCleaned,
+    })
+    if (compaction?.isGuess === true) {
+      source.note(
+        `${name} was probably compacted, because ${compaction.reason}; it keeps all records until you set cleanup.policy=compact for it`,
+      )
+    }
+    return {
+      ...{ name, partitions, isReplaced },
+      targetName: selection.renames.get(name) ?? name,
+      layout: state && {
+        partitionCount: state.partitions.size,
+        replicationFactor: state.partitions.get(0)?.replicas.length ?? 1,
+      },
+      configs: {
+        ...Object.fromEntries(
+          [...(configs ?? [])].filter(([key]) => !THROTTLED_REPLICAS.test(key)),
+        ),
+        ...(compaction !== undefined &&
+          compaction.isGuess !== true && { 'cleanup.policy': compaction.policy }),
+      },
+      isUncompacted: state !== undefined && compaction === undefined && !wasCleaned,
+    }
+  })
+  checkNames(topics, selection)
+  source.noteLeftOut()
+  const unknown = topics.filter(({ layout }) => layout === undefined).map(({ name }) => name)
+  if (unknown.length > 0) {
+    source.note(
+      `no metadata log has the configs and the number of partitions of ${namesText(unknown)}; to choose them, create the topic first`,
+    )
+  }
+  return topics
+}
+
+function chosenPartitions(source: Source, { topics }: TopicSelection): PartitionPath[] {
+  const where = source.paths.join(', ')
+  const own = topics?.find(isKafkasOwn)
+  if (own !== undefined) {
+    throw new InvalidArgumentError(`${own} is an internal topic, which only Kafka writes`, {
+      hint: 'the offsets of groups are restored with the topics that they read',
+    })
+  }
+  const all = [...new Map(source.partitions().map((each) => [each.dir, each])).values()].filter(
+    ({ topic }) => !isKafkasOwn(topic),
+  )
+  for (const topic of topics ?? []) requireChosen({ topic }, all, where)
+  const chosen = all.filter(({ topic }) => topics?.includes(topic) ?? true).sort(byTopicAndNumber)
+  if (chosen.length === 0) throw new InvalidArgumentError(`${where} has no topic to restore`)
+  for (const [index, each] of chosen.entries()) {
+    if (each.partition < 0) {
+      throw new InvalidArgumentError(`${each.shown} is not named like a partition`, {
+        hint: 'the topic and the partition are taken from the name, such as orders-0',
+      })
+    }
+    const next = chosen[index + 1]
+    if (next?.topic === each.topic && next.partition === each.partition) {
+      throw new InvalidArgumentError(`${each.shown} and ${next.shown} are the same partition`, {
+        hint: 'name one of them, or the log directories of the brokers',
+      })
+    }
+  }
+  return chosen
+}
+
+function onlyTopicId(partitions: readonly PartitionPath[]): string | undefined {
+  const byId = groupBy(partitions, ({ fs, dir }) => topicIdIn(fs, dir))
+  const [first, second] = [...byId].filter(([id]) => id !== undefined)
+  if (first === undefined || second === undefined) return first?.[0]
+  const [a, b] = [first, second].map(([, own]) => own[0]?.shown)
+  throw new InvalidArgumentError(`${a} and ${b} belong to different topics of the same name`, {
+    hint: 'name the partition directories of one of them',
+  })
+}
+
+function checkNames(topics: readonly SourceTopic[], { renames }: TopicSelection): void {
+  const unused = [...renames.keys()].find((old) => !topics.some(({ name }) => name === old))
+  if (unused !== undefined)
+    throw new InvalidArgumentError(
+      `--rename names ${unused}, which is not among the topics to restore`,
+    )
+  for (const [name, own] of groupBy(topics, ({ targetName }) => targetName)) {
+    if (!isValidTopicName(name) || isKafkasOwn(name))
+      throw new InvalidArgumentError(`a restored topic cannot have the name "${name}"`)
+    if (own.length > 1)
+      throw new InvalidArgumentError(
+        `${namesText(own.map((each) => each.name))} would get the same name, ${name}`,
+      )
+  }
+}

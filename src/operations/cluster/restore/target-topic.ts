@@ -1,0 +1,202 @@
+import type { Cluster } from '../../../client/cluster.ts'
+import {
+  HIGH_WATERMARK,
+  listOffsets,
+  LOG_END,
+  LOG_START,
+  nameOf,
+} from '../../../client/list-offsets.ts'
+import { refusal } from '../../../client/refusal.ts'
+import {
+  alterTopicConfigs,
+  createTopic,
+  describeTopicConfigs,
+  type TopicConfigs,
+} from '../../../client/topic-admin.ts'
+import { BrokerRefusedError, InvalidArgumentError } from '../../../errors.ts'
+import type { ConfigProperties } from '../../../storage/index.ts'
+import type { NamedTopic } from '../summary/partitions.ts'
+import { configChanges, hasArrived } from './configs.ts'
+import type { SourceTopic } from './source-topics.ts'
+
+export interface TargetOptions {
+  readonly existing: NamedTopic | undefined
+  readonly brokerCount: number
+  readonly replicationFactor: number | undefined
+  readonly onNote: (text: string) => void
+}
+
+export interface LogRange {
+  readonly logStartOffset: bigint
+  readonly logEndOffset: bigint
+}
+
+const VALIDATE = { validateOnly: true }
+const MIN_ISR = 'min.insync.replicas'
+
+/** A topic in the cluster, which need not exist yet. */
+export class TargetTopic {
+  readonly cluster: Cluster
+  readonly name: string
+  readonly existed: boolean
+  readonly partitionCount: number
+  replicationFactor: number | undefined
+  /** What the topic had before the restore; for a new one the defaults of the brokers. */
+  configs: TopicConfigs = { effective: {}, own: {} }
+  readonly #source: SourceTopic
+  readonly #options: TargetOptions
+
+  private constructor(cluster: Cluster, source: SourceTopic, options: TargetOptions) {
+    const { existing, brokerCount } = options
+    const { layout, partitions, targetName: name } = source
+    this.cluster = cluster
+    this.#source = source
+    this.#options = options
+    this.name = name
+    this.existed = existing !== undefined
+    const needed = Math.max(layout?.partitionCount ?? 0, (partitions.at(-1)?.partition ?? 0) + 1)
+    this.partitionCount = existing?.partitions.length ?? needed
+    if (layout === undefined ? this.partitionCount < needed : this.partitionCount !== needed) {
+      throw this.unfit(
+        `the number of partitions of ${name} is ${this.partitionCount} in the cluster and ${needed} in the source`,
+      )
+    }
+    // A mirror has one replica of everything, which says nothing about its cluster.
+    const before = layout?.replicationFactor ?? 1
+    this.replicationFactor =
+      existing?.partitions[0]?.replicaNodes.length ??
+      options.replicationFactor ??
+      (before > 1 ? Math.min(before, brokerCount) : undefined)
+  }
+
+  /** Changes nothing. Throws InvalidArgumentError for another number of partitions, and BrokerRefusedError if it cannot be created. */
+  static async find(
+    cluster: Cluster,
+    source: SourceTopic,
+    options: TargetOptions,
+  ): Promise<TargetTopic> {
+    const topic = new TargetTopic(cluster, source, options)
+    if (topic.existed) topic.configs = await describeTopicConfigs(cluster, topic.name)
+    // A policy of the cluster may demand configs, and those of the source are checked later.
+    else
+      await topic.#create({}, VALIDATE).catch((error: unknown) => {
+        if (!(error instanceof BrokerRefusedError) || error.kafkaError !== 'POLICY_VIOLATION')
+          throw error
+      })
+    if ((options.replicationFactor ?? topic.replicationFactor) !== topic.replicationFactor) {
+      options.onNote(
+        `${topic.name} exists, and keeps its replication factor of ${topic.replicationFactor}`,
+      )
+    }
+    return topic
+  }
+
+  /** The error for a topic that cannot take the records of the source. */
+  unfit(reason: string): InvalidArgumentError {
+    const { name } = this.#source
+    return new InvalidArgumentError(`nothing was changed, because ${reason}`, {
+      hint: `restore it beside that topic with --rename ${name}=${this.name}-restored, or choose the other topics with --topic`,
+    })
+  }
+
+  /** The configs of the source that this cluster takes, after a note on each other one. Another Kafka version may have written them. */
+  async acceptedConfigs(): Promise<ConfigProperties> {
+    const { name, replicationFactor = Infinity } = this
+    const { onNote } = this.#options
+    const all = { ...this.#source.configs }
+    // The source had Kafka's default, and that of these brokers would remove records.
+    if (this.configs.effective['cleanup.policy']?.includes('compact') === true)
+      all['cleanup.policy'] ??= 'delete'
+    if (Number(all[MIN_ISR]) > replicationFactor) {
+      onNote(
+        `${MIN_ISR}=${all[MIN_ISR]} of ${name} is lowered to its replication factor of ${replicationFactor}`,
+      )
+      all[MIN_ISR] = String(replicationFactor)
+    }
+    if ((await this.#objectionTo(all)) === undefined) return all
+    const accepted: Record<string, string> = {}
+    for (const [key, value] of Object.entries(all)) {
+      const objection = await this.#objectionTo({ ...accepted, [key]: value })
+      if (objection === undefined) accepted[key] = value
+      else onNote(`${key}=${value} is left out, because otherwise ${objection}`)
+    }
+    return accepted
+  }
+
+  /** Throws BrokerRefusedError unless the topic can have these configs. */
+  async validate(configs: ConfigProperties): Promise<void> {
+    if (!this.existed) return this.#create(configs, VALIDATE)
+    await alterTopicConfigs(
+      this.cluster,
+      this.name,
+      configChanges(this.configs.own, configs),
+      VALIDATE,
+    )
+  }
+
+  /** Creates or changes the topic, and waits until its leaders have these configs. */
+  async prepare(configs: ConfigProperties): Promise<void> {
+    await (this.existed ? this.alter(this.configs.own, configs) : this.#create(configs))
+  }
+
+  /** Changes the configs, and waits until the leaders know that: they learn it after the controller has answered. */
+  async alter(from: ConfigProperties, to: ConfigProperties): Promise<void> {
+    const { cluster, name } = this
+    const changes = configChanges(from, to)
+    if (Object.keys(changes).length === 0) return
+    await alterTopicConfigs(cluster, name, changes)
+    await cluster.retrying(async () => {
+      const { partitions } = await cluster.currentLeadersOf(name)
+      for (const leader of new Set(partitions.map((each) => each.leader))) {
+        const { own } = await describeTopicConfigs(cluster, name, leader)
+        if (hasArrived(to, own)) continue
+        throw refusal(
+          'REQUEST_TIMED_OUT',
+          `broker ${leader} does not have the new configs of ${name}`,
+        )
+      }
+    })
+  }
+
+  /** The offsets of the source's partitions in the cluster, in their order. It waits for records that are still being replicated. */
+  ranges(): Promise<LogRange[]> {
+    const places = this.#source.partitions.map(({ partition }) => ({ topic: this.name, partition }))
+    return this.cluster.retrying(async () => {
+      const listed = await listOffsets(this.cluster, places, [LOG_START, LOG_END, HIGH_WATERMARK])
+      return places.map(nameOf).map((name) => {
+        const at = listed.get(name) ?? refusal('LEADER_NOT_AVAILABLE', `${name} has no leader`)
+        if (typeof at !== 'function') throw at
+        const logEndOffset = at(HIGH_WATERMARK).offset
+        if (logEndOffset >= at(LOG_END).offset)
+          return { logStartOffset: at(LOG_START).offset, logEndOffset }
+        throw refusal('NOT_ENOUGH_REPLICAS', `the last records of ${name} are not replicated yet`)
+      })
+    })
+  }
+
+  /** Why the cluster calls configs invalid. Any other refusal is met again when the final configs are checked. */
+  async #objectionTo(configs: ConfigProperties): Promise<string | undefined> {
+    try {
+      await this.validate({ ...configs, ...this.configs.own })
+      return undefined
+    } catch (error) {
+      if (!(error instanceof BrokerRefusedError)) throw error
+      return error.kafkaError === 'INVALID_CONFIG' ? error.message : undefined
+    }
+  }
+
+  async #create(configs: ConfigProperties, options?: typeof VALIDATE): Promise<void> {
+    const { name, partitionCount: partitions, replicationFactor } = this
+    const created = await createTopic(
+      this.cluster,
+      { name, partitions, replicationFactor, configs },
+      options,
+    )
+    if (created === undefined)
+      throw refusal('TOPIC_ALREADY_EXISTS', `the topic ${name} was created meanwhile`, {
+        hint: 'repeat the command',
+      })
+    this.replicationFactor ??= created.replicationFactor ?? undefined
+    if (Object.keys(configs).length === 0) this.configs = { effective: created.effective, own: {} }
+  }
+}

@@ -1,0 +1,40 @@
+import type { CompressionType } from '../../../records/compression.ts'
+import { RECORD_BATCH_OVERHEAD } from '../../../records/layout.ts'
+import { sizeOfRecord, sizeOfRecordBody } from '../../../records/record.ts'
+import type { SourceBatch } from './source-batch.ts'
+
+/** A codec makes data larger that it cannot compress. These bound that for all codecs; snappy adds the most. */
+const CODEC_GROWTH = 1.2
+const CODEC_FRAMING_BYTES = 64
+
+/** How large a batch may be before compression, so that it has at most so many bytes afterwards. */
+export function uncompressedLimit(maxBytes: number): number {
+  return Math.floor((maxBytes - CODEC_FRAMING_BYTES) / CODEC_GROWTH)
+}
+
+/** What a topic has to accept in order to take the records of the source unchanged. */
+export class TopicNeeds {
+  batchBytes = 0
+  maxTimestamp = -1n
+  hasNullKeys = false
+  readonly codecs = new Set<CompressionType>()
+
+  /** Reads every record, and so throws what a damaged one throws. */
+  add({ batch, whole, records }: SourceBatch): void {
+    const { compressionType, maxTimestamp } = batch
+    this.codecs.add(compressionType)
+    if (maxTimestamp > this.maxTimestamp) this.maxTimestamp = maxTimestamp
+    if (whole !== undefined) {
+      for (const cursor = whole.cursor(); cursor.next();) this.hasNullKeys ||= cursor.keyLength < 0
+      this.batchBytes = Math.max(this.batchBytes, whole.sizeInBytes)
+      return
+    }
+    for (const record of records()) {
+      this.hasNullKeys ||= record.key === null
+      const alone = RECORD_BATCH_OVERHEAD + sizeOfRecord(sizeOfRecordBody(0, 0, record))
+      const bytes =
+        compressionType === 'none' ? alone : Math.ceil(alone * CODEC_GROWTH) + CODEC_FRAMING_BYTES
+      this.batchBytes = Math.max(this.batchBytes, bytes)
+    }
+  }
+}

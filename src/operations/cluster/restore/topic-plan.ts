@@ -1,0 +1,104 @@
+import type { ConfigProperties } from '../../../storage/index.ts'
+import { sourcesOfTopic } from '../topic-sources.ts'
+import { compareRecords } from './compare.ts'
+import { type ConfigPlan, planConfigs } from './configs.ts'
+import type { RestoredPartition } from './result.ts'
+import { type OnRead, SourceLog } from './source-log.ts'
+import type { SourceTopic } from './source-topics.ts'
+import type { TargetTopic } from './target-topic.ts'
+import { TopicNeeds } from './topic-needs.ts'
+
+export interface PartitionPlan extends RestoredPartition {
+  readonly log: SourceLog
+  /** How many records of the cluster were found to be those of the source. Compaction may have removed the others. */
+  readonly equal: number
+  /** The cluster has records beyond the offsets of the source's. */
+  readonly hasLaterRecords: boolean
+}
+
+export interface TopicPlan {
+  readonly source: SourceTopic
+  readonly target: TargetTopic
+  readonly partitions: readonly PartitionPlan[]
+  readonly configs: ConfigPlan
+}
+
+export interface TopicPlanOptions {
+  readonly untilTimestamp: bigint | undefined
+  readonly config: ConfigProperties
+  /** The offsets at which groups stand in a partition. */
+  readonly positionsIn: (partition: number) => readonly bigint[]
+  readonly onRead: OnRead
+  readonly onNote: (text: string) => void
+}
+
+const EMPTY = { logStartOffset: 0n, logEndOffset: 0n }
+
+export function isIncomplete({ records, recordsBefore }: RestoredPartition): boolean {
+  return recordsBefore < records
+}
+
+/**
+ * Reads a topic of the source, and finds how much of it the cluster has. Its records begin at the log start offset there.
+ *
+ * Throws InvalidArgumentError if the cluster has other records in their place, and BrokerRefusedError for configs that it refuses.
+ */
+export async function planTopic(
+  source: SourceTopic,
+  target: TargetTopic,
+  options: TopicPlanOptions,
+): Promise<TopicPlan> {
+  const { isUncompacted } = source
+  const needs = new TopicNeeds()
+  const ranges = target.existed ? await target.ranges() : []
+  const readers = target.existed ? await sourcesOfTopic(target.cluster, { topic: target.name }) : []
+  const partitions: PartitionPlan[] = []
+  for (const [index, path] of source.partitions.entries()) {
+    const { partition } = path
+    const log = await SourceLog.read(path, {
+      ...options,
+      needs,
+      isUncompacted,
+      positions: options.positionsIn(partition),
+    })
+    const { records } = log
+    const { logStartOffset: baseOffset, logEndOffset } = ranges[index] ?? EMPTY
+    const present = Number(logEndOffset - baseOffset)
+    const recordsBefore = Math.min(present, records)
+    const reader = recordsBefore > 0 ? readers[partition] : undefined
+    const range = { startOffset: baseOffset, endOffset: baseOffset + BigInt(recordsBefore) }
+    const { equal = 0, differsAt } =
+      (reader &&
+        (await compareRecords(
+          reader,
+          log.batches(0, () => options.onRead(0)),
+          range,
+        ))) ??
+      {}
+    if (differsAt !== undefined) {
+      throw target.unfit(
+        `${target.name}-${partition} has other records in the cluster than in the source, from offset ${differsAt} on`,
+      )
+    }
+    partitions.push({
+      partition,
+      records,
+      recordsBefore,
+      baseOffset,
+      log,
+      equal,
+      hasLaterRecords: present > records,
+    })
+  }
+  const configs = planConfigs({
+    ofSource: await target.acceptedConfigs(),
+    ofTarget: target.configs,
+    given: options.config,
+    needs,
+    exists: target.existed,
+    hasRecordsToSend: partitions.some(isIncomplete),
+    now: BigInt(Date.now()),
+  })
+  for (const each of new Set([configs.after, configs.during])) await target.validate(each)
+  return { source, target, partitions, configs }
+}

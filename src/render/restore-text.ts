@@ -1,0 +1,121 @@
+import { groupBy } from '../collections/group-by.ts'
+import type {
+  ClusterRestore,
+  RestoreDamage,
+  RestoredOffset,
+  RestoredTopic,
+} from '../operations/cluster/restore/result.ts'
+import { shellQuoted } from '../text/shell-quoted.ts'
+import { formatCount, plural } from './format.ts'
+import { renderTable } from './table.ts'
+import { wrap } from './wrap.ts'
+
+interface Layout {
+  readonly width: number
+  readonly color: boolean
+}
+
+/** The topics and groups that a restore into a cluster is going to write. */
+export function restorePlanText({ topics, offsets }: ClusterRestore, layout: Layout): string {
+  const topicTable = renderTable({
+    head: ['topic', 'state', 'partitions', 'replicas', 'records', 'to send'],
+    align: ['left', 'left', 'right', 'right', 'right', 'right'],
+    rows: topics.map((each) => [
+      each.topic === each.sourceTopic ? each.topic : `${each.sourceTopic} as ${each.topic}`,
+      each.existed ? 'exists' : 'new',
+      each.partitions.length === each.partitionCount
+        ? String(each.partitionCount)
+        : `${each.partitions.length} of ${each.partitionCount}`,
+      String(each.replicationFactor ?? 'default'),
+      formatCount(sumOf([each], 'records')),
+      formatCount(toSend([each])),
+    ]),
+    ...layout,
+  })
+  const configs = topics
+    .filter(({ config }) => Object.keys(config).length > 0)
+    .map(({ topic, config }) => wrap(`${topic}: ${pairsOf(config).join(', ')}`, layout.width))
+  const groupTable = renderTable({
+    head: ['group', 'offsets', 'plan'],
+    align: ['left', 'right', 'left'],
+    rows: Array.from(
+      groupBy(offsets, ({ groupId }) => groupId),
+      ([groupId, own]) => [groupId, String(own.length), groupPlanText(own)],
+    ),
+    ...layout,
+  })
+  const parts = [topicTable, configs.join('\n'), offsets.length > 0 ? groupTable : '']
+  return `${parts.filter((part) => part !== '').join('\n\n')}\n\n`
+}
+
+function groupPlanText(offsets: readonly RestoredOffset[]): string {
+  if (offsets.some(({ outcome }) => outcome === 'has-members')) return 'left alone: it has members'
+  const ahead = offsets.filter(
+    ({ offset, offsetBefore }) => (offsetBefore ?? offset) > offset,
+  ).length
+  const moves = offsets.some(({ outcome }) => outcome === 'committed')
+  if (ahead > 0) return `${moves ? 'commit, but ' : ''}stays ahead in ${plural(ahead, 'partition')}`
+  return moves ? 'commit' : 'there already'
+}
+
+/** @param connection the words with which Kafka's tools reach the cluster */
+export function restoredText(
+  { topics, offsets, compared }: ClusterRestore,
+  connection: readonly string[],
+  { width }: Layout,
+): string {
+  const groups = new Set(
+    offsets.filter(({ outcome }) => outcome === 'committed').map(({ groupId }) => groupId),
+  )
+  const before = sumOf(topics, 'recordsBefore')
+  const sentences = [
+    `Restored ${plural(toSend(topics), 'record')}, and the offsets of ${plural(groups.size, 'group')}.`,
+    ...(before > 0 ? [`The cluster had ${plural(before, 'record')} already.`] : []),
+    ...(compared ? ['The records in the cluster equal those of the source.'] : []),
+  ]
+  const commands = topics.flatMap((topic) => retentionCommand(topic, connection))
+  const advice = 'Retention is off, because it would delete old records at once. To turn it on:'
+  return [
+    wrap(sentences.join(' '), width),
+    ...(commands.length > 0 ? ['', wrap(advice, width), ...commands] : []),
+  ].join('\n')
+}
+
+function retentionCommand(
+  { topic, retention }: RestoredTopic,
+  connection: readonly string[],
+): string[] {
+  const added = pairsOf(retention)
+  const deleted = Object.keys(retention).filter((name) => retention[name] === null)
+  if (added.length + deleted.length === 0) return []
+  const changes = [
+    ...['--topic', topic],
+    ...(added.length > 0 ? ['--add-config', added.join()] : []),
+    ...(deleted.length > 0 ? ['--delete-config', deleted.join()] : []),
+  ]
+  const [first, second] = [connection, changes].map((words) => words.map(shellQuoted).join(' '))
+  return [`  kafka-configs.sh ${first} --alter \\\n    ${second}`]
+}
+
+export function damageText({ partition, firstOffset, lastOffset, message }: RestoreDamage): string {
+  if (firstOffset === null) return `${partition} is damaged: ${message}`
+  if (lastOffset === null)
+    return `${partition} lacks the records from offset ${firstOffset} on: ${message}`
+  const offsets =
+    firstOffset === lastOffset ? `offset ${firstOffset}` : `offsets ${firstOffset} to ${lastOffset}`
+  return `${partition} lacks ${offsets}: ${message}`
+}
+
+function pairsOf(configs: RestoredTopic['retention']): string[] {
+  return Object.entries(configs)
+    .flatMap(([name, value]) => (value === null ? [] : `${name}=${value}`))
+    .sort()
+}
+
+function sumOf(topics: readonly RestoredTopic[], field: 'records' | 'recordsBefore'): number {
+  return topics.flatMap(({ partitions }) => partitions).reduce((sum, each) => sum + each[field], 0)
+}
+
+function toSend(topics: readonly RestoredTopic[]): number {
+  return sumOf(topics, 'records') - sumOf(topics, 'recordsBefore')
+}

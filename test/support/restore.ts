@@ -1,0 +1,142 @@
+import { appendFileSync, mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { Kafka, logLevel } from 'kafkajs'
+import { onTestFinished } from 'vitest'
+import { withCluster } from '../../src/client/cluster.ts'
+import { commitGroupOffsets } from '../../src/client/group-coordinator.ts'
+import { describeTopicConfigs } from '../../src/client/topic-admin.ts'
+import Groups from '../../src/commands/groups.ts'
+import Read from '../../src/commands/read.ts'
+import Restore from '../../src/commands/restore.ts'
+import {
+  BatchBuilder,
+  type BatchBuilderOptions,
+  buildEndTransactionMarker,
+} from '../../src/records/batch-builder.ts'
+import type { BrokerOptions } from '../../src/server/index.ts'
+import { temporaryFolder } from './folders/temporary.ts'
+import { adminOf } from './follower.ts'
+import { runCommand } from './run-command.ts'
+import { served } from './server/served.ts'
+
+interface PrintedRecord {
+  partition?: number
+  offset: number
+  timestamp: unknown
+  key: unknown
+  value: unknown
+  headers: unknown
+}
+
+/** The committed records that `read` finds with these arguments. */
+export async function recordsIn(...argv: string[]) {
+  const { stdout } = await runCommand(Read, [
+    ...argv,
+    '--format',
+    'ndjson',
+    '--isolation',
+    'read_committed',
+  ])
+  return stdout
+    .split('\n')
+    .slice(0, -1)
+    .map((line) => JSON.parse(line) as PrintedRecord)
+}
+
+export function withoutOffsets(records: readonly PrintedRecord[]) {
+  return records.map(({ partition = 0, timestamp, key, value, headers }) => ({
+    partition,
+    timestamp,
+    key,
+    value,
+    headers,
+  }))
+}
+
+export async function offsetsIn(...argv: string[]) {
+  const groups = JSON.parse((await runCommand(Groups, [...argv, '--json'])).stdout) as {
+    groupId: string
+    offsets: { topic: string; partition: number; offset: number; metadata: string }[]
+  }[]
+  return groups.flatMap(({ groupId, offsets }) => offsets.map((each) => ({ groupId, ...each })))
+}
+
+/** What tests do with the cluster at an address. Unless another one is named, the topic is `t`. */
+export function clusterAt(bootstrap: string) {
+  const flags = ['--bootstrap-server', bootstrap]
+  const records = (topic = 't') => recordsIn(...flags, '--topic', topic)
+  return {
+    ...{ bootstrap, flags, records },
+    restore: (...argv: string[]) => runCommand(Restore, [...argv, ...flags]),
+    values: async (topic = 't') => (await records(topic)).map(({ value }) => value),
+    offsets: async () =>
+      (await offsetsIn(...flags)).map(({ groupId, offset }) => `${groupId} ${offset}`),
+    configs: async (topic = 't') =>
+      (await withCluster({ bootstrap }, (cluster) => describeTopicConfigs(cluster, topic))).own,
+    purge: async (offset: string) => {
+      const admin = await adminOf(bootstrap)
+      await admin.fetchTopicOffsets('t')
+      await admin.deleteTopicRecords({ topic: 't', partitions: [{ partition: 0, offset }] })
+    },
+    commit: (groupId: string, offset: bigint) =>
+      withCluster({ bootstrap }, (cluster) =>
+        commitGroupOffsets(cluster, groupId, [{ topic: 't', partition: 0, offset }]),
+      ),
+  }
+}
+
+export async function newTarget(options: Partial<BrokerOptions> = {}) {
+  const broker = await served(options)
+  return { broker, ...clusterAt(broker.bootstrapServers.join()) }
+}
+
+/** Writes the batches of a partition directory `t-0` one by one. */
+export function writtenLog() {
+  const dir = join(temporaryFolder(), 't-0')
+  mkdirSync(dir)
+  const file = join(dir, '00000000000000000000.log')
+  let baseOffset = 0n
+  return {
+    ...{ dir, file },
+    /** Each record is its value and its timestamp. A producer id makes the batch transactional. */
+    batch(records: Record<string, number>, options: BatchBuilderOptions = {}) {
+      const ofProducer = options.producerId !== undefined && {
+        producerEpoch: 0,
+        baseSequence: 0,
+        isTransactional: true,
+      }
+      const builder = new BatchBuilder({
+        baseOffset,
+        partitionLeaderEpoch: 0,
+        ...ofProducer,
+        ...options,
+      })
+      for (const [value, ms] of Object.entries(records))
+        builder.append(BigInt(ms), { value: Buffer.from(value) })
+      baseOffset += BigInt(builder.count)
+      appendFileSync(file, builder.build() ?? '')
+    },
+    marker(producerId: bigint, type: 'COMMIT' | 'ABORT', ms: number) {
+      const fields = {
+        producerId,
+        producerEpoch: 0,
+        timestamp: BigInt(ms),
+        baseOffset: baseOffset++,
+        partitionLeaderEpoch: 0,
+      }
+      appendFileSync(file, buildEndTransactionMarker({ type, coordinatorEpoch: 0 }, fields))
+    },
+  }
+}
+
+/** Joins a group with a consumer of `t` that commits nothing. */
+export async function memberOf(groupId: string, bootstrap: string) {
+  const consumer = new Kafka({ brokers: [bootstrap], logLevel: logLevel.NOTHING }).consumer({
+    groupId,
+    maxWaitTimeInMs: 50,
+  })
+  onTestFinished(() => consumer.disconnect())
+  await consumer.subscribe({ topic: 't' })
+  await consumer.run({ autoCommit: false, eachMessage: () => Promise.resolve() })
+  return consumer
+}
