@@ -24,13 +24,14 @@ function unfaked<Owner, Name extends string & keyof Owner>(owner: Owner, name: N
 }
 
 const RealDate = unfaked(globalThis, 'Date')
+const realNow = RealDate.now
 const REAL: TimerSource = {
   clearInterval: unfaked(globalThis, 'clearInterval'),
   clearTimeout: unfaked(globalThis, 'clearTimeout'),
   queueMicrotask: unfaked(globalThis, 'queueMicrotask'),
   setInterval: unfaked(globalThis, 'setInterval'),
   setTimeout: unfaked(globalThis, 'setTimeout'),
-  Date: { now: RealDate.now.bind(RealDate) },
+  Date: { now: realNow.bind(RealDate) },
   performance: realPerformance,
 }
 
@@ -62,6 +63,11 @@ export const performance = {
 /** Milliseconds since 1970. */
 export function wallClockMs(): number {
   return source.Date.now()
+}
+
+/** The time of the global `Date` if a test has faked it, and undefined otherwise. */
+export function fakedDateMs(): number | undefined {
+  return Date.now === realNow ? undefined : Date.now()
 }
 
 /** Resolves in a later iteration of the event loop. */

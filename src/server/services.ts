@@ -25,6 +25,7 @@ import {
   ownCoordinator,
   TransactionVerification,
 } from './transactions/verification.ts'
+import { withPromptTimers } from './scheduling/test-clock.ts'
 
 /** The parts of the broker that handlers use. */
 export interface BrokerServices {
@@ -103,7 +104,8 @@ export function createServices(
   { writeMarkers, coordinatorOf = ownCoordinator, ...own }: OwnServices,
 ): BrokerServices {
   const { config, logs, metadata, producerIds, replicas } = own
-  const { clock, onTaskFailure, readOnly = false, lenientReplication = false } = options
+  const clock = options.clock && withPromptTimers(options.clock)
+  const { onTaskFailure, readOnly = false, lenientReplication = false } = options
   const image = (): MetadataImage => metadata.image
   const common = { config, replicas, image, readOnly, clock }
   const groups = new GroupCoordinator({

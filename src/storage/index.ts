@@ -47,6 +47,7 @@ export {
   parseInt64,
   readCheckpoint,
 } from './checkpoints/text-checkpoint.ts'
+export type { ClockSkew } from './config/clock-skew.ts'
 export { type ConfigProperties, type LogConfig, parseLogConfig } from './config/log-config.ts'
 export { diskFileSystem, unsyncedFileSystem } from './files/disk.ts'
 export {

@@ -51,3 +51,42 @@ test('the real timers are found if fake ones were installed before kafkats was l
   await timers.nextTurn()
   expect(timers.wallClockMs()).toBeGreaterThan(Date.now())
 })
+
+const DAY_MS = 86_400_000
+
+test.each([30, -30])('a Date moved by %d days is valid, and so is the real one', async (days) => {
+  const real = Date.now()
+  const config = { 'message.timestamp.before.max.ms': String(DAY_MS) }
+  const kafka = kafkaOf(await served({ topics: { orders: { config } } }))
+  const producer = await connectedTo(kafka.producer({ createPartitioner: () => () => 0 }))
+  vi.useFakeTimers({ toFake: ['Date'], now: real + days * DAY_MS })
+  atEndOfTest(() => void vi.useRealTimers())
+  const sendAt = (ms: number): Promise<unknown> =>
+    producer.send({ topic: 'orders', messages: [{ value: 'pear', timestamp: String(ms) }] })
+  await sendAt(Date.now())
+  await sendAt(real)
+  await expect(sendAt(real + 2 * days * DAY_MS)).rejects.toMatchObject({
+    type: 'INVALID_TIMESTAMP',
+  })
+})
+
+test.each([served, clusterOf])(
+  'groups and transactions work while the clock stands still in the future (%#)',
+  async (start) => {
+    const now = Date.now() + 30 * DAY_MS
+    const clock = { now: () => now, after: () => () => undefined }
+    const kafka = kafkaOf(await start({ clock, topics: { orders: {} } }))
+    const producer = kafka.producer({ transactionalId: 'till', createPartitioner: () => () => 0 })
+    const transaction = await (await connectedTo(producer)).transaction()
+    await transaction.send({
+      topic: 'orders',
+      messages: [{ value: 'pear', timestamp: String(now) }],
+    })
+    await transaction.commit()
+    const consumer = await connectedTo(kafka.consumer({ groupId: 'shop', maxWaitTimeInMs: 20 }))
+    const committed = new Promise((done) => consumer.on('consumer.commit_offsets', done))
+    await consumer.subscribe({ topic: 'orders', fromBeginning: true })
+    await consumer.run({ eachMessage: () => Promise.resolve() })
+    expect(await committed).toMatchObject({ payload: { topics: [{ topic: 'orders' }] } })
+  },
+)

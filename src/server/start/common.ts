@@ -11,6 +11,7 @@ import { type Authentication, authenticationOf } from '../security/authenticatio
 import { saltSecret } from '../security/salt-secret.ts'
 import { storedVerifiers } from '../security/stored-verifiers.ts'
 import type { BrokerServices } from '../services.ts'
+import { clockSkewOf } from '../scheduling/test-clock.ts'
 
 /** What the start of a single node and that of a cluster's broker have in common. */
 
@@ -27,11 +28,12 @@ export function brokerConfigOf(
 /** How every broker opens its logs. The caller adds how the configs of topics are read. */
 export function logOptionsOf(
   config: BrokerConfig,
-  { onTaskFailure }: Pick<BrokerOptions, 'onTaskFailure'>,
+  { clock, onTaskFailure }: Pick<BrokerOptions, 'clock' | 'onTaskFailure'>,
 ): Omit<LogManagerOptions, 'configOf'> {
   return {
     backgroundSync: true,
     now: () => BigInt(wallClockMs()),
+    clockSkew: () => clockSkewOf(clock),
     onSegmentLimit: (notice) => onTaskFailure?.('segments', notice),
     dedupeBufferBytes: config.number('log.cleaner.dedupe.buffer.size'),
     producerIdExpirationMs: () => BigInt(config.number('producer.id.expiration.ms')),

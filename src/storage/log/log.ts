@@ -53,6 +53,7 @@ import { abortedTxnAt, type AbortedTxn } from '../segments/txn-index.ts'
 import { eraseRecords } from '../cleaner/eraser.ts'
 import { closeEndedTransactions } from './ended-transactions.ts'
 import type { Erasure } from '../cleaner/erased-batches.ts'
+import { allowingSkew } from '../config/clock-skew.ts'
 
 /** What the caller decides of a pass of the cleaner. */
 export interface CleanRequest extends Omit<CleanParams, 'now' | 'highWatermark'> {
@@ -277,7 +278,7 @@ export class Log {
   /** One literal for each append: an object made of others takes V8 as long as the checksum of the batch. */
   #leaderParams(options: Omit<LogAppend, 'bytes'>, logEndOffset: bigint): LeaderAppendParams {
     return {
-      config: this.config,
+      config: allowingSkew(this.config, this.#state.context.clockSkew?.()),
       origin: options.origin ?? 'client',
       requireVerified: options.requireVerified,
       transactionVersion: options.transactionVersion,

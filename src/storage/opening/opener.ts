@@ -106,6 +106,7 @@ function* open(
     dir,
     config: isParsed(options.config) ? options.config : parseLogConfig(options.config),
     now: options.now ?? (() => BigInt(Date.now())),
+    clockSkew: options.clockSkew,
     random: options.random ?? Math.random,
     readOnly,
     rules: engineRulesOf(options.kafkaVersion ?? DEFAULT_KAFKA_VERSION),

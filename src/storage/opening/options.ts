@@ -9,6 +9,7 @@ import type { VerifiedLogs } from '../segments/verified-logs.ts'
 import type { LossOptions } from './loss-report.ts'
 import type { AppendBounds } from '../append/log-validator.ts'
 import type { VerificationGuard } from '../producers/verification.ts'
+import type { ClockSkew } from '../config/clock-skew.ts'
 
 /** `producer.id.expiration.ms` */
 export const DEFAULT_PRODUCER_ID_EXPIRATION_MS = 86_400_000n
@@ -75,6 +76,11 @@ export interface LogOptions extends LossOptions, FormerLogOptions {
   readonly beforeTruncation?: ((offset: bigint) => void) | undefined
   /** Milliseconds since 1970. */
   readonly now?: (() => bigint) | undefined
+  /**
+   * Asked at each append, because a test may move the clocks of the writers.
+   * @internal
+   */
+  readonly clockSkew?: (() => ClockSkew | undefined) | undefined
   /** From 0 up to but excluding 1. */
   readonly random?: (() => number) | undefined
 }

@@ -162,6 +162,7 @@ export class LogOpener {
       rootIsLocked: readOnly !== true,
       fs,
       now,
+      clockSkew: this.#parts.options.clockSkew,
       producerIdExpirationMs: this.#parts.options.producerIdExpirationMs,
       alwaysRebuilds: this.#parts.options.alwaysRebuilds,
       acceptLoss: this.#parts.options.acceptLoss,

@@ -5,6 +5,7 @@ import type { LockProbe } from '../locks/data-root-guard.ts'
 import type { VerifiedLogs } from '../segments/verified-logs.ts'
 import type { LossOptions } from '../opening/loss-report.ts'
 import type { Log } from '../log/log.ts'
+import type { ClockSkew } from '../config/clock-skew.ts'
 
 export interface TopicPartition {
   readonly topic: string
@@ -70,6 +71,8 @@ export interface LogManagerOptions extends LossOptions, FormerManagerOptions {
   readonly onSegmentLimit?: ((notice: Error) => void) | undefined
   readonly fs?: FileSystem | undefined
   readonly now?: (() => bigint) | undefined
+  /** @internal */
+  readonly clockSkew?: (() => ClockSkew | undefined) | undefined
   readonly lockProbe?: LockProbe | undefined
   /** No broker runs on the log directory: the caller has made sure. */
   readonly brokerIsStopped?: boolean | undefined

@@ -3,6 +3,7 @@ import type { FormerLogOptions } from '../former-names.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import type { LogConfig } from '../config/log-config.ts'
 import type { VerifiedLogs } from './verified-logs.ts'
+import type { ClockSkew } from '../config/clock-skew.ts'
 
 /** What all segments of a partition share. The former names are only part of the type: opening a log replaces them. */
 export interface SegmentContext extends FormerLogOptions {
@@ -12,6 +13,8 @@ export interface SegmentContext extends FormerLogOptions {
   config: LogConfig
   /** Milliseconds since 1970. */
   readonly now: () => bigint
+  /** @internal */
+  readonly clockSkew?: (() => ClockSkew | undefined) | undefined
   /** A number from 0 up to but excluding 1. */
   readonly random: () => number
   /** Nothing is created or changed; indexes are used only as far as they agree with the log. */
