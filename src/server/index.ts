@@ -7,7 +7,7 @@ import type { TestCluster } from '../test-cluster/cluster.ts'
 import type { ClusterOptions, ClusterTopic } from '../test-cluster/options.ts'
 import { Broker } from './broker.ts'
 import type { BrokerOptions } from './broker-options.ts'
-import { BROKER_OPTION_TYPES, checkedOptions } from './start/option-types.ts'
+import { BROKER_OPTION_TYPES, checkedOptions, FOREIGN_OPTIONS } from './start/option-types.ts'
 
 export {
   adopt,
@@ -39,6 +39,7 @@ export {
   type ScramMechanism,
   type ScramVerifier,
 } from './security/scram.ts'
+import { unappliedOptions, warnOfUnapplied } from './start/unapplied-options.ts'
 export { parseUsers, type SaslUser } from './security/users.ts'
 export type { BrokerStatus, PartitionStatus, TestCluster } from '../test-cluster/cluster.ts'
 export type { ClusterOptions, ClusterTopic } from '../test-cluster/options.ts'
@@ -63,10 +64,14 @@ const TEMPORARY_DEFAULTS = {
  * {@link Broker.close}, or `await using`, stops it cleanly.
  */
 export async function startBroker(given: StartOptions = {}): Promise<Broker> {
-  const options = checkedOptions(given, 'startBroker', BROKER_OPTION_TYPES)
+  const options = checkedOptions(given, 'startBroker', BROKER_OPTION_TYPES, refusedNames(given))
   refuseReplicas(options)
   const { port = 0, dir, brokerConfig, onClosed } = options
-  if (dir !== undefined) return Broker.start({ ...options, dir, port })
+  if (dir !== undefined) {
+    const broker = await Broker.start({ ...options, dir, port })
+    unappliedOptions(broker.services, options.topics).forEach(warnOfUnapplied)
+    return broker
+  }
   const temporary = mkdtempSync(join(tmpdir(), 'kafkats-'))
   const remove = (): void => rmSync(temporary, { recursive: true, force: true })
   try {
@@ -84,6 +89,12 @@ export async function startBroker(given: StartOptions = {}): Promise<Broker> {
     remove()
     throw error
   }
+}
+
+/** `brokers` is refused only if it asks for several, because the settings of a client have their addresses under that name. */
+function refusedNames(options: ClusterOptions | null): Readonly<Record<string, string>> {
+  const brokers = 'startCluster({ brokers: 3 }) starts several brokers'
+  return { ...FOREIGN_OPTIONS, ...(Number(options?.brokers) > 1 && { brokers }) }
 }
 
 /** A topic that was written for a cluster would silently have one replica. */

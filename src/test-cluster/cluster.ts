@@ -14,6 +14,7 @@ import type { Broker } from '../server/broker.ts'
 import { createInitialTopics } from '../server/initial-topics.ts'
 import { securityProtocolOf } from '../server/security/protocol.ts'
 import { brokerConfigOf } from '../server/start/common.ts'
+import { unappliedOptions, warnOfUnapplied } from '../server/start/unapplied-options.ts'
 import { diskFileSystem, type FileSystem, unsyncedFileSystem } from '../storage/index.ts'
 import type { HostPort } from '../text/host-port.ts'
 import { brokerDirectory, checkClusterDirectory, controllerDirectory } from './directory.ts'
@@ -110,6 +111,7 @@ export class TestCluster {
       })
       cluster = new TestCluster(setup, dir, controller)
       await cluster.#startAll()
+      cluster.#reportUnapplied()
       return cluster
     } catch (error) {
       // The failure of the start is the one to report.
@@ -127,6 +129,15 @@ export class TestCluster {
     const { topics } = this.#controller
     createInitialTopics({ ...this.#controller.adminServices(), topics }, this.#setup.topics ?? {})
     await this.settled()
+  }
+
+  #reportUnapplied(): void {
+    const { topics, onLog = warnOfUnapplied } = this.#setup
+    const replicasOf = (topic: string): number => this.partition(topic).replicas.length
+    const notes = this.#nodes.flatMap(({ id }) =>
+      unappliedOptions(this.broker(id).services, topics, replicasOf),
+    )
+    for (const note of new Set(notes)) onLog(note, 'warn')
   }
 
   /** `host:port` of every broker, stopped ones too. */

@@ -5,6 +5,7 @@ import { checkListener } from '../server/security/listener-rules.ts'
 import {
   BROKER_OPTION_TYPES,
   checkedOptions,
+  FOREIGN_OPTIONS,
   type OptionType,
 } from '../server/start/option-types.ts'
 import type { ConfigProperties } from '../storage/index.ts'
@@ -80,6 +81,15 @@ const OPTION_TYPES: Readonly<Record<keyof ClusterOptions, OptionType>> = {
   timeoutMs: 'integer',
 }
 
+const REFUSED_OPTIONS: Readonly<Record<string, string>> = {
+  ...FOREIGN_OPTIONS,
+  ...Object.fromEntries(
+    Object.keys(BROKER_OPTION_TYPES)
+      .filter((name) => !Object.hasOwn(OPTION_TYPES, name))
+      .map((name) => [name, 'only startBroker has it']),
+  ),
+}
+
 /** The options of a cluster after they were checked, with their defaults. */
 export interface ClusterSetup extends ClusterOptions {
   readonly brokers: number
@@ -91,7 +101,7 @@ export interface ClusterSetup extends ClusterOptions {
 
 /** @throws InvalidArgumentError, InvalidConfigError */
 export function clusterSetupOf(given: ClusterOptions): ClusterSetup {
-  const options = checkedOptions(given, 'startCluster', OPTION_TYPES)
+  const options = checkedOptions(given, 'startCluster', OPTION_TYPES, REFUSED_OPTIONS)
   const { brokers = 3, host = DEFAULT_HOST, port = 0, timeoutMs = 30_000 } = options
   if (brokers < 1 || brokers > MAX_BROKERS) {
     throw new InvalidArgumentError(`a test cluster has 1 to ${MAX_BROKERS} brokers, not ${brokers}`)

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { startBroker, startCluster } from '../../src/server/index.ts'
 import { served } from '../support/server/served.ts'
+import { processWarnings } from '../support/process-warnings.ts'
 
 type Mistake = readonly [options: unknown, message: string, hint?: string]
 
@@ -27,6 +28,7 @@ const OF_BOTH: readonly Mistake[] = [
   [{ brokerConfig: { 'num.partitions': null } }, 'the config num.partitions of'],
   [{ port: 70_000 }, 'must be a port from 0 to 65535, not 70000'],
   [{ sasl: { user: 'a', password: 'secret' } }, 'must be { users: [{ name, password }] }'],
+  [{ ssl: true }, 'has no option ssl', 'did you mean tls?'],
   [{ tls: true }, 'must be { cert, key }'],
   [{ onFailure: 'log' }, 'must be a function'],
   [9092, 'takes an object of options, not 9092'],
@@ -41,6 +43,7 @@ const MISTAKES: readonly (readonly [(options: never) => Promise<unknown>, ...Mis
     'startCluster({ brokers: 3 }) starts several brokers',
   ],
   [startBroker, { readOnly: 'false' }, 'must be true or false'],
+  [startCluster, { readOnly: true }, 'has no option readOnly', 'only startBroker has it'],
   [startCluster, { brokers: 0 }, 'a test cluster has 1 to 16 brokers, not 0'],
   [startCluster, { brokers: [1, 2] }, 'must be a whole number'],
   [startCluster, { host: '0.0.0.0' }, 'without authentication'],
@@ -66,4 +69,17 @@ test('numbers and booleans are taken as the values of configs', async () => {
   expect([...broker.logs.logs.keys()]).toEqual(['orders-0', 'orders-1'])
   expect(broker.services.config.boolean('auto.create.topics.enable')).toBe(false)
   expect(broker.bootstrapServers).toEqual([`127.0.0.1:${broker.address.port}`])
+})
+
+test("a client's options are ignored with a warning, and null or false leaves an option out", async () => {
+  const warnings = processWarnings()
+  const absent = { tls: null, sasl: false, port: null }
+  const topics = { orders: { partitions: null, owner: 'shop' } }
+  const broker = await served({ clientId: 'shop', brokers: [], topics, ...absent } as never)
+  expect([...broker.logs.logs.keys()]).toEqual(['orders-0'])
+  expect(warnings).toEqual([
+    'startBroker has no option clientId, and ignores it',
+    'startBroker has no option brokers, and ignores it',
+    'the topic orders has no option owner, and ignores it',
+  ])
 })

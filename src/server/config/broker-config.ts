@@ -152,6 +152,16 @@ export class BrokerConfig {
     return this.#ownDefaults
   }
 
+  /** Each config that the broker was started with, and the value that applies. Defaults of topics have the topics' names. */
+  *givenAndActual(): Iterable<{ name: string; given: string; actual: string | undefined }> {
+    for (const [name, given] of Object.entries({ ...this.#givenDefaults, ...this.#ownDefaults }))
+      yield { name, given, actual: this.topicDefaults[name] }
+    for (const [name, given] of this.given) {
+      if (isBrokerSetting(name) && !Object.hasOwn(TOPIC_SYNONYMS, exactName(name)))
+        yield { name, given, actual: this.#text(name) }
+    }
+  }
+
   /** Without blanks around it, as Kafka reads it. */
   get(name: BrokerSetting): string {
     return this.#text(name).trim()

@@ -59,6 +59,8 @@ export interface KraftMetadataStoreOptions extends MetadataPlanOptions {
   readonly isTrial?: boolean | undefined
   /** Asked for the topics that a directory without metadata begins with. */
   readonly folders?: (() => FolderTopics) | undefined
+  /** The broker's `min.insync.replicas`, which a new metadata log stores for the cluster. */
+  readonly minInsyncReplicas?: string | undefined
   /** Of the metadata log's directory. */
   readonly lock?: LogOptions['lock']
 }
@@ -152,7 +154,9 @@ export class KraftMetadataStore implements FallibleStore {
       if (found?.hasOpenTransaction === true) store.#abortTransaction()
       if (bootstrap !== undefined) {
         const { topics = [], nextProducerId = 0n } = options.folders?.() ?? {}
-        const records: MetadataRecord[] = bootstrap.hasElr ? [CLUSTER_MIN_ISR] : []
+        const records: MetadataRecord[] = bootstrap.hasElr
+          ? minIsrRecords(options.minInsyncReplicas)
+          : []
         for (const topic of topics) {
           const leaderEpochs = topic.leaderEpochs.map((latest) => latest + 1)
           for (const each of topicRecords({ ...topic, leaderEpochs }, node)) records.push(each)
@@ -452,8 +456,6 @@ export class KraftMetadataStore implements FallibleStore {
 }
 
 /** With the feature for eligible leaders, a controller sets this for the cluster at its first start. */
-const [CLUSTER_MIN_ISR] = configRecords(
-  RESOURCE_TYPES.broker,
-  '',
-  new Map([['min.insync.replicas', '1']]),
-) as [MetadataRecord]
+function minIsrRecords(value = '1'): MetadataRecord[] {
+  return [...configRecords(RESOURCE_TYPES.broker, '', new Map([['min.insync.replicas', value]]))]
+}

@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
 import { InvalidArgumentError } from '../../errors.ts'
-import { editDistance } from '../../text/edit-distance.ts'
+import { checkOptionNames } from '../../text/option-names.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 
 /** What the value of an option has to be. */
@@ -81,34 +81,48 @@ const EXPECTED: Readonly<Record<Exclude<OptionType, 'object'>, string>> = {
   topics: 'an object such as { orders: { partitions: 3 } }',
 }
 
-/** Options that other libraries and Kafka's admin clients have, and what to use here. */
-const HINTS: Readonly<Record<string, string>> = {
+/** Options that other libraries have and that cannot be ignored, each with what to use here. */
+export const FOREIGN_OPTIONS: Readonly<Record<string, string>> = {
   acls: "brokerConfig switches ACLs on, with 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'",
-  brokers: 'startCluster({ brokers: 3 }) starts several brokers',
+  ssl: 'did you mean tls?',
 }
-const MAX_TYPOS = 3
+
+/** The same for the names that Kafka's admin clients have for a new topic. */
+const FOREIGN_TOPIC_OPTIONS: Readonly<Record<string, string>> = {
+  configEntries: 'did you mean config?',
+  numPartitions: 'did you mean partitions?',
+  replicaAssignment: 'create the topic with an admin client',
+  replicas: 'did you mean replicationFactor?',
+}
 
 /**
- * Checks the options of a public function for callers without a type checker.
+ * Checks the options of a public function for callers without a type checker. Unknown names follow {@link checkOptionNames}.
  * @param owner what has the options, for messages
- * @returns the options, with all values of configs as strings
- * @throws InvalidArgumentError for an unknown option, or a value of the wrong type
+ * @param refused names that ask for what the function does not do, each with a hint
+ * @returns the known options that are set, with all values of configs as strings
+ * @throws InvalidArgumentError for a misspelled or refused option, or a value of the wrong type
  */
 export function checkedOptions<Options>(
   options: Options,
   owner: string,
   types: OptionTypes,
+  refused: Readonly<Record<string, string>> = {},
 ): Options {
   if (!isObject(options)) {
     throw new InvalidArgumentError(`${owner} takes an object of options, not ${shown(options)}`, {
       hint: `its options are ${Object.keys(types).sort().join(', ')}`,
     })
   }
-  const entries = Object.entries(options).map(([name, value]) => {
-    if (value === undefined) return [name, value]
+  const given = Object.entries(options).filter(([, value]) => value !== undefined && value !== null)
+  checkOptionNames(Object.fromEntries(given), owner, {
+    known: Object.keys(types),
+    refused: new Map(Object.entries(refused)),
+  })
+  const entries = given.flatMap(([name, value]) => {
     const type = Object.hasOwn(types, name) ? types[name] : undefined
-    if (type === undefined) throw unknownOption(name, owner, Object.keys(types))
-    return [name, checkedValue(value, type, name, owner)]
+    // A program may leave an option out by writing `isSecure && { cert, key }`.
+    const isOff = value === false && type !== 'boolean'
+    return type === undefined || isOff ? [] : [[name, checkedValue(value, type, name, owner)]]
   })
   return Object.fromEntries(entries) as Options
 }
@@ -131,7 +145,7 @@ function checkedValue(value: unknown, type: OptionType, name: string, owner: str
     case 'topics':
       if (!isObject(value)) throw wrong(EXPECTED[type])
       return mapValues(value, (each, key) =>
-        checkedOptions(each, `the topic ${key}`, TOPIC_OPTION_TYPES),
+        checkedOptions(each, `the topic ${key}`, TOPIC_OPTION_TYPES, FOREIGN_TOPIC_OPTIONS),
       )
     case 'port': {
       // A port often comes from an environment variable.
@@ -153,24 +167,6 @@ function configValue(value: unknown, name: string, owner: string): string {
   throw new InvalidArgumentError(
     `the config ${name} of ${owner} must be a string, not ${shown(value)}`,
   )
-}
-
-function unknownOption(
-  name: string,
-  owner: string,
-  known: readonly string[],
-): InvalidArgumentError {
-  const typosOf = (option: string): number => editDistance(name.toLowerCase(), option.toLowerCase())
-  const [nearest] = known
-    .filter((option) => typosOf(option) <= Math.min(MAX_TYPOS, name.length / 2))
-    .sort((a, b) => typosOf(a) - typosOf(b))
-  const others =
-    nearest === undefined
-      ? `its options are ${known.toSorted().join(', ')}`
-      : `did you mean ${nearest}?`
-  return new InvalidArgumentError(`${owner} has no option ${name}`, {
-    hint: Object.hasOwn(HINTS, name) ? HINTS[name] : others,
-  })
 }
 
 /** Also true of objects from another realm, such as Jest's sandbox. Arrays and maps are not meant. */

@@ -47,7 +47,8 @@ import type { BrokerOptions } from '../broker-options.ts'
 import type { BrokerParts } from '../broker-parts.ts'
 import { DEFAULT_HOST, DEFAULT_PORT, listen } from '../listen.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { ensureWholeNode, unservedNotes } from './whole-node.ts'
+import { unappliedOptions } from './unapplied-options.ts'
+import { ensureWholeNode, refuseClusterDirectory, unservedNotes } from './whole-node.ts'
 
 const UNKNOWN_TOPICS =
   "the topics' configs are unknown, so retention is off for them, and only compaction was recognized"
@@ -84,6 +85,7 @@ async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Pr
     allowAnonymous: options.allowAnonymous === true,
   })
   if (options.tls !== undefined) createSecureContext(options.tls)
+  refuseClusterDirectory(fs, options.dir)
   const startedAt = performance.now()
   await ensureFree({ host: options.host ?? DEFAULT_HOST, port: options.port ?? DEFAULT_PORT })
   const { nodeId, releaseVersion, topics = {} } = options
@@ -147,6 +149,7 @@ async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Pr
                   KraftMetadataStore.openInSteps(options.dir, {
                     known: isFirst ? { log: metadataLog } : undefined,
                     folders: () => adoptFolders(planned.logs),
+                    minInsyncReplicas: config.topicDefaults['min.insync.replicas'],
                     level,
                     nodeId,
                   }),
@@ -234,6 +237,7 @@ async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Pr
       ...(readOnly ? [...sideFileNotes(fs, logs), ...unservedNotes(node, logs)] : []),
       ...(readOnly ? shortenedLogs(logs, ends).map(shortenedText) : []),
       ...(hasUnknownTopics ? [UNKNOWN_TOPICS] : []),
+      ...unappliedOptions(services, topics),
     ]
     const losses = [
       ...(plan?.losses ?? []).map((loss) => lossText(loss, planned?.kept.get(loss.name))),

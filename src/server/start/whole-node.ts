@@ -1,8 +1,9 @@
+import { join } from 'node:path'
 import { InvalidArgumentError, InvalidConfigError } from '../../errors.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { absenceNotes, placementNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { isTiered } from '../../internal-topics/placement/tiering.ts'
-import type { BrokerLogs } from '../../storage/index.ts'
+import { type BrokerLogs, type FileSystem, META_PROPERTIES_NAME } from '../../storage/index.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /**
@@ -41,6 +42,16 @@ export function ensureWholeNode(root: string, node: NodeLayout, acceptLoss: bool
   if (tiered === undefined) return
   throw new InvalidConfigError(`the topic ${tiered} has tiered storage, which is not supported`, {
     hint: 'serve the local segments with --read-only',
+  })
+}
+
+/** Throws InvalidArgumentError for the directory of a test cluster, on which the cluster could not start once a broker had formatted it. */
+export function refuseClusterDirectory(fs: FileSystem, dir: string): void {
+  const isFormatted = (name: string): boolean => fs.exists(join(dir, name, META_PROPERTIES_NAME))
+  if (isFormatted('.') || !isFormatted('broker1') || !fs.exists(join(dir, 'controller'))) return
+  throw new InvalidArgumentError(`${dir} is the directory of a test cluster, not of one broker`, {
+    file: dir,
+    hint: 'continue with startCluster, or choose a new directory',
   })
 }
 

@@ -1,0 +1,61 @@
+import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import type { InitialTopic } from '../broker-options.ts'
+import type { BrokerServices } from '../services.ts'
+import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
+
+type WantedTopics = Readonly<
+  Record<string, InitialTopic & { readonly replicationFactor?: number | undefined }>
+>
+type Value = number | string | undefined
+
+/** These broker configs apply only when their topic is created. */
+const PARTITION_COUNTS = [
+  [OFFSETS_TOPIC, 'offsets.topic.num.partitions'],
+  [TRANSACTIONS_TOPIC, 'transaction.state.log.num.partitions'],
+] as const
+
+/**
+ * Names what a start has asked for in vain, one sentence each. As in Kafka, the dynamic configs and the topics in the metadata
+ * log take precedence.
+ * @param replicasOf gives a topic's replication factor; a single node has none to compare
+ */
+export function unappliedOptions(
+  { config, metadata: { image } }: Pick<BrokerServices, 'config' | 'metadata'>,
+  topics: WantedTopics = {},
+  replicasOf?: (topic: string) => number,
+): string[] {
+  const notes: string[] = []
+  const compare = (what: string, given: Value, actual: Value, reason: string): void => {
+    if (given === undefined || actual === undefined) return
+    if (String(given).trim() !== String(actual).trim())
+      notes.push(`${what} stays ${actual} instead of ${given}, because ${reason}`)
+  }
+  for (const { name, given, actual } of config.givenAndActual())
+    compare(name, given, actual, 'the directory has it as a dynamic config')
+  const exists = 'the topic exists already'
+  const partitionsOf = (topic: string): Value => image.topics.get(topic)?.partitions.length
+  for (const [topic, name] of PARTITION_COUNTS)
+    compare(name, config.given.get(name), partitionsOf(topic), exists)
+  for (const [topic, wanted] of Object.entries(topics)) {
+    compare(`the partition count of ${topic}`, wanted.partitions, partitionsOf(topic), exists)
+    compare(
+      `the replication factor of ${topic}`,
+      wanted.replicationFactor,
+      replicasOf?.(topic),
+      exists,
+    )
+    for (const [name, given] of Object.entries(wanted.config ?? {}))
+      compare(
+        `${name} of ${topic}`,
+        given,
+        image.topicConfigs.get(topic)?.get(name) ?? 'unset',
+        exists,
+      )
+  }
+  return notes
+}
+
+/** Reports one of the {@link unappliedOptions} to a program that reads no log. */
+export function warnOfUnapplied(note: string): void {
+  process.emitWarning(note, { code: 'KAFKATS_OPTION_NOT_APPLIED' })
+}
