@@ -1,3 +1,4 @@
+import type { NewTopic } from '../internal-topics/metadata/image.ts'
 import type { LogRegistry } from '../storage/index.ts'
 import type { BackgroundWork } from './scheduling/background-work.ts'
 import type { BrokerServices } from './services.ts'
@@ -18,6 +19,8 @@ export interface BrokerParts extends BoundListener {
   readonly notes: readonly string[]
   readonly losses: readonly string[]
   readonly upcoming?: readonly string[]
+  /** See `TestTarget.initialTopics`. */
+  readonly initialTopics?: readonly NewTopic[] | undefined
   readonly onClosed: (() => void) | undefined
   /** The metrics of replication, which a broker of a cluster adds. */
   readonly metrics?: (() => Iterable<Metric>) | undefined

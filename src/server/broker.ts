@@ -1,4 +1,5 @@
 import type { ErrorName } from '../error-codes.ts'
+import { InvalidArgumentError } from '../errors.ts'
 import type { LogRegistry } from '../storage/index.ts'
 import type { ApiName } from '../protocol/api-keys.ts'
 import { formatHostPort } from '../text/host-port.ts'
@@ -19,11 +20,13 @@ import type { BrokerParts } from './broker-parts.ts'
 import type { BoundListener } from './listen.ts'
 import { startSingleNode } from './start/single-node.ts'
 import { LANES } from './scheduling/lanes.ts'
+import { TestFunctions } from './testing/test-functions.ts'
+import { DEFAULT_TIMEOUT_MS, type TestTarget } from './testing/test-target.ts'
 
 const CLOSE_GRACE_MS = 5000
 
 /** A running broker over a log directory. */
-export class Broker {
+export class Broker extends TestFunctions {
   /** @internal */
   readonly services: BrokerServices
   /**
@@ -41,6 +44,7 @@ export class Broker {
   readonly #handOver: () => Promise<void>
   readonly #leave: () => Promise<void>
   readonly #ownMetrics: () => Iterable<Metric>
+  readonly #initialTopics: TestTarget['initialTopics']
   #closing: Promise<void> | undefined
   /** How long opening took, recovery included. */
   readonly openMs: number
@@ -54,6 +58,8 @@ export class Broker {
   readonly upcoming: readonly string[]
 
   private constructor(options: BrokerParts) {
+    super()
+    this.#initialTopics = options.initialTopics
     this.services = options.services
     this.hurry = options.hurry ?? (() => undefined)
     this.#logs = options.logs
@@ -122,6 +128,38 @@ export class Broker {
    */
   rebalanceGroup(groupId: string): boolean {
     return this.services.groups.rebalance(groupId)
+  }
+
+  /**
+   * Undoes every `intercept` and `holdMarkers`.
+   * @internal
+   */
+  removeHooks(): void {
+    this.#interceptors.clear()
+    this.services.transactions.releaseMarkers()
+  }
+
+  /** @internal */
+  protected override testTarget(): TestTarget {
+    const { services } = this
+    if (services.topics.controllers !== undefined) {
+      throw new InvalidArgumentError('this broker has only a part of its cluster', {
+        hint: 'call the function on the cluster',
+      })
+    }
+    return {
+      timeoutMs: DEFAULT_TIMEOUT_MS,
+      topics: services.topics,
+      initialTopics: this.#initialTopics,
+      image: () => services.metadata.image,
+      brokers: () => {
+        if (this.#closing !== undefined) throw new InvalidArgumentError('the broker is closed')
+        return [services]
+      },
+      pendingMetadata: () => undefined,
+      settled: () => Promise.resolve(),
+      removeFaults: () => Promise.resolve(this.removeHooks()),
+    }
   }
 
   /**

@@ -43,6 +43,8 @@ import { unappliedOptions, warnOfUnapplied } from './start/unapplied-options.ts'
 export { parseUsers, type SaslUser } from './security/users.ts'
 export type { BrokerStatus, PartitionStatus, TestCluster } from '../test-cluster/cluster.ts'
 export type { ClusterOptions, ClusterTopic } from '../test-cluster/options.ts'
+export type { TestFunctions } from './testing/test-functions.ts'
+export type { SeedRecord, TopicRecord } from './testing/test-records.ts'
 export type { MarkerHold } from './transactions/completion.ts'
 
 /** Options of {@link startBroker}. */

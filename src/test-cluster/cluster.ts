@@ -5,7 +5,6 @@ import { inspect } from 'node:util'
 import { endpointOf } from '../cluster-broker/nodes.ts'
 import type { ClusterBrokerOptions } from '../cluster-broker/options.ts'
 import { startClusterBroker } from '../cluster-broker/start.ts'
-import { waitUntil } from '../server/testing/wait-until.ts'
 import { Controller } from '../controller/controller.ts'
 import type { Located } from '../controller/replication-control.ts'
 import { InvalidArgumentError } from '../errors.ts'
@@ -15,6 +14,10 @@ import { createInitialTopics } from '../server/initial-topics.ts'
 import { securityProtocolOf } from '../server/security/protocol.ts'
 import { brokerConfigOf } from '../server/start/common.ts'
 import { unappliedOptions, warnOfUnapplied } from '../server/start/unapplied-options.ts'
+import { topicsToRecreate } from '../server/testing/reset.ts'
+import { TestFunctions } from '../server/testing/test-functions.ts'
+import type { TestTarget } from '../server/testing/test-target.ts'
+import { waitUntil } from '../server/testing/wait-until.ts'
 import { diskFileSystem, type FileSystem, unsyncedFileSystem } from '../storage/index.ts'
 import type { HostPort } from '../text/host-port.ts'
 import { brokerDirectory, checkClusterDirectory, controllerDirectory } from './directory.ts'
@@ -71,7 +74,7 @@ interface Node {
  * Several brokers and one controller in this process, for tests. The brokers replicate real log files
  * over loopback. Every method that changes something resolves when the running brokers know its outcome.
  */
-export class TestCluster {
+export class TestCluster extends TestFunctions {
   /** Holds the log directories of the brokers and the controller. */
   readonly dir: string
   readonly #setup: ClusterSetup
@@ -79,10 +82,12 @@ export class TestCluster {
   readonly #network = new Network((address) => this.#brokerAt(address))
   readonly #controller: Controller
   readonly #hurryTimer = setInterval(() => this.#hurry(), HURRY_MS)
+  #initialTopics: TestTarget['initialTopics']
   #closing: Promise<void> | undefined
   #isClosed = false
 
   private constructor(setup: ClusterSetup, dir: string, controller: Controller) {
+    super()
     this.dir = dir
     this.#setup = setup
     this.#controller = controller
@@ -122,6 +127,7 @@ export class TestCluster {
   }
 
   async #startAll(): Promise<void> {
+    const hadTopics = this.partitions.length > 0
     await Promise.all(this.#nodes.map(({ id }) => this.start(id)))
     // After a restart, the broker that came up first would otherwise lead everything.
     await this.settled()
@@ -129,6 +135,15 @@ export class TestCluster {
     const { topics } = this.#controller
     createInitialTopics({ ...this.#controller.adminServices(), topics }, this.#setup.topics ?? {})
     await this.settled()
+    if (hadTopics) return
+    // With the same replicas, every test finds the same leaders.
+    this.#initialTopics = topicsToRecreate(this.#controller.log.image()).map((topic) => ({
+      ...topic,
+      assignments: Array.from(
+        { length: topic.partitionCount },
+        (_, i) => this.partition(topic.name, i).replicas,
+      ),
+    }))
   }
 
   #reportUnapplied(): void {
@@ -277,6 +292,28 @@ export class TestCluster {
     const fenced = (): string | undefined =>
       this.#nodes.map(({ id }) => this.#pendingFencing(id, !this.#reachable(id))).find(Boolean)
     await this.#until(() => fenced() ?? replicated(), timeoutMs)
+  }
+
+  /** @internal */
+  protected override testTarget(): TestTarget {
+    return {
+      timeoutMs: this.#setup.timeoutMs,
+      topics: this.#controller.topics,
+      initialTopics: this.#initialTopics,
+      image: () => this.#controller.log.image(),
+      brokers: () => {
+        this.#ensureOpen()
+        return this.#nodes.flatMap(({ id }) => this.#reachable(id)?.services ?? [])
+      },
+      pendingMetadata: () => pendingMetadata(this.#controller, this.#reachable),
+      settled: () => this.settled(),
+      removeFaults: async () => {
+        for (const { broker } of this.#nodes) broker?.removeHooks()
+        await Promise.all(this.#nodes.flatMap(({ id }) => [this.reconnect(id), this.start(id)]))
+        await this.settled()
+        await this.electPreferredLeaders()
+      },
+    }
   }
 
   /** Stops all brokers cleanly and then the controller, and removes a temporary directory. */

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { unescape } from 'node:querystring'
 import { BrokerUnreachableError, InvalidArgumentError, KafkatsError } from '../errors.ts'
 import { messageOf } from '../platform/system-errors.ts'
 import { type ApiName, APIS } from '../protocol/api-keys.ts'
@@ -149,6 +150,24 @@ export class ControlEndpoint {
       run: (_, parameters) =>
         this.#view.settled({ timeoutMs: optionalInteger(parameters, 'timeoutMs') }),
     },
+    {
+      method: 'GET',
+      path: '/groups/GROUP/assigned',
+      parameters: ['members', 'timeoutMs'],
+      run: ([group = ''], parameters) =>
+        this.#served.groupAssigned(group, {
+          members: optionalInteger(parameters, 'members'),
+          timeoutMs: optionalInteger(parameters, 'timeoutMs'),
+        }),
+    },
+    {
+      method: 'GET',
+      path: '/groups/GROUP/caught-up',
+      parameters: ['timeoutMs'],
+      run: ([group = ''], parameters) =>
+        this.#served.groupCaughtUp(group, { timeoutMs: optionalInteger(parameters, 'timeoutMs') }),
+    },
+    { method: 'POST', path: '/reset', run: () => this.#served.reset() },
   ]
 
   #addFault(id: number, parameters: Parameters): object {
@@ -207,7 +226,7 @@ function valuesOf(route: Route, path: string): readonly string[] | undefined {
   const isValue = (i: number): boolean => /^[A-Z]+$/.test(wanted[i] ?? '')
   const fits =
     wanted.length === given.length && given.every((word, i) => isValue(i) || word === wanted[i])
-  return fits ? given.filter((_, i) => isValue(i)) : undefined
+  return fits ? given.filter((_, i) => isValue(i)).map((value) => unescape(value)) : undefined
 }
 
 async function parametersOf(

@@ -8,6 +8,7 @@ import {
   FOREIGN_OPTIONS,
   type OptionType,
 } from '../server/start/option-types.ts'
+import { DEFAULT_TIMEOUT_MS } from '../server/testing/test-target.ts'
 import type { ConfigProperties } from '../storage/index.ts'
 
 /** A topic that a cluster creates at its start. */
@@ -102,7 +103,7 @@ export interface ClusterSetup extends ClusterOptions {
 /** @throws InvalidArgumentError, InvalidConfigError */
 export function clusterSetupOf(given: ClusterOptions): ClusterSetup {
   const options = checkedOptions(given, 'startCluster', OPTION_TYPES, REFUSED_OPTIONS)
-  const { brokers = 3, host = DEFAULT_HOST, port = 0, timeoutMs = 30_000 } = options
+  const { brokers = 3, host = DEFAULT_HOST, port = 0, timeoutMs = DEFAULT_TIMEOUT_MS } = options
   if (brokers < 1 || brokers > MAX_BROKERS) {
     throw new InvalidArgumentError(`a test cluster has 1 to ${MAX_BROKERS} brokers, not ${brokers}`)
   }

@@ -135,8 +135,13 @@ export class ReopeningMetadataStore implements MetadataStore {
     return this.#store?.brokerEpoch ?? -1n
   }
 
+  /** Whether a change waits for the disk, during which {@link apply} fails. */
+  get isChanging(): boolean {
+    return this.#changing.isFull
+  }
+
   apply(changes: readonly MetadataChange[]): MetadataImage {
-    if (this.#changing.isFull)
+    if (this.isChanging)
       throw new StorageIoError('another change of the metadata waits for the disk')
     checkLimits(this.image, changes)
     return runToCompletion(this.#reopen()).apply(changes)

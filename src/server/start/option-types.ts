@@ -170,7 +170,7 @@ function configValue(value: unknown, name: string, owner: string): string {
 }
 
 /** Also true of objects from another realm, such as Jest's sandbox. Arrays and maps are not meant. */
-function isObject(value: unknown): value is Record<string, unknown> {
+export function isObject(value: unknown): value is Record<string, unknown> {
   return Object.prototype.toString.call(value) === '[object Object]'
 }
 
@@ -182,6 +182,6 @@ function mapValues(
   return Object.fromEntries(given.map(([key, value]) => [key, map(value, key)]))
 }
 
-function shown(value: unknown): string {
+export function shown(value: unknown): string {
   return inspect(value, { depth: 0, maxArrayLength: 3, maxStringLength: 50, breakLength: Infinity })
 }

@@ -42,6 +42,7 @@ import { loadMountedProducers } from '../replicas/background-scans.ts'
 import { ReplicaManager } from '../replicas/replica-manager.ts'
 import { securityProtocolOf } from '../security/protocol.ts'
 import { checkListener } from '../security/listener-rules.ts'
+import { topicsToRecreate } from '../testing/reset.ts'
 import { TopicManager, topicProperties } from '../topics/topic-manager.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 import type { BrokerParts } from '../broker-parts.ts'
@@ -188,9 +189,11 @@ async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Pr
       return groups.topicsDeleted([name])
     }
     const strays = readOnly ? [] : services.topics.reconcile()
+    const hadTopics = store.image.topics.size > 0
     const removed = [...(metadataLog?.state.removedTopics.values() ?? [])]
     const deletedTopics = removed.filter((name) => !store.image.topics.has(name))
     createInitialTopics(services, topics)
+    const initialTopics = hadTopics ? undefined : topicsToRecreate(store.image)
     isOpen = true
     const openMs = performance.now() - startedAt
     const interceptors = new Interceptors()
@@ -258,6 +261,7 @@ async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Pr
       notes,
       losses,
       upcoming,
+      initialTopics,
       onClosed,
     }
   } catch (error) {

@@ -50,7 +50,7 @@ export class TransactionCompletion {
   readonly #onFailure: (error: unknown) => void
   readonly #onMarked: (transaction: Transaction) => ErrorName | undefined
   readonly #jobs = new Map<string, Job>()
-  #holds = 0
+  readonly #holds = new Set<MarkerHold>()
 
   constructor(options: {
     readonly write: WriteMarkers
@@ -90,7 +90,7 @@ export class TransactionCompletion {
 
   #run(job: Job): void {
     const { transaction, coordinatorEpoch, left } = job
-    if (this.#holds > 0 || left === undefined) return
+    if (this.#holds.size > 0 || left === undefined) return
     const { producerId, producerEpoch } = transaction
     const marker = { producerId, producerEpoch, coordinatorEpoch, outcome: outcomeOf(transaction) }
     const answers = this.#write(transaction, left, marker)
@@ -137,16 +137,25 @@ export class TransactionCompletion {
 
   /** For tests: markers wait until the hold is released. */
   hold(): MarkerHold {
-    this.#holds++
-    let isHeld = true
     const release = (): void => {
-      if (!isHeld) return
-      isHeld = false
-      this.#holds--
-      if (this.#holds > 0) return
+      if (!this.#holds.delete(hold) || this.#holds.size > 0) return
       for (const job of [...this.#jobs.values()]) this.#run(job)
     }
-    return { release, [Symbol.dispose]: release }
+    const hold = { release, [Symbol.dispose]: release }
+    this.#holds.add(hold)
+    return hold
+  }
+
+  releaseAll(): void {
+    for (const hold of this.#holds) hold.release()
+  }
+
+  /** Whether markers that are not held are on their way to a topic. */
+  isWritingTo(topic: string): boolean {
+    if (this.#holds.size > 0) return false
+    return [...this.#jobs.values()].some(
+      ({ left }) => left?.some((place) => place.topic === topic) ?? true,
+    )
   }
 
   /** Another coordinator completes the transaction. */

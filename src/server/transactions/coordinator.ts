@@ -384,6 +384,16 @@ export class TransactionCoordinator {
     return this.#completion.hold()
   }
 
+  /** Ends every hold of {@link holdMarkers}. */
+  releaseMarkers(): void {
+    this.#completion.releaseAll()
+  }
+
+  /** See {@link TransactionCompletion.isWritingTo}. */
+  isWritingMarkersTo(topic: string): boolean {
+    return this.#completion.isWritingTo(topic)
+  }
+
   /** For tests: aborts an open transaction now. @returns false if the id has none, or it could not be written */
   timeOut(transactionalId: string): boolean {
     const partition = this.#table.place(transactionalId)

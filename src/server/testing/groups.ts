@@ -1,0 +1,104 @@
+import { inspect } from 'node:util'
+import type { Assignment } from '../../assignors/assignment.ts'
+import { CONSUMER_PROTOCOL_TYPE } from '../groups/classic-group.ts'
+import { readAssignment } from '../groups/consumer/embedded-protocol.ts'
+import { type Partition, partitionKey } from '../replicas/partition.ts'
+import type { BrokerServices } from '../services.ts'
+import { committedRecords } from './read.ts'
+import { findLeader, type TestTarget } from './test-target.ts'
+
+/** A message names at most this many lagging partitions. */
+const NAMED_PARTITIONS = 5
+
+/** A group of either protocol, at its coordinator. */
+interface FoundGroup {
+  readonly coordinator: BrokerServices
+  readonly state: string
+  readonly members: readonly unknown[]
+  /** Decodes the members' assignments. */
+  readonly assignments: () => readonly Assignment[]
+}
+
+/** @returns a sentence if none of the brokers has the group */
+function findGroup(brokers: readonly BrokerServices[], groupId: string): FoundGroup | string {
+  for (const coordinator of brokers) {
+    const { groups, metadata } = coordinator
+    const classic = groups.describe(groupId)
+    if (classic === undefined) return `there is no group ${inspect(groupId)}`
+    if (typeof classic === 'object') {
+      const consumers = classic.protocolType === CONSUMER_PROTOCOL_TYPE ? classic.members : []
+      const assignments = (): Assignment[] =>
+        consumers.map(({ assignment }) => readAssignment(assignment, metadata.image).assignment)
+      return { ...classic, coordinator, assignments }
+    }
+    const group = groups.describeConsumerGroup(groupId)
+    if (typeof group !== 'object') continue
+    return { ...group, coordinator, assignments: () => group.members.map((each) => each.assigned) }
+  }
+  return `no running broker has a group ${inspect(groupId)}`
+}
+
+/** Says why a group does not count as assigned; see `TestFunctions.groupAssigned`. */
+export function pendingAssignment(
+  target: TestTarget,
+  groupId: string,
+  memberCount: number | undefined,
+): string | undefined {
+  const group = findGroup(target.brokers(), groupId)
+  if (typeof group === 'string') return group
+  const text = stateText(groupId, group)
+  if (memberCount !== undefined && group.members.length !== memberCount)
+    return `${text}, not ${memberCount}`
+  if (group.state !== 'Stable') return text
+  return assignedTopics(group).length > 0 ? undefined : `${text}, and has no partitions`
+}
+
+/** Says what a group has yet to commit; see `TestFunctions.groupCaughtUp`. */
+export function pendingLag(target: TestTarget, groupId: string): string | undefined {
+  const group = findGroup(target.brokers(), groupId)
+  if (typeof group === 'string') return group
+  const text = stateText(groupId, group)
+  if (group.state !== 'Stable' && group.state !== 'Empty') return text
+  const offsets = [...group.coordinator.groups.eachOffset(groupId)]
+  const committed = new Map(
+    offsets.map((each) => [partitionKey(each.topic, each.partition), each.offset]),
+  )
+  const topics = new Set(
+    group.state === 'Empty' ? offsets.map(({ topic }) => topic) : assignedTopics(group),
+  )
+  if (topics.size === 0) return `${text}, and has no partitions`
+  const lags: string[] = []
+  for (const topic of topics) {
+    for (const index of target.image().topics.get(topic)?.partitions.keys() ?? []) {
+      const leader = findLeader(target, topic, index)
+      const lag =
+        typeof leader === 'string'
+          ? leader
+          : lagText(leader.partition, committed.get(leader.partition.key))
+      if (lag === undefined) continue
+      if (lags.length === NAMED_PARTITIONS) return [text, ...lags, 'and more'].join('; ')
+      lags.push(lag)
+    }
+  }
+  return lags.length === 0 ? undefined : [text, ...lags].join('; ')
+}
+
+/** Markers and aborted records are no lag, because not every client commits past them. */
+function lagText({ key, log }: Partition, committed = -1n): string | undefined {
+  const { logEndOffset, highWatermark, lastStableOffset } = log
+  if (committed >= logEndOffset) return undefined
+  const position = committed < 0n ? 'no offset' : `offset ${committed}`
+  const text = `${key} ends at ${logEndOffset}, and ${position} is committed`
+  if (lastStableOffset < highWatermark) return `${text} (a transaction is open)`
+  const [unread] = committedRecords(log, committed)
+  return unread === undefined && highWatermark === logEndOffset ? undefined : text
+}
+
+function assignedTopics({ assignments, coordinator }: FoundGroup): string[] {
+  const topicIds = assignments().flatMap((assignment) => [...assignment.keys()])
+  return topicIds.flatMap((id) => coordinator.metadata.image.topicsById.get(id)?.name ?? [])
+}
+
+function stateText(groupId: string, { state, members: { length } }: FoundGroup): string {
+  return `the group ${inspect(groupId)} is ${state} with ${length} member${length === 1 ? '' : 's'}`
+}

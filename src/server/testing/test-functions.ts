@@ -1,0 +1,99 @@
+import { InvalidArgumentError } from '../../errors.ts'
+import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
+import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { runInBackground } from '../scheduling/background.ts'
+import { checkedOptions, shown } from '../start/option-types.ts'
+import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
+import { pendingAssignment, pendingLag } from './groups.ts'
+import { readTopic } from './read.ts'
+import { reset } from './reset.ts'
+import { seed } from './seed.ts'
+import type { SeedRecord, TopicRecord } from './test-records.ts'
+import { findLeader, type TestTarget, waitFor } from './test-target.ts'
+
+const COORDINATOR_TOPICS = { group: OFFSETS_TOPIC, transaction: TRANSACTIONS_TOPIC } as const
+
+/**
+ * What a single broker and a test cluster both offer to tests. These functions use no connection, so hooks, ACLs and
+ * quotas do not apply to them. One that times out rejects with a BrokerUnreachableError that describes the last state.
+ */
+export abstract class TestFunctions {
+  /** @internal */
+  protected abstract testTarget(): TestTarget
+
+  /** Appends records to an existing topic, and resolves when the in-sync replicas have them. */
+  async seed(topic: string, records: readonly SeedRecord[]): Promise<void> {
+    await seed(this.testTarget(), topic, records)
+  }
+
+  /** All records of a topic that a `read_committed` consumer would get, ordered by partition and offset. */
+  async records(topic: string): Promise<TopicRecord[]> {
+    return readTopic(this.testTarget(), topic)
+  }
+
+  /** Resolves when a consumer group is stable and has partitions; with `members`, when it also has exactly that many. */
+  async groupAssigned(
+    groupId: string,
+    options: {
+      readonly members?: number | undefined
+      readonly timeoutMs?: number | undefined
+    } = {},
+  ): Promise<void> {
+    checkId(groupId)
+    const { members, timeoutMs } = checkedOptions(options, 'groupAssigned', {
+      members: 'integer',
+      timeoutMs: 'integer',
+    })
+    const target = this.testTarget()
+    await waitFor(target, () => pendingAssignment(target, groupId, members), timeoutMs)
+  }
+
+  /**
+   * Resolves when a group has committed past every record of the topics that are assigned to it. For a group without
+   * members, these are the topics in which it has offsets.
+   */
+  async groupCaughtUp(
+    groupId: string,
+    options: { readonly timeoutMs?: number | undefined } = {},
+  ): Promise<void> {
+    checkId(groupId)
+    const { timeoutMs } = checkedOptions(options, 'groupCaughtUp', { timeoutMs: 'integer' })
+    const target = this.testTarget()
+    await waitFor(target, () => pendingLag(target, groupId), timeoutMs)
+  }
+
+  /** The id of the broker that coordinates a group or a transactional id, which need not exist yet. */
+  async coordinatorOf(id: string, type: 'group' | 'transaction' = 'group'): Promise<number> {
+    checkId(id)
+    if (!Object.hasOwn(COORDINATOR_TOPICS, type)) {
+      throw new InvalidArgumentError(
+        `the type must be 'group' or 'transaction', not ${shown(type)}`,
+      )
+    }
+    const [target, topic] = [this.testTarget(), COORDINATOR_TOPICS[type]]
+    return waitFor<number>(target, async ([broker]) => {
+      if (broker === undefined) return 'no broker is running'
+      if (broker.topics.controllers === undefined) return broker.metadata.image.nodeId
+      await runInBackground(broker.topics.internal(topic))
+      const count = target.image().topics.get(topic)?.partitions.length
+      if (count === undefined) return `${topic} has not been created`
+      const leader = findLeader(target, topic, coordinatorPartition(id, count))
+      return typeof leader === 'string' ? leader : leader.broker.metadata.image.nodeId
+    })
+  }
+
+  /**
+   * Prepares for the next test: removes hooks, brings back brokers and preferred leaders, aborts open transactions, and
+   * deletes all records and the groups without members. Only the topics of the start are left, with their first partitions
+   * and configs. Their offsets continue, so clients can stay connected. ACLs, users, quotas and broker configs stay.
+   * @throws InvalidArgumentError if the directory had topics before the start, whose records would be lost
+   */
+  async reset(): Promise<void> {
+    await reset(this.testTarget())
+  }
+}
+
+function checkId(id: unknown): void {
+  if (typeof id !== 'string')
+    throw new InvalidArgumentError(`the id must be a string, not ${shown(id)}`)
+}

@@ -1,0 +1,23 @@
+/** A record for `seed`. Strings are written in UTF-8, and a missing key or value is null. */
+export interface SeedRecord {
+  readonly key?: Uint8Array | string | null | undefined
+  readonly value?: Uint8Array | string | null | undefined
+  /** An array repeats its header. */
+  readonly headers?:
+    Readonly<Record<string, SeedRecord['value'] | readonly SeedRecord['value'][]>> | undefined
+  /** By default the partition that Kafka's Java client chooses for the key, or 0 without a key. */
+  readonly partition?: number | undefined
+  /** Milliseconds since 1970; the present by default. */
+  readonly timestamp?: bigint | number | undefined
+}
+
+/** A record that `records` returns. */
+export interface TopicRecord {
+  readonly partition: number
+  readonly offset: bigint
+  readonly timestamp: bigint
+  readonly key: Buffer | null
+  readonly value: Buffer | null
+  /** A header that is repeated has an array of its values. */
+  readonly headers: Readonly<Record<string, Buffer | null | readonly (Buffer | null)[]>>
+}

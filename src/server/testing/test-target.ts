@@ -1,0 +1,77 @@
+import { inspect } from 'node:util'
+import { InvalidArgumentError } from '../../errors.ts'
+import type { MetadataImage, NewTopic } from '../../internal-topics/metadata/image.ts'
+import type { Partition } from '../replicas/partition.ts'
+import type { BrokerServices } from '../services.ts'
+import type { TopicManager } from '../topics/topic-manager.ts'
+import { waitUntil } from './wait-until.ts'
+
+export const DEFAULT_TIMEOUT_MS = 30_000
+
+/** What `TestFunctions` needs to know of a single broker or a test cluster. */
+export interface TestTarget {
+  readonly timeoutMs: number
+  readonly topics: Pick<TopicManager, 'createInSteps' | 'deleteInSteps'>
+  /** The topics that the start has created; undefined if the directory had topics before. */
+  readonly initialTopics: readonly NewTopic[] | undefined
+  image(): MetadataImage
+  /**
+   * The brokers that run and are not isolated.
+   * @throws InvalidArgumentError once the target is closed
+   */
+  brokers(): readonly BrokerServices[]
+  /** Says what these brokers have yet to apply of the metadata. */
+  pendingMetadata(): string | undefined
+  /** Resolves when their replicas are in sync. */
+  settled(): Promise<void>
+  /** Removes all hooks, starts or reconnects every broker, and elects the preferred leaders. */
+  removeFaults(): Promise<void>
+}
+
+/**
+ * Polls until the brokers have applied the metadata and `find` has a result.
+ * @param find returns a string to say what is still waited for
+ */
+export async function waitFor<Found extends number | object | undefined>(
+  target: TestTarget,
+  find: (brokers: readonly BrokerServices[]) => Promise<Found | string> | Found | string,
+  timeoutMs = target.timeoutMs,
+): Promise<Found> {
+  let found: Found | string | undefined
+  await waitUntil(async () => {
+    const brokers = target.brokers()
+    found = target.pendingMetadata() ?? (await find(brokers))
+    return typeof found === 'string' ? found : undefined
+  }, timeoutMs)
+  return found as Found
+}
+
+/** A partition at the broker that leads it. */
+export interface Leader {
+  readonly broker: BrokerServices
+  readonly partition: Partition
+}
+
+/** @returns a sentence if there is no leader */
+export function findLeader(target: TestTarget, topic: string, index: number): Leader | string {
+  for (const broker of target.brokers()) {
+    const partition = broker.replicas.partition(topic, index)
+    if (typeof partition !== 'string') return { broker, partition }
+  }
+  return `${topic}-${index} has no leader`
+}
+
+/** @throws InvalidArgumentError if there is no such topic */
+export function partitionsOf(target: TestTarget, topic: string): number[] {
+  const found = target.image().topics.get(topic)
+  if (found !== undefined) return [...found.partitions.keys()]
+  throw new InvalidArgumentError(`there is no topic ${inspect(topic)}`, {
+    hint: 'the option topics creates topics at the start',
+  })
+}
+
+/** @throws InvalidArgumentError for a read-only broker */
+export function ensureWritable(target: TestTarget, action: string): void {
+  if (!target.brokers().some(({ readOnly }) => readOnly)) return
+  throw new InvalidArgumentError(`${action} cannot change a read-only broker`)
+}
