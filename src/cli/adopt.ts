@@ -16,7 +16,7 @@ export interface RefusedPartition {
 
 /** Adopts partitions for a command. One that cannot be loaded does not stop the others, and its error says what to do. */
 export async function adoptEach(
-  { fs, dirs }: AdoptedPaths,
+  { fs, dirs, clusters }: AdoptedPaths,
   root: string,
   options: Omit<AdoptOptions, 'onRefused'>,
   interruption: Interruption,
@@ -25,6 +25,7 @@ export async function adoptEach(
   const refused: RefusedPartition[] = []
   const steps = adoptInSteps(fs, dirs, root, {
     ...options,
+    clusters,
     onRefused: ({ name: partition, dir }, reason) => {
       refused.push(
         isRefusal(reason)

@@ -25,7 +25,7 @@ export default class Adopt extends ReadingCommand<PrintedAdoption> {
   static override description = `Copies partitions into the log directory ROOT and registers them as topics, so that \
 "kafkats serve" and a single-node Kafka accept them. PATH is a partition directory or a log directory, and is only \
 read. ROOT is created if it is missing, and no broker may be running on it. Use this to convert the log directory \
-of a Kafka with ZooKeeper, or of one node of a cluster; its consumer groups are kept.
+of a Kafka with ZooKeeper, or those of a cluster, of which the best replicas are taken. Consumer groups are kept.
 
 Directories that end in -stray or -delete are adopted if you name them, which brings back a topic that was deleted \
 by mistake. For a topic with tiered storage, only the local segments are copied.
@@ -76,7 +76,8 @@ adopted unless you give --accept-loss. A partition that a broker could not load 
 
   override async run(): Promise<PrintedAdoption> {
     const { argv, flags } = await this.parse(Adopt)
-    const dirs = adoptedPaths(await this.open(argv, flags, { skipsDamage: false }))
+    const source = await this.open(argv, flags, { skipsDamage: false })
+    const dirs = adoptedPaths(source, flags['accept-loss'])
     requireDataRoot(flags.into, diskFileSystem)
     const run = await withConsent(
       flags['accept-loss'],

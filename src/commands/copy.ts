@@ -17,6 +17,7 @@ import { sizeOfSources } from '../operations/read/record-source.ts'
 import { COMPRESSION_TYPES } from '../records/compression.ts'
 import { copyText } from '../render/copy-text.ts'
 import { copiedSources, copyEach, copyToTopic } from '../operations/copy/each.ts'
+import { replicaFlags } from '../cli/flags/topic.ts'
 
 export default class Copy extends AppendCommand<AppendResult | readonly CopiedPartition[]> {
   static override baseFlags = ReadingCommand.baseFlags
@@ -84,6 +85,7 @@ to change a topic's number of partitions. If SOURCE holds several topics, only t
       dependsOn: ['topic'],
     }),
     ...connectionFlags,
+    ...replicaFlags,
   }
 
   #hasCluster = false

@@ -3,11 +3,11 @@ import { epochsOf, type EpochRange } from '../operations/summary/epoch-ends.ts'
 import { inspectToEnd } from '../operations/summary/inspect.ts'
 import { epochsText } from '../render/summary/epochs.ts'
 import type { PartitionError } from '../operations/error-json.ts'
+import type { RowName } from '../operations/summary/row-names.ts'
 
 type Result = readonly EpochRange[]
 
-interface NamedEpochs {
-  readonly partition: string
+interface NamedEpochs extends RowName {
   readonly epochs: Result
 }
 
@@ -35,6 +35,6 @@ list with one {partition, epochs} for each partition.`
     const source = await this.open(argv, flags)
     const outcomes = await this.outcomes(source, (partition) => inspectToEnd(partition, epochsOf))
     this.printEach(outcomes, (epochs) => epochsText(epochs, this.color))
-    return this.resultOf(source, outcomes, (partition, epochs) => ({ partition, epochs }))
+    return this.resultOf(source, outcomes, (name, epochs) => ({ ...name, epochs }))
   }
 }

@@ -27,6 +27,7 @@ import { searching } from '../operations/read/searched-sources.ts'
 import { exportText, uncommittedNote } from '../render/export-text.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
 import { withSignal } from '../cli/signals.ts'
+import { replicaFlags } from '../cli/flags/topic.ts'
 
 const STDOUT = 1
 
@@ -87,6 +88,7 @@ continues after the damage.`
     ...decoderFlags,
     ...encodingFlags,
     ...clusterFlags,
+    ...replicaFlags,
   }
 
   protected override catch(error: Error): Promise<void> {

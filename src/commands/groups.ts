@@ -80,6 +80,7 @@ and otherwise group,topic,partition,offset. Groups and rows that are left out ge
     if (flags['reset-offsets']) {
       const beforeChange = (): void => void this.interruption.hold()
       const request = { ...resetRequestOf(flags, nowOf(flags.now)), beforeChange }
+      source.requireOneNode()
       const made =
         connection === undefined
           ? resetOffsets(source.notedNode(), request)

@@ -17,10 +17,9 @@ import { offsetsText } from '../render/summary/offsets.ts'
 import { namesText, REMOTE_HINT } from '../internal-topics/placement/notes.ts'
 import { EXIT } from '../cli/base/base-command.ts'
 import type { PartitionError } from '../operations/error-json.ts'
+import { labelled, type RowName } from '../operations/summary/row-names.ts'
 
-interface NamedOffsets extends PartitionOffsets {
-  readonly partition: string
-}
+interface NamedOffsets extends RowName, PartitionOffsets {}
 
 export default class Offsets extends PartitionsCommand<PartitionOffsets, NamedOffsets> {
   static override summary = 'Show the log start, the high watermark and the log end.'
@@ -80,9 +79,9 @@ prints a list of objects, each with "partition".`
     const connection = connectionInsteadOf(argv, flags)
     const outcomes =
       connection === undefined
-        ? await this.outcomes(source, (partition) =>
+        ? await this.outcomes(source, (partition, label) =>
             inspectToEnd(partition, (log) => {
-              if (hasUnreadStart(log)) unread.add(partition.name)
+              if (hasUnreadStart(log)) unread.add(label)
               return offsetsOf(log, flags.timestamp)
             }),
           )
@@ -92,7 +91,7 @@ prints a list of objects, each with "partition".`
         `the last segment of ${name} begins with damage, so its records are not counted; run "kafkats verify" for details`,
       )
     }
-    const all = outcomes.filter((outcome) => 'result' in outcome)
+    const all = labelled(outcomes).filter((outcome) => 'result' in outcome)
     const unanswered = all.filter(({ result }) => result.needsRemote).map((it) => it.partition)
     if (unanswered.length > 0) {
       this.note(
@@ -106,7 +105,7 @@ prints a list of objects, each with "partition".`
         : all
     const { width, color } = this
     if (found.length > 0) this.print(offsetsText(found, { width, color }))
-    return this.resultOf(source, outcomes, (partition, result) => ({ partition, ...result }))
+    return this.resultOf(source, outcomes, (name, result) => ({ ...name, ...result }))
   }
 
   async #ofCluster(

@@ -4,11 +4,11 @@ import { producersOf, type ProducerRow } from '../operations/summary/producers.t
 import { producersOverview } from '../render/summary/root.ts'
 import { producersText } from '../render/summary/producers.ts'
 import type { PartitionError } from '../operations/error-json.ts'
+import { labelled, type RowName } from '../operations/summary/row-names.ts'
 
 type Result = readonly ProducerRow[]
 
-interface NamedProducers {
-  readonly partition: string
+interface NamedProducers extends RowName {
   readonly producers: Result
 }
 
@@ -40,10 +40,10 @@ With --json, the result is a list of producers. For a log directory or several p
       inspectToEnd(partition, producersOf),
     )
     const { width, color } = this
-    const found = outcomes.filter((outcome) => 'result' in outcome)
+    const found = labelled(outcomes).filter((outcome) => 'result' in outcome)
     const [only] = found
     if (source.isList) this.print(producersOverview(found, { width, color }))
     else if (only !== undefined) this.print(producersText(only.result, color))
-    return this.resultOf(source, outcomes, (partition, producers) => ({ partition, producers }))
+    return this.resultOf(source, outcomes, (name, producers) => ({ ...name, producers }))
   }
 }

@@ -20,6 +20,7 @@ import type { PartitionName } from '../operations/read/record-pass.ts'
 import type { RecordSource, TopicChanges } from '../operations/read/record-source.ts'
 import { searching } from '../operations/read/searched-sources.ts'
 import { RECORD_FORMATS, recordFormat, type RecordFormat } from '../render/record-format.ts'
+import { replicaFlags } from '../cli/flags/topic.ts'
 
 export default class Read extends ReadingCommand {
   static override summary = 'Print the records of a partition.'
@@ -85,6 +86,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
     ...decoderFlags,
     ...encodingFlags,
     ...clusterFlags,
+    ...replicaFlags,
   }
 
   override async run(): Promise<void> {

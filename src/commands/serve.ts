@@ -131,7 +131,7 @@ The users file has one name:password or name:verifier on each line.`
       const onStarted = (): void => void (this.#hasStarted = true)
       return serveTestCluster(settings, flags, { ...announcement, listen, onStarted })
     }
-    for (const each of source?.paths ?? [dir, ...moreDirs])
+    for (const each of source?.chosenPaths ?? [dir, ...moreDirs])
       requireDataRoot(each, source?.fs ?? diskFileSystem)
     // The files of an earlier run would announce this one. Those of a broker that runs stay.
     const isRefused = (): boolean =>
@@ -179,7 +179,7 @@ The users file has one name:password or name:verifier on each line.`
     const { adoptEach } = await import('../cli/adopt.ts')
     const onNote = (text: string): void => this.note(text)
     const { adoption, refused } = await adoptEach(
-      adoptedPaths(from),
+      adoptedPaths(from, flags['accept-loss'] === true),
       to,
       {
         releaseVersion: flags['release-version'],
@@ -228,7 +228,8 @@ function refuseUnfit(
 
 /** One directory is served whatever it holds. Several must be those of one node. */
 function servedOf(source: Source): ServedSource {
-  const { fs, paths } = source
+  const { fs, chosenPaths: paths } = source
+  if (paths.length > 1) source.requireOneNode()
   return { fs, dirs: paths.length === 1 ? paths : source.node().roots.map(({ shown }) => shown) }
 }
 

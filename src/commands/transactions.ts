@@ -24,6 +24,7 @@ import { transactionsOverview } from '../render/summary/root.ts'
 import { transactionsText } from '../render/summary/transactions.ts'
 import { escapeLine } from '../text/escape.ts'
 import type { PartitionError } from '../operations/error-json.ts'
+import type { RowName } from '../operations/summary/row-names.ts'
 
 const SHOWN = 20
 
@@ -36,9 +37,7 @@ interface Result {
   readonly transactionalIds?: readonly TransactionalId[]
 }
 
-interface NamedResult extends Result {
-  readonly partition: string
-}
+interface NamedResult extends RowName, Result {}
 
 export default class Transactions extends PartitionsCommand<Result, NamedResult> {
   static override summary = 'List transactions, and show which one blocks consumers.'
@@ -79,12 +78,12 @@ paths print a list of results, each with "partition".`
     const keep = this.jsonEnabled() || flags.all ? Infinity : SHOWN
 
     let [shown, without] = [0, 0]
-    const outcomes = await this.outcomes(source, async (partition, all) => {
-      const named = all.length > 1
+    const outcomes = await this.outcomes(source, async (partition, label, count) => {
+      const named = count > 1
       const found = await this.#read(partition, keep)
       if (named && found.open.length + found.completedCount === 0) without++
       else {
-        const title = named ? `==> ${escapeLine(partition.name)} <==\n` : ''
+        const title = named ? `==> ${escapeLine(label)} <==\n` : ''
         const text = transactionsText(found, { dir: partition.shown, color: this.color })
         this.print(`${shown === 0 ? '' : '\n'}${title}${text}`)
         shown++
@@ -102,17 +101,21 @@ paths print a list of results, each with "partition".`
       const partitions = plural(without, 'partition has', 'partitions have')
       this.print(`${shown === 0 ? '' : '\n'}${partitions} no transactions.`)
     }
-    return this.resultOf(source, outcomes, (partition, result) => ({ partition, ...result }))
+    return this.resultOf(source, outcomes, (name, result) => ({ ...name, ...result }))
   }
 
   /** Without a walk over the logs: completed transactions are not listed. */
   async #overview(source: Source): Promise<[]> {
     const states: { partition: string; result: TransactionState }[] = []
     let ids: readonly TransactionalId[] = []
-    await this.outcomes(source, (partition) => {
+    const lesser = new Set(
+      source.replicas().flatMap(({ replicas }) => replicas.slice(1).map(({ path }) => path.dir)),
+    )
+    await this.outcomes(source, (partition, label) => {
       const { result, damage } = transactionState(partition)
-      states.push({ partition: partition.name, result })
-      if (partition.topic === TRANSACTIONS_TOPIC) ids = [...ids, ...transactionalIdsOf(partition)]
+      states.push({ partition: label, result })
+      if (partition.topic === TRANSACTIONS_TOPIC && !lesser.has(partition.dir))
+        ids = [...ids, ...transactionalIdsOf(partition)]
       return { result: { ...result, completed: [] }, damage }
     })
     const { width, color } = this

@@ -40,3 +40,4 @@ export function byTopicAndNumber(
 
 /** The only partition of the topic in which a registry keeps its schemas. */
 export const SCHEMAS_PARTITION = '_schemas-0'
+export const SCHEMAS_TOPIC = '_schemas'

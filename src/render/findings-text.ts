@@ -44,7 +44,7 @@ export function findingsText(
     /** The path that was checked, if it is only one. */
     readonly base?: string | undefined
     /** A whole log directory was checked: say whether a broker starts on it, which needs the metadata log too. */
-    readonly root?: { readonly hasMetadata: boolean } | undefined
+    readonly root?: { readonly hasMetadata: boolean; readonly nodeCount?: number } | undefined
   } = {},
 ): string {
   const { color = false, width = 80, least = 'info', verbose = false, base } = options
@@ -165,12 +165,15 @@ function summaryLine(result: PrintedVerification, width: number): string {
 /** Empty if the verdict says it already, or if something could not be read. */
 function startVerdict(
   findings: readonly Finding[],
-  { hasMetadata }: { readonly hasMetadata: boolean },
+  { hasMetadata, nodeCount = 1 }: { readonly hasMetadata: boolean; readonly nodeCount?: number },
 ): string {
   if (findings.some(({ severity, code }) => severity === 'fatal' || code === UNREADABLE)) {
     return ''
   }
   const isLossy = findings.some(({ severity }) => severity === 'error')
+  if (nodeCount > 1) {
+    return `Each of these ${nodeCount} nodes can start on its own log directories${isLossy ? ', but records may be lost' : ''}.`
+  }
   if (isLossy) return 'A broker can start on this log directory, but it may lose records.'
   return hasMetadata
     ? 'A broker can start on this log directory.'

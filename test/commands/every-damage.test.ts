@@ -8,6 +8,7 @@ import { followPrintedHints } from '../support/folders/hints.ts'
 import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { type Named, outcomeOf, READERS, Refusal, rootWith } from '../support/readers.ts'
+import { copyAsBroker } from '../support/folders/replicas.ts'
 
 /** Changes the bytes of a segment. @param starts the positions of its batches */
 type Harm = (bytes: Buffer, starts: readonly number[]) => Buffer
@@ -86,6 +87,7 @@ const DAMAGES: Readonly<Record<string, readonly ['first' | 'last', Harm, string]
 /** To these, a tail is the end of the log. */
 const SUMMARIES =
   'epochs groups offsets producers segments stats topics transactions groups() topics()'
+const CHOOSERS = 'adopt export groups read topics exportRecords() readRecords() topics()'
 
 const TOPIC = 'orders-none'
 const intact = rootWith(temporaryFolder(), [`${TOPIC}-0`, '__consumer_offsets-0'])
@@ -132,6 +134,21 @@ describe.each(Object.entries(DAMAGES))('%s', (damage, [which, harm, reporters]) 
     }
     expect(folderState(root)).toEqual(before)
   })
+
+  const cluster = temporaryFolder()
+  copyAsBroker(root, join(cluster, 'broker1'), 1)
+  copyAsBroker(intact, join(cluster, 'broker2'), 2)
+
+  it.each(Object.entries(READERS).filter(([name]) => CHOOSERS.split(' ').includes(name)))(
+    '%s of two brokers takes the intact replica, or names it',
+    async (name, reader) => {
+      const outcome = await outcomeOf(reader, namedFor(name, cluster))
+      if (outcome instanceof Refusal && !damage.includes('tail')) {
+        expect(outcome.exitStatus).toBe(3)
+        expect(outcome.message).toContain(join('broker2', `${TOPIC}-0`))
+      } else expect(outcome).toBe(await reader.answer(namedFor(name, intact)))
+    },
+  )
 
   it('the commands that hints print succeed', async () => {
     expect(await followPrintedHints(harmed(which, harm))).toEqual([])

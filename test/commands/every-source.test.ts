@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { cpSync, readdirSync, writeFileSync } from 'node:fs'
+import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import * as operations from '../../src/operations/index.ts'
@@ -22,12 +22,15 @@ import { startS3Server } from '../support/remote/s3-server.ts'
 import { TieredSet } from '../support/remote/tiered-fixtures.ts'
 import type { CommandRun } from '../support/run-command.ts'
 import { commandNames } from '../support/shown-commands.ts'
+import { copyAsBroker } from '../support/folders/replicas.ts'
 
 /** One way to name some partitions. */
 interface Kind {
   readonly named: Named
   /** Plain directories with the same records. */
   readonly dirs: readonly string[]
+  /** Those of all replicas, if there are several. */
+  readonly replicas?: readonly string[]
   /** The readers that refuse it, separated by blanks, and their reason. */
   readonly refusals: Readonly<Record<string, string>>
 }
@@ -44,6 +47,15 @@ writeFileSync(join(top, 'data.zip'), zipOf(zipEntriesOf(data), 'deflated'))
 const { endpoint: s3Endpoint } = await startS3Server(top)
 const broker = await startBroker({ dir: data, readOnly: true })
 atEndOfFile(() => broker.close())
+
+// Broker 2 is behind in one partition, and broker 3 lacks another.
+const cluster = join(top, 'cluster')
+const brokers = [2, 3, 1].map((id) => copyAsBroker(data, join(cluster, `broker${id}/data`), id))
+await runLine(
+  `truncate '${cluster}/broker2/data/payments-0' --to-offset 20 --accept-loss --no-backup --broker-is-stopped`,
+)
+rmSync(join(cluster, 'broker3/data/keyed-1'), { recursive: true })
+execFileSync('tar', ['-czf', 'cluster.tar.gz', 'cluster'], { cwd: top })
 
 const { first, second } = jbodNode()
 const oneDisk = temporaryFolder()
@@ -75,6 +87,10 @@ const ON_DISK = { 'recover()': 'a path on the disk is needed' }
 const PARTITION = { [NODE_READERS]: 'is not a log directory', serve: 'a log directory is needed' }
 const whole = { dirs: partitionsIn(data), refusals: { ...ONE_PARTITION, ...ON_DISK } }
 const payments = [join(data, 'payments-0')]
+const ofCluster = { dirs: whole.dirs, replicas: brokers.flatMap((root) => partitionsIn(root)) }
+const ONE_NODE = { ...ONE_PARTITION, serve: 'are not log directories of one node' }
+const REPLICA_READERS =
+  'diff dump dump-index epochs offsets producers report segments stats transactions verify recover() verify()'
 
 const KINDS: Readonly<Record<string, Kind>> = {
   'a segment': {
@@ -102,6 +118,23 @@ const KINDS: Readonly<Record<string, Kind>> = {
     named: { paths: [second, first] },
     dirs: partitionsIn(oneDisk),
     refusals: ONE_PARTITION,
+  },
+  'three brokers': { named: { paths: brokers }, ...ofCluster, refusals: ONE_NODE },
+  'the parent of three brokers': {
+    named: { paths: [cluster] },
+    ...ofCluster,
+    refusals: { ...ONE_NODE, 'recover()': 'name the log directories below it' },
+  },
+  'a topic of three brokers': {
+    named: { paths: brokers, topic: 'payments' },
+    dirs: payments,
+    replicas: brokers.map((root) => join(root, 'payments-0')),
+    refusals: ALL_TOPICS,
+  },
+  'three brokers in a tar.gz': {
+    named: { paths: [join(top, 'cluster.tar.gz')] },
+    ...ofCluster,
+    refusals: { ...ONE_NODE, ...ON_DISK },
   },
   'a tar.gz': { named: { paths: [join(top, 'data.tar.gz')] }, ...whole },
   'a partition in a tar.gz': {
@@ -157,7 +190,8 @@ describe.each(Object.entries(READERS))('%s', (name, reader: Reader) => {
   const { shareOf = (dir) => reader.answer({ paths: [dir] }) } = reader
   const shares = new Map<string, number>()
 
-  it.each(Object.entries(KINDS))('of %s', async (kind, { named, dirs, refusals }) => {
+  it.each(Object.entries(KINDS))('of %s', async (kind, { named, refusals, ...held }) => {
+    const dirs = (REPLICA_READERS.split(' ').includes(name) && held.replicas) || held.dirs
     const outcome = await outcomeOf(reader, named)
     const [, reason] =
       Object.entries(refusals).find(([names]) => names.split(' ').includes(name)) ?? []

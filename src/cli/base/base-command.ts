@@ -49,6 +49,9 @@ export abstract class BaseCommand<T = void> extends Command {
   /** A server reports a failed read to the client that it concerns, and still ends well. */
   protected readonly outlivesFailures: boolean = false
 
+  /** The command describes each replica in the directories of a cluster, and does not choose one. */
+  protected readonly showsAllReplicas: boolean = false
+
   /** How many of the arguments, from the first on, are only read. The others must not be in a bucket or an archive. */
   protected sourceCount?(line: CommandLine): number
 
@@ -64,6 +67,7 @@ export abstract class BaseCommand<T = void> extends Command {
     const { topic, partition, remote, 's3-endpoint': s3Endpoint } = flags
     this.#source = await openSource(paths.map(String), {
       ...{ topic, partition, remote, s3Endpoint },
+      allReplicas: this.showsAllReplicas || flags['all-replicas'],
       noSignRequest: flags['no-sign-request'],
       keyFiles: keyFilesOf(flags['remote-key']),
       onNote: (text) => this.note(text),

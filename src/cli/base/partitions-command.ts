@@ -6,11 +6,10 @@ import { topicFlags } from '../flags/topic.ts'
 import { ReadingCommand } from './reading-command.ts'
 import { escapeLine } from '../../text/escape.ts'
 import type { ErrorJson, PartitionError } from '../../operations/error-json.ts'
+import { labelled, type RowName, rowNamer } from '../../operations/summary/row-names.ts'
 
 /** The result of one partition, or why it has none. */
-export type PartitionOutcome<R> =
-  | { readonly partition: string; readonly result: R }
-  | { readonly partition: string; readonly error: ErrorJson }
+export type PartitionOutcome<R> = RowName & ({ readonly result: R } | { readonly error: ErrorJson })
 
 /** What a command over partitions takes. */
 export const partitionArgs = {
@@ -33,25 +32,34 @@ export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
   static override args: Interfaces.ArgInput = partitionArgs
   static override flags = topicFlags
 
+  protected override readonly showsAllReplicas = true
+
   /** Asks each partition in turn. In a list, a failing partition does not stop the others. */
   protected async outcomes(
     source: Source,
     ask: (
       partition: PartitionPath,
-      all: readonly PartitionPath[],
+      label: string,
+      count: number,
     ) => Inspected<R> | Promise<Inspected<R>>,
   ): Promise<readonly PartitionOutcome<R>[]> {
     const outcomes: PartitionOutcome<R>[] = []
     source.noteDamage()
     source.noteAbsent()
     const all = source.partitions()
-    for (const partition of all) {
+    const nameOf = rowNamer(
+      source,
+      all.map(({ shown }) => shown),
+    )
+    const rows = all.map((path) => ({ ...nameOf(path.shown), partition: path.name, path }))
+    for (const { path: partition, ...row } of labelled(rows)) {
+      const name = { ...row, partition: partition.name }
       try {
-        const { result, damage } = await ask(partition, all)
-        outcomes.push({ partition: partition.name, result })
+        const { result, damage } = await ask(partition, row.partition, all.length)
+        outcomes.push({ ...name, result })
         if (damage !== undefined) this.reportError(damage)
       } catch (error) {
-        outcomes.push(this.failed(partition.name, error, source.isList))
+        outcomes.push({ ...name, ...this.failed(partition.name, error, source.isList) })
       }
     }
     return outcomes
@@ -67,18 +75,20 @@ export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
   protected resultOf(
     { isList }: Source,
     outcomes: readonly PartitionOutcome<R>[],
-    named: (partition: string, result: R) => Named,
+    named: (name: RowName, result: R) => Named,
   ): R | readonly (Named | PartitionError)[] {
     const [only] = outcomes
     if (!isList && only !== undefined && 'result' in only) return only.result
-    return outcomes.map((outcome) =>
-      'error' in outcome ? outcome : named(outcome.partition, outcome.result),
-    )
+    return outcomes.map((outcome) => {
+      if ('error' in outcome) return outcome
+      const { result, ...name } = outcome
+      return named(name, result)
+    })
   }
 
   /** Prints a text for each partition; in a list, under its name. */
   protected printEach(outcomes: readonly PartitionOutcome<R>[], text: (result: R) => string): void {
-    const parts = outcomes.flatMap((outcome) => {
+    const parts = labelled(outcomes).flatMap((outcome) => {
       if ('error' in outcome) return []
       const body = text(outcome.result)
       return [outcomes.length > 1 ? `==> ${escapeLine(outcome.partition)} <==\n${body}` : body]

@@ -2,12 +2,15 @@ import { Args } from '@oclif/core'
 import type { SegmentSummaries } from '../../operations/summary/segment-list.ts'
 import { topicFlags } from '../flags/topic.ts'
 import { ReadingCommand } from './reading-command.ts'
+import { labelled, type RowName } from '../../operations/summary/row-names.ts'
 
 /**
  * A read-only command that sums up segments. `--json` prints the result itself for one partition directory or file, and a
  * list of results for a log directory or several paths: the shape depends on what is named, not on what is found.
  */
-export abstract class SegmentsCommand<R, Named> extends ReadingCommand<R | readonly Named[]> {
+export abstract class SegmentsCommand<R, Named extends RowName> extends ReadingCommand<
+  R | readonly Named[]
+> {
   static override enableJsonFlag = true
   static override strict = false
   static override flags = topicFlags
@@ -18,6 +21,8 @@ export abstract class SegmentsCommand<R, Named> extends ReadingCommand<R | reado
       ignoreStdin: true,
     }),
   }
+
+  protected override readonly showsAllReplicas = true
 
   /** Prints each result, then what was damaged; returns what `--json` prints. */
   protected finish(
@@ -30,7 +35,7 @@ export abstract class SegmentsCommand<R, Named> extends ReadingCommand<R | reado
     },
   ): R | readonly Named[] {
     const { overview = (all) => all.map(options.text).join('\n') } = options
-    this.print(isList ? overview(named) : named.map(options.text).join('\n'))
+    this.print(isList ? overview(labelled(named)) : named.map(options.text).join('\n'))
     for (const error of errors) this.reportError(error)
     const [only] = named
     return isList || only === undefined ? named : options.single(only)

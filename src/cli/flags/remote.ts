@@ -44,6 +44,7 @@ export function keyFilesOf(values: readonly string[] = []): Map<string, string> 
 
 /** The flags that say what a command reads of its paths. */
 export interface SourceFlags extends TopicChoice {
+  readonly 'all-replicas'?: boolean | undefined
   readonly remote?: string | undefined
   readonly 'remote-key'?: readonly string[] | undefined
   readonly 's3-endpoint'?: string | undefined

@@ -15,3 +15,11 @@ export const topicFlags = {
     dependsOn: ['topic'],
   }),
 }
+
+/** For the commands that choose among the replicas of a cluster; spread them into `flags`. */
+export const replicaFlags = {
+  'all-replicas': Flags.boolean({
+    summary: "Read every replica in a cluster's directories, not only the best.",
+    helpGroup: 'TOPIC',
+  }),
+}

@@ -1,4 +1,4 @@
-import type { FileSystem } from '../../storage/index.ts'
+import { type FileSystem, STRAY_FOLDER_SUFFIX } from '../../storage/index.ts'
 import type { PartitionState } from '../metadata/partition-state.ts'
 import { type ReadableMetadata, readReadableMetadata } from '../metadata/read-metadata-image.ts'
 import { logDirectoryAt } from './directories.ts'
@@ -8,6 +8,8 @@ export interface ClusterLayoutOptions {
   readonly fs: FileSystem
   /** Gives the log directories that have a metadata log, with the newest log first. */
   readonly newestFirst: () => readonly string[]
+  /** Gives the directory of the best replica of each partition of a topic. */
+  readonly bestOf: (topic: string) => readonly string[]
 }
 
 interface MetadataCopy {
@@ -18,13 +20,15 @@ interface MetadataCopy {
 /** The log directories of several nodes, seen as one node without an id that has the newest metadata that can be read. */
 export class ClusterLayout extends NodeLayout {
   readonly nodeIds: readonly number[]
+  readonly bestOf: ClusterLayoutOptions['bestOf']
   readonly #newestFirst: ClusterLayoutOptions['newestFirst']
   #tried: MetadataCopy[] | undefined
 
-  constructor(paths: readonly string[], { fs, newestFirst }: ClusterLayoutOptions) {
+  constructor(paths: readonly string[], { fs, newestFirst, bestOf }: ClusterLayoutOptions) {
     super(paths, { fs })
     const ids = paths.flatMap((path) => logDirectoryAt(fs, path).meta?.nodeId ?? [])
     this.nodeIds = [...new Set(ids)].sort((a, b) => a - b)
+    this.bestOf = bestOf
     this.#newestFirst = newestFirst
   }
 
@@ -47,6 +51,11 @@ export class ClusterLayout extends NodeLayout {
         ? []
         : `the metadata log of ${dir} cannot be read (${error.message}); that of ${this.metadataDir} is taken, and may be older`,
     )
+  }
+
+  override strayPartitions(): readonly string[] {
+    // The notes on the choice name the replicas that the metadata log does not have.
+    return super.strayPartitions().filter((name) => name.endsWith(STRAY_FOLDER_SUFFIX))
   }
 
   protected override whereaboutsOf(_name: string, { replicas }: PartitionState): Whereabouts {

@@ -11,7 +11,7 @@ import {
 } from '../../storage/index.ts'
 import { isPartitionName } from '../locate/destination.ts'
 import { NewPartitions } from '../locate/new-partitions.ts'
-import { Source } from '../locate/source.ts'
+import type { Source } from '../locate/source.ts'
 import type { PartitionName } from '../read/record-pass.ts'
 import { type RecordSource, sourcesOf } from '../read/record-source.ts'
 import type { AppendedTotals, AppendOutcome } from '../append/sink.ts'
@@ -100,12 +100,14 @@ export function copiedSources(
   named: Source,
   newTopic: string | undefined,
 ): readonly RecordSource[] {
-  const [only, ...others] = new Set(named.logs().map(({ partition }) => partition.topic))
+  const [only, ...others] = new Set(
+    named
+      .with({ onNote: undefined })
+      .logs()
+      .map(({ partition }) => partition.topic),
+  )
   const topic = others.length === 0 ? only : newTopic
-  const source =
-    newTopic === undefined
-      ? named
-      : new Source(named.fs, named.paths, { topic, onNote: (text) => named.note(text) })
+  const source = newTopic === undefined ? named : named.with({ topic })
   source.noteAbsent()
   return sourcesOf(source)
 }

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { dirname, join } from 'node:path'
 import { InvalidArgumentError } from '../../errors.ts'
-import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
+import { SCHEMAS_PARTITION, SCHEMAS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { diskFileSystem, type FileSystem, LOG_SUFFIX } from '../../storage/index.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import { Source } from '../locate/source.ts'
@@ -15,6 +15,7 @@ import {
   withReferences,
 } from './registered-schemas.ts'
 import type { SchemaSource } from './schemas.ts'
+import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 
 /** The value of a record whose key has the `keytype` SCHEMA. */
 interface StoredSchema extends RegisteredSchema {
@@ -33,8 +34,9 @@ export function findSchemasPartition(dir: string): string | undefined {
   return diskFileSystem.list(dir).some(isSegment) ? dir : undefined
 }
 
-/** The partition with a registry's records beside another one, or on another disk of its node. */
+/** The partition with a registry's records beside another one, on another disk of its node, or in its cluster. */
 export function schemasBeside({ fs, dir, node }: PartitionPath): string | undefined {
+  if (node instanceof ClusterLayout) return node.bestOf(SCHEMAS_TOPIC)[0]
   const find = (roots: readonly string[]): string | undefined =>
     roots.map((root) => join(root, SCHEMAS_PARTITION)).find((path) => fs.exists(path))
   return find([dirname(dir)]) ?? find(node?.nearbyDirectories ?? [])

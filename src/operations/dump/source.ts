@@ -26,12 +26,12 @@ export interface SourceDumpOptions extends Omit<FileDumpOptions, 'isBeingWritten
 
 /** All files of a source in a format. */
 export function* dumpSource(
-  { fs, chosenPaths }: Source,
+  { fs, logPaths }: Source,
   format: DumpFormat,
   { decoder, separator, ...options }: SourceDumpOptions,
 ): Generator<DumpPiece | DumpFailure, void, void> {
   let isFirst = true
-  for (const path of chosenPaths) {
+  for (const path of logPaths) {
     for (const target of (yield* orFailure(() => dumpTargets(fs, path))) ?? []) {
       if (!isFirst) yield { kind: 'text', text: separator }
       isFirst = false
@@ -73,7 +73,7 @@ export function* dumpIndexes(
   source: Source,
   options: IndexDumpOptions,
 ): Generator<IndexDump | DumpFailure, void, void> {
-  for (const path of source.chosenPaths) {
+  for (const path of source.logPaths) {
     for (const found of (yield* orFailure(() => findSegments(source.fs, path))) ?? []) {
       const segment = mapPaths(found, (each) => source.shown(each))
       const dump = yield* orFailure(() => indexDumpOf(source.fs, segment, options))

@@ -32,6 +32,8 @@ export interface RecordsOptions extends ReadingOptions, DecodingOptions {
   readonly isolation?: 'read_uncommitted' | 'read_committed' | undefined
   /** Continue after damage, and tell `onNote` what was left out. Without it the operation rejects there. */
   readonly skipDamaged?: boolean | undefined
+  /** Read every replica in the log directories of a cluster, and not only the best. */
+  readonly allReplicas?: boolean | undefined
   /** Of keys and values; `utf8` by default. */
   readonly encoding?: 'utf8' | 'base64' | 'hex' | undefined
 }

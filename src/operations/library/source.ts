@@ -23,7 +23,7 @@ export interface ReadingOptions extends OperationOptions {
 export interface Call {
   readonly name: FunctionName
   readonly path: string | readonly string[]
-  readonly options: ReadingOptions
+  readonly options: ReadingOptions & { readonly allReplicas?: boolean | undefined }
   /** Takes the damage of objects, and reading continues. Without it damage is thrown. */
   readonly onDamage?: ((error: KafkatsError) => void) | undefined
 }
@@ -38,6 +38,7 @@ export function sourceOfCall({ name, path, options, onDamage }: Call): Promise<O
     // A program without types may pass null or false for none.
     remote: remote || undefined,
     s3Endpoint: s3Endpoint || undefined,
+    allReplicas: options.allReplicas,
     noSignRequest: options.noSignRequest,
     keyFiles: new Map(Object.entries(remoteKeys ?? {})),
     runWalk: (walk) => walkToEnd(walk, { signal }),

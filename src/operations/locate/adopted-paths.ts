@@ -1,4 +1,4 @@
-import { NotAPartitionError } from '../../errors.ts'
+import { type KafkatsError, NotAPartitionError } from '../../errors.ts'
 import {
   DELETE_FOLDER_SUFFIX,
   type FileSystem,
@@ -7,6 +7,9 @@ import {
 } from '../../storage/index.ts'
 import type { DataRootPath } from './resolve-path.ts'
 import type { Source } from './source.ts'
+import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
+import { intactBatches } from './intact-batches.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 
 const ASIDE = [
   [STRAY_FOLDER_SUFFIX, 'has renamed as stray'],
@@ -16,22 +19,44 @@ const ASIDE = [
 export interface AdoptedPaths {
   readonly fs: FileSystem
   readonly dirs: readonly string[]
+  /** The cluster of each log directory among whose replicas was chosen, by its absolute path. */
+  readonly clusters: ReadonlyMap<string, ClusterLayout>
 }
 
 /** The partition directories that an adoption takes of a source, after notes on what it leaves out. Throws NotAPartitionError for a file. */
-export function adoptedPaths(source: Source): AdoptedPaths {
-  const dirs = source.chosen.flatMap((found) => {
+export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths {
+  const roots = source.chosen.filter((found) => found.kind === 'data-root')
+  for (const text of roots.flatMap(asideNotes)) source.note(text)
+  const dirs = source.best().flatMap((found) => {
     const { kind, shown } = found
     if (kind === 'partition') return shown
     if (kind === 'file')
       throw new NotAPartitionError(`${shown} is a file, not a partition`, { file: shown })
-    for (const text of asideNotes(found)) source.note(text)
     return found.partitions
       .filter(({ name }) => isLivePartitionFolder(name))
       .map((each) => each.shown)
   })
   source.noteLeftOut()
-  return { fs: source.fs, dirs }
+  for (const error of damageOfChosen(source)) {
+    if (!acceptLoss) throw Object.assign(error, { hint: '--accept-loss adopts it with the damage' })
+    source.note(`${error.file} is damaged, and adopted all the same: ${error.message}`)
+  }
+  const clusters = source.clusters.flatMap((each) =>
+    each.roots.map(({ dir }) => [dir, each.layout] as const),
+  )
+  return { fs: source.fs, dirs, clusters: new Map(clusters) }
+}
+
+/** The first damage of each replica that was chosen among several. A closed log is copied unread, which would pass the damage on. */
+function* damageOfChosen(source: Source): Generator<KafkatsError, void, void> {
+  for (const { topic, best, replicas } of source.replicas()) {
+    if (topic === METADATA_TOPIC || replicas.length === 1 || best?.path.hasLog !== true) continue
+    const errors: KafkatsError[] = []
+    const batches = intactBatches(best.path, errors)
+    while (errors.length === 0 && batches.next().done !== true);
+    batches.return()
+    yield* errors.slice(0, 1)
+  }
 }
 
 /** Sentences on the directories of a log directory that are adopted only if they are named. */

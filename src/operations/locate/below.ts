@@ -60,7 +60,7 @@ export class VolumeError extends NotAPartitionError {
   }
 }
 
-/** The paths, from `shown` on, of the directories that have a broker's files or a directory with segments. Links are not followed. */
+/** The paths, from `shown` on, of the directories that have a broker's files or a directory with segments. Only links to a log directory are followed. */
 function logDirectoriesBelow(fs: FileSystem, dir: string, shown: string): string[] {
   const found = new Set<string>()
   const queue = [{ below: '', depth: 0 }]
@@ -73,10 +73,15 @@ function logDirectoriesBelow(fs: FileSystem, dir: string, shown: string): string
       found.add(join(shown, below, depth > 1 ? '..' : ''))
     } else if (depth <= MAX_DEPTH) {
       for (const name of names.slice(0, MAX_DIRECTORIES - queue.length)) {
-        const isDirectory = ifReadable(() => fs.stat(join(path, name))?.isDirectory) === true
-        if (isDirectory) queue.push({ below: join(below, name), depth: depth + 1 })
+        if (ifReadable(() => isSearched(fs, join(path, name))) === true)
+          queue.push({ below: join(below, name), depth: depth + 1 })
       }
     }
   }
   return [...found]
+}
+
+function isSearched(fs: FileSystem, path: string): boolean {
+  const stat = fs.stat(path)
+  return stat?.isSymbolicLink === true ? isDataRoot(fs, path) : stat?.isDirectory === true
 }

@@ -1,3 +1,4 @@
+import { dirname, resolve } from 'node:path'
 import { groupBy } from '../../collections/group-by.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
@@ -8,7 +9,6 @@ import type { FileSystem } from '../../storage/index.ts'
 import { groupByNode, type NodePaths } from './nodes.ts'
 import { type PartitionReplicas, type PlacedPartition, ranked, rankReplicas } from './replicas.ts'
 import { currentPartitions, type DataRootPath, type PartitionPath } from './resolve-path.ts'
-import { dirname } from 'node:path'
 
 /** The log directories of several nodes of one cluster. The replicas of a topic are ranked when they are first asked for. */
 export class ClusterPaths {
@@ -24,7 +24,11 @@ export class ClusterPaths {
     this.nodes = groupByNode(roots, fs)
     this.layout = new ClusterLayout(
       roots.map(({ dir }) => dir),
-      { fs, newestFirst: () => this.#metadataDirs() },
+      {
+        fs,
+        newestFirst: () => this.#metadataDirs(),
+        bestOf: (topic) => this.best(topic).map(({ dir }) => dir),
+      },
     )
     const placed = roots.flatMap((root) =>
       currentPartitions(root).map((path) => ({
@@ -51,6 +55,12 @@ export class ClusterPaths {
   /** The best of each of {@link replicas}. */
   best(topic?: string): readonly PartitionPath[] {
     return this.replicas(topic).flatMap(({ best }) => best?.path ?? [])
+  }
+
+  /** The replicas of the partition whose best replica is at a path, or has a file there. */
+  replicasAround(path: string): PartitionReplicas | undefined {
+    const dirs = [resolve(path), dirname(resolve(path))]
+    return [...this.#ranked.values()].flat().find(({ best }) => dirs.includes(best?.path.dir ?? ''))
   }
 
   /** The cluster as one node that has only these of its current partitions. */

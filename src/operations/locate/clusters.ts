@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { groupBy } from '../../collections/group-by.ts'
-import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { METADATA_FOLDER, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { ifReadable, logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import { type FileSystem, logFileName, segmentBases, topicIdIn } from '../../storage/index.ts'
 import { believedHeaders } from '../scan/believed-headers.ts'
@@ -12,6 +12,7 @@ import {
   type ResolvedPath,
   resolvePath,
 } from './resolve-path.ts'
+import { QUORUM_STATE_NAME, readQuorumState } from '../../internal-topics/metadata/quorum-state.ts'
 
 /**
  * The log directories of each cluster of which several nodes are among the paths. A directory that names no cluster id, because its
@@ -24,7 +25,7 @@ export function groupByCluster(
   const all = paths.filter((found) => found.kind === 'data-root')
   const roots = [...new Map(all.map((root) => [root.dir, root])).values()]
   if (roots.length < 2 || !areOfSeveralNodes(roots)) return []
-  const byId = groupBy(roots, ({ dir }) => logDirectoryAt(fs, dir).meta?.clusterId)
+  const byId = byClusterId(roots, fs)
   const withoutId = byId.get(undefined) ?? []
   let groups = [...byId].flatMap(([id, group]) => (id === undefined ? [] : [[...group]]))
   const marks = new Map(withoutId.length === 0 ? [] : roots.map((root) => [root, marksOf(root)]))
@@ -38,6 +39,23 @@ export function groupByCluster(
     groups = [...groups.filter((group) => !related.includes(group)), [...related.flat(), root]]
   }
   return groups.filter(areOfSeveralNodes)
+}
+
+/** Container images give many clusters the same id. An id does not count if two of its directories have no voter in common. */
+function byClusterId(
+  roots: readonly DataRootPath[],
+  fs: FileSystem,
+): ReadonlyMap<string | undefined, readonly DataRootPath[]> {
+  const idOf = ({ dir }: DataRootPath): string | undefined =>
+    logDirectoryAt(fs, dir).meta?.clusterId
+  const ambiguous = [...groupBy(roots, idOf).values()].flatMap((group) => {
+    const quorums = group
+      .map(({ dir }) => join(dir, METADATA_FOLDER, QUORUM_STATE_NAME))
+      .map((path) => ifReadable(() => readQuorumState(fs, path))?.voters ?? [])
+      .filter((voters) => voters.length > 0)
+    return quorums.some((a) => quorums.some((b) => !a.some((id) => b.includes(id)))) ? group : []
+  })
+  return groupBy(roots, (root) => (ambiguous.includes(root) ? undefined : idOf(root)))
 }
 
 function areOfSeveralNodes(roots: readonly DataRootPath[]): boolean {

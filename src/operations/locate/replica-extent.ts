@@ -22,12 +22,13 @@ export interface ReplicaExtent {
   /** The greatest timestamp of the last intact batch; -1 without one. */
   readonly lastTimestamp: bigint
   readonly bytes: number
-  /** What the last batches are like. Damage further up is not looked for. */
+  /** What the last batches are like. A doubtful last offset counts as torn. Damage further up is not looked for. */
   readonly end: 'clean' | 'torn' | 'damaged'
 }
 
 interface Tail {
-  readonly last: { epoch: number; nextOffset: bigint; timestamp: bigint } | undefined
+  /** `gap` counts the offsets that are missing before the batch. */
+  readonly last: { epoch: number; nextOffset: bigint; timestamp: bigint; gap: bigint } | undefined
   readonly end: ReplicaExtent['end']
 }
 
@@ -58,9 +59,10 @@ function readExtent(partition: PartitionPath): ReplicaExtent {
   const bases = segmentBases(fs, dir)
   if (bases.length === 0) return NO_EXTENT
   const state = rootStateOf(partition)
-  const { last, end } = tailOf(context, bases)
+  const known = greatest(bases.at(-1), state?.recoveryPoint, state?.highWatermark)
+  const { last, end } = withoutFalseGap(tailOf(context, bases), known)
   const logEndOffset = greatest(last?.nextOffset, bases.at(-1))
-  const formerEndOffset = greatest(logEndOffset, state?.recoveryPoint, state?.highWatermark)
+  const formerEndOffset = greatest(logEndOffset, known)
   // The checkpoint also lists epochs without records, so it counts only where the last batch is damaged or has expired.
   const isLost = last === undefined || (end === 'damaged' && formerEndOffset > last.nextOffset)
   const epochs = isLost && formerEndOffset > 0n ? knownEpochs(fs, dir) : []
@@ -75,6 +77,15 @@ function readExtent(partition: PartitionPath): ReplicaExtent {
     bytes: bases.reduce((sum, base) => sum + (fs.stat(join(dir, logFileName(base)))?.size ?? 0), 0),
     end,
   }
+}
+
+/**
+ * No later batch contradicts a false base offset of the last one. Only a follower that copies a compacted log has a real gap there,
+ * and it is behind anyway, so a gap counts only if the checkpoints or a later segment reach as far.
+ */
+function withoutFalseGap({ last, end }: Tail, knownEnd: bigint): Tail {
+  if (last === undefined || last.gap === 0n || last.nextOffset <= knownEnd) return { last, end }
+  return { last: { ...last, nextOffset: last.nextOffset - last.gap }, end: 'torn' }
 }
 
 /** Goes back segment by segment until one has an intact batch. */
@@ -116,10 +127,12 @@ function walkFrom(context: SegmentContext, segment: bigint, startOffset: bigint)
       const { batch, claim, position } = event
       const corrected = headers.correctEpoch(batch, { segment, end: position + batch.sizeInBytes })
       if (corrected !== undefined) end = 'damaged'
+      const gap = claim.baseOffset - (last?.nextOffset ?? startOffset)
       last = {
         epoch: corrected ?? claim.epoch ?? NO_PARTITION_LEADER_EPOCH,
         nextOffset: claim.lastOffset + 1n,
         timestamp: batch.maxTimestamp,
+        gap: claim.epoch !== undefined && end !== 'damaged' && gap > 0n ? gap : 0n,
       }
     }
   } finally {

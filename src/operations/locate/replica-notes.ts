@@ -1,13 +1,14 @@
 import { dirname } from 'node:path'
 import { groupBy } from '../../collections/group-by.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { PartitionReplicas, Replica } from './replicas.ts'
 import type { PartitionPath } from './resolve-path.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** Says which replicas were chosen, and what the choice leaves out. */
-export function choiceNotes(all: readonly PartitionReplicas[], node: NodeLayout): string[] {
+export function choiceNotes(all: readonly PartitionReplicas[], node: ClusterLayout): string[] {
   const among = (fits: (each: Replica, best: Replica) => boolean): Replica[] =>
     all.flatMap(({ replicas, best }) =>
       replicas.filter((each) => best !== undefined && !each.isOfOtherTopic && fits(each, best)),
@@ -19,6 +20,7 @@ export function choiceNotes(all: readonly PartitionReplicas[], node: NodeLayout)
   }
   return [
     ...chosenNote(all),
+    ...unnamedNote(all, node),
     ...noteOn(
       all.flatMap(({ replicas }) => replicas.filter((each) => each.isOfOtherTopic)),
       (names) => `another topic of the same name, with another id, is left out: ${names}`,
@@ -34,7 +36,7 @@ export function choiceNotes(all: readonly PartitionReplicas[], node: NodeLayout)
         `a longer log that ends in an older leader epoch is left out: ${names}; "kafkats diff" of the same directories shows where it diverged`,
     ),
     ...noteOn(
-      among((each, best) => each.logStartOffset < best.logStartOffset),
+      among((each, best) => each.logStartOffset < best.logStartOffset && each.bytes > 0),
       (names) =>
         `offsets below the start of the chosen replica are left out, and are still in ${names}`,
     ),
@@ -65,8 +67,33 @@ function chosenNote(all: readonly PartitionReplicas[]): string[] {
     : [`the best replica of each partition is taken: ${parts.join('; ')}`]
 }
 
+function unnamedNote(all: readonly PartitionReplicas[], node: ClusterLayout): string[] {
+  const assigned = all.flatMap(
+    ({ topic, partition }) => node.topic(topic)?.partitions.get(partition)?.replicas ?? [],
+  )
+  const ids = [...new Set(assigned)].filter((id) => !node.nodeIds.includes(id))
+  if (ids.length === 0) return []
+  const brokers = `${ids.length === 1 ? 'broker' : 'brokers'} ${namesText(ids.map(String))}`
+  return [`the replicas on ${brokers} are not among these directories, and may have newer records`]
+}
+
 function noteOn(replicas: readonly Replica[], text: (names: string) => string): string[] {
   return replicas.length === 0 ? [] : [text(namesText(replicas.map(({ path }) => path.shown)))]
+}
+
+/** How the other replicas help if the chosen one is damaged; undefined if there are none. */
+export function otherReplicasHint(
+  { replicas }: PartitionReplicas,
+  isOnDisk: boolean,
+): string | undefined {
+  const [best, ...others] = replicas.filter((each) => !each.isOfOtherTopic && each.path.hasLog)
+  const [next] = others
+  if (best === undefined || next === undefined) return undefined
+  const isLevel = next.lastEpoch === best.lastEpoch && next.logEndOffset === best.logEndOffset
+  const instead = `the next best replica is ${shellQuoted(next.path.shown)}, which ${isLevel ? 'has the same end' : 'is behind'}`
+  if (!isOnDisk) return instead
+  const words = [best.path.shown, ...others.flatMap(({ path }) => ['--from', path.shown])]
+  return `"${['kafkats recover', ...words.map(shellQuoted)].join(' ')}" repairs it; ${instead}`
 }
 
 /** Says which partitions come more than once, from log directories among which no replica is chosen. */

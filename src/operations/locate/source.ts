@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { InvalidArgumentError, NotAPartitionError } from '../../errors.ts'
+import { InvalidArgumentError, type KafkatsError, NotAPartitionError } from '../../errors.ts'
 import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { absenceNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { type FileSystem, parseFileName, type TopicPartition } from '../../storage/index.ts'
@@ -20,8 +20,9 @@ import {
 } from './resolve-path.ts'
 import { ClusterPaths } from './cluster-paths.ts'
 import { groupByCluster, resolvePaths } from './clusters.ts'
-import { choiceNotes, repeatNotes } from './replica-notes.ts'
+import { choiceNotes, otherReplicasHint, repeatNotes } from './replica-notes.ts'
 import type { PartitionReplicas } from './replicas.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
 
 const MAX_LISTED = 10
 
@@ -96,10 +97,19 @@ export class Source implements TopicChoice {
 
   /** For those who work on files: with a topic, its partition directories take the place of a log directory. */
   get chosenPaths(): readonly string[] {
-    if (this.topic === undefined) return this.paths
+    if (this.topic === undefined)
+      return this.#hasCluster() ? this.named.map(({ shown }) => shown) : this.paths
     return this.chosen.flatMap((found) =>
       found.kind === 'data-root' ? found.partitions.map(({ shown }) => shown) : found.shown,
     )
+  }
+
+  /** {@link chosenPaths} without the log directories of a cluster that have no log, such as that of a new broker. */
+  get logPaths(): readonly string[] {
+    if (this.topic !== undefined || !this.#hasCluster()) return this.chosenPaths
+    return this.named
+      .filter((found) => found.kind !== 'data-root' || withLogs(found).length > 0)
+      .map(({ shown }) => shown)
   }
 
   /** The clusters of which the log directories of several nodes are named. */
@@ -112,7 +122,12 @@ export class Source implements TopicChoice {
   /** Undefined unless all paths are log directories of one cluster, and of several of its nodes. */
   get cluster(): ClusterPaths | undefined {
     const [first] = this.clusters
-    return this.named.every((found) => this.#clusterOf(found) === first) ? first : undefined
+    return this.named.every((found) => this.clusterOf(found) === first) ? first : undefined
+  }
+
+  clusterOf(found: ResolvedPath): ClusterPaths | undefined {
+    if (found.kind !== 'data-root') return undefined
+    return this.clusters.find(({ roots }) => roots.some(({ dir }) => dir === found.dir))
   }
 
   /** The ranked replicas of each chosen partition of {@link clusters}. It notes nothing. */
@@ -121,19 +136,27 @@ export class Source implements TopicChoice {
     return this.clusters.flatMap((cluster) => this.#replicasIn(cluster))
   }
 
-  /** {@link chosen} with each cluster as one log directory that has the best replicas. */
+  /** {@link chosen} with each partition of a cluster once: the best replica takes the place of the one that is named first. */
   best(): readonly ResolvedPath[] {
-    if (this.allReplicas) return this.chosen
-    const done = new Set<ClusterPaths>()
-    const best = this.chosen.flatMap((found): ResolvedPath[] => {
-      const cluster = this.#clusterOf(found)
-      if (cluster === undefined) return [found]
-      if (done.has(cluster)) return []
-      done.add(cluster)
-      return [{ ...needDataRoot(found), node: cluster.layout, partitions: this.#bestIn(cluster) }]
+    const { chosen, allReplicas } = this
+    const keyOf = ({ dir, name }: PartitionPath): string => (allReplicas ? dir : name)
+    const left = new Map(
+      this.clusters.map((each) => [each, new Map(this.#bestIn(each).map((it) => [keyOf(it), it]))]),
+    )
+    const best = chosen.map((found) => {
+      const cluster = this.clusterOf(found)
+      const ofCluster = cluster && left.get(cluster)
+      if (ofCluster === undefined) return found
+      const partitions = partitionsAt(found).flatMap((each) => {
+        const replica = ofCluster.get(keyOf(each))
+        ofCluster.delete(keyOf(each))
+        return replica ?? (allReplicas ? each : [])
+      })
+      return { ...found, partitions }
     })
     const roots = best.filter((found) => found.kind === 'data-root')
-    this.#noteOnce(repeatNotes(roots.flatMap(currentPartitions)))
+    if (!allReplicas && roots.length > 1)
+      this.#noteOnce(repeatNotes(roots.flatMap(currentPartitions)))
     return best
   }
 
@@ -180,9 +203,34 @@ export class Source implements TopicChoice {
   /** The one node whose log directories are named, or a cluster as one node, with all its partitions. Throws InvalidArgumentError for other paths. */
   node(): NodePaths {
     const { cluster } = this
-    if (cluster === undefined) return (this.#node ??= nodeOf(this.named, this.fs))
+    if (cluster === undefined) {
+      this.#refuseStranger()
+      return (this.#node ??= nodeOf(this.named, this.fs))
+    }
     this.#noteChoice(cluster)
     return (this.#node ??= cluster.asNode(cluster.best()))
+  }
+
+  /** Throws InvalidArgumentError for several nodes, for those who would change or serve only some of the replicas. */
+  requireOneNode(): void {
+    if (this.clusters.length > 0) nodeOf(this.named, this.fs)
+  }
+
+  /** What else the user can do about damage in a replica that was chosen; undefined for any other error. */
+  replicaHint({ file }: KafkatsError): string | undefined {
+    if (file === undefined || this.allReplicas) return undefined
+    const found = this.#clusters?.flatMap((cluster) => cluster.replicasAround(file) ?? [])[0]
+    return found && otherReplicasHint(found, this.fs.mounts === undefined)
+  }
+
+  /** The same paths with other options. They are not resolved again. */
+  with(options: SourceOptions): Source {
+    const { fs, paths, topic, partition, allReplicas } = this
+    const own = { topic, partition, allReplicas, onNote: this.#onNote }
+    const other = new Source(fs, paths, { ...own, ...options })
+    other.#named = this.named
+    other.#clusters = this.clusters
+    return other
   }
 
   /** {@link node} with only the chosen partitions. */
@@ -227,7 +275,7 @@ export class Source implements TopicChoice {
   noteAbsent(): void {
     const roots = this.named.filter((found) => found.kind === 'data-root')
     const here = new Set(roots.flatMap(currentPartitions).map(({ name }) => name))
-    const alone = roots.filter((root) => this.#clusterOf(root) === undefined)
+    const alone = roots.filter((root) => this.clusterOf(root) === undefined)
     const absent = groupByNode(alone, this.fs)
       .map(({ node }) => node)
       .concat(this.clusters.map(({ layout }) => layout))
@@ -257,9 +305,19 @@ export class Source implements TopicChoice {
     this.noteRemote()
   }
 
-  #clusterOf(found: ResolvedPath): ClusterPaths | undefined {
-    if (found.kind !== 'data-root') return undefined
-    return this.clusters.find(({ roots }) => roots.some(({ dir }) => dir === found.dir))
+  /** Those who work on files report a bad path themselves, and continue with the others. */
+  #hasCluster(): boolean {
+    return ifReadable(() => this.clusters.length > 0) === true
+  }
+
+  #refuseStranger(): void {
+    const [cluster] = this.clusters
+    const other = this.named.map(needDataRoot).find((root) => this.clusterOf(root) !== cluster)
+    if (cluster === undefined || other === undefined) return
+    throw new InvalidArgumentError(
+      `${cluster.roots[0]?.shown} and ${other.shown} are not log directories of one cluster`,
+      { file: other.shown, hint: 'run the command once for each cluster' },
+    )
   }
 
   #replicasIn(cluster: ClusterPaths): readonly PartitionReplicas[] {
@@ -272,6 +330,7 @@ export class Source implements TopicChoice {
   }
 
   #noteChoice(cluster: ClusterPaths): void {
+    if (this.allReplicas) return
     const { layout } = cluster
     this.#noteOnce([...layout.metadataNotes, ...choiceNotes(this.#replicasIn(cluster), layout)])
   }

@@ -23,7 +23,8 @@ import { RemoteKeys } from '../../tiered/encryption.ts'
 import { PartitionView } from '../../tiered/partition-view.ts'
 import type { RemoteContext } from '../../tiered/remote-segment.ts'
 import { TieredMount, type TieredParent } from '../../tiered/tiered-mount.ts'
-import { resolvePath } from '../locate/resolve-path.ts'
+import { resolvePaths } from '../locate/clusters.ts'
+import type { ResolvedPath } from '../locate/resolve-path.ts'
 import { BucketsAlone } from './buckets-alone.ts'
 import { JoinedPartitions } from './joined-partitions.ts'
 import { StoreMounts } from './store-mounts.ts'
@@ -215,8 +216,11 @@ export class MountedPaths implements Mounts {
     const { fs } = this.#stores
     const { topic, readsLittle: mayGuess } = this.#options
     const wanted = new Map<string, Set<string> | 'all'>()
-    for (const path of paths) {
-      const found = this.#joinable(path)
+    // A file of a remote segment is not on the disk.
+    const isRemoteFile = (path: string): boolean =>
+      !fs.exists(resolve(path)) && /^\d+(\.|$)/.test(basename(path))
+    const local = paths.map((path) => (isRemoteFile(path) ? dirname(path) : path))
+    for (const found of resolvePaths(local, fs).map((each) => this.#joinable(each))) {
       const root = found.isRoot ? found.dir : dirname(found.dir)
       const names = wanted.get(root) ?? new Set<string>()
       wanted.set(root, found.isRoot || names === 'all' ? 'all' : names.add(basename(found.dir)))
@@ -231,11 +235,8 @@ export class MountedPaths implements Mounts {
     }
   }
 
-  /** The directory that a path beside `--remote` stands for. A file of a remote segment is not on the disk. */
-  #joinable(path: string): { readonly dir: string; readonly isRoot: boolean } {
-    const { fs } = this.#stores
-    const isRemoteFile = !fs.exists(resolve(path)) && /^\d+(\.|$)/.test(basename(path))
-    const found = resolvePath(isRemoteFile ? dirname(path) : path, fs)
+  /** The directory that a path beside `--remote` stands for. */
+  #joinable(found: ResolvedPath): { readonly dir: string; readonly isRoot: boolean } {
     if (found.kind === 'data-root') return { dir: found.dir, isRoot: true }
     const { dir, shown, name } = found.kind === 'file' ? found.partition : found
     if (isLivePartitionFolder(name)) return { dir, isRoot: false }

@@ -1,4 +1,4 @@
-import { InvalidArgumentError, type KafkatsError } from '../../errors.ts'
+import { CorruptBatchError, InvalidArgumentError, type KafkatsError } from '../../errors.ts'
 import { diskFileSystem } from '../../storage/index.ts'
 import { Source, type SourceOptions } from '../locate/source.ts'
 import type { MountedPaths, MountOptions } from './mounted-paths.ts'
@@ -38,8 +38,15 @@ export class OpenedSource extends Source {
     return this.mounted?.failure
   }
 
-  /** Makes an error name the object and not the file that stands for it, and buckets by their URLs. */
+  /** Makes an error name the object and not the file that stands for it, and buckets by their URLs. Damage names the other replicas. */
   shownError<E>(error: E): E {
+    if (error instanceof CorruptBatchError) {
+      const hint = this.replicaHint(error)
+      if (hint !== undefined && error.hint?.includes(hint) !== true)
+        Object.assign(error, {
+          hint: error.hint === undefined ? hint : `${error.hint}; ${hint}`,
+        })
+    }
     return this.mounted?.shownError(error) ?? error
   }
 

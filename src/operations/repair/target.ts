@@ -19,7 +19,9 @@ import { type FilePath, needLog, type PartitionPath, resolvePath } from '../loca
  *
  * Throws InvalidArgumentError for a file, NotAPartitionError for a path that is neither a partition nor a log directory.
  */
-export function repairTargets({ chosen }: Source): readonly PartitionPath[] {
+export function repairTargets({ fs, paths, chosen, clusters }: Source): readonly PartitionPath[] {
+  // A parent may also hold backups, so a repair changes only the log directories that are named.
+  if (clusters.length > 0) for (const path of paths) resolvePath(path, fs)
   return chosen.flatMap((found) =>
     found.kind === 'data-root'
       ? found.partitions.filter(

@@ -31,13 +31,14 @@ import { attempt } from '../attempt.ts'
 import { logBytesIn } from './log-bytes.ts'
 import { segmentStats } from './segment-stats.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
-import { livePartitions } from '../locate/nodes.ts'
+import { livePartitions, needDataRoot } from '../locate/nodes.ts'
 import { placementNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { expiryText, expiryTimeOf } from '../loading/expiry.ts'
 import { offsetsOf } from './offsets.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { checkTopicPlacement } from '../verify/topic-placement.ts'
+import { verifiedNodes } from '../verify/nodes.ts'
 
 /** Values of facts, by what they measure. */
 export type Fact =
@@ -83,7 +84,12 @@ export async function checkedInfoOf(
   if (bytesToVerify(fs, paths) > VERIFIED_BYTES) return { ...info, found: null }
   const list = new FindingList()
   await walkToEnd(
-    verify(paths, { fileSystem: fs, deep: false, onFinding: list.add.bind(list) }),
+    verify(paths, {
+      fileSystem: fs,
+      deep: false,
+      nodes: verifiedNodes(source),
+      onFinding: list.add.bind(list),
+    }),
     options,
   )
   checkTopicPlacement(source, list.add.bind(list))
@@ -95,7 +101,7 @@ export async function checkedInfoOf(
   )
   const problems = [
     ...known,
-    ...worst.slice(0, SHOWN_FINDINGS).map((each) => source.shown(problemText(each))),
+    ...worst.slice(0, SHOWN_FINDINGS).map((each) => source.shown(problemText(each, source))),
   ]
   if (worst.length > SHOWN_FINDINGS) problems.push(`and ${worst.length - SHOWN_FINDINGS} more`)
   const others = info.next.filter(({ command }) => !command.startsWith('verify '))
@@ -103,16 +109,21 @@ export async function checkedInfoOf(
   return { ...info, problems, next, found: list.counts }
 }
 
-function problemText({ message, file }: Finding): string {
-  return `${message} (${basename(file)})`
+function problemText({ message, file }: Finding, { cluster }: Source): string {
+  return `${message} (${cluster === undefined ? basename(file) : file})`
 }
 
 /** Looks at a path without reading whole logs. Throws NotAPartitionError for a path that is nothing of Kafka's. */
 export function infoOf(source: Source, now = BigInt(Date.now())): PathInfo {
-  const [first] = source.chosen
-  const only = first?.kind === 'data-root' ? first.partitions[0] : first
+  const [only] = source.isList
+    ? []
+    : source
+        .best()
+        .flatMap<PartitionPath | FilePath>((found) =>
+          found.kind === 'data-root' ? found.partitions : found,
+        )
   let info: PathInfo
-  if (source.isList || only === undefined) info = nodeInfo(source, now)
+  if (only === undefined) info = nodeInfo(source, now)
   else if (only.kind === 'file') info = fileInfo(only, wordsOf(source))
   else info = partitionInfo(only, wordsOf(source), now)
   const shown = (text: string): string => source.shown(text)
@@ -122,7 +133,9 @@ export function infoOf(source: Source, now = BigInt(Date.now())): PathInfo {
 /** The arguments with which another command reads the same. */
 function wordsOf(source: Source, { topic, partition }: TopicChoice = source): string {
   const words = [
-    ...source.named.map(({ shown }) => shown),
+    ...(source.cluster === undefined
+      ? source.named.map(({ shown }) => shown)
+      : source.paths.map((path) => source.shown(path))),
     ...(topic === undefined ? [] : ['--topic', topic]),
     ...(partition === undefined ? [] : ['--partition', String(partition)]),
     ...source.remoteFlags,
@@ -131,7 +144,7 @@ function wordsOf(source: Source, { topic, partition }: TopicChoice = source): st
 }
 
 function nodeInfo(source: Source, now: bigint): PathInfo {
-  const { fs } = source
+  const { fs, cluster } = source
   const { node, roots } = source.chosenNode()
   const { dir = '', shown = '' } = roots[0] ?? {}
   const { found, error } = node.metadata
@@ -141,15 +154,14 @@ function nodeInfo(source: Source, now: bigint): PathInfo {
   const partitions = livePartitions({ roots })
   const readable = partitions.filter(({ denial }) => denial === undefined)
   const level = found?.image.features.get(METADATA_VERSION_FEATURE)
-  const others = roots
+  const others = (cluster === undefined ? roots : source.chosen.map(needDataRoot))
     .flatMap((root) => root.partitions)
     .filter(({ name }) => !isLivePartitionFolder(name))
   const own = partitions.filter(({ topic }) => isKafkasOwn(topic))
   const isBroker = meta !== undefined
   // Kafka leaves no marker in a directory that has only the metadata log.
-  const wasClosed = source
-    .node()
-    .roots.filter(
+  const wasClosed = (cluster ?? source.node()).roots
+    .filter(
       (root) =>
         roots.length === 1 || root.partitions.map(({ name }) => name).join() !== METADATA_FOLDER,
     )
@@ -162,17 +174,18 @@ function nodeInfo(source: Source, now: bigint): PathInfo {
     problems.push(
       mayRun
         ? 'it is unknown whether a broker runs here or has crashed, because this system does not show locks: logs may end inside a batch'
-        : 'the broker was not shut down cleanly, so logs may end inside a batch',
+        : `${cluster === undefined ? 'the' : 'a'} broker was not shut down cleanly, so logs may end inside a batch`,
     )
   }
   const words = wordsOf(source)
   return {
-    path: shown,
+    path: cluster === undefined ? shown : source.shown(source.paths[0] ?? ''),
     kind: 'data-root',
     facts: {
       ...(roots.length > 1 && { logDirectories: roots.map((root) => root.shown) }),
       clusterId: meta?.clusterId ?? null,
-      nodeId: meta?.nodeId ?? null,
+      nodeId: cluster === undefined ? (meta?.nodeId ?? null) : null,
+      ...(cluster !== undefined && { nodeIds: cluster.layout.nodeIds.map(String) }),
       kafkaRelease: zooKeeperReleases(fs, dir, meta) ?? null,
       metadataVersion: level === undefined ? null : levelName(level),
       isRunning: mayRun ? null : isRunning,

@@ -1,9 +1,10 @@
-import { basename, dirname, resolve } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import { KafkatsError } from '../../errors.ts'
 import { findSegments, type SegmentFiles } from '../locate/segment-files.ts'
 import type { Source } from '../locate/source.ts'
 import { countedAfter, type OperationOptions, walkToEnd } from '../operation.ts'
 import { segmentStats, type SegmentStats } from './segment-stats.ts'
+import { type RowName, rowNamer } from './row-names.ts'
 
 /** A result for each partition, of the segments that a source names. */
 export interface SegmentSummaries<R> {
@@ -14,8 +15,7 @@ export interface SegmentSummaries<R> {
   readonly errors: readonly KafkatsError[]
 }
 
-export interface PartitionSegments {
-  readonly partition: string
+export interface PartitionSegments extends RowName {
   readonly segments: readonly SegmentStats[]
 }
 
@@ -30,9 +30,9 @@ export function segmentsOfSource(source: Source): {
   readonly isList: boolean
   readonly errors: KafkatsError[]
 } {
-  const { fs, paths, chosenPaths } = source
+  const { fs, paths, logPaths } = source
   const errors: KafkatsError[] = []
-  const found = chosenPaths.flatMap((path) => findSegments(fs, path, errors))
+  const found = logPaths.flatMap((path) => findSegments(fs, path, errors))
   source.noteLeftOut()
   // A link that leads to a partition elsewhere gives a list too, and programs rely on the shape.
   const named = resolve(paths[0] ?? '')
@@ -70,8 +70,9 @@ export async function listSegments(
     }
     done += segment.size
   }
+  const nameOf = rowNamer(source, [...byFolder.keys()])
   const results = [...byFolder].map(([folder, rows]) => ({
-    partition: basename(resolve(folder)),
+    ...nameOf(folder),
     segments: rows,
   }))
   return { results, isList, errors }

@@ -1,10 +1,10 @@
 import { availableParallelism } from 'node:os'
-import { basename, resolve } from 'node:path'
 import type { Source } from '../locate/source.ts'
 import { countedAfter, type OperationOptions, walkToEnd } from '../operation.ts'
 import { segmentsOfSource, type SegmentSummaries } from './segment-list.ts'
 import { sumInThreads } from './stats-threads.ts'
 import { type PartitionStats, segmentSums, StatsSums } from './stats.ts'
+import { rowNamer } from './row-names.ts'
 
 /** For fewer bytes of logs, starting threads costs more than it saves. */
 const THREADS_FROM_BYTES = 64 * 1024 * 1024
@@ -40,6 +40,10 @@ export async function statsOf(
     if (error !== undefined) errors.push(error)
     done += size
   }
-  const results = [...partitions].map(([folder, sums]) => sums.result(basename(resolve(folder))))
+  const nameOf = rowNamer(source, [...partitions.keys()])
+  const results = [...partitions].map(([folder, sums]) => {
+    const name = nameOf(folder)
+    return { ...name, ...sums.result(name.partition) }
+  })
   return { results, isList, errors }
 }

@@ -30,6 +30,7 @@ import {
   type SizeStats,
   type SizeSums,
 } from './stats-sizes.ts'
+import type { RowName } from './row-names.ts'
 
 /** Of a key and a value of magic 0 and 1. */
 const LEGACY_LENGTHS_BYTES = 8
@@ -46,8 +47,7 @@ export interface CodecShare {
 }
 
 /** A partition, as `stats --json` prints it. */
-export interface PartitionStats {
-  readonly partition: string
+export interface PartitionStats extends RowName {
   readonly segments: number
   /** Of the logs. */
   readonly bytes: number

@@ -7,6 +7,7 @@ import {
   transactionalIdsOf,
   TRANSACTIONS_TOPIC,
 } from './transactional-ids.ts'
+import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 
 /** What `__transaction_state` says of the producer of an open transaction. */
 export interface CoordinatorView {
@@ -26,12 +27,7 @@ export function coordinatorViews(
   open: readonly { readonly producerId: bigint }[],
 ): ReadonlyMap<bigint, CoordinatorView> | undefined {
   if (root === undefined || open.length === 0) return undefined
-  const roots = [root, ...(node?.nearbyDirectories ?? [])].map((dir) =>
-    needDataRoot(resolvePath(dir, fs)),
-  )
-  const read = livePartitions({ roots })
-    .filter((each) => each.topic === TRANSACTIONS_TOPIC)
-    .flatMap((each) => readableIds(each))
+  const read = coordinatorPartitions(fs, root, node).flatMap((each) => readableIds(each))
   if (read.length === 0) return undefined
   const wanted = new Set(open.map(({ producerId }) => producerId))
   const views = new Map<bigint, CoordinatorView>()
@@ -41,6 +37,21 @@ export function coordinatorViews(
     views.set(producerId, { transactionalId, state, isHanging })
   }
   return views
+}
+
+function coordinatorPartitions(
+  fs: FileSystem,
+  root: string,
+  node: PartitionPath['node'],
+): readonly PartitionPath[] {
+  if (node instanceof ClusterLayout) {
+    const best = node.bestOf(TRANSACTIONS_TOPIC).map((dir) => resolvePath(dir, fs))
+    return best.filter((found) => found.kind === 'partition')
+  }
+  const roots = [root, ...(node?.nearbyDirectories ?? [])].map((dir) =>
+    needDataRoot(resolvePath(dir, fs)),
+  )
+  return livePartitions({ roots }).filter((each) => each.topic === TRANSACTIONS_TOPIC)
 }
 
 /** Empty if the partition cannot be read: transactions can be listed without it. */

@@ -31,6 +31,7 @@ import { compareRoots } from '../loading/log-directories.ts'
 import { metadataLogs, type MetadataLogs, readableMetadata } from '../loading/metadata-log.ts'
 import { checkPlacement } from '../loading/placement.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { groupBy } from '../../collections/group-by.ts'
 
 /** What was checked, without partitions that are being deleted. */
 export interface VerifyTotals {
@@ -49,6 +50,8 @@ export interface VerifyOptions {
   readonly deep: boolean
   /** False: do not find out what a broker makes of a damaged partition, which takes a second walk over it. */
   readonly load?: boolean | undefined
+  /** The log directories of each node; by default all are taken for those of one. */
+  readonly nodes?: readonly (readonly string[])[] | undefined
   /** Receives each finding as it is found. */
   readonly onFinding: (finding: Finding) => void
   /** What other threads do ahead of the walk; absent if it does everything itself. */
@@ -66,7 +69,7 @@ export function* verify(
 ): Generator<number, VerifyTotals, void> {
   const targets = paths.map((path) => resolvePath(path, options.fileSystem))
   const roots = targets.flatMap(({ kind, shown }) => (kind === 'data-root' ? [shown] : []))
-  const run = new VerifyRun(options, roots)
+  const run = new VerifyRun(options, options.nodes ?? [roots])
   for (const target of targets) yield* run.target(target)
   run.compareRoots()
   return run.totals
@@ -115,20 +118,20 @@ const MAX_ATTEMPTS = 5
 class VerifyRun {
   readonly #options: VerifyOptions
   readonly #reporter: FindingReporter
-  /** All log directories that were named. */
-  readonly #named: readonly string[]
+  /** The log directories that were named, by node. */
+  readonly #nodes: readonly (readonly string[])[]
   readonly #roots: RootFiles[] = []
   readonly #logs: MetadataLogs
-  /** Topic id by topic, and the directory that has it. */
+  /** Topic id by node and topic, and the directory that has it. */
   readonly #topicIds = new Map<string, { readonly id: string; readonly dir: string }>()
   /** Topic by topic id, and the directory that has it. */
   readonly #topics = new Map<string, { readonly topic: string; readonly dir: string }>()
   readonly #totals = { partitions: 0, segments: 0, bytes: 0, batches: 0, records: 0 }
   #doneBytes = 0
 
-  constructor(options: VerifyOptions, named: readonly string[]) {
+  constructor(options: VerifyOptions, nodes: readonly (readonly string[])[]) {
     this.#options = options
-    this.#named = named
+    this.#nodes = nodes
     this.#logs = metadataLogs(options.fileSystem)
     this.#reporter = new FindingReporter(options.onFinding)
   }
@@ -148,7 +151,7 @@ class VerifyRun {
       this.#options.fileSystem,
       dir,
       this.#reporter,
-      this.#named,
+      this.#nodes[this.#nodeOf(dir)],
       this.#logs,
     )
     this.#roots.push(root)
@@ -281,8 +284,9 @@ class VerifyRun {
         sharedIdHint(this.#options.fileSystem, [dir, namesake.dir], topicId),
       )
     }
-    const known = this.#topicIds.get(topic)
-    if (known === undefined) this.#topicIds.set(topic, { id: topicId, dir })
+    const key = `${this.#nodeOf(dirname(dir))} ${topic}`
+    const known = this.#topicIds.get(key)
+    if (known === undefined) this.#topicIds.set(key, { id: topicId, dir })
     else if (known.id !== topicId) {
       this.#reporter.report(
         'K8-topic-ids-differ',
@@ -364,17 +368,31 @@ class VerifyRun {
     reporter.flush()
   }
 
+  /** The number of the node that has a log directory. Any other directory counts to the first. */
+  #nodeOf(root: string): number {
+    const isRoot = (dir: string): boolean => resolve(dir) === resolve(root)
+    return Math.max(
+      0,
+      this.#nodes.findIndex((dirs) => dirs.some(isRoot)),
+    )
+  }
+
   /** What several log directories of one broker must have in common, and what not. */
   compareRoots(): void {
-    const isOneBroker = compareRoots(this.#roots, this.#reporter)
-    const groups = this.#roots.map(({ replicas }) => replicas)
+    for (const disks of groupBy(this.#roots, ({ dir }) => this.#nodeOf(dir)).values())
+      this.#compareDisks(disks)
+    this.#reporter.flush()
+  }
+
+  #compareDisks(disks: readonly RootFiles[]): void {
+    const isOneBroker = compareRoots(disks, this.#reporter)
+    const groups = disks.map(({ replicas }) => replicas)
     for (const folders of isOneBroker ? [groups.flat()] : groups) {
       checkTwins(folders, this.#reporter)
     }
-    const brokers = this.#roots.filter((root) => root.isBrokers)
+    const brokers = disks.filter((root) => root.isBrokers)
     for (const roots of isOneBroker ? [brokers] : brokers.map((root) => [root])) {
       checkPlacement(this.#options.fileSystem, roots, this.#logs, this.#reporter)
     }
-    this.#reporter.flush()
   }
 }

@@ -13,6 +13,7 @@ import { bytesToVerify } from './plan.ts'
 import { verify, type VerifyTotals } from './run.ts'
 import { verifyInThreads } from './threads.ts'
 import { checkTopicPlacement } from './topic-placement.ts'
+import { verifiedNodes } from './nodes.ts'
 
 export interface VerifySourceOptions extends OperationOptions {
   /** Decompress and decode every record too. */
@@ -56,10 +57,11 @@ export async function verifySource(
   const totalBytes = bytesToVerify(fs, paths)
   const isLarge = totalBytes >= THREADS_FROM_BYTES[deep ? 'deep' : 'plain']
   const { threads = isLarge ? availableParallelism() : 1 } = options
+  const nodes = verifiedNodes(source)
   const walk =
     threads > 1 && source.allowsThreads
-      ? verifyInThreads(paths, { deep, onFinding, threads })
-      : verify(paths, { fileSystem: fs, deep, onFinding })
+      ? verifyInThreads(paths, { deep, onFinding, threads, nodes })
+      : verify(paths, { fileSystem: fs, deep, onFinding, nodes })
   const totals = await walkToEnd(walk, { ...options, totalBytes, ready })
   checkTopicPlacement(source, onFinding)
   if (buckets !== undefined) await walkToEnd(buckets.verify({ deep, onFinding }), { signal, ready })
@@ -67,16 +69,15 @@ export async function verifySource(
 }
 
 /** Undefined unless whole log directories of a broker are checked, and not only copied partitions, on which none starts. */
-export function verifiedRoot({
-  fs,
-  named,
-  topic,
-}: Source): { readonly hasMetadata: boolean } | undefined {
+export function verifiedRoot(
+  source: Source,
+): { readonly hasMetadata: boolean; readonly nodeCount: number } | undefined {
+  const { fs, named, topic } = source
   const areRoots = named.every((each) => each.kind === 'data-root' && isDataRoot(fs, each.dir))
   if (!areRoots || topic !== undefined) return undefined
   // With ZooKeeper there was no metadata log.
   const hasMetadata = named.some(
     ({ shown }) => fs.exists(join(shown, METADATA_FOLDER)) || isOfZooKeeper(fs, shown),
   )
-  return { hasMetadata }
+  return { hasMetadata, nodeCount: verifiedNodes(source)?.length ?? 1 }
 }

@@ -24,7 +24,9 @@ export function infoText(
     ([label, text]) =>
       `  ${label.padEnd(column)}${wrap(text, width - column - 2).replaceAll('\n', indent)}`,
   )
-  const parts = [`${escapeLine(path)}: ${KINDS[kind]}\n${shown.join('\n')}`]
+  const parts = [
+    `${escapeLine(path)}: ${'nodeIds' in facts ? 'the log directories of a cluster' : KINDS[kind]}\n${shown.join('\n')}`,
+  ]
   const addList = (head: string, items: readonly string[]): void => {
     const list = items.map((item) => `  ${wrap(item, width - 2).replaceAll('\n', '\n  ')}`)
     if (items.length > 0) parts.push(`${paint('bold', head, color)}\n${list.join('\n')}`)

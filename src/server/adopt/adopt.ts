@@ -24,7 +24,7 @@ import { partitionCountOf } from '../metadata/coordinator-topics.ts'
 import { carefulConfig, producerIdAbove } from '../metadata/folder-image.ts'
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
 import { planMetadata } from '../metadata/plan.ts'
-import { CHECKPOINTS, type Source, sourcesOf } from './source.ts'
+import { CHECKPOINTS, type Source, type SourceOptions, sourcesOf } from './source.ts'
 import { type OnRefused, tryLogs } from './trial.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
@@ -101,11 +101,11 @@ export function* adoptInSteps(
   fs: FileSystem,
   dirs: readonly string[],
   root: string,
-  options: AdoptOptions,
+  options: AdoptOptions & Pick<SourceOptions, 'clusters'>,
 ): Steps<Adoption> {
   const { link = false, releaseVersion } = options
   const level = releaseVersion === undefined ? undefined : levelOfRelease(releaseVersion)
-  const named = sourcesOf(fs, dirs, options.onNote)
+  const named = sourcesOf(fs, dirs, options)
   if (named.length === 0) throw new InvalidArgumentError('there is no partition to adopt')
   ensureWholeNode(root, new NodeLayout([root], { fs: diskFileSystem }), false)
   planMetadata(root, { level })
@@ -271,11 +271,8 @@ function planTopics(
  */
 function partitionsBefore(topic: string, sources: readonly Source[]): number {
   const roots = [...new Set(sources.map(({ from }) => from))]
-  const held = roots.reduce(
-    (sum, { partitionCounts }) => sum + (partitionCounts.get(topic) ?? 0),
-    0,
-  )
-  if (held !== sources.length) return 0
+  const held = new Set(roots.flatMap((root) => root.partitionsOf(topic)))
+  if (held.size !== sources.length) return 0
   return Math.max(...roots.map(({ image }) => image?.topics.get(topic)?.partitions.length ?? 0))
 }
 

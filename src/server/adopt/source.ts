@@ -9,6 +9,7 @@ import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   ensureNoBroker,
   type FileSystem,
+  isLivePartitionFolder,
   isValidTopicName,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   parsePartitionFolder,
@@ -22,6 +23,8 @@ import {
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
 import { cleanedTopics } from '../../internal-topics/placement/compaction.ts'
+import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
+import { groupBy } from '../../collections/group-by.ts'
 
 /** The checkpoints of a log directory that name partitions. */
 export const CHECKPOINTS = [
@@ -52,20 +55,26 @@ export interface SourceRoot {
   readonly checkpoints: ReadonlyMap<string, ReadonlyMap<string, bigint>>
   /** The topics in the cleaner's checkpoint. */
   readonly cleaned: ReadonlySet<string>
-  /** How many partitions of each topic it holds. */
-  readonly partitionCounts: ReadonlyMap<string, number>
+  /** The names of the partitions of a topic that it holds, or that its cluster does. */
+  readonly partitionsOf: (topic: string) => readonly string[]
+}
+
+export interface SourceOptions {
+  /** Receives what is damaged of the metadata around the partitions, and done without. */
+  readonly onNote?: ((text: string) => void) | undefined
+  /** The cluster whose metadata counts for a log directory, by the absolute path of that. */
+  readonly clusters?: ReadonlyMap<string, ClusterLayout> | undefined
 }
 
 /**
  * What the partition directories to be adopted are; the metadata log among them is left out. Nothing is changed.
- * @param onNote receives what is damaged of the metadata around them, and done without
  * @throws InvalidArgumentError for a directory that is not a live partition, or a partition that is named twice
  * @throws PartitionLockedError if a broker runs on a directory's root
  */
 export function sourcesOf(
   fs: FileSystem,
   dirs: readonly string[],
-  onNote: (text: string) => void = () => undefined,
+  options: SourceOptions,
 ): Source[] {
   const roots = new Map<string, SourceRoot>()
   const sources = new Map<string, Source>()
@@ -99,7 +108,7 @@ export function sourcesOf(
       })
     }
     const root = dirname(path)
-    const around = roots.get(root) ?? sourceRoot(fs, root, all, onNote)
+    const around = roots.get(root) ?? sourceRoot(fs, root, all, options)
     roots.set(root, around)
     // The checkpoints under its name are those of a later topic, and a broker that stops does not close such a log.
     const from =
@@ -117,16 +126,15 @@ function sourceRoot(
   fs: FileSystem,
   root: string,
   all: readonly string[],
-  onNote: (text: string) => void,
+  { onNote = () => undefined, clusters }: SourceOptions,
 ): SourceRoot {
   ensureNoBroker(fs, root)
   const own = logDirectoryAt(fs, root)
   const isOfNode = (other: string): boolean =>
     own.meta !== undefined && mayBeOfOneNode(own, logDirectoryAt(fs, other))
-  const { metadata: readable, metadataDir = root } = new NodeLayout(
-    [root, ...all.filter(isOfNode)],
-    { fs },
-  )
+  const cluster = clusters?.get(root)
+  const { metadata: readable, metadataDir = root } =
+    cluster ?? new NodeLayout([root, ...all.filter(isOfNode)], { fs })
   const { notes, error } = readable
   for (const note of notes) onNote(note)
   if (error !== undefined) {
@@ -134,6 +142,10 @@ function sourceRoot(
       `the metadata log cannot be read completely, so configs come from the readable part: ${error.message}`,
     )
   }
+  const held = groupBy(
+    fs.list(root).filter(isLivePartitionFolder),
+    (name) => parsePartitionFolder(name)?.topic,
+  )
   return {
     wasClosed: fs.exists(join(root, CLEAN_SHUTDOWN_NAME)),
     image:
@@ -142,16 +154,7 @@ function sourceRoot(
         : readDamagedMetadata(fs, metadataDir)?.image(randomUuid(), 1),
     checkpoints: new Map(CHECKPOINTS.map((name) => [name, readRootCheckpoint(fs, root, name)])),
     cleaned: cleanedTopics(fs, root),
-    partitionCounts: partitionCountsIn(fs, root),
+    partitionsOf: (topic) =>
+      cluster?.bestOf(topic).map((dir) => basename(dir)) ?? held.get(topic) ?? [],
   }
-}
-
-function partitionCountsIn(fs: FileSystem, root: string): ReadonlyMap<string, number> {
-  const counts = new Map<string, number>()
-  for (const name of fs.list(root)) {
-    const folder = parsePartitionFolder(name)
-    if (folder === undefined || folder.suffix !== undefined) continue
-    counts.set(folder.topic, (counts.get(folder.topic) ?? 0) + 1)
-  }
-  return counts
 }

@@ -1,0 +1,89 @@
+import { dirname } from 'node:path'
+import { groupBy } from '../../collections/group-by.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import type { MetadataState } from '../../internal-topics/metadata/state.ts'
+import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
+import type { DataRootPath } from '../locate/resolve-path.ts'
+import type { Source } from '../locate/source.ts'
+
+/** A log directory, and what the newest metadata of its cluster says of its node. */
+interface Disk {
+  readonly root: DataRootPath
+  /** Tells its node from all others; undefined if it is of no node of a named cluster. */
+  readonly node: string | undefined
+  readonly nodeId: number | undefined
+  readonly brokers: MetadataState['brokers'] | undefined
+}
+
+/**
+ * Sorts the named log directories into those with which one node would start. A foreign disk stays with the node among whose
+ * directories it lies, so that it is found there.
+ */
+export function verifiedNodes(source: Source): readonly (readonly string[])[] | undefined {
+  if (source.clusters.length === 0) return undefined
+  const roots = source.named.filter((found) => found.kind === 'data-root')
+  const disks = roots.map((root) => diskOf(root, source))
+  const byParent = groupBy(disks, ({ root }) => dirname(root.dir))
+  const hosts = new Map(Array.from(byParent, ([parent, beside]) => [parent, onlyBrokerIn(beside)]))
+  const only = onlyBrokerIn(disks)
+  const nodes = groupBy(disks, (disk) => {
+    const host = only ?? hosts.get(dirname(disk.root.dir))
+    return host ?? hostOf(disk, disks) ?? disk.node ?? disk.nodeId ?? disk.root.dir
+  })
+  return Array.from(nodes.values(), (node) => node.map(({ root }) => root.shown))
+}
+
+function diskOf(root: DataRootPath, source: Source): Disk {
+  const cluster = source.clusterOf(root)
+  const { nodeId: claimed, directoryId } = logDirectoryAt(source.fs, root.dir).meta ?? {}
+  const brokers = cluster?.layout.metadata.found?.state.brokers
+  const owners = [...(brokers ?? [])]
+    .filter(([, { logDirs }]) => logDirs.includes(directoryId ?? ''))
+    .map(([id]) => id)
+  const nodeId = owners.length === 1 ? owners[0] : claimed
+  const node = cluster && nodeId !== undefined ? `${cluster.roots[0]?.dir} ${nodeId}` : undefined
+  return { root, node, nodeId, brokers }
+}
+
+/** For a disk of no known node: the node with the same id, or else a broker that lacks one of its disks. */
+function hostOf(disk: Disk, all: readonly Disk[]): string | undefined {
+  const disksOf = ({ node }: Disk): Disk[] => all.filter((each) => each.node === node)
+  if (registeredBy(disk) !== undefined || disksOf(disk).some(hasMetadataLog)) return undefined
+  const others = all.filter(({ node }) => node !== undefined && node !== disk.node)
+  const lacksOne = (other: Disk): boolean =>
+    disksOf(other).length < (registeredBy(other)?.length ?? 0)
+  const namesake = others.find(({ nodeId }) => disk.node === undefined && nodeId === disk.nodeId)
+  return (namesake ?? (mayBeNode(disksOf(disk), all) ? undefined : others.find(lacksOne)))?.node
+}
+
+/** The ids of the log directories that the node of a disk had when it last ran. */
+function registeredBy({ brokers, nodeId = -1 }: Disk): readonly string[] | undefined {
+  return brokers?.get(nodeId)?.logDirs
+}
+
+/** The broker among some disks, if the others cannot be nodes by themselves. */
+function onlyBrokerIn(disks: readonly Disk[]): string | undefined {
+  const nodes = [...groupBy(disks, ({ node }) => node).values()]
+  const [whole = [], other] = nodes.filter((own) => mayBeNode(own, disks))
+  const isBroker = whole.some((disk) => namesIn(disk).some((name) => name !== METADATA_FOLDER))
+  return other === undefined && isBroker ? whole[0]?.node : undefined
+}
+
+/** A node has a metadata log, or all the directories that it has registered, or else replicas of what the others have. */
+function mayBeNode(own: readonly Disk[], all: readonly Disk[]): boolean {
+  const [first] = own
+  if (first === undefined || own.some(hasMetadataLog)) return true
+  if (first.node !== undefined && first.brokers === undefined) return true
+  const registered = registeredBy(first)
+  if (registered !== undefined) return own.length >= registered.length
+  const names = new Set(own.flatMap(namesIn))
+  return all.some((disk) => !own.includes(disk) && namesIn(disk).some((name) => names.has(name)))
+}
+
+function hasMetadataLog(disk: Disk): boolean {
+  return namesIn(disk).includes(METADATA_FOLDER)
+}
+
+function namesIn({ root }: Disk): readonly string[] {
+  return root.partitions.map(({ name }) => name)
+}
