@@ -1,4 +1,4 @@
-import { Args } from '@oclif/core'
+import { Args, Flags } from '@oclif/core'
 import { EXIT } from '../cli/base/base-command.ts'
 import type { CommandLine } from '../cli/base/written-paths.ts'
 import { connectionOf } from '../cli/flags/cluster.ts'
@@ -55,9 +55,9 @@ undo several repairs, restore the newest backup first.`
   }
   static override flags = {
     'dry-run': repairFlags['dry-run'],
-    verbose: { ...repairFlags.verbose, ...OF_REPAIR },
-    'follow-links': { ...repairFlags['follow-links'], ...OF_REPAIR },
-    'broker-is-stopped': { ...repairFlags['broker-is-stopped'], ...OF_REPAIR },
+    verbose: Flags.boolean({ ...repairFlags.verbose, ...OF_REPAIR }),
+    'follow-links': Flags.boolean({ ...repairFlags['follow-links'], ...OF_REPAIR }),
+    'broker-is-stopped': Flags.boolean({ ...repairFlags['broker-is-stopped'], ...OF_REPAIR }),
     ...clusterRestoreFlags,
   }
 

@@ -82,7 +82,7 @@ test.each([
       [INIT_PRODUCER_ID, 1],
       [PRODUCE, 4],
       [PRODUCE, 3],
-      [ALTER_CONFIGS, 3],
+      [ALTER_CONFIGS, 2],
       [OFFSET_COMMIT, 1],
     ] as const) {
       const killed = await runBin(['restore', path(), ...target.flags], {
