@@ -1,6 +1,11 @@
-import { type FileSystem, readRootState, segmentBases } from '../../storage/index.ts'
+import {
+  type FileSystem,
+  readRootState,
+  segmentBases,
+  type VerifiedLogs,
+} from '../../storage/index.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
-import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
+import { runRepair, type RepairOptions, type RepairOutcome, type RepairWork } from './run.ts'
 import { notLoaded } from '../loading/not-loaded.ts'
 import { isRefusal } from '../loading/refusal.ts'
 import { isRoutine } from './routine.ts'
@@ -28,6 +33,20 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
   })
   const { verifiedLogs } = threads
   const uncheckedBelow = firstChecked(options.fs, target.dir, recoveryPoint)
+  try {
+    const result = runRepair(target, options, recoveryWork(target, options, verifiedLogs))
+    return { ...result, ...(uncheckedBelow !== undefined && { uncheckedBelow }) }
+  } finally {
+    threads.close()
+  }
+}
+
+/** Opens the log as after a crash, and closes it. */
+export function recoveryWork(
+  target: RepairTarget,
+  options: RecoverOptions,
+  verifiedLogs: VerifiedLogs,
+): RepairWork {
   const recover = (fs: FileSystem): RepairOutcome =>
     withWriter(
       fs,
@@ -40,25 +59,20 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
       }),
       { cleanShutdown: false, recoveryPoint: options.recoveryPoint, verifiedLogs },
     )
-  try {
-    const result = runRepair(target, options, {
-      command: 'recover',
-      plan: (fs) => {
-        try {
-          return recover(fs)
-        } catch (error) {
-          throw isRefusal(error)
-            ? notLoaded(target.shown, error, 'nothing was changed', options.fs)
-            : error
-        }
-      },
-      act: recover,
-      isRoutine,
-      verifiedLogs,
-    })
-    return { ...result, ...(uncheckedBelow !== undefined && { uncheckedBelow }) }
-  } finally {
-    threads.close()
+  return {
+    command: 'recover',
+    plan: (fs) => {
+      try {
+        return recover(fs)
+      } catch (error) {
+        throw isRefusal(error)
+          ? notLoaded(target.shown, error, 'nothing was changed', options.fs)
+          : error
+      }
+    },
+    act: recover,
+    isRoutine,
+    verifiedLogs,
   }
 }
 

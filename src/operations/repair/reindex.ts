@@ -19,14 +19,12 @@ import {
   type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,
   LeaderEpochs,
-  lockDataRoot,
   Log,
   LOG_SUFFIX,
   offsetOfFileName,
   OverlayFileSystem,
   parseFileName,
   PARTITION_METADATA_NAME,
-  PartitionLock,
   type ProducerSnapshotEntry,
   readRootState,
   readSnapshotFile,
@@ -53,6 +51,7 @@ import {
 import { RepairThreads } from './threads.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 import { hasRemoteOffsets } from './tiered.ts'
+import { withLocks } from './writer-pass.ts'
 
 /** Options of {@link reindexPartition}. */
 export interface ReindexOptions extends RepairOptions, IdentitySources, TopicIds {
@@ -430,11 +429,7 @@ function replaceDerived(
   options: RepairOptions,
 ): void {
   const { dir } = target
-  const root = dataRootOf(fs, dir)
-  const rootLock = root === undefined ? undefined : lockDataRoot(fs, root, options)
-  let lock: PartitionLock | undefined
-  try {
-    lock = PartitionLock.acquire(fs, dir)
+  withLocks(fs, target, options, () => {
     for (const { path, sizeAfter } of changes) {
       if (dirname(path) !== dir && options.backup && fs.exists(path))
         keepRootFile(fs, path, options)
@@ -442,14 +437,7 @@ function replaceDerived(
       else replaceFile(fs, path, rebuilt.readFile(path, MAX_DERIVED_BYTES))
     }
     fs.syncDirectory(dir)
-  } finally {
-    // Whole files were replaced one by one: there is nothing half done that the next opening must know of.
-    try {
-      lock?.release()
-    } finally {
-      rootLock?.release()
-    }
-  }
+  })
 }
 
 /** Keeps a file of the log directory beside it, or in the directory for backups; brokers ignore files that they do not know. */

@@ -2,9 +2,12 @@ import { basename, join } from 'node:path'
 import {
   checkpointedName,
   CLEANER_OFFSET_CHECKPOINT_NAME,
+  dataRootOf,
   type FileSystem,
   isCheckpointedFolder,
+  lockDataRoot,
   type Log,
+  PartitionLock,
   PartitionWriter,
   type PartitionWriterOptions,
   readOffsetCheckpoint,
@@ -50,6 +53,28 @@ export function withWriter<T>(
   }
   writer.close({ flush: true })
   return result
+}
+
+/** Keeps brokers and other writers out while whole files are replaced one by one, which leaves nothing half done for the next opening. */
+export function withLocks(
+  fs: FileSystem,
+  { dir }: RepairTarget,
+  options: RepairOptions,
+  work: () => void,
+): void {
+  const root = dataRootOf(fs, dir)
+  const rootLock = root === undefined ? undefined : lockDataRoot(fs, root, options)
+  let lock: PartitionLock | undefined
+  try {
+    lock = PartitionLock.acquire(fs, dir)
+    work()
+  } finally {
+    try {
+      lock?.release()
+    } finally {
+      rootLock?.release()
+    }
+  }
 }
 
 /** Gives the log the high watermark of its log directory, or its end without one: above it nothing may be removed. */
