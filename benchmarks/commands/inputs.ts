@@ -1,13 +1,14 @@
 import avro from 'avsc'
 import { execFileSync } from 'node:child_process'
-import { appendFileSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
+import { appendFileSync, cpSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { ZERO_UUID } from '../../src/bytes/uuid.ts'
 import { offsetRecord } from '../../src/internal-topics/groups/offset-record.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import type { RecordInput } from '../../src/records/record.ts'
+import { diskFileSystem } from '../../src/storage/files/disk.ts'
 import { Log } from '../../src/storage/log/log.ts'
-import { makePartition } from '../peers/data.ts'
+import { logFiles, makePartition } from '../peers/data.ts'
 
 const DUCKDB = 'duckdb==2.0.1'
 const STATUSES = ['created', 'paid', 'shipped', 'cancelled']
@@ -149,6 +150,18 @@ export class Inputs {
   get largePartition(): string {
     const bytes = Math.round((this.rows / 1e6) * 2 ** 30)
     return makePartition(join(this.#dir, String(this.rows), 'large-0'), bytes)
+  }
+
+  /** A new copy of {@link largePartition} with one damaged batch in the middle of its first segment. */
+  damagedPartition(): string {
+    const dir = join(this.#dir, String(this.rows), 'damaged', 'large-0')
+    rmSync(dir, { recursive: true, force: true })
+    cpSync(this.largePartition, dir, { recursive: true })
+    const file = diskFileSystem.open(logFiles(dir)[0] ?? '', 'read-write')
+    file.write(Buffer.from('damage'), Math.floor(file.size() / 2) + 100)
+    file.sync()
+    file.close()
+    return dir
   }
 
   kafkats(args: readonly string[]): string[] {

@@ -278,6 +278,21 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
     },
   },
   {
+    id: 'recover-from',
+    work: '`recover --from`, one batch in that partition',
+    args: ({ inputs }) => ['recover', inputs.damagedPartition(), '--from', inputs.largePartition],
+    peer: {
+      name: '`verify`, and a synced copy of the segment',
+      by: 'wall',
+      atMost: 2,
+      command: ({ inputs, output }) => [
+        ...['bash', '-c', '"${@:3}" && cp --reflink=never "$1" "$2" && sync "$2"', 'bash'],
+        ...[logFiles(inputs.largePartition)[0] ?? '', join(output, 'copy.log')],
+        ...inputs.kafkats(['verify', inputs.largePartition]),
+      ],
+    },
+  },
+  {
     id: 'cluster-append',
     warmUps: 3,
     work: '`append -K` to Kafka, 24 partitions',

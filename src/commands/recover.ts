@@ -3,10 +3,12 @@ import { join, resolve } from 'node:path'
 import { EXIT } from '../cli/base/base-command.ts'
 import { offsetFlag } from '../cli/flags/common.ts'
 import { PartitionsRepairCommand } from '../cli/base/repair-command.ts'
+import { remoteFlags } from '../cli/flags/remote.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import type { Source } from '../operations/locate/source.ts'
 import { recoverPartition } from '../operations/repair/recover.ts'
+import { refillFrom } from '../operations/repair/refill/sources.ts'
 import type { RepairResult } from '../operations/repair/result.ts'
 import { salvagedName, salvagePartition, type SalvageResult } from '../operations/repair/salvage.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
@@ -34,6 +36,10 @@ puts it back.
 If a broker could not load the partition, nothing is changed and the exit status is 3. For a log directory, the \
 command also reports anything else that would keep a broker from starting.
 
+--from OTHER loses nothing: it checks the whole log, and replaces damaged and missing batches by those of a replica, \
+a mirror or a backup with the same history. If some offsets are in none of them, it names these, changes nothing and \
+exits with 3. With --accept-loss it then repairs the rest, and keeps every intact batch.
+
 --salvage DIR leaves the source unchanged. It copies every valid batch, before and after the damage, to a new \
 partition in DIR and reports what is missing. For a log directory, it copies the partitions in which verify finds \
 errors or warnings.
@@ -50,6 +56,10 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
       command: '<%= config.bin %> recover data/orders-0',
     },
     {
+      description: 'Replace damaged batches by those of another replica.',
+      command: '<%= config.bin %> recover broker-1/orders-0 --from broker-2',
+    },
+    {
       description: 'Copy everything that can still be read.',
       command: '<%= config.bin %> recover data/orders-0 --salvage saved',
     },
@@ -57,6 +67,15 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
   static override flags = {
     'recovery-point': offsetFlag({
       summary: "Check from this offset on [default: the log directory's checkpoint, else 0].",
+    }),
+    from: Flags.string({
+      summary: 'Take damaged and missing batches from this copy of the log; repeatable.',
+      description:
+        "A partition directory, a log directory or the parent of a cluster's, on the disk, in an archive or in S3.",
+      helpValue: 'OTHER',
+      multiple: true,
+      multipleNonGreedy: true,
+      exclusive: ['salvage'],
     }),
     salvage: Flags.string({
       summary: 'Copy the valid batches to new partitions in DIR instead.',
@@ -67,17 +86,27 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
     }),
     ...topicFlags,
     ...cutFlags,
+    'remote-key': remoteFlags['remote-key'],
+    's3-endpoint': remoteFlags['s3-endpoint'],
+    'no-sign-request': remoteFlags['no-sign-request'],
   }
 
   override async run(): Promise<Result | readonly (Result | PartitionError)[]> {
     const { argv, flags } = await this.parse(Recover)
 
-    const { salvage: folder } = flags
+    const { salvage: folder, from } = flags
     const options = { ...this.optionsOf(flags), recoveryPoint: flags['recovery-point'] }
+    // No broker repairs from a copy, so a script has no behaviour of Kafka's to rely on and must agree to a loss itself.
+    if (from !== undefined) options.acceptLoss = flags['accept-loss']
     const source = this.sourceOf(argv, flags, options)
     if (folder !== undefined) return this.#salvage(source, folder, options)
-    const results = await this.printRepairs(options, this.layoutOf(flags), (observers) =>
-      repairEach(source, options, recoverPartition, observers),
+    const copies = from && (await this.open(from, flags, { skipsDamage: false }))
+    const repair = copies === undefined ? recoverPartition : refillFrom(source, copies)
+    const results = await this.printRepairs(
+      options,
+      this.layoutOf(flags),
+      (observers) => repairEach(source, options, repair, observers),
+      from && 'Repair the rest?',
     )
     for (const text of startNotes(source, results)) this.note(text)
     return results

@@ -1,6 +1,6 @@
 import { StorageIoError } from '../errors.ts'
 import { errorCodeOf } from '../platform/system-errors.ts'
-import { EXPIRY_HINT, FROM_REPLICA_HINT, hintFor } from './hints.ts'
+import { EXPIRY_HINT, FROM_REPLICA_HINT, hintFor, REFILL_HINT } from './hints.ts'
 import {
   isPermissionDenied,
   LOG_START_OFFSET_CHECKPOINT_NAME,
@@ -66,6 +66,11 @@ const NEXT_START: Cure = {
 /** What to do about a log start beyond the log end. */
 export const WITHOUT_LOG_START = `remove the partition's line from ${LOG_START_OFFSET_CHECKPOINT_NAME}, and lower the count in the file's second line`
 const FROM_REPLICA: Cure = { hint: FROM_REPLICA_HINT, by: 'replica' }
+/** A batch with the right checksum was written as it is, so the other replicas have the same. */
+const SALVAGE: Cure = {
+  hint: 'copy all that can be read with "kafkats recover --salvage DIR"',
+  by: 'replica',
+}
 const PERMISSION_HINT =
   'give it the same owner and permissions as the files beside it, or run this command as a user who may read it'
 /** What to do about a damaged snapshot of the metadata. */
@@ -85,16 +90,16 @@ export const FINDING_KINDS = {
   'L5-offset-below-base': error(FROM_REPLICA),
   'L6-offset-too-far': warning(RECOVER),
   'L7-offsets-not-rising': error(FROM_REPLICA),
-  'L8-record-count': error(FROM_REPLICA),
-  'L9-record-offset': error(FROM_REPLICA),
-  'L10-malformed-record': error(FROM_REPLICA),
-  'L11-decompression': error(FROM_REPLICA),
+  'L8-record-count': error(SALVAGE),
+  'L9-record-offset': error(SALVAGE),
+  'L10-malformed-record': error(SALVAGE),
+  'L11-decompression': error(SALVAGE),
   'L11-not-decoded': info(),
   'L12-timestamp': warning(),
   'L13-attributes': warning(),
-  'L13-unknown-codec': error(FROM_REPLICA),
+  'L13-unknown-codec': error(SALVAGE),
   'L14-epoch-decreased': warning(
-    '"kafkats recover --salvage DIR" writes a copy with the right epoch',
+    `${REFILL_HINT}; without one, "kafkats recover --salvage DIR" writes a copy with the right epoch`,
   ),
   'L14-no-epoch': info(),
   'L15-producer-fields': error(),
@@ -103,15 +108,15 @@ export const FINDING_KINDS = {
   'L17-not-transactional': error(
     'a broker cannot load this log; "kafkats recover --salvage DIR" keeps what can be read',
   ),
-  'L18-control-batch': error(FROM_REPLICA),
+  'L18-control-batch': error(SALVAGE),
   'L19-coordinator-epoch': info(),
   'L20-empty-batch': warning(),
-  'L21-inner-message': error(FROM_REPLICA),
+  'L21-inner-message': error(SALVAGE),
   'L22-file-too-large': error('a broker cannot load a segment of 2 GiB or more'),
   'L23-far-timestamp': info(),
   'I1-index-missing': warning(REINDEX),
   'I1-orphan-index': warning(NEXT_START),
-  'I1-log-missing': error('restore the .log file from a replica or a backup'),
+  'I1-log-missing': error(REFILL_HINT),
   'I2-partial-entry': warning(REINDEX),
   'I3-zero-tail': warning(REINDEX),
   'I3-preallocated': info(),
@@ -268,7 +273,7 @@ export interface UnprovenFinding {
 /** The finding with a hint that works on its partition. */
 export function withTrueHint({ finding, remedy }: UnprovenFinding, instead: Instead): Finding {
   const hint = remedy === undefined ? undefined : instead[remedy]
-  return hint === undefined ? finding : { ...finding, hint }
+  return hint === undefined ? finding : { ...finding, hint: hintFor(finding.file, hint) }
 }
 
 /** The place and subject, for a {@link FindingReporter}. */

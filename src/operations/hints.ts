@@ -3,9 +3,14 @@ import { shellQuoted } from '../text/shell-quoted.ts'
 import { diskFileSystem, isFolder, parsePartitionFolder } from '../storage/index.ts'
 import { ifReadable } from '../internal-topics/placement/directories.ts'
 
+/** The flag of a hint that knows of no other replica. */
+export const FROM_ANY_REPLICA = '--from REPLICA'
+
+/** What to do where a whole segment is lost. */
+export const REFILL_HINT = '"kafkats recover --from REPLICA" repairs it from a replica or a backup'
+
 /** What to do where records are lost. */
-export const FROM_REPLICA_HINT =
-  'restore the segment from a replica or a backup, or copy all that can be read with "kafkats recover --salvage DIR"'
+export const FROM_REPLICA_HINT = `${REFILL_HINT}; without one, copy all that can be read with "kafkats recover --salvage DIR"`
 
 /** Kafka's first retention check comes after `log.initial.task.delay.ms`, 30 seconds by default. */
 export const EXPIRY_HINT =

@@ -65,9 +65,9 @@ export type {
   Mounts,
   RemotePart,
 } from './files/file-system.ts'
-export { isFolder, readWhole, replaceFile } from './files/file-operations.ts'
+export { isFolder, readWhole, replaceFile, restoreModified } from './files/file-operations.ts'
 export { leaveToFolderOwner } from './files/permissions.ts'
-export { alignedMemory, PAGE_BYTES } from './files/io-buffer.ts'
+export { acquireIoBuffer, alignedMemory, PAGE_BYTES, releaseIoBuffer } from './files/io-buffer.ts'
 export { DescriptorPool } from './files/descriptor-pool.ts'
 export {
   isOutOfDescriptors,
@@ -118,7 +118,11 @@ export { mayBlock, SegmentsChanged, withoutBlocking, WouldBlock } from './files/
 export { tryRemoveTree, removeTree } from './files/remove-tree.ts'
 export { segmentBases } from './files/segment-bases.ts'
 export { isZero, isZeroBytes, usedSlots } from './files/zeros.ts'
-export { type FileChange, OverlayFileSystem } from './files/overlay-file-system.ts'
+export {
+  type FileChange,
+  type FileContents,
+  OverlayFileSystem,
+} from './files/overlay-file-system.ts'
 export {
   ensureNoBroker,
   hasLiveWriter,

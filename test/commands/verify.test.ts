@@ -131,12 +131,12 @@ describe('verify', () => {
       "damaged/flip-mid-segment/before/ledger-0/00000000000000000160.log
         error L4-crc-mismatch at byte 846, offset 175
           crc differs: stored 0x63abe430, computed 0xf157b25a, in a batch of 166 bytes; offsets 175 to 179 are lost
-          Hint: restore the segment from a replica or a backup, or copy all that can be read with "kafkats recover damaged/flip-mid-segment/before/ledger-0 --salvage DIR"
+          Hint: "kafkats recover damaged/flip-mid-segment/before/ledger-0 --from REPLICA" repairs it from a replica or a backup; without one, copy all that can be read with "kafkats recover damaged/flip-mid-segment/before/ledger-0 --salvage DIR"
 
       damaged/flip-mid-segment/before/ledger-0
         error P2-recovery-removes at offset 175
           "kafkats recover", and a broker after a crash, would end the log at offset 175 and remove 148 offsets, among them 135 valid records
-          Hint: restore the segment from a replica or a backup, or copy all that can be read with "kafkats recover damaged/flip-mid-segment/before/ledger-0 --salvage DIR"
+          Hint: "kafkats recover damaged/flip-mid-segment/before/ledger-0 --from REPLICA" repairs it from a replica or a backup; without one, copy all that can be read with "kafkats recover damaged/flip-mid-segment/before/ledger-0 --salvage DIR"
 
       info I3-preallocated (2), the first in 00000000000000000318.index: 128 unused entries end the file, which is being written, or was when its writer died
       --verbose shows the notes in full.

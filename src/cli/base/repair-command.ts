@@ -171,15 +171,17 @@ export abstract class PartitionsRepairCommand<
     options: RepairOptions,
     layout: TextLength,
     repairAll: (observers: RepairObservers) => Promise<OneOrList<RepairResult>>,
-  ): Promise<OneOrList<RepairResult>> {
-    const question = options.backup
+    question = options.backup
       ? 'Remove these records, and keep them in a backup?'
-      : 'Remove these records for good?'
+      : 'Remove these records for good?',
+  ): Promise<OneOrList<RepairResult>> {
     const done: RepairResult[] = []
     const around: RepairObservers['around'] = async (repair) => {
       const result = await withConsent(options.acceptLoss, question, repair)
       this.print(repairText(result, layout))
-      if (options.dryRun && hasWork(result)) this.setExitStatus(EXIT.corrupt)
+      const isDamaged =
+        hasWork(result) || result.isStillDamaged === true || (result.lacking ?? []).length > 0
+      if (options.dryRun && isDamaged) this.setExitStatus(EXIT.corrupt)
       done.push(result)
       return result
     }

@@ -14,7 +14,6 @@ const OTHER_NAMES = {
   'bootstrap-server':
     'the functions take paths; "kafkats mirror" copies a running cluster into a directory',
   remote: 'repairs work only on a disk',
-  's3-endpoint': 'repairs work only on a disk',
 }
 const ISOLATION_LEVEL = { 'isolation-level': 'did you mean isolation?' }
 
@@ -40,7 +39,7 @@ export const OPTION_NAMES = {
   ),
   recover: namesOf(
     'recover',
-    `${COMMON} dryRun acceptLoss backup backupDir brokerIsStopped recoveryPoint`,
+    `${COMMON} dryRun acceptLoss backup backupDir brokerIsStopped recoveryPoint from remoteKeys s3Endpoint noSignRequest`,
     'salvage config now kafka-version no-backup follow-links yes',
   ),
 } as const

@@ -1,4 +1,5 @@
 import { availableParallelism } from 'node:os'
+import { InvalidArgumentError } from '../../errors.ts'
 import { diskFileSystem } from '../../storage/index.ts'
 import type { PartitionError } from '../error-json.ts'
 import { Source, type TopicChoice } from '../locate/source.ts'
@@ -6,17 +7,25 @@ import { refuseStore } from '../mount/store-paths.ts'
 import { type OperationOptions, yieldToEventLoop } from '../operation.ts'
 import { repairEach, type RepairObservers } from '../repair/each.ts'
 import { type RecoverOptions as PartitionOptions, recoverPartition } from '../repair/recover.ts'
+import { refillFrom } from '../repair/refill/sources.ts'
 import type { RepairResult, RepairTarget } from '../repair/result.ts'
 import { onDisk } from '../repair/run.ts'
 import { startNotes } from '../repair/start-notes.ts'
 import { logBytesIn } from '../summary/log-bytes.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { checkedPaths } from './options.ts'
+import { type ReadingOptions, withSource } from './source.ts'
 
-export interface RecoverOptions extends OperationOptions, TopicChoice {
+export interface RecoverOptions
+  extends
+    OperationOptions,
+    TopicChoice,
+    Pick<ReadingOptions, 'remoteKeys' | 's3Endpoint' | 'noSignRequest'> {
+  /** Replace damaged and missing batches by those of these replicas, mirrors or backups, which may be in archives or in S3. */
+  readonly from?: string | readonly string[] | undefined
   /** Return what would be done, and change nothing. */
   readonly dryRun?: boolean | undefined
-  /** Remove valid records too if they follow damage, as a broker does. */
+  /** Remove valid records too if they follow damage, as a broker does. With `from`, do without the offsets that no source has. */
   readonly acceptLoss?: boolean | undefined
   /** Keep what is removed, for `kafkats restore`; true by default. */
   readonly backup?: boolean | undefined
@@ -48,6 +57,12 @@ export async function recover(
 ): Promise<RepairResult | readonly (RepairResult | PartitionError)[]> {
   const paths = checkedPaths('recover', path, options)
   for (const each of paths) refuseStore(each)
+  const { from, s3Endpoint } = options
+  if (from === undefined && s3Endpoint) {
+    throw new InvalidArgumentError('the option s3Endpoint needs the option from', {
+      hint: 'repairs work only on a disk',
+    })
+  }
 
   const { dryRun = false, backup = true, brokerIsStopped = false, acceptLoss = false } = options
   const { backupDir, recoveryPoint, signal, onNote, command } = options
@@ -56,7 +71,11 @@ export async function recover(
   const defaults = { config: {}, now: BigInt(Date.now()), threads: availableParallelism() }
   const all = { ...onDisk({ ...given, ...defaults }), recoveryPoint, ...command?.options }
   const observers = { signal, between: progressOf(options), ...command?.observers }
-  const results = await repairEach(source, all, recoverPartition, observers)
+  const results = await (from === undefined
+    ? repairEach(source, all, recoverPartition, observers)
+    : withSource({ name: 'recover', path: from, options }, (copies) =>
+        repairEach(source, all, refillFrom(source, copies), observers),
+      ))
   if (onNote !== undefined) for (const text of startNotes(source, results)) onNote(text)
   return results
 }

@@ -380,7 +380,7 @@ export function requireChosen(
   })
 }
 
-function partitionsAt(found: ResolvedPath): readonly PartitionPath[] {
+export function partitionsAt(found: ResolvedPath): readonly PartitionPath[] {
   if (found.kind === 'data-root') return currentPartitions(found)
   return [found.kind === 'file' ? found.partition : found]
 }

@@ -87,7 +87,7 @@ function firstChecked(fs: FileSystem, dir: string, recoveryPoint: bigint): bigin
 }
 
 /** 0 if it is not known: damage of the root is reported when the partition is opened. */
-function rootsRecoveryPoint(fs: FileSystem, dir: string): bigint {
+export function rootsRecoveryPoint(fs: FileSystem, dir: string): bigint {
   try {
     return readRootState(fs, dir)?.recoveryPoint ?? 0n
   } catch {

@@ -107,6 +107,9 @@ interface PartitionState {
 
 function offsetsOf(fs: FileSystem, dir: string): PartitionState {
   const start = readRootState(fs, dir)?.logStartOffset
+  if (logsIn(fs, dir).length === 0) {
+    return { logStartOffset: start ?? 0n, logEndOffset: start ?? 0n, segments: 0 }
+  }
   const { logStartOffset, logEndOffset } = new RecordReader(dir, { fs, logStartOffset: start })
   return { logStartOffset, logEndOffset, segments: logsIn(fs, dir).length }
 }
@@ -162,7 +165,8 @@ export function newestBackup(paths: readonly string[]): string | undefined {
     .at(-1)
 }
 
-function readManifest(fs: FileSystem, path: string): BackupManifest {
+/** Throws InvalidInputError for a directory that is no backup. */
+export function readManifest(fs: FileSystem, path: string): BackupManifest {
   const backupDir = resolve(path)
   const file = join(backupDir, BACKUP_MANIFEST_NAME)
   const inside = fs.stat(backupDir)?.isDirectory === true ? fs.list(backupDir) : []
@@ -313,6 +317,9 @@ function restoreFile(fs: FileSystem, dir: string, backupDir: string, file: KeptF
     fs.remove(path)
     return
   }
+  // A command that failed before it replaced the file has left it as a hard link of its backup.
+  const { inode } = fs.stat(path) ?? {}
+  if (inode !== undefined && inode === fs.stat(join(backupDir, file.name))?.inode) fs.remove(path)
   const target = fs.open(path, 'create')
   try {
     target.truncate(file.pieces[0]?.from ?? 0)

@@ -7,6 +7,7 @@ import {
   PARTITION_LOCK_NAME,
 } from '../../storage/index.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import type { OffsetRange } from './offset-set.ts'
 
 /** A file that a command changed, or would change. */
 export interface ChangedFile {
@@ -38,6 +39,17 @@ export interface RemovedRecords {
   readonly records: number | null
 }
 
+/** Batches that were copied from another log. Both offsets are included. */
+export interface RefilledRange {
+  /** The segment that has them now. */
+  readonly file: string
+  readonly firstOffset: bigint
+  readonly lastOffset: bigint
+  readonly bytes: number
+  /** The partition directory that they came from. */
+  readonly source: string
+}
+
 /** The result of `recover`, `reindex` and `truncate` for one partition. */
 export interface RepairResult {
   /** The directory, as it was given. */
@@ -59,6 +71,10 @@ export interface RepairResult {
   readonly uncheckedBelow?: bigint
   /** What `truncate` or `retain` took from consumers; absent if nothing. */
   readonly removed?: RemovedRecords
+  /** What `recover --from` copied; absent for other repairs. */
+  readonly refilled?: readonly RefilledRange[]
+  /** The lost offsets that no source of `recover --from` could supply; absent for other repairs. */
+  readonly lacking?: readonly OffsetRange[]
   readonly filesChanged: readonly ChangedFile[]
   /** The directory that keeps what was removed; null if nothing was removed, or nothing was to be kept. */
   readonly backup: string | null

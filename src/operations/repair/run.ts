@@ -120,6 +120,8 @@ export interface RepairWork {
   readonly concerns?: (change: FileChange) => boolean
   /** Whether a broker makes the change at every start; by default that is not known. */
   readonly isRoutine?: (change: FileChange, context: RoutineContext) => boolean
+  /** The fingerprint of the partition, if the work has read it before its plan. */
+  readonly planned?: string
   /** What the plan learns of the logs. */
   readonly verifiedLogs?: VerifiedLogs | undefined
 }
@@ -140,7 +142,7 @@ export function runRepair(
     const message = `a broker could not load ${target.shown}, so nothing was changed`
     throw new RepairRefusedError(message, foreign, foreign.hint ?? '')
   }
-  const planned = fingerprint(fs, target.dir)
+  const planned = work.planned ?? fingerprint(fs, target.dir)
   const overlay = new OverlayFileSystem(fs)
   const {
     loaded,

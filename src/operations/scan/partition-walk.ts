@@ -75,6 +75,8 @@ export interface PartitionWalkOptions {
   readonly read: 'whole' | 'headers'
   /** Batches that end below it are passed over unseen. */
   readonly startOffset: bigint
+  /** If no batch seems to hold `startOffset`, check those before it, because a false size may hide it. */
+  readonly doubtsGaps?: boolean
   /** Segment to begin in, by its base offset; the one that holds `startOffset` by default. */
   readonly fromSegment?: bigint
   /** Segments from this base offset on are left out. */
@@ -170,9 +172,12 @@ export class PartitionWalk {
         found.baseOffset <= startOffset &&
         this.#context.fs.mounts !== undefined
       if (isBelieved && found.baseOffset > this.#minOffset) this.#minOffset = found.baseOffset
-      if (found !== undefined) return found.position
-      // After the last batch: the last indexed one is near it.
-      return segment.translateOffset(segment.offsetIndex.lastOffset)?.position ?? 0
+      const mayHaveSkipped =
+        this.#options.doubtsGaps === true && (found?.baseOffset ?? 0n) > startOffset
+      if (found !== undefined && !mayHaveSkipped) return found.position
+      // The offset is after the last batch, or a false size has misled the search. The indexed batch before it is near.
+      const indexed = segment.offsetIndex.lookup(startOffset, true).offset
+      return segment.translateOffset(indexed)?.position ?? 0
     } catch (error) {
       if (error instanceof CorruptBatchError || error instanceof UnsupportedCompressionError) {
         return 0

@@ -10,6 +10,7 @@ import { type OperationOptions, walkToEnd } from '../operation.ts'
 import { THREADS_FROM_BYTES } from '../parallel/chunks.ts'
 import type { BucketChecks } from './bucket.ts'
 import { bytesToVerify } from './plan.ts'
+import { replicaHints } from './replica-hints.ts'
 import { verify, type VerifyTotals } from './run.ts'
 import { verifyInThreads } from './threads.ts'
 import { checkTopicPlacement } from './topic-placement.ts'
@@ -49,7 +50,9 @@ export async function verifySource(
   let ok = true
   let taken: Promise<void> | undefined
   const ready = (): Promise<void> | undefined => taken
-  const onFinding = (found: Finding): void => {
+  const withReplicas = replicaHints(source)
+  const onFinding = (finding: Finding): void => {
+    const found = withReplicas(finding)
     if (isAtLeast(found.severity, failOn)) ok = false
     taken = takeFinding(buckets?.shown(found) ?? found) ?? taken
   }

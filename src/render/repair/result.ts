@@ -129,7 +129,9 @@ export function repairSummary(results: readonly RepairResult[], failed: number):
   const all = results.length + failed
   const lost = plural(records, 'valid record')
   const losses = records === 0 ? '' : `. ${lost} ${isPlan ? 'would be lost' : 'were removed'}`
-  const damaged = results.filter(({ isStillDamaged }) => isStillDamaged).length
+  const damaged = results.filter(
+    ({ isStillDamaged, lacking = [] }) => isStillDamaged ?? lacking.length > 0,
+  ).length
   const left = damaged === 0 ? '' : `. Logs that are still damaged: ${formatCount(damaged)}`
   return `${plural(all, 'partition')}: ${counts.join(', ')}${losses}${left}`
 }
@@ -177,19 +179,22 @@ function closingLines({
   recordsRemoved = 0,
   logStartOffset,
   logEndOffsetBefore,
+  lacking = [],
 }: RepairResult): string[] {
   const records = plural(recordsRemoved, 'valid record')
   if (filesChanged.length === 0) {
+    if (lacking.length > 0) return ['Nothing can be repaired from these sources.']
     return [dryRun === true ? 'Nothing would change.' : 'Nothing had to change.']
   }
   const lines: string[] = []
-  if (!hasWork({ filesChanged }))
+  if (lacking.length > 0 && dryRun === true) lines.push('This repair needs --accept-loss.')
+  if (lacking.length === 0 && !hasWork({ filesChanged }))
     lines.push('This is not damage. A broker does the same at every startup.')
   if (dryRun === true) {
     const removed = bytesRemoved === 0 ? '' : ` ${bytesRemoved} bytes of the log would be removed.`
     lines.push(`Nothing was touched.${removed}`)
     if (recordsRemoved > 0) {
-      lines.push(`${records} would be lost; --salvage copies them, or use a replica.`)
+      lines.push(`${records} would be lost; --from REPLICA or --salvage DIR saves them.`)
     }
   } else {
     const isBelowStart = logEndOffsetBefore < logStartOffset

@@ -19,6 +19,12 @@ export interface FileChange {
   readonly inPlace: boolean
 }
 
+/** The bytes of a file that is too large to be written into memory. */
+export interface FileContents {
+  readonly size: number
+  open(): Pick<OpenFile, 'read' | 'close'>
+}
+
 const PAGE_BYTES = 4096
 const COMPARE_BYTES = 64 * 1024
 
@@ -27,6 +33,8 @@ interface Node {
   readonly isDirectory: boolean
   /** The file below that bytes come from; undefined for a new one. */
   readonly source: string | undefined
+  /** What a new file has in place of one below. */
+  readonly contents?: FileContents
   /** How many bytes at the start may still come from there. */
   sourceBytes: number
   size: number
@@ -71,6 +79,15 @@ export class OverlayFileSystem implements FileSystem {
     this.#listings.delete(path)
   }
 
+  /** Puts a new file at a path, as a rename does. It counts as keeping no byte of the one that was there. */
+  place(path: string, contents: FileContents): void {
+    const { size } = contents
+    this.#put(resolve(path), {
+      ...newNode({ isDirectory: false, sourceBytes: size, size }),
+      contents,
+    })
+  }
+
   /** How files would differ from what is on the disk, sorted by path. Rewriting the same bytes is not a change. */
   changes(): readonly FileChange[] {
     const changes: FileChange[] = []
@@ -97,7 +114,8 @@ export class OverlayFileSystem implements FileSystem {
     const sizeBefore = before?.size
     const sizeAfter = node?.size
     const inPlace = this.#originals.get(path)?.isModified === true
-    if (sizeBefore === undefined || node === undefined || !this.#canRead(path, node)) {
+    const isPlaced = node?.contents !== undefined
+    if (sizeBefore === undefined || node === undefined || isPlaced || !this.#canRead(path, node)) {
       return { path, sizeBefore, sizeAfter, keptBytes: 0, inPlace }
     }
     if (node.source === path && !node.isModified) return undefined
@@ -333,7 +351,7 @@ class OverlayFile implements OpenFile {
   readonly #below: FileSystem
   readonly #node: Node
   readonly #writable: boolean
-  #source: OpenFile | undefined
+  #source: ReturnType<FileContents['open']> | undefined
   #isOpen = true
 
   constructor(below: FileSystem, path: string, node: Node, writable: boolean) {
@@ -382,12 +400,12 @@ class OverlayFile implements OpenFile {
 
   /** Bytes of the file below as far as they are still seen, zeros after them. */
   #readSource(target: Uint8Array, targetStart: number, length: number, position: number): void {
-    const { source, sourceBytes } = this.#node
+    const { source, contents, sourceBytes } = this.#node
     const wanted = Math.max(0, Math.min(length, sourceBytes - position))
     let read = 0
-    if (source !== undefined && wanted > 0) {
-      this.#source ??= this.#below.open(source, 'read')
-      read = this.#source.read(target, targetStart, wanted, position)
+    if (wanted > 0) {
+      this.#source ??= source === undefined ? contents?.open() : this.#below.open(source, 'read')
+      read = this.#source?.read(target, targetStart, wanted, position) ?? 0
     }
     target.fill(0, targetStart + read, targetStart + length)
   }

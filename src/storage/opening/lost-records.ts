@@ -87,7 +87,7 @@ export function ensureLossAccepted(
   logs: readonly { readonly dir: string; readonly records: number }[],
   acceptLoss: boolean | undefined,
   hintOf = ([dir = '']: readonly string[]): string =>
-    `a replica may have them, and "kafkats recover ${shellQuoted(dir)} --salvage DIR" copies them; --accept-loss removes them`,
+    `"kafkats recover ${shellQuoted(dir)} --from REPLICA" repairs the damage, and "kafkats recover ${shellQuoted(dir)} --salvage DIR" copies them; --accept-loss removes them`,
 ): void {
   const losing = logs.filter(({ records }) => records > 0)
   const [first] = losing

@@ -160,7 +160,15 @@ export class BackupFileSystem extends ForwardingFileSystem {
         entries.some((entry) => entry.kept !== null) ||
         (file.endsWith(LOG_SUFFIX) && entries.some(({ bytes }) => bytes > 0)),
     )
-    if (!isNeeded && checkpoints?.[LOG_START_OFFSET_CHECKPOINT_NAME] === undefined) {
+    const addsBatches = [...kept, ...this.#created].some(
+      ({ file, sizeBefore }) =>
+        file.endsWith(LOG_SUFFIX) && (this.#sizesAfter.get(file) ?? 0) > (sizeBefore ?? 0),
+    )
+    if (
+      !isNeeded &&
+      !addsBatches &&
+      checkpoints?.[LOG_START_OFFSET_CHECKPOINT_NAME] === undefined
+    ) {
       this.discard()
       return undefined
     }

@@ -7,6 +7,7 @@ import Recover from '../../../src/commands/recover.ts'
 import Reindex from '../../../src/commands/reindex.ts'
 import Verify from '../../../src/commands/verify.ts'
 import type { Finding } from '../../../src/operations/finding.ts'
+import { FROM_ANY_REPLICA } from '../../../src/operations/hints.ts'
 import { parseJsonExact } from '../../../src/render/json.ts'
 import { temporaryFolder } from './temporary.ts'
 import { runCommand, shellWords } from '../run-command.ts'
@@ -119,13 +120,16 @@ function commandsIn(
   { hint = '', file }: Pick<Finding, 'hint' | 'file'>,
   root: string,
 ): readonly string[][] {
-  return [...hint.matchAll(/"kafkats ([^"]+)"( on the log directory)?/g)].map(
-    ([, line = '', onRoot]) => {
-      const [name = '', ...words] = shellWords(line).map((word) => WORDS[word] ?? word)
-      if (words[0] !== undefined && !words[0].startsWith('--')) return [name, ...words]
-      const isFolder = statSync(file, { throwIfNoEntry: false })?.isDirectory() === true
-      const partition = isFolder ? file : dirname(file)
-      return [name, onRoot === undefined ? partition : root, ...words]
-    },
+  return (
+    [...hint.matchAll(/"kafkats ([^"]+)"( on the log directory)?/g)]
+      // These directories have no replica. The tests of "recover --from" follow that hint.
+      .filter(([line]) => !line.includes(FROM_ANY_REPLICA))
+      .map(([, line = '', onRoot]) => {
+        const [name = '', ...words] = shellWords(line).map((word) => WORDS[word] ?? word)
+        if (words[0] !== undefined && !words[0].startsWith('--')) return [name, ...words]
+        const isFolder = statSync(file, { throwIfNoEntry: false })?.isDirectory() === true
+        const partition = isFolder ? file : dirname(file)
+        return [name, onRoot === undefined ? partition : root, ...words]
+      })
   )
 }

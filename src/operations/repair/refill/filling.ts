@@ -1,0 +1,202 @@
+import { crc32c } from '../../../bytes/checksum.ts'
+import { countWhile } from '../../../collections/count-while.ts'
+import { MAX_OFFSET_DELTA } from '../../../records/layout.ts'
+import { offsetIndexFileName, parseLogConfig, timeIndexFileName } from '../../../storage/index.ts'
+import type { OffsetRange } from '../offset-set.ts'
+import { highest } from './former-log.ts'
+import type { Examined, Hole } from './holes.ts'
+import type { Remains } from './remains.ts'
+import type { PlacedBatch } from './replica.ts'
+
+/** Batches that follow each other in a file of another log, and go into one segment. */
+export interface Run {
+  /** The base offset of the segment that gets them. */
+  readonly segment: bigint
+  readonly first: PlacedBatch
+  endOffset: bigint
+  bytes: number
+  /** Of all these bytes, to notice if they change before they are copied. */
+  crc: number
+}
+
+export function runOf(batch: PlacedBatch, segment: bigint): Run {
+  const { endOffset, size: bytes, view } = batch
+  return { segment, first: batch, endOffset, bytes, crc: crc32c(view.buffer) }
+}
+
+/** Lays batches into a hole as they must have lain, and checks that against the damaged bytes and the indexes. */
+export class Filling {
+  readonly runs: Run[] = []
+  /** Why these are not the batches that were there, as it follows the name of their log. */
+  problem: string | undefined
+  /** The batches need more room than the damaged bytes have. */
+  overflows = false
+  /** An index entry confirms a batch beyond the damaged bytes. */
+  isIndexed = false
+  readonly #examined: Examined
+  readonly #hole: Hole
+  readonly #remains: Remains
+  /** Offsets in the hole at which a segment may have begun, falling. */
+  readonly #bases: bigint[]
+  readonly #segmentBytes: number
+  /** Offsets that may have had records which the batches lack. */
+  readonly #lacking: OffsetRange[] = []
+  #hasSkipped = false
+  #segment: bigint
+  #position: number
+  #nextOffset: bigint
+
+  constructor(examined: Examined, hole: Hole, remains: Remains) {
+    const { former, options } = examined
+    this.#examined = examined
+    this.#hole = hole
+    this.#remains = remains
+    this.#bases = [...former.lostBases, ...former.snapshots]
+      .filter((base) => base >= hole.from && base > hole.segment && base < hole.to)
+      .sort((a, b) => (a > b ? -1 : 1))
+    this.#segmentBytes = Math.max(former.largestBytes, parseLogConfig(options.config).segmentBytes)
+    this.#segment = hole.segment
+    this.#position = hole.position
+    this.#nextOffset = hole.from
+  }
+
+  /** Whether the next batch would replace damaged bytes. */
+  get isInDamage(): boolean {
+    return this.#segment === this.#hole.segment && this.#position < this.#hole.end
+  }
+
+  /** Whether the damaged bytes show that this batch comes next. */
+  recognizes(batch: PlacedBatch): boolean {
+    return this.isInDamage && this.#remains.compare(batch, this.#position) === 'same'
+  }
+
+  /** The offsets that are still missing, without those below the log start. */
+  get lacking(): OffsetRange[] {
+    const { to, isLoss } = this.#hole
+    const { logStartOffset } = this.#examined.former
+    const isExact = !isLoss && !this.overflows && !this.isInDamage
+    const rest = isExact ? [] : [{ firstOffset: this.#nextOffset, lastOffset: to - 1n }]
+    return [...this.#lacking, ...rest]
+      .map((range) => ({ ...range, firstOffset: highest(logStartOffset, range.firstOffset) }))
+      .filter(({ firstOffset, lastOffset }) => firstOffset <= lastOffset)
+  }
+
+  /** Whether some offset of the hole has no record, rightly or not. */
+  get lacksRecords(): boolean {
+    return this.#hasSkipped || this.#nextOffset < this.#hole.to
+  }
+
+  add(batch: PlacedBatch): void {
+    const { baseOffset, endOffset, size } = batch
+    this.#hasSkipped ||= batch.isRewritten || baseOffset > this.#nextOffset
+    if (baseOffset > this.#nextOffset) {
+      this.#lacking.push({ firstOffset: this.#nextOffset, lastOffset: baseOffset - 1n })
+    }
+    const isSame = this.isInDamage ? this.#replaceDamage(batch) : this.#extend(batch)
+    if (batch.isRewritten && !isSame) {
+      this.#lacking.push({ firstOffset: baseOffset, lastOffset: endOffset - 1n })
+    }
+    const run = this.runs.at(-1)
+    const isSameFile = run?.first.replica === batch.replica && run.first.segment === batch.segment
+    if (
+      isSameFile &&
+      run.segment === this.#segment &&
+      run.first.position + run.bytes === batch.position
+    ) {
+      run.endOffset = endOffset
+      run.bytes += size
+      run.crc = crc32c(batch.view.buffer, run.crc)
+    } else this.runs.push(runOf(batch, this.#segment))
+    this.#position += size
+    this.#nextOffset = endOffset
+  }
+
+  /** @returns whether the batch is proven to be the one that was there */
+  #replaceDamage(batch: PlacedBatch): boolean {
+    const { end, where, segment, removal } = this.#hole
+    const verdict = this.#remains.compare(batch, this.#position)
+    const excess = this.#position + batch.size - end
+    if (verdict === 'other') this.problem ??= `has another batch at offset ${batch.baseOffset}`
+    if (excess > 0 && verdict === undefined) {
+      const indexed = this.#examined.former.segment(segment).entries.at(-1)?.position ?? 0
+      const mayBeCut = where !== 'inside' && (this.#hasShifted || indexed >= end)
+      if (!mayBeCut) this.#exceeds(batch)
+    }
+    this.overflows ||= excess > 0
+    // After a segment's damaged end more may be lost, so that later batches could fill the bytes by chance.
+    const isSame =
+      verdict === 'same' || (excess === 0 && (where === 'inside' || removal !== undefined))
+    if (isSame) this.#confirm()
+    return isSame
+  }
+
+  #extend(batch: PlacedBatch): false {
+    const { where, isLoss } = this.#hole
+    if (where === 'inside' || !(isLoss || this.overflows)) this.#exceeds(batch)
+    this.overflows = true
+    const base = this.#newBase(batch)
+    if (base !== undefined) [this.#segment, this.#position] = [base, 0]
+    this.#checkIndexes(batch)
+    return false
+  }
+
+  #exceeds({ baseOffset }: PlacedBatch): void {
+    this.problem ??= `has more at offset ${baseOffset} than the damaged bytes held, and that may be deleted records`
+  }
+
+  /** Whether batches may be missing from the current segment, so that the later ones lie before their old positions. */
+  get #hasShifted(): boolean {
+    return (this.#lacking.at(-1)?.lastOffset ?? -1n) >= this.#segment
+  }
+
+  /** A batch lies at its old position, so nothing is missing before it in its segment. */
+  #confirm(): void {
+    while ((this.#lacking.at(-1)?.firstOffset ?? -1n) >= this.#segment) this.#lacking.pop()
+  }
+
+  /** The base offset of the segment that a batch begins; undefined if it continues the current one. */
+  #newBase({ baseOffset, endOffset, size, maxTimestamp }: PlacedBatch): bigint | undefined {
+    const { former } = this.#examined
+    const { segment, end, where } = this.#hole
+    // The log start, by which a lost first segment is named, may lie inside a batch.
+    if (baseOffset < this.#segment) return baseOffset
+    let known: bigint | undefined
+    while ((this.#bases.at(-1) ?? endOffset) <= baseOffset) known = this.#bases.pop()
+    const { endOffset: indexedEnd, newest } = former.segment(this.#segment)
+    if (baseOffset < indexedEnd) return undefined
+    if (known !== undefined && known >= this.#nextOffset) return known
+    const grown = this.#position + size
+    // The time index of a segment that was rolled ends with its largest timestamp.
+    const wasWhole =
+      where === 'segment-end' &&
+      this.#segment === segment &&
+      this.#position === end &&
+      (maxTimestamp > (newest?.timestamp ?? maxTimestamp) || grown > former.largestBytes)
+    const isFull = this.#position > 0 && (wasWhole || grown > this.#segmentBytes)
+    return isFull || endOffset - this.#segment > MAX_OFFSET_DELTA ? baseOffset : undefined
+  }
+
+  /** Older brokers index several batches at once, by the first one's position and the last one's offset. */
+  #checkIndexes({ baseOffset, endOffset, size, maxTimestamp }: PlacedBatch): void {
+    const position = this.#position
+    const { entries, newest } = this.#examined.former.segment(this.#segment)
+    const entry = entries[countWhile(entries.length, (i) => (entries[i]?.position ?? 0) < position)]
+    const contradicts = (name: string): void => {
+      this.problem ??= `has batches up to offset ${endOffset - 1n} that do not fit ${name}`
+    }
+    if (entry?.position === position && entry.offset === endOffset - 1n) {
+      this.isIndexed = true
+      this.#confirm()
+    } else if (entry !== undefined && entry.position < position + size && !this.#hasShifted) {
+      const fits = entry.position === position && entry.offset >= baseOffset
+      if (!fits) contradicts(offsetIndexFileName(this.#segment))
+    }
+    if (
+      newest !== undefined &&
+      endOffset - 1n <= newest.offset &&
+      maxTimestamp > newest.timestamp
+    ) {
+      contradicts(timeIndexFileName(this.#segment))
+    }
+  }
+}

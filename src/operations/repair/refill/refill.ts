@@ -1,0 +1,162 @@
+import { join } from 'node:path'
+import { InvalidInputError } from '../../../errors.ts'
+import {
+  CLEANED_SUFFIX,
+  type FileSystem,
+  LEADER_EPOCH_CHECKPOINT_NAME,
+  LeaderEpochs,
+  LOG_SUFFIX,
+  offsetIndexFileName,
+  replaceFile,
+  restoreModified,
+  SWAP_SUFFIX,
+  VerifiedLogs,
+} from '../../../storage/index.ts'
+import { shellQuoted } from '../../../text/shell-quoted.ts'
+import { fingerprint } from '../../loading/fingerprint.ts'
+import { salvageHint } from '../../loading/remedy.ts'
+import { falseNames } from '../../scan/false-names.ts'
+import { type RecoverOptions, recoveryWork, rootsRecoveryPoint } from '../recover.ts'
+import type { RepairResult, RepairTarget } from '../result.ts'
+import { runRepair } from '../run.ts'
+import { refuseRunningBrokers } from '../target.ts'
+import { withLocks } from '../writer-pass.ts'
+import { planRefill, type RefillPlan } from './plan.ts'
+import { RefilledSegment } from './refilled-segment.ts'
+import { Replica } from './replica.ts'
+import { refilledRanges, refillFindings, refuseIncomplete, refuseUnrelated } from './report.ts'
+
+/**
+ * Replaces the damaged and missing batches of a partition by those of other logs, and then recovers it from the first segment that
+ * has changed, which rebuilds the files that depend on them.
+ *
+ * Throws, with nothing changed, InvalidInputError if the other logs have another history, LossNotAcceptedError if they cannot fill
+ * every hole, and what `recoverPartition` throws.
+ */
+export function refillPartition(
+  target: RepairTarget,
+  others: readonly Replica[],
+  options: RecoverOptions,
+): RepairResult {
+  refuseRunningBrokers([target], options)
+  const planned = fingerprint(options.fs, target.dir)
+  const log = new Replica(options.fs, target)
+  const plan = planRefill(log, others, options)
+  const segments = RefilledSegment.allOf(log, plan.fills)
+  if (segments.length > 0) refuseUnsettled(options.fs, target)
+  refuseUnrelated(target, plan)
+  if (!options.dryRun && options.acceptLoss !== true) refuseIncomplete(target, plan)
+
+  const verifiedLogs = new VerifiedLogs()
+  // The plan has checked every batch of these.
+  for (const { baseOffset, size } of segments)
+    verifiedLogs.learn(log.logPath(baseOffset), size, size)
+  const recoveryPoint = recoveryPointOf(log, segments, options)
+  const recovery = recoveryWork(target, { ...options, recoveryPoint }, verifiedLogs)
+  const result = runRepair(target, options, {
+    ...recovery,
+    planned,
+    plan: (overlay) => {
+      for (const segment of segments) {
+        emptyStaleIndex(overlay, log, segment)
+        overlay.place(log.logPath(segment.baseOffset), segment)
+      }
+      dropFalseEpochs(overlay, log, plan)
+      return {
+        ...recovery.plan(overlay),
+        findings: refillFindings(target, plan),
+        ...(plan.falseEpochs.length > 0 && { isStillDamaged: true }),
+      }
+    },
+    act: (fs, changes) => {
+      withLocks(fs, target, options, () => {
+        replaceSegments(fs, log, segments)
+        dropFalseEpochs(fs, log, plan)
+      })
+      recovery.act(fs, changes)
+    },
+  })
+  return { ...result, refilled: refilledRanges(target, plan), lacking: plan.lacking }
+}
+
+/** Which offsets belong in which file must be certain before one is rewritten. */
+function refuseUnsettled(fs: FileSystem, { dir, shown }: RepairTarget): void {
+  const refuse = (what: string, hint: string): never => {
+    throw new InvalidInputError(`${shown} has ${what}, so nothing was changed`, {
+      file: shown,
+      hint,
+    })
+  }
+  if (falseNames(fs, dir).size > 0) refuse('segments that were renamed', salvageHint(shown))
+  if (fs.list(dir).some((name) => name.endsWith(LOG_SUFFIX + SWAP_SUFFIX))) {
+    refuse(
+      'an unfinished compaction',
+      `"kafkats recover ${shellQuoted(shown)} --dry-run" shows what finishing it would do`,
+    )
+  }
+}
+
+function recoveryPointOf(
+  log: Replica,
+  [first]: readonly RefilledSegment[],
+  options: RecoverOptions,
+): bigint {
+  const usual = options.recoveryPoint ?? rootsRecoveryPoint(options.fs, log.dir)
+  if (first === undefined) return usual
+  // Recovery lists only the leader epochs that it meets.
+  if (log.epochs.length === 0) return 0n
+  return first.baseOffset < usual ? first.baseOffset : usual
+}
+
+/** An earlier recovery may have listed the false epoch of a batch. The next one lists the right ones from there on. */
+function dropFalseEpochs(fs: FileSystem, log: Replica, { fills }: RefillPlan): void {
+  const batch = fills
+    .flatMap(({ runs }) => runs.map(({ first }) => first))
+    .find(({ epoch, baseOffset }) => epoch >= 0 && epoch < (log.listedEpoch(baseOffset) ?? epoch))
+  if (batch === undefined) return
+  LeaderEpochs.open(fs, join(log.dir, LEADER_EPOCH_CHECKPOINT_NAME)).truncateFromEnd(
+    batch.baseOffset,
+  )
+}
+
+/** An empty offset index is right for the old log and for the new one, until recovery rebuilds it. */
+function emptyStaleIndex(fs: FileSystem, log: Replica, segment: RefilledSegment): void {
+  const path = join(log.dir, offsetIndexFileName(segment.baseOffset))
+  if (!segment.fitsIndexes && fs.exists(path)) replaceFile(fs, path, new Uint8Array())
+}
+
+/**
+ * Writes all segments under names that a loader removes, and then renames them. So a crash leaves each either as it was or repaired.
+ * The clean marker stays meanwhile, because without it a broker would truncate the log at damage that is still there.
+ */
+function replaceSegments(fs: FileSystem, log: Replica, segments: readonly RefilledSegment[]): void {
+  const draftOf = ({ baseOffset }: RefilledSegment): string =>
+    log.logPath(baseOffset) + CLEANED_SUFFIX
+  try {
+    for (const segment of segments) {
+      fs.remove(draftOf(segment))
+      const file = fs.open(draftOf(segment), 'create-new')
+      try {
+        segment.writeTo(file)
+        file.sync()
+      } finally {
+        file.close()
+      }
+    }
+  } catch (error) {
+    for (const segment of segments) fs.remove(draftOf(segment))
+    throw error
+  }
+  // Those with gaps come last, because after a crash they would make the other holes look like the work of compaction.
+  for (const segment of segments.toSorted(
+    (a, b) => Number(b.fitsIndexes) - Number(a.fitsIndexes),
+  )) {
+    const path = log.logPath(segment.baseOffset)
+    emptyStaleIndex(fs, log, segment)
+    // Retention goes by this time where records have none.
+    const modified = fs.stat(path)?.mtimeMs
+    if (modified !== undefined) restoreModified(fs, draftOf(segment), modified)
+    fs.rename(draftOf(segment), path)
+    fs.syncDirectory(log.dir)
+  }
+}

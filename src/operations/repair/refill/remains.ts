@@ -1,0 +1,54 @@
+import {
+  ATTRIBUTES_POSITION,
+  CRC_POSITION,
+  LEGACY_CRC_POSITION,
+  LOG_OVERHEAD_BYTES,
+  MAGIC_VALUE_V2,
+  PARTITION_LEADER_EPOCH_POSITION,
+  PRODUCER_ID_POSITION,
+  RECORDS_COUNT_POSITION,
+  SIZE_POSITION,
+} from '../../../records/layout.ts'
+import type { OpenFile } from '../../../storage/index.ts'
+import type { Hole } from './holes.ts'
+import type { PlacedBatch, Replica } from './replica.ts'
+
+const CRC_BYTES = 4
+
+/** The damaged bytes of a hole, which often still show what they were. Close it. */
+export class Remains {
+  readonly #file: OpenFile | undefined
+  readonly #end: number
+
+  constructor(log: Replica, { segment, position, end }: Hole) {
+    this.#file = end > position ? log.fs.open(log.logPath(segment), 'read') : undefined
+    this.#end = end
+  }
+
+  /** Whether the bytes at a position were this batch, or another one at its offset; undefined if they do not tell. They are `cut` if too few are left, which agree. */
+  compare({ view, size }: PlacedBatch, position: number): 'same' | 'other' | 'cut' | undefined {
+    if (this.#file === undefined || position >= this.#end) return undefined
+    const left = Buffer.alloc(Math.min(size, this.#end - position))
+    this.#file.read(left, 0, left.length, position)
+    const { buffer, magic } = view
+    const agree = (from: number, to: number): boolean =>
+      left.subarray(from, to).equals(buffer.subarray(from, to))
+    const crcAt = magic < MAGIC_VALUE_V2 ? LEGACY_CRC_POSITION : CRC_POSITION
+    if (agree(crcAt, crcAt + CRC_BYTES) || agree(crcAt + CRC_BYTES, size)) return 'same'
+    if (left.length < LOG_OVERHEAD_BYTES) return agree(0, left.length) ? 'cut' : undefined
+    // Damage seldom replaces most of a checksum and spares the fields on both sides of it.
+    const crc = left.subarray(CRC_POSITION, ATTRIBUTES_POSITION)
+    const isOther =
+      crc.filter((byte, i) => byte !== buffer[CRC_POSITION + i]).length > 2 &&
+      agree(0, SIZE_POSITION) &&
+      agree(PARTITION_LEADER_EPOCH_POSITION, CRC_POSITION) &&
+      agree(PRODUCER_ID_POSITION, RECORDS_COUNT_POSITION) &&
+      crc.some((byte) => byte !== crc[0])
+    if (isOther) return 'other'
+    return agree(0, LOG_OVERHEAD_BYTES) ? 'same' : undefined
+  }
+
+  close(): void {
+    this.#file?.close()
+  }
+}

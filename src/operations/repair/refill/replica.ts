@@ -1,0 +1,160 @@
+import { basename, join } from 'node:path'
+import { countWhile } from '../../../collections/count-while.ts'
+import { ifReadable } from '../../../internal-topics/placement/directories.ts'
+import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../../records/batch.ts'
+import {
+  type EpochEntry,
+  type FileSystem,
+  logFileName,
+  offsetOfFileName,
+  type SegmentContext,
+  segmentBases,
+  topicIdIn,
+} from '../../../storage/index.ts'
+import { HeaderCheck, knownEpochs } from '../../scan/header-check.ts'
+import { PartitionWalk, readOnlyContext } from '../../scan/partition-walk.ts'
+import type { RepairTarget } from '../result.ts'
+
+/** A batch with the right checksum, and where it lies. */
+export interface PlacedBatch {
+  readonly kind: 'batch'
+  readonly replica: Replica
+  /** The base offset of its segment. */
+  readonly segment: bigint
+  readonly position: number
+  readonly size: number
+  readonly baseOffset: bigint
+  /** The offset after it. */
+  readonly endOffset: bigint
+  readonly crc: number
+  readonly epoch: number
+  readonly maxTimestamp: bigint
+  /** The batches around it contradict its leader epoch, which no checksum covers. */
+  readonly hasFalseEpoch: boolean
+  /** Compaction or `erase` has rewritten it. */
+  readonly isRewritten: boolean
+  /** Valid until the walk continues. */
+  readonly view: Batch
+}
+
+/** Bytes of a segment that hold no intact batch. */
+export interface DamagedBytes {
+  /** A `tail` is what a writer leaves that died. */
+  readonly kind: 'damage' | 'tail'
+  readonly segment: bigint
+  readonly position: number
+  readonly end: number
+}
+
+/** One copy of a partition's log, which is only read: the one to be repaired, or that of a replica, a mirror or a backup. */
+export class Replica implements RepairTarget {
+  readonly fs: FileSystem
+  readonly dir: string
+  readonly shown: string
+  readonly node: RepairTarget['node']
+  readonly bases: readonly bigint[]
+  readonly topicId: string | undefined
+  readonly epochs: readonly EpochEntry[]
+  readonly #context: SegmentContext
+
+  constructor(fs: FileSystem, { dir, shown, node }: RepairTarget) {
+    this.#context = readOnlyContext(fs, dir)
+    this.fs = this.#context.fs
+    this.dir = dir
+    this.shown = shown
+    this.node = node
+    this.bases = segmentBases(this.fs, dir)
+    this.topicId = topicIdIn(fs, dir)
+    this.epochs = knownEpochs(fs, dir)
+  }
+
+  logPath(segment: bigint): string {
+    return join(this.dir, logFileName(segment))
+  }
+
+  /** 0 for a segment that is missing. */
+  sizeOf(segment: bigint): number {
+    return this.fs.stat(this.logPath(segment))?.size ?? 0
+  }
+
+  /** The epoch that `leader-epoch-checkpoint` has for an offset. */
+  listedEpoch(offset: bigint): number | undefined {
+    const { epochs } = this
+    const begun = countWhile(epochs.length, (i) => (epochs[i]?.startOffset ?? 0n) <= offset)
+    return epochs[begun - 1]?.epoch
+  }
+
+  /** Whether nothing in this directory speaks against the leader epoch of one of its batches. */
+  believesEpoch({ hasFalseEpoch, epoch, baseOffset }: PlacedBatch): boolean {
+    if (epoch === NO_PARTITION_LEADER_EPOCH) return true
+    return !hasFalseEpoch && epoch === (this.listedEpoch(baseOffset) ?? epoch)
+  }
+
+  /** The intact batches that have an offset from `from` on and below `to`. */
+  *batches(from: bigint, to: bigint): Generator<PlacedBatch, void> {
+    if (from >= to) return
+    for (const found of this.walk(from)) {
+      if (found.kind !== 'batch') continue
+      if (found.baseOffset >= to) return
+      yield found
+      if (found.endOffset >= to) return
+    }
+  }
+
+  /** All batches and all damage from an offset on. */
+  *walk(startOffset = 0n): Generator<PlacedBatch | DamagedBytes, void> {
+    const active = this.bases.at(-1)
+    if (active === undefined) return
+    const headers = HeaderCheck.ofPartition(this.fs, this.dir)
+    let [name, segment] = ['', 0n]
+    try {
+      for (const event of new PartitionWalk(this.#context, {
+        read: 'whole',
+        startOffset,
+        doubtsGaps: true,
+      })) {
+        if (event.kind === 'batch') {
+          if (event.segment !== name) segment = offsetOfFileName((name = event.segment)) ?? 0n
+          yield this.#placed(event.batch, segment, event.position, headers)
+        } else if (event.kind === 'skipped') {
+          const { file, position, bytes } = event
+          const segment = offsetOfFileName(basename(file)) ?? 0n
+          yield { kind: 'damage', segment, position, end: position + bytes }
+        } else if (event.kind === 'tail') {
+          const { position = 0 } = event.error
+          yield { kind: 'tail', segment: active, position, end: this.sizeOf(active) }
+        }
+      }
+    } finally {
+      headers.close()
+    }
+  }
+
+  #placed(view: Batch, segment: bigint, position: number, headers: HeaderCheck): PlacedBatch {
+    const { sizeInBytes: size, count, lastOffset } = view
+    // A compressed message of magic 0 or 1 has to be decompressed for its first offset.
+    const baseOffset =
+      count === undefined ? (ifReadable(() => view.baseOffset) ?? lastOffset) : view.baseOffset
+    const lacksRecords = count !== undefined && count <= Number(lastOffset - baseOffset)
+    return {
+      kind: 'batch',
+      replica: this,
+      segment,
+      position,
+      size,
+      baseOffset,
+      endOffset: lastOffset + 1n,
+      crc: view.crc,
+      epoch: view.partitionLeaderEpoch,
+      maxTimestamp: view.maxTimestamp,
+      hasFalseEpoch: headers.correctEpoch(view, { segment, end: position + size }) !== undefined,
+      isRewritten: lacksRecords || view.deleteHorizonMs !== undefined,
+      view,
+    }
+  }
+}
+
+/** Whether two batches are equal in all that a checksum covers. */
+export function haveSameRecords(a: PlacedBatch, b: PlacedBatch): boolean {
+  return a.crc === b.crc && a.size === b.size
+}

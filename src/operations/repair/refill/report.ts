@@ -1,0 +1,110 @@
+/** What a refill tells its user. */
+import { join } from 'node:path'
+import { InvalidInputError, LossNotAcceptedError } from '../../../errors.ts'
+import { logFileName } from '../../../storage/index.ts'
+import type { OffsetRange } from '../offset-set.ts'
+import type { RefilledRange, RepairFinding, RepairTarget } from '../result.ts'
+import type { RefillPlan } from './plan.ts'
+
+const MAX_NAMED = 10
+
+export function refilledRanges({ shown }: RepairTarget, { fills }: RefillPlan): RefilledRange[] {
+  const ranges: RefilledRange[] = []
+  for (const { segment, first, endOffset, bytes } of fills.flatMap(({ runs }) => runs)) {
+    const [file, source] = [join(shown, logFileName(segment)), first.replica.shown]
+    const last = ranges.at(-1)
+    const continues =
+      last?.file === file && last.source === source && last.lastOffset + 1n === first.baseOffset
+    const before = continues ? ranges.pop() : undefined
+    const firstOffset = before?.firstOffset ?? first.baseOffset
+    ranges.push({
+      file,
+      firstOffset,
+      lastOffset: endOffset - 1n,
+      bytes: bytes + (before?.bytes ?? 0),
+      source,
+    })
+  }
+  return ranges
+}
+
+export function refillFindings(target: RepairTarget, plan: RefillPlan): RepairFinding[] {
+  const { fills, lacking, spared, problems, hasTransactions } = plan
+  const copied = refilledRanges(target, plan).map(({ file, bytes, source, ...range }) => ({
+    ...{ file, bytes },
+    message: `${offsetsText([range])} from ${source}`,
+  }))
+  const removed = fills
+    .filter(({ runs }) => runs.length === 0)
+    .map(({ segment, position, end }) => ({
+      ...{ file: join(target.shown, logFileName(segment)), position, bytes: end - position },
+      message: `the damaged bytes at byte ${position} are left out`,
+    }))
+  const messages = [...problems, ...shortfalls(plan)]
+  if (lacking.length > 0 && hasTransactions) {
+    messages.push(
+      "if a transaction's marker is among the lacking offsets, its records share the outcome of the producer's next transaction",
+    )
+  }
+  if (spared.length > 0) {
+    const isGuess = spared.some(({ removal }) => removal === 'possible-compaction')
+    const cure = isGuess
+      ? '; if the topic is not compacted, give --config cleanup.policy=delete'
+      : ''
+    const gaps = spared.map(({ from, to }) => ({ firstOffset: from, lastOffset: to - 1n }))
+    messages.push(
+      `nothing is copied for ${offsetsText(gaps)}, which compaction or "erase" may have removed${cure}`,
+    )
+  }
+  return [...copied, ...removed, ...messages.map((message) => ({ file: target.shown, message }))]
+}
+
+/** Throws InvalidInputError if no source is a copy of the log. */
+export function refuseUnrelated({ shown }: RepairTarget, plan: RefillPlan): void {
+  if (!plan.isUnrelated) return
+  const reasons = [...plan.problems, ...shortfalls(plan)].join('; ')
+  throw new InvalidInputError(
+    `${shown} cannot be repaired from another history: ${reasons}; nothing was changed`,
+    {
+      file: shown,
+      hint: 'name a replica, a mirror or a backup of this partition; "kafkats diff" compares two logs',
+    },
+  )
+}
+
+/** Throws LossNotAcceptedError unless the plan repairs everything. */
+export function refuseIncomplete({ shown }: RepairTarget, plan: RefillPlan): void {
+  if (shortfalls(plan).length === 0) return
+  const reasons = [...shortfalls(plan), ...plan.problems].join('; ')
+  throw new LossNotAcceptedError(
+    `${shown} cannot be repaired completely: ${reasons}; nothing was changed`,
+    {
+      file: shown,
+      hint: 'add another --from, or give --accept-loss to repair the rest and keep every intact batch',
+    },
+  )
+}
+
+function shortfalls({ lacking, falseEpochs }: RefillPlan): string[] {
+  const doubted = falseEpochs.map(({ baseOffset, endOffset }) => ({
+    firstOffset: baseOffset,
+    lastOffset: endOffset - 1n,
+  }))
+  return [
+    ...(lacking.length > 0 ? [`no source can supply ${offsetsText(lacking)}`] : []),
+    ...(doubted.length > 0
+      ? [`no source can correct the leader epoch of ${offsetsText(doubted)}`]
+      : []),
+  ]
+}
+
+function offsetsText(ranges: readonly OffsetRange[]): string {
+  const named = ranges
+    .slice(0, MAX_NAMED)
+    .map(({ firstOffset: first, lastOffset: last }) =>
+      first === last ? `${first}` : `${first} to ${last}`,
+    )
+    .join(', ')
+  const more = ranges.length > MAX_NAMED ? ` and ${ranges.length - MAX_NAMED} more ranges` : ''
+  return `${named.includes(' ') ? 'offsets' : 'offset'} ${named}${more}`
+}

@@ -1,0 +1,32 @@
+import { dirname, resolve } from 'node:path'
+import { shellQuoted } from '../../text/shell-quoted.ts'
+import type { Finding } from '../finding.ts'
+import { FROM_ANY_REPLICA } from '../hints.ts'
+import type { Source } from '../locate/source.ts'
+
+/** Puts the other replicas of a partition into the hint to repair it from one, if their log directories are checked too. */
+export function replicaHints(source: Source): (finding: Finding) => Finding {
+  let flags: ReadonlyMap<string, string> | undefined
+  return (finding) => {
+    const { file, hint } = finding
+    if (hint?.includes(FROM_ANY_REPLICA) !== true) return finding
+    flags ??= flagsByDirectory(source)
+    const from = flags.get(resolve(file)) ?? flags.get(dirname(resolve(file)))
+    return from === undefined
+      ? finding
+      : { ...finding, hint: hint.replace(FROM_ANY_REPLICA, () => from) }
+  }
+}
+
+function flagsByDirectory(source: Source): Map<string, string> {
+  const flags = new Map<string, string>()
+  for (const { replicas } of source.replicas()) {
+    for (const { path } of replicas) {
+      const others = replicas
+        .filter((other) => other.path !== path && other.path.hasLog && !other.isOfOtherTopic)
+        .map((other) => `--from ${shellQuoted(other.path.shown)}`)
+      if (others.length > 0) flags.set(resolve(path.shown), others.join(' '))
+    }
+  }
+  return flags
+}
