@@ -37,7 +37,8 @@ export async function seed(
   ensureWritable(target, 'seed')
   const byPartition = partitionsOf(target, topic).map((): CheckedRecord[] => [])
   if (isInternalTopic(topic)) throw new InvalidArgumentError(`only brokers write to ${topic}`)
-  if (!Array.isArray(records as unknown)) throw wrong('the records', 'an array', records)
+  const given: unknown = records
+  if (!Array.isArray(given)) throw wrong('the records', 'an array', given)
   for (const [i, record] of records.entries()) {
     const checked = checkedRecord(record, `record ${i}`, byPartition.length)
     byPartition[checked.partition]?.push(checked)
