@@ -137,3 +137,10 @@ test('the control endpoint has the operations of the handle, and refuses web pag
   }
   expect(cluster.brokers[0]?.state).toBe('running')
 })
+
+test('the command gets the advertised addresses of a cluster', async () => {
+  const flags = ['--brokers=2', '--advertise=kafka.invalid:19092']
+  const script = `assert.equal(process.env.KAFKA_BROKERS, 'kafka.invalid:19092,kafka.invalid:19093')`
+  const args = [temporaryFolder(), ...flags, '--', process.execPath, '-e', script]
+  expect(await runCommand(Serve, args)).toMatchObject({ exitStatus: 0 })
+})
