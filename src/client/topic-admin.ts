@@ -114,6 +114,25 @@ export function describeTopicConfigs(
   })
 }
 
+/** Waits until the leaders of a topic have changed configs, which they learn after the controller has answered. */
+export async function awaitTopicConfigs(
+  cluster: Cluster,
+  name: string,
+  hasArrived: (own: ConfigProperties) => boolean,
+): Promise<void> {
+  await cluster.retrying(async () => {
+    const { partitions } = await cluster.currentLeadersOf(name)
+    for (const leader of new Set(partitions.map((each) => each.leader))) {
+      const { own } = await describeTopicConfigs(cluster, name, leader)
+      if (hasArrived(own)) continue
+      throw refusal(
+        'REQUEST_TIMED_OUT',
+        `broker ${leader} does not have the new configs of ${name}`,
+      )
+    }
+  })
+}
+
 function configsIn(all: readonly CreatableTopicConfigs[]): TopicConfigs {
   const valuesOf = (configs: typeof all): ConfigProperties =>
     Object.fromEntries(

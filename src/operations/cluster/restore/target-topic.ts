@@ -9,6 +9,7 @@ import {
 import { refusal } from '../../../client/refusal.ts'
 import {
   alterTopicConfigs,
+  awaitTopicConfigs,
   createTopic,
   describeTopicConfigs,
   type TopicConfigs,
@@ -145,17 +146,7 @@ export class TargetTopic {
     const changes = configChanges(from, to)
     if (Object.keys(changes).length === 0) return
     await alterTopicConfigs(cluster, name, changes)
-    await cluster.retrying(async () => {
-      const { partitions } = await cluster.currentLeadersOf(name)
-      for (const leader of new Set(partitions.map((each) => each.leader))) {
-        const { own } = await describeTopicConfigs(cluster, name, leader)
-        if (hasArrived(to, own)) continue
-        throw refusal(
-          'REQUEST_TIMED_OUT',
-          `broker ${leader} does not have the new configs of ${name}`,
-        )
-      }
-    })
+    await awaitTopicConfigs(cluster, name, (own) => hasArrived(to, own))
   }
 
   /** The offsets of the source's partitions in the cluster, in their order. It waits for records that are still being replicated. */
