@@ -114,6 +114,11 @@ continues after the damage.`
     }
     const encodings = encodingsOf(flags)
     const columns = columnsOf(flags, format)
+    if (format === 'parquet' && (flags.key ?? flags.header) === undefined)
+      this.noteUnused(
+        Object.keys(encodingFlags),
+        'on Parquet; --value-as and --key-as choose its types',
+      )
     const options = {
       format,
       parquet: columns.parquet,

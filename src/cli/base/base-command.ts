@@ -23,6 +23,7 @@ import { withOperationProgress } from '../progress.ts'
 import { printText } from '../terminal.ts'
 import { usageHint } from '../flags/usage-hint.ts'
 import { parserWords } from '../flags/typed-words.ts'
+import { TypedFlags } from '../flags/unused.ts'
 import { InterruptedError, Interruption } from '../signals.ts'
 import { type CommandLine, refuseStores } from './written-paths.ts'
 
@@ -42,6 +43,8 @@ export abstract class BaseCommand<T = void> extends Command {
   #worst: ExitStatus = EXIT.ok
 
   #source: OpenedSource | undefined
+
+  #typed: TypedFlags | undefined
 
   /** A command holds it from its first write on. It is released when the command ends, which then has the signal's exit status. */
   protected readonly interruption = new Interruption()
@@ -78,6 +81,9 @@ export abstract class BaseCommand<T = void> extends Command {
         ),
       ...options,
     })
+    if (this.#source.mounted === undefined)
+      this.noteUnused(['remote-key'], 'without tiered storage')
+    else this.noteUnused(['threads', 'link'], 'on a bucket or an archive')
     return this.#source
   }
 
@@ -131,6 +137,11 @@ export abstract class BaseCommand<T = void> extends Command {
     printNote(this.#source?.shown(text) ?? text)
   }
 
+  /** Notes those of the flags that were typed, in a mode that shows only in the input. `flags/unused.ts` lists the other modes. */
+  protected noteUnused(names: readonly string[], when: string): void {
+    for (const text of this.#typed?.notes(names, when) ?? []) this.note(text)
+  }
+
   protected override async parse<
     F extends Interfaces.OutputFlags<Interfaces.FlagInput>,
     B extends Interfaces.OutputFlags<Interfaces.FlagInput>,
@@ -153,6 +164,8 @@ export abstract class BaseCommand<T = void> extends Command {
       parserWords(argv, { id: this.id ?? '', flags: { ...baseFlags, ...flags } }),
     )
     refuseStores(parsed, { args, flags }, this.sourceCount?.(parsed) ?? 0)
+    this.#typed = new TypedFlags(parsed)
+    for (const text of this.#typed.modeNotes(this.id ?? '')) this.note(text)
     return parsed
   }
 

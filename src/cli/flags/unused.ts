@@ -1,0 +1,101 @@
+import type { Interfaces } from '@oclif/core'
+import { parseS3Url } from '../../operations/mount/store-paths.ts'
+
+/** A parsed command line, as far as it decides the mode of a command. */
+interface Mode {
+  /** Whether the user typed one of the flags. */
+  readonly has: (...names: string[]) => boolean
+  readonly format: unknown
+  readonly input: unknown
+  readonly namesBucket: boolean
+}
+
+/** The commands (`*` for all), their flags, and in words and as a test the mode in which those do nothing. */
+type UnusedFlags = readonly [
+  commands: string,
+  flags: string,
+  when: string,
+  applies: (mode: Mode) => boolean,
+]
+
+const ENCODINGS = 'encoding key-encoding value-encoding'
+const OF_EXISTING_LOGS = 'accept-loss follow-links broker-is-stopped'
+const ON_CLUSTER = ['with --bootstrap-server', ({ has }: Mode) => has('bootstrap-server')] as const
+
+/** Releases have accepted these combinations, so they get a note. A new flag refuses with `dependsOn` or `exclusive`. */
+const UNUSED: readonly UnusedFlags[] = [
+  ['*', 's3-endpoint no-sign-request', 'without an s3:// path', ({ namesBucket }) => !namesBucket],
+  [
+    '*',
+    'schema-registry',
+    'without --value-decoder or --key-decoder',
+    ({ has }) => !has('value-decoder', 'key-decoder'),
+  ],
+  [
+    '*',
+    'ignore-case',
+    'without a filter on text',
+    ({ has }) => !has('key', 'key-regex', 'value-regex', 'header', 'where'),
+  ],
+  ['*', 'verbose', 'with --json', ({ has }) => has('json')],
+  ['append', `linger-ms ${ENCODINGS}`, 'with --input batches', ({ input }) => input === 'batches'],
+  ['copy import', `fsync ${OF_EXISTING_LOGS}`, ...ON_CLUSTER],
+  ['copy', `batch-size fsync ${OF_EXISTING_LOGS}`, 'without --topic', ({ has }) => !has('topic')],
+  ['dump', ENCODINGS, 'without --format ndjson', ({ format }) => format !== 'ndjson'],
+  ['dump', 'kafka-version', 'without --format kafka', ({ format }) => format !== 'kafka'],
+  ['export', 'force', 'without --output', ({ has }) => !has('output')],
+  [
+    'groups',
+    'now',
+    'on the groups of a running cluster',
+    ({ has }) => has('bootstrap-server') && !has('reset-offsets'),
+  ],
+  ['recover', 'kafka-version verbose', 'with --salvage', ({ has }) => has('salvage')],
+  ['serve', 'no-backup', 'with --read-only', ({ has }) => has('read-only')],
+  ['serve', 'accept-loss', 'with --bootstrap-controller', ({ has }) => has('bootstrap-controller')],
+  [
+    'serve',
+    'remote-key',
+    'without --read-only or --adopt',
+    ({ has }) => !has('read-only', 'adopt'),
+  ],
+  ['verify', 'verbose', 'with --format ndjson', ({ format }) => format === 'ndjson'],
+]
+
+/** Tells the user of typed flags that do nothing in the mode of a command. */
+export class TypedFlags {
+  readonly #parsed: Pick<Interfaces.ParserOutput, 'argv' | 'flags' | 'metadata'>
+
+  constructor(parsed: Pick<Interfaces.ParserOutput, 'argv' | 'flags' | 'metadata'>) {
+    this.#parsed = parsed
+  }
+
+  /** The notes for the modes that the command line alone shows. */
+  modeNotes(command: string): readonly string[] {
+    const { argv, flags } = this.#parsed
+    const mode: Mode = {
+      has: (...names) => names.some((name) => this.#has(name)),
+      format: flags['format'],
+      input: flags['input'],
+      namesBucket: [argv, ...Object.values<unknown>(flags)]
+        .flat()
+        .some((word) => typeof word === 'string' && parseS3Url(word) !== undefined),
+    }
+    return UNUSED.flatMap(([commands, names, when, applies]) =>
+      (commands === '*' || commands.split(' ').includes(command)) && applies(mode)
+        ? this.notes(names.split(' '), when)
+        : [],
+    )
+  }
+
+  /** One note for each of the flags that was typed, unless `--quiet` was too. */
+  notes(names: readonly string[], when: string): readonly string[] {
+    if (this.#has('quiet')) return []
+    return names.filter((name) => this.#has(name)).map((name) => `--${name} has no effect ${when}`)
+  }
+
+  #has(name: string): boolean {
+    const { flags, metadata } = this.#parsed
+    return (flags[name] ?? false) !== false && metadata.flags[name]?.setFromDefault !== true
+  }
+}
