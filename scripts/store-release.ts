@@ -120,7 +120,7 @@ async function storeLogDirectory(dir: 'stopped' | 'killed'): Promise<void> {
     const address = /^listening on (\S+)$/.exec(String(line))?.[1]
     if (address === undefined) throw new Error('serve did not start')
     await fill(address)
-    if (dir === 'stopped') kafkats(`mirror mirror --bootstrap-server ${address} --once`)
+    if (dir === 'stopped') kafkats(`mirror mirror --bootstrap-server ${address} --once --keep 30d`)
   } finally {
     child.kill(dir === 'stopped' ? 'SIGTERM' : 'SIGKILL')
     await closed

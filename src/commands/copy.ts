@@ -16,8 +16,8 @@ import { copyPartition, type CopiedPartition } from '../operations/copy/partitio
 import { sizeOfSources } from '../operations/read/record-source.ts'
 import { COMPRESSION_TYPES } from '../records/compression.ts'
 import { copyText } from '../render/copy-text.ts'
-import { copiedSources, copyEach, copyToTopic } from '../operations/copy/each.ts'
 import { replicaFlags } from '../cli/flags/topic.ts'
+import { copiedSources, copyEach, copyToTopic, isCompacted } from '../operations/copy/each.ts'
 
 export default class Copy extends AppendCommand<AppendResult | readonly CopiedPartition[]> {
   static override baseFlags = ReadingCommand.baseFlags
@@ -31,7 +31,9 @@ fails or is interrupted is removed.
 
 With --topic, the committed records are instead produced to that topic, in the log directory DESTINATION or in the \
 cluster of --bootstrap-server. They are partitioned by key, as by Kafka's producer, and get new offsets. Use this \
-to change a topic's number of partitions. If SOURCE holds several topics, only the one with that name is copied.`
+to change a topic's number of partitions. If SOURCE holds several topics, only the one with that name is copied. In a \
+cluster, --config sets configs of the topic, even of an existing one. "kafkats restore" keeps partitions, configs \
+and group offsets.`
   static override examples = [
     {
       description: 'Compress a partition.',
@@ -143,8 +145,16 @@ to change a topic's number of partitions. If SOURCE holds several topics, only t
               this.appendTo({ kind: 'root', root, topic }, flags, partitioner, options, feed),
           )
         }
-        const { appendToTopic } = await import('../operations/cluster/append.ts')
-        return appendToTopic(cluster, topicOptionsOf(writing, cluster, partitioner), feed)
+        const { copyToCluster } = await import('../operations/cluster/append.ts')
+        const options = {
+          ...topicOptionsOf(writing, cluster, partitioner),
+          configs: parseConfig(flags.config ?? []),
+          mayCompress: flags.compression === undefined,
+          isSourceCompacted: sources.some(isCompacted),
+          nowMs: nowOf(flags.now),
+          onNote: (text: string): void => this.note(text),
+        }
+        return copyToCluster(cluster, options, feed)
       })
       if (outcome.failure !== undefined && [outcome.totals].flat().length > 0) {
         this.note(

@@ -41,10 +41,10 @@ and Hive write it, adds a column.
 
 If DIR is a log directory, each record returns to the partition that it was exported from, or with --topic goes to \
 that topic by its key. To import an export of several partitions into one, choose one with --from-partition or take \
-all with --merge.
+all with --merge. Of an export of several topics, --topic takes only the one with that name.
 
-With --bootstrap-server and --topic, the records are sent to a running cluster, and DIR is left out. If a \
-batch is rejected, earlier batches are kept and reported, and the exit status is 1.`
+With --bootstrap-server and --topic, the records are sent to a running cluster, and DIR is left out. --config \
+then sets configs of the topic, even of an existing one. If a batch is rejected, earlier batches are kept and reported, and the exit status is 1.`
   static override examples = [
     {
       description: 'Show the records that would be appended.',
@@ -85,7 +85,7 @@ batch is rejected, earlier batches are kept and reported, and the exit status is
   }
 
   override async run(): Promise<ImportResult> {
-    const { argv, flags } = await this.parse(Import)
+    const { argv, flags, metadata } = await this.parse(Import)
     const words = argv as string[]
     const [dir, file] = words
     // A partition directory before the files is a second target, and not a directory of files.
@@ -102,6 +102,9 @@ batch is rejected, earlier batches are kept and reported, and the exit status is
       hasLargeRows: allowsLargeRows(folderOptions.config),
       onNote,
     })
+    const { format, files } = input.decisions
+    if (files === 1)
+      this.noteUnused([format === 'parquet' ? 'charset' : 'time-of-day'], `on ${format}`)
     const firstRecords: PreviewRecord[] = []
     const groups = flags['dry-run'] ? withPreview(input.groups, firstRecords) : input.groups
     const options = { text: 'Importing', totalBytes: input.sizeInBytes }
@@ -120,9 +123,15 @@ batch is rejected, earlier batches are kept and reported, and the exit status is
         this.note('a dry run checks only the input; it does not ask the cluster')
         return countRecords(feed)
       }
-      const { appendToTopic } = await import('../operations/cluster/append.ts')
-      const topicOptions = topicOptionsOf(flags, target.cluster, partitioner)
-      return appendToTopic(target.cluster, topicOptions, feed)
+      const { copyToCluster } = await import('../operations/cluster/append.ts')
+      const topicOptions = {
+        ...topicOptionsOf(flags, target.cluster, partitioner),
+        configs: folderOptions.config,
+        mayCompress: metadata.flags['compression']?.setFromDefault === true,
+        nowMs: nowOf(flags.now),
+        onNote,
+      }
+      return copyToCluster(target.cluster, topicOptions, feed)
     }).finally(input.close)
     const found = { layout: input.decisions, firstRecords }
     if (typeof outcome === 'number')

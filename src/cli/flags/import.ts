@@ -124,8 +124,10 @@ export function importOptionsOf(
 function choiceOf(flags: ImportFlags, target: Destination): PartitionChoice {
   const name = flags['from-partition']
   if (name !== undefined) return { take: 'one', name }
-  if (flags.merge || (target.kind === 'root' && target.topic === undefined)) return { take: 'all' }
-  const isOfTopic =
-    target.kind === 'root' || (target.kind === 'cluster' && target.cluster.partition === undefined)
-  return { take: isOfTopic ? 'one-topic' : 'one-partition' }
+  if (flags.merge) return { take: 'all' }
+  if (target.kind === 'root')
+    return target.topic === undefined ? { take: 'all' } : { take: 'one-topic', name: target.topic }
+  return target.kind === 'cluster' && target.cluster.partition === undefined
+    ? { take: 'one-topic', name: target.cluster.topic }
+    : { take: 'one-partition' }
 }

@@ -1,5 +1,8 @@
 import type { Interfaces } from '@oclif/core'
 import { parseS3Url } from '../../operations/mount/store-paths.ts'
+import type { CommandLine } from '../base/written-paths.ts'
+
+type Parsed = CommandLine & Pick<Interfaces.ParserOutput, 'metadata'>
 
 /** A parsed command line, as far as it decides the mode of a command. */
 interface Mode {
@@ -64,9 +67,9 @@ const UNUSED: readonly UnusedFlags[] = [
 
 /** Tells the user of typed flags that do nothing in the mode of a command. */
 export class TypedFlags {
-  readonly #parsed: Pick<Interfaces.ParserOutput, 'argv' | 'flags' | 'metadata'>
+  readonly #parsed: Parsed
 
-  constructor(parsed: Pick<Interfaces.ParserOutput, 'argv' | 'flags' | 'metadata'>) {
+  constructor(parsed: Parsed) {
     this.#parsed = parsed
   }
 
@@ -77,7 +80,7 @@ export class TypedFlags {
       has: (...names) => names.some((name) => this.#has(name)),
       format: flags['format'],
       input: flags['input'],
-      namesBucket: [argv, ...Object.values<unknown>(flags)]
+      namesBucket: [argv, ...Object.values(flags)]
         .flat()
         .some((word) => typeof word === 'string' && parseS3Url(word) !== undefined),
     }

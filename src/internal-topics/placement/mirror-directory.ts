@@ -5,7 +5,7 @@ import {
   type FileSystem,
   REPLACED_TOPICS_FOLDER,
   STRAY_FOLDER_SUFFIX,
-type TopicPartition,
+  type TopicPartition,
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
@@ -19,7 +19,10 @@ export const UNFINISHED_TOPIC = 'unfinished'
 interface NamedRoot {
   readonly dir: string
   readonly shown: string
-  readonly partitions: readonly (TopicPartition & { readonly name: string; readonly shown: string })[]
+  readonly partitions: readonly (TopicPartition & {
+    readonly name: string
+    readonly shown: string
+  })[]
 }
 
 /** Sentences on the records that a mirror keeps outside of its partitions, of one topic or of all. */
@@ -29,7 +32,11 @@ export function mirrorNotes(fs: FileSystem, root: NamedRoot, topic?: string): st
 }
 
 /** One sentence for each name that had earlier topics. Each is the log directory `NAME/TIME`. */
-export function replacedTopicNotes(fs: FileSystem, root: Omit<NamedRoot, 'partitions'>, topic?: string): string[] {
+export function replacedTopicNotes(
+  fs: FileSystem,
+  root: Omit<NamedRoot, 'partitions'>,
+  topic?: string,
+): string[] {
   const list = (name: string): readonly string[] =>
     ifReadable(() => fs.list(join(root.dir, REPLACED_TOPICS_FOLDER, name))) ?? []
   return list('')

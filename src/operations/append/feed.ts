@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { isSlower } from '../input/is-slower.ts'
 import type { Headers, RecordGroups } from '../input/record.ts'
 import { likelyUnit, timestampText } from '../scan/segment-age.ts'
 import type { RecordFeed, RecordSink } from './sink.ts'
@@ -79,15 +79,5 @@ async function* withPauses(groups: RecordGroups, lingerMs: number, sink: RecordS
     const result = await next
     if (result.done === true) return
     yield result.value
-  }
-}
-
-async function isSlower(next: Promise<unknown>, ms: number): Promise<boolean> {
-  const timer = new AbortController()
-  const isLate = sleep(ms, true, { signal: timer.signal }).catch(() => false)
-  try {
-    return await Promise.race([next.then(() => false), isLate])
-  } finally {
-    timer.abort()
   }
 }

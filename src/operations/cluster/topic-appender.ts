@@ -8,7 +8,9 @@ import { DEFAULT_BATCH_BYTES, type PartitionTotals, type RecordSink } from '../a
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import type { RecordInput } from '../../records/record.ts'
-import { incrementSequence } from '../../records/record-batch.ts'
+import { batchAt } from '../../records/batches.ts'
+import { incrementSequence, RecordBatch } from '../../records/record-batch.ts'
+import { rewriteBatch } from '../../records/rewrite.ts'
 import type { Cluster } from '../../client/cluster.ts'
 import { newProducer, type Producer } from '../../client/producer-id.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
@@ -22,6 +24,10 @@ export interface TopicAppenderOptions {
   /** How large a batch may become before compression, {@link DEFAULT_BATCH_BYTES} by default; a larger record has its own. */
   readonly batchBytes?: number | undefined
   readonly compressionType: CompressionType
+  /** A record whose batch is larger is compressed, if that makes it fit. */
+  readonly compressAboveBytes?: number | undefined
+  /** Called for each record, with the partition that the partitioner chose. */
+  readonly onRecord?: (timestamp: bigint, from: string | undefined, to: number | undefined) => void
 }
 
 /** The input is not read while more than this waits to be acknowledged. */
@@ -97,15 +103,15 @@ export class TopicAppender implements RecordSink {
     return this.#sender.hasPending || this.#lanes.some(({ builder }) => builder !== undefined)
   }
 
-  add(timestamp: bigint, record: RecordInput): void {
+  add(timestamp: bigint, record: RecordInput, from?: string): void {
     const { partition, batchBytes = DEFAULT_BATCH_BYTES, compressionType } = this.#options
     const hasRoom = (each: number): boolean =>
       (this.#lane(each).builder?.sizeWith(timestamp, record) ?? Infinity) <= batchBytes
-    const lane = this.#lane(
-      partition === undefined ? this.#partitioner.partitionFor(record, hasRoom) : 0,
-    )
+    const to = partition === undefined ? this.#partitioner.partitionFor(record, hasRoom) : undefined
+    this.#options.onRecord?.(timestamp, from, to)
+    const lane = this.#lane(to ?? 0)
     if (lane.builder?.appendWithin(batchBytes, timestamp, record) !== true) {
-      finishBatch(lane, this.#spare)
+      finishBatch(lane, this.#spare, this.#options)
       lane.memory =
         this.#spare.pop() ?? Buffer.allocUnsafeSlow(Math.min(batchBytes, DEFAULT_BATCH_BYTES))
       lane.builder = new BatchBuilder({
@@ -116,7 +122,7 @@ export class TopicAppender implements RecordSink {
       })
       lane.builder.append(timestamp, record)
     }
-    if (lane.builder.uncompressedSize >= batchBytes) finishBatch(lane, this.#spare)
+    if (lane.builder.uncompressedSize >= batchBytes) finishBatch(lane, this.#spare, this.#options)
   }
 
   #lane(partition: number): Lane {
@@ -131,7 +137,7 @@ export class TopicAppender implements RecordSink {
   }
 
   flush(): Promise<void> {
-    for (const lane of this.#lanes) finishBatch(lane, this.#spare)
+    for (const lane of this.#lanes) finishBatch(lane, this.#spare, this.#options)
     return this.#sendDownTo(0)
   }
 
@@ -145,11 +151,28 @@ export class TopicAppender implements RecordSink {
   }
 }
 
-function finishBatch(lane: Lane, spare: Buffer[]): void {
+/** Every client reads gzip, and zstd finds repetitions that are further apart. */
+function fitted(bytes: Buffer, maxBytes: number): Buffer {
+  if (bytes.length <= maxBytes) return bytes
+  const batch = batchAt(bytes)
+  assert(batch instanceof RecordBatch)
+  for (const type of ['gzip', 'zstd'] as const) {
+    const compressed = rewriteBatch(batch, batch.payload(), type)
+    if (compressed.length <= maxBytes) return Buffer.from(compressed)
+  }
+  return bytes
+}
+
+function finishBatch(
+  lane: Lane,
+  spare: Buffer[],
+  { compressAboveBytes = Infinity }: TopicAppenderOptions,
+): void {
   const { builder, memory } = lane
   lane.builder = undefined
-  const bytes = builder?.build()
-  if (builder === undefined || bytes === undefined || memory === undefined) return
+  const built = builder?.build()
+  if (builder === undefined || built === undefined || memory === undefined) return
+  const bytes = builder.count === 1 ? fitted(built, compressAboveBytes) : built
   // A batch that is compressed, or larger than the memory, has a buffer of its own.
   const isInMemory = bytes.buffer === memory.buffer
   if (!isInMemory) spare.push(memory)

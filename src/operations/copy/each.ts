@@ -1,6 +1,8 @@
 import { dirname, join } from 'node:path'
 import { pendingSignals } from '../../concurrency/yield-every.ts'
 import { InvalidArgumentError } from '../../errors.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { compactionOf } from '../../internal-topics/placement/compaction.ts'
 import {
   diskFileSystem,
   isDataRoot,
@@ -92,6 +94,13 @@ function copyFolders(sources: readonly PartitionName[], destination: string): st
   )
 }
 
+/** Whether the metadata log, or else the topic's name, says that a source is compacted. */
+export function isCompacted({ topic, folder }: RecordSource): boolean {
+  const node = folder?.node
+  const facts = { configs: node?.configsOf(topic), clusterConfigs: node?.clusterConfigs }
+  return compactionOf(topic, { ...facts, wasCleaned: false }) !== undefined
+}
+
 /**
  * What `copy` reads. Records of one topic may become another, but not those of several. Throws InvalidArgumentError.
  * @param newTopic the topic that is written; undefined if partitions are copied as they are
@@ -106,7 +115,9 @@ export function copiedSources(
       .logs()
       .map(({ partition }) => partition.topic),
   )
-  const topic = others.length === 0 ? only : newTopic
+  // A log directory that has only its metadata log has no topic to rename.
+  const isRenamed = others.length === 0 && !(only === METADATA_TOPIC && named.isList)
+  const topic = isRenamed ? only : newTopic
   const source = newTopic === undefined ? named : named.with({ topic })
   source.noteAbsent()
   return sourcesOf(source)

@@ -7,7 +7,8 @@ import { filesOf, type ImportFile } from './files.ts'
 import { formatOfName } from './format-names.ts'
 import { FORMAT_BYTES } from './formats.ts'
 import { Input } from './input.ts'
-import { type PartitionChoice, PartitionFilter, severalPartitions } from './partitions.ts'
+import { lookAhead } from './look-ahead.ts'
+import { type PartitionChoice, PartitionFilter, severalPartitions, topicOf } from './partitions.ts'
 import { InvalidLineError, type ParsedRecord, type RecordGroups } from './record.ts'
 
 /** A pipe of up to this size is held in memory if it has to be read twice. */
@@ -57,13 +58,19 @@ export async function openImport(
   try {
     const isOfOne = options.partitions.take === 'one-partition'
     const replay = isOfOne && pipe !== undefined ? await replayOf(pipe) : undefined
+    const again = pipe === undefined ? new FileRecords(files, quiet) : undefined
+    const all = await withTopicChoice(records.groups(), again, options)
     const { first, groups } = await withFirst(
-      chosen(records.groups(), new PartitionFilter(name, options.partitions)),
+      chosen(all.groups, new PartitionFilter(name, all.choice, onNote)),
     )
     if (isOfOne && first?.partition !== undefined) {
       const canRepeat = pipe === undefined || replay !== undefined
       const isOne =
-        canRepeat && (await isOnlyPartition(first.partition, new FileRecords(files, quiet, replay)))
+        canRepeat &&
+        !(await hasRecord(
+          new FileRecords(files, quiet, replay),
+          ({ partition }) => partition !== first.partition,
+        ))
       if (!isOne) throw severalPartitions(name, first.partition, canRepeat)
     }
     const total = files.reduce((sum, { sizeInBytes = 0 }) => sum + sizeInBytes, 0)
@@ -125,6 +132,37 @@ async function refuseUnlikeFiles(
   }
 }
 
+/**
+ * Records of a single topic may get another name, but of several topics only the named one is taken. So if the first record is
+ * of another topic, the input is searched for a second one before anything is appended.
+ * @param again reads the input once more; undefined for a pipe
+ */
+async function withTopicChoice(
+  input: RecordGroups,
+  again: FileRecords | undefined,
+  { partitions: choice, onNote }: ImportOptions,
+): Promise<{ readonly choice: PartitionChoice; readonly groups: RecordGroups }> {
+  if (choice.take !== 'one-topic') return { choice, groups: input }
+  const named = { take: 'topic', name: choice.name } as const
+  const { first, groups } = await withFirst(input)
+  let known = first?.partition
+  if (known === undefined) return { choice, groups }
+  const topic = topicOf(known)
+  if (topic === choice.name) return { choice: named, groups }
+  const isOfOther = ({ partition }: ParsedRecord): boolean =>
+    partition !== undefined && partition !== known && topicOf((known = partition)) !== topic
+  const search =
+    again === undefined
+      ? await lookAhead(groups, isOfOther, MAX_HELD_BYTES)
+      : { isFound: await hasRecord(again, isOfOther), groups }
+  if (search.isFound === undefined) {
+    onNote(
+      `the records of ${topic} go to ${choice.name}; the pipe is too long to look for other topics first`,
+    )
+  }
+  return { choice: search.isFound === true ? named : choice, groups: search.groups }
+}
+
 async function* chosen(groups: RecordGroups, filter: PartitionFilter): RecordGroups {
   function* taken(group: Iterable<ParsedRecord>): Generator<ParsedRecord, void, void> {
     for (const record of group) if (filter.takes(record.partition)) yield record
@@ -162,14 +200,17 @@ async function replayOf(input: Input): Promise<Input | undefined> {
   return bytes.length < MAX_HELD_BYTES ? new Input(input.name, Readable.from([bytes])) : undefined
 }
 
-/** Reads the input up to a record of another partition, because nothing may be appended if there is one. */
-async function isOnlyPartition(name: string, records: FileRecords): Promise<boolean> {
+/** Reads the input up to a record that decides what may be appended. */
+async function hasRecord(
+  records: FileRecords,
+  isSought: (record: ParsedRecord) => boolean,
+): Promise<boolean> {
   try {
     for await (const group of records.groups()) {
-      for (const { partition } of group) if (partition !== name) return false
+      for (const record of group) if (isSought(record)) return true
     }
   } catch {
     // The import itself ends there, too, and reports it.
   }
-  return true
+  return false
 }

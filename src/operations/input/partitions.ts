@@ -1,14 +1,16 @@
 import { InvalidInputError } from '../../errors.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
 import { parsePartitionFolder } from '../../storage/index.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
-/**
- * Which records to take if they name their partitions. Those of one, all of them, or all if they are of one topic or of one
- * partition.
- */
+/** Which records to take if they name their partitions. */
 export type PartitionChoice =
-  | { readonly take: 'one'; readonly name: string }
-  | { readonly take: 'all' | 'one-topic' | 'one-partition' }
+  /** Those of the named partition, or of the named topic. */
+  | { readonly take: 'one' | 'topic'; readonly name: string }
+  /** All if they are of one topic. `openImport` makes this `topic` if it finds several in time. */
+  | { readonly take: 'one-topic'; readonly name: string }
+  /** All, or all if they are of one partition. */
+  | { readonly take: 'all' | 'one-partition' }
 
 const MAX_LISTED = 10
 
@@ -17,10 +19,13 @@ export class PartitionFilter {
   readonly #file: string
   readonly #choice: PartitionChoice
   readonly #seen = new Set<string>()
+  readonly #onNote: (text: string) => void
   #last: string | undefined
+  #lastTopic: string | undefined
   #hasTaken = false
 
-  constructor(file: string, choice: PartitionChoice) {
+  constructor(file: string, choice: PartitionChoice, onNote: (text: string) => void) {
+    this.#onNote = onNote
     this.#file = file
     this.#choice = choice
   }
@@ -30,19 +35,38 @@ export class PartitionFilter {
     if (partition !== undefined && partition !== this.#last) {
       this.#refuseMerge(partition)
       this.#seen.add((this.#last = partition))
+      this.#lastTopic = topicOf(partition)
     }
+    if (
+      this.#choice.take === 'topic' &&
+      partition !== undefined &&
+      this.#lastTopic !== this.#choice.name
+    )
+      return false
     if (this.#choice.take === 'one' && partition !== this.#choice.name) return false
     return (this.#hasTaken = true)
   }
 
-  /** Throws InvalidInputError if the chosen partition was not there. */
+  /** Throws InvalidInputError if the chosen partition or topic was not there. */
   end(): void {
+    if (this.#choice.take === 'topic') this.#endTopic(this.#choice.name)
     if (this.#choice.take !== 'one' || this.#hasTaken) return
     const names = [...this.#seen].slice(0, MAX_LISTED).join(', ')
     throw new InvalidInputError(`${this.#file} has no records of ${this.#choice.name}`, {
       file: this.#file,
       hint: names === '' ? 'its records do not name a partition' : `it has records of ${names}`,
     })
+  }
+
+  #endTopic(topic: string): void {
+    const others = [...new Set(Array.from(this.#seen, topicOf))].filter((each) => each !== topic)
+    if (others.length === 0) return
+    const names = namesText(others)
+    if (!this.#hasTaken) {
+      const message = `${this.#file} holds records of several topics, and none of ${topic}: ${names}`
+      throw new InvalidInputError(message, { file: this.#file, hint: mergeHint(this.#last ?? '') })
+    }
+    this.#onNote(`the records of ${names} are left out; --merge imports those of all topics`)
   }
 
   #refuseMerge(partition: string): void {
@@ -69,6 +93,6 @@ function mergeHint(partition: string): string {
   return `--from-partition ${shellQuoted(partition)} imports the records of one, --merge those of all`
 }
 
-function topicOf(partition: string): string {
+export function topicOf(partition: string): string {
   return parsePartitionFolder(partition)?.topic ?? partition
 }

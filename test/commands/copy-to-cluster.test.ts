@@ -1,0 +1,139 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import Append from '../../src/commands/append.ts'
+import Copy from '../../src/commands/copy.ts'
+import Export from '../../src/commands/export.ts'
+import Import from '../../src/commands/import.ts'
+import Read from '../../src/commands/read.ts'
+import type { Broker } from '../../src/server/index.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { addressOf } from '../support/mirrored.ts'
+import { type CommandRun, runCommand } from '../support/run-command.ts'
+import { served } from '../support/server/served.ts'
+
+const WRITTEN = '2020-01-01T00:00:00Z'
+const to = (broker: Broker): string[] => [
+  '--bootstrap-server',
+  addressOf(broker),
+  '--topic',
+  'orders',
+]
+const valuesIn = async (broker: Broker): Promise<string> =>
+  (await runCommand(Read, [...to(broker), '--template', '%s '])).stdout.trim()
+const configsIn = ({ services }: Broker): object =>
+  Object.fromEntries(services.metadata.image.topicConfigs.get('orders') ?? [])
+
+async function directoryOf(partitions: Record<string, string>): Promise<string> {
+  const root = temporaryFolder()
+  for (const [name, stdin] of Object.entries(partitions)) {
+    const flags = ['-K', ':', '--compression', 'zstd', '--timestamp', WRITTEN]
+    await runCommand(Append, [join(root, name), ...flags], { stdin })
+  }
+  return root
+}
+
+describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
+  async function send(
+    broker: Broker,
+    partitions: Record<string, string>,
+    flags: readonly string[] = [],
+    now = WRITTEN,
+  ): Promise<CommandRun> {
+    const root = await directoryOf(partitions)
+    const argv = [...to(broker), '--now', now, ...flags]
+    if (how === 'copy') return runCommand(Copy, [root, ...argv])
+    const { stdout } = await runCommand(Export, [root])
+    if (how === 'import of a pipe') return runCommand(Import, argv, { stdin: stdout })
+    writeFileSync(join(root, 'all.ndjson'), stdout)
+    return runCommand(Import, [join(root, 'all.ndjson'), ...argv])
+  }
+  const one = { 'orders-0': 'a:1' }
+
+  test('sets --config before it writes', async () => {
+    const broker = await served()
+    const set = (config: string): Promise<CommandRun> => send(broker, one, ['--config', config])
+    expect(await set('cleanup.policy=compact')).toMatchObject({ exitStatus: 0, stderr: '' })
+    expect((await set('retention.ms=-1')).stderr).toContain('is now -1; it was 604800000')
+    expect((await set('retention.ms=soon')).exitStatus).toBe(1)
+    expect(configsIn(broker)).toEqual({ 'cleanup.policy': 'compact', 'retention.ms': '-1' })
+    expect(await valuesIn(broker)).toBe('1 1')
+  })
+
+  test.each([
+    [['accounts-0', 'orders-0', 'users-0'], 'orders-0'],
+    [['orders-0', 'users-0'], 'orders-0'],
+    [['users-0', 'users-1'], 'users-0 users-1'],
+    [['accounts-0', 'users-0'], ''],
+  ])('of %j writes "%s"', async (names, values) => {
+    const broker = await served({ topics: { orders: {} } })
+    const run = await send(broker, Object.fromEntries(names.map((name) => [name, name])))
+    expect([await valuesIn(broker), run.exitStatus === 0]).toEqual([values, values !== ''])
+  })
+
+  test('notes records that change partition, unless the user chose one', async () => {
+    const broker = await served()
+    const { stderr } = await send(broker, { ...one, 'orders-1': 'b:2\nc:3' })
+    expect(stderr).toMatch(/2 records changed partition; "kafkats restore/)
+    expect((await send(broker, { 'orders-1': 'b:2' }, ['--partition', '0'])).stderr).toBe('')
+  })
+
+  test.each([
+    ['retention.ms=604800000', /soon delete 1 old record.*kafkats restore/],
+    ['retention.bytes=10', /exceed retention.bytes=10/],
+    ['retention.ms=-1', /^$/],
+    ['message.timestamp.type=LogAppendTime', /^$/],
+    ['cleanup.policy=compact', /^$/],
+  ])('says whether records expire with %s', async (config, note) => {
+    const run = await send(await served(), one, ['--config', config], '2020-01-07T23:00:00Z')
+    expect(run.stderr).toMatch(note)
+  })
+
+  test('compresses a record that fits only so', async () => {
+    const broker = await served()
+    const large = 'word'.repeat(300_000)
+    const refused = await send(broker, { 'orders-0': large }, ['--compression', 'none'])
+    expect(refused.stderr).toContain('--compression zstd')
+    expect((await send(broker, { 'orders-0': `a\n${large}\nb` })).exitStatus).toBe(0)
+    expect((await valuesIn(broker)) === `a ${large} b`).toBe(true)
+  })
+})
+
+test('copy notes that a compacted topic becomes one that deletes', async () => {
+  const root = await directoryOf({ '_schemas-0': 'a:1' })
+  const run = await runCommand(Copy, [root, ...to(await served()), '--now', WRITTEN])
+  expect(run.stderr).toContain('set cleanup.policy=compact')
+})
+
+test('copy does not take the metadata log for the topic', async () => {
+  const broker = await served()
+  const run = await runCommand(Copy, [broker.logs.root, ...to(broker)])
+  expect([run.exitStatus, broker.services.metadata.image.topics.size]).toEqual([2, 0])
+})
+
+test('import keeps the bytes of the records that it holds back from a pipe', async () => {
+  const broker = await served()
+  const stdin = ['a', 'b']
+    .map((id) => ({
+      partition: 'users-0',
+      offset: 0,
+      key: id,
+      value: id,
+      headers: [{ key: id, value: id }],
+    }))
+    .map((record) => `${JSON.stringify(record)}\n`)
+    .join('')
+  await runCommand(Import, to(broker), { stdin })
+  const { stdout } = await runCommand(Read, [...to(broker), '--template', '%k %s %h;'])
+  expect(stdout).toBe('a a a=a;b b b=b;')
+})
+
+test('import renames the topic of a pipe that is too long to hold, up to an invalid line', async () => {
+  const broker = await served()
+  const line = `${JSON.stringify({ partition: 'users-0', offset: 0, key: null, value: 'x'.repeat(100_000) })}\n`
+  for (const count of [2, 200]) {
+    const run = await runCommand(Import, to(broker), { stdin: `${line.repeat(count)}{]\n` })
+    expect(run.stdout).toContain(`${count} records`)
+    expect(run.stderr).toContain(`line ${count + 1}`)
+  }
+})

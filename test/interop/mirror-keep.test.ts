@@ -1,0 +1,87 @@
+import kafkajs from 'kafkajs'
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import Import from '../../src/commands/import.ts'
+import { mirror } from '../../src/mirror/mirror.ts'
+import { REPLACED_TOPICS_FOLDER } from '../../src/storage/index.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { KafkaBroker } from '../support/kafka/broker.ts'
+import { KafkaOracle } from '../support/kafka/oracle.ts'
+import { type CommandRun, runCommand } from '../support/run-command.ts'
+
+const WAIT = { timeout: 60_000, interval: 200 }
+let source: KafkaBroker
+let admin: kafkajs.Admin
+
+beforeAll(async () => {
+  const settings = [
+    'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'allow.everyone.if.no.acl.found=true',
+  ]
+  source = await KafkaBroker.format(temporaryFolder(), { settings })
+  await source.start()
+  const options = { logLevel: kafkajs.logLevel.NOTHING, connectionTimeout: WAIT.timeout }
+  admin = new kafkajs.Kafka({ brokers: [source.bootstrap], ...options }).admin()
+  await admin.connect()
+}, 300_000)
+
+afterAll(async () => {
+  await admin.disconnect()
+  await source.kill()
+})
+
+/** Imports one batch of three records. */
+function send(topic: string, config = 'retention.ms=-1'): Promise<CommandRun> {
+  const argv = ['--bootstrap-server', source.bootstrap, '--topic', topic, '--config', config]
+  return runCommand(Import, argv, { stdin: '{"value":"a"}\n'.repeat(3) })
+}
+
+test('Kafka serves a mirror with a gap, and leaves its replaced topics alone', async () => {
+  const root = temporaryFolder()
+  const copy = (): Promise<unknown> =>
+    mirror({ bootstrap: source.bootstrap }, root, { once: true, keepMs: Infinity })
+  for (const topic of ['orders', 'users']) await send(topic)
+  await copy()
+  await admin.deleteTopics({ topics: ['users'] })
+  await expect.poll(() => admin.listTopics(), WAIT).not.toContain('users')
+  for (const topic of ['orders', 'orders', 'users']) await send(topic)
+  await admin.fetchTopicOffsets('orders')
+  await admin.deleteTopicRecords({ topic: 'orders', partitions: [{ partition: 0, offset: '7' }] })
+  await copy()
+
+  const replaced = (): unknown =>
+    readdirSync(join(root, REPLACED_TOPICS_FOLDER, 'users'), { recursive: true })
+  const before = replaced()
+  const kafka = await KafkaBroker.over(temporaryFolder(), root, '4.4.0')
+  onTestFinished(() => kafka.kill())
+  await kafka.start()
+  const clients = await KafkaOracle.start('KafkaClients')
+  onTestFinished(() => clients.close())
+  const question = { cmd: 'consume', topic: 'orders', isolation: 'read_committed' }
+  const { records } = await clients.ask({ ...question, bootstrap: kafka.bootstrap })
+  expect((records as { offset: unknown }[]).map(({ offset }) => Number(offset))).toEqual([
+    0, 1, 2, 7, 8,
+  ])
+  expect(replaced()).toEqual(before)
+}, 400_000)
+
+test('import sets --config, and notes if the user may only write', async () => {
+  expect(await send('prices')).toMatchObject({ exitStatus: 0, stderr: '' })
+  expect((await send('prices', 'min.cleanable.dirty.ratio=.10')).stderr).toContain('it was 0.5')
+  expect((await send('prices', 'retention.ms=soon')).exitStatus).toBe(1)
+  const entry = {
+    resourceType: kafkajs.AclResourceTypes.TOPIC,
+    resourceName: 'prices',
+    resourcePatternType: kafkajs.ResourcePatternTypes.LITERAL,
+    principal: 'User:ANONYMOUS',
+    host: '*',
+    operation: kafkajs.AclOperationTypes.WRITE,
+    permissionType: kafkajs.AclPermissionTypes.ALLOW,
+  }
+  await admin.createAcls({ acl: [entry] })
+  await expect
+    .poll(async () => (await send('prices')).stderr, WAIT)
+    .toContain('--config has no effect')
+  expect((await send('prices')).exitStatus).toBe(0)
+}, 200_000)
