@@ -99,6 +99,8 @@ test('a new quota counts what was sent before it, and one that is removed holds 
 
 test('a client that leaves while it is muted takes its timer with it', async () => {
   const { clock, client } = await limited('producer_byte_rate', 1000)
+  // Timers without a delay would run by themselves between the two counts.
+  clock.advance(0)
   const before = clock.pending
   await produced(client, 12_000)
   expect(clock.pending).toBe(before + 1)
