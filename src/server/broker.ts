@@ -10,7 +10,7 @@ import { runSteps } from '../concurrency/run-steps.ts'
 import { type BrokerCounts, brokerMetrics } from './metrics/broker.ts'
 import type { Metric } from './metrics/text.ts'
 import type { Interceptors, Interception } from './interceptors/interceptors.ts'
-import type { LenientInterceptor } from './interceptors/intervention.ts'
+import type { Interceptor, LenientInterceptor } from './interceptors/intervention.ts'
 import type { Listener, Endpoint } from './network/listener.ts'
 import { ReopeningMetadataStore } from './metadata/reopening-metadata-store.ts'
 import { closeEach, openRest } from './scheduling/background.ts'
@@ -105,7 +105,7 @@ export class Broker extends TestFunctions {
    * Puts a function between the requests of an api and their handler: it may observe, delay or fail a request, or end its
    * connection. If it throws, the connection is closed, and `onFailure` or a process warning reports the error.
    */
-  intercept<A extends ApiName>(api: A, fn: LenientInterceptor<A>): Interception {
+  intercept<A extends ApiName>(api: A, fn: Interceptor<A> | LenientInterceptor<A>): Interception {
     return this.#interceptors.add(api, fn)
   }
 

@@ -99,7 +99,7 @@ export function failNext<A extends FailableApi>(
       `failNext takes a number of requests first, not ${inspect(times)}`,
     )
   }
-  return interveneNext(times, { error: injectedErrorOf(error) }) as unknown as Interceptor<A>
+  return interveneNext(times, { error: injectedErrorOf(error) })
 }
 
 /** Returns an interceptor for the next `times` requests. One whose response has no place for the error does not count. */
