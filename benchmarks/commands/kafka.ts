@@ -49,13 +49,13 @@ export class Kafka {
     return { name, bootstrap, args: ['-b', bootstrap, '-t', name], partition }
   }
 
-  /** A topic into which kcat has written the lines. Rows share it, so they must not change it. */
-  async filled(batching: Batching, partitions = 1): Promise<Topic> {
-    const key = `${batching} ${partitions}`
+  /** A topic into which kcat has written the lines, so many times. Rows share it, so they must not change it. */
+  async filled(batching: Batching, partitions = 1, times = 1): Promise<Topic> {
+    const key = `${batching} ${partitions} ${times}`
     let topic = this.#filled.get(key)
     if (topic === undefined) {
       topic = await this.empty(partitions)
-      this.#fill(topic, BATCHINGS[batching])
+      for (let n = 0; n < times; n++) this.#fill(topic, BATCHINGS[batching])
       run(['kcat', '-C', '-q', '-e', ...topic.args])
       this.#filled.set(key, topic)
     }

@@ -1,4 +1,5 @@
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
+import { shellQuoted } from '../../src/text/shell-quoted.ts'
 import { logFiles } from '../peers/data.ts'
 import { dumpLogArguments, kafkaClassPath } from '../peers/machine.ts'
 import { followDelay, followedTopic } from './follow-delay.ts'
@@ -55,6 +56,13 @@ export const LARGE_QUEUE = [
 
 function clusterArgs({ bootstrap, name }: Topic): string[] {
   return ['--bootstrap-server', bootstrap, '--topic', name]
+}
+
+/** Seven copies of a million lines are a little more than 1 GiB. */
+const BACKUP_COPIES = 7
+
+function backupTopic({ kafka }: Workplace): Promise<Topic> {
+  return kafka.filled('full', 24, BACKUP_COPIES)
 }
 
 function appendLines({ inputs, output }: Workplace): string[] {
@@ -327,6 +335,37 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
         ...['kcat', '-C', '-q', ...(await kafka.filled('full', 24)).args, ...LARGE_QUEUE],
         ...['-o', 'beginning', '-c', String(inputs.rows), '-f', TEMPLATE],
       ],
+    },
+  },
+  {
+    id: 'cluster-restore',
+    warmUps: 1,
+    work: '`restore --no-compare` into Kafka, 1 GiB in 24 partitions',
+    args: async (place) => {
+      const [from, to] = [await backupTopic(place), await place.kafka.empty(24)]
+      return [
+        ...['restore', dirname(from.partition), ...clusterArgs(from)],
+        ...['--rename', `${from.name}=${to.name}`, '--no-compare'],
+      ]
+    },
+    peer: {
+      name: '`kcat -C` into `kcat -P`',
+      by: 'wall',
+      atMost: 1,
+      command: async (place) => {
+        const consuming = [
+          ...['kcat', '-C', '-q', ...(await backupTopic(place)).args, ...LARGE_QUEUE],
+          ...['-o', 'beginning', '-c', String(BACKUP_COPIES * place.inputs.rows), '-K', '\t'],
+        ]
+        const both = [consuming, producing(await place.kafka.empty(24))]
+        return [
+          'bash',
+          '-o',
+          'pipefail',
+          '-c',
+          both.map((words) => words.map(shellQuoted).join(' ')).join(' | '),
+        ]
+      },
     },
   },
   {
