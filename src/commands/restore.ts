@@ -34,6 +34,15 @@ the backup. It changes nothing if the backup is incomplete, or if the partition 
 undo several repairs, restore the newest backup first.`
   static override examples = [
     {
+      description: 'Restore all topics and offsets of a backup.',
+      command: '<%= config.bin %> restore backup --bootstrap-server kafka.example:9092',
+    },
+    {
+      description: 'Plan to restore one topic as it was at a time, beside the present one.',
+      command:
+        '<%= config.bin %> restore backup --bootstrap-server kafka.example:9092 --topic orders --rename orders=orders-old --until-timestamp 2026-01-01T00:05:00Z --dry-run',
+    },
+    {
       description: 'Truncate a partition, and undo that.',
       command:
         '<%= config.bin %> truncate data/payments-0 --to-offset 300 && <%= config.bin %> restore data/payments-0/kafkats-cut-*',

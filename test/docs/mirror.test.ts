@@ -5,16 +5,18 @@ import { served } from '../support/server/served.ts'
 import { difference, PageFolder, ROOT, shownCommands } from '../support/shown-commands.ts'
 
 const PAGE = 'docs/mirror.md'
-const EXAMPLE = 'kafka.example:9092'
+const EXAMPLE = /(kafka|new)\.example:9092/
 
-/** As in pages.test.ts, with a broker in the place of the example's. */
+/** As in pages.test.ts, with brokers in the place of the examples'. */
 it('every command prints what the page shows', async () => {
   const broker = await served({ dir: join(ROOT, 'fixtures/broker-4.1.0'), readOnly: true })
-  const address = `127.0.0.1:${broker.address.port}`
+  const target = await served()
   const folder = new PageFolder()
   let text = readFileSync(join(ROOT, PAGE), 'utf8')
   for (const { command, output, source } of shownCommands(PAGE)) {
-    const printed = (await folder.run(command.replace(EXAMPLE, address))).replace(address, EXAMPLE)
+    const [example = '', name] = EXAMPLE.exec(command) ?? []
+    const address = (name === 'new' ? target : broker).bootstrapServers.join()
+    const printed = (await folder.run(command.replace(EXAMPLE, address))).replace(address, example)
     const problem = difference(output, printed)
     const writes = process.env['WRITE_DOCS'] === '1'
     if (!writes) expect.soft(problem, `$ ${command}`).toBeUndefined()
