@@ -14,12 +14,12 @@ import {
   osErrorCode,
   parseFileName,
   parsePartitionFolder,
-  readRootCheckpoint,
   readRootState,
   type RootState,
 } from '../../storage/index.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { refuseRedpanda, refuseVolume } from './below.ts'
+import { cachedCheckpoint } from './checkpoint-cache.ts'
 
 /** A partition directory. */
 export interface PartitionPath {
@@ -126,10 +126,10 @@ export function currentPartitions({ partitions }: DataRootPath): readonly Partit
 }
 
 /** What the log directory knows of a partition. A checkpoint that cannot be read counts as missing. */
-export function rootStateOf({ fs, dir, root }: PartitionPath): RootState | undefined {
+export function rootStateOf({ fs, dir, root, node }: PartitionPath): RootState | undefined {
   return root === undefined
     ? undefined
-    : readRootState(fs, dir, (_, path) => readRootCheckpoint(fs, root, basename(path)))
+    : readRootState(fs, dir, (_, path) => cachedCheckpoint(fs, path, node))
 }
 
 /** What the metadata log says of the log directory that a partition directory is in, or would be in; undefined outside of one. */

@@ -293,9 +293,8 @@ export class Source implements TopicChoice {
 
   /** Notes which offsets are only in remote storage. */
   noteRemote(): void {
-    const partitions = this.best()
-      .filter(({ kind }) => kind !== 'file')
-      .flatMap(partitionsAt)
+    const taken = this.allReplicas ? this.chosen : this.best()
+    const partitions = taken.filter(({ kind }) => kind !== 'file').flatMap(partitionsAt)
     this.#noteAll(remoteNotes(partitions, 'are left out'))
   }
 
