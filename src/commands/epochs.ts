@@ -2,8 +2,7 @@ import { PartitionsCommand } from '../cli/base/partitions-command.ts'
 import { epochsOf, type EpochRange } from '../operations/summary/epoch-ends.ts'
 import { inspectToEnd } from '../operations/summary/inspect.ts'
 import { epochsText } from '../render/summary/epochs.ts'
-import type { PartitionError } from '../operations/error-json.ts'
-import type { RowName } from '../operations/summary/row-names.ts'
+import type { RowError, RowName } from '../operations/summary/row-names.ts'
 
 type Result = readonly EpochRange[]
 
@@ -30,7 +29,7 @@ list with one {partition, epochs} for each partition.`
     },
   ]
 
-  override async run(): Promise<Result | readonly (NamedEpochs | PartitionError)[]> {
+  override async run(): Promise<Result | readonly (NamedEpochs | RowError)[]> {
     const { argv, flags } = await this.parse(Epochs)
     const source = await this.open(argv, flags)
     const outcomes = await this.outcomes(source, (partition) => inspectToEnd(partition, epochsOf))

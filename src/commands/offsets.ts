@@ -16,8 +16,7 @@ import { hasOffsets } from '../render/summary/root.ts'
 import { offsetsText } from '../render/summary/offsets.ts'
 import { namesText, REMOTE_HINT } from '../internal-topics/placement/notes.ts'
 import { EXIT } from '../cli/base/base-command.ts'
-import type { PartitionError } from '../operations/error-json.ts'
-import { labelled, type RowName } from '../operations/summary/row-names.ts'
+import { labelled, type RowError, type RowName } from '../operations/summary/row-names.ts'
 
 interface NamedOffsets extends RowName, PartitionOffsets {}
 
@@ -72,7 +71,7 @@ prints a list of objects, each with "partition".`
     ...summaryFlags,
   }
 
-  override async run(): Promise<PartitionOffsets | readonly (NamedOffsets | PartitionError)[]> {
+  override async run(): Promise<PartitionOffsets | readonly (NamedOffsets | RowError)[]> {
     const { argv, flags } = await this.parse(Offsets)
     const source = await this.open(argv, flags)
     const unread = new Set<string>()

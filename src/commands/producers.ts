@@ -3,8 +3,7 @@ import { inspectToEnd } from '../operations/summary/inspect.ts'
 import { producersOf, type ProducerRow } from '../operations/summary/producers.ts'
 import { producersOverview } from '../render/summary/root.ts'
 import { producersText } from '../render/summary/producers.ts'
-import type { PartitionError } from '../operations/error-json.ts'
-import { labelled, type RowName } from '../operations/summary/row-names.ts'
+import { labelled, type RowError, type RowName } from '../operations/summary/row-names.ts'
 
 type Result = readonly ProducerRow[]
 
@@ -33,7 +32,7 @@ With --json, the result is a list of producers. For a log directory or several p
     },
   ]
 
-  override async run(): Promise<Result | readonly (NamedProducers | PartitionError)[]> {
+  override async run(): Promise<Result | readonly (NamedProducers | RowError)[]> {
     const { argv, flags } = await this.parse(Producers)
     const source = await this.open(argv, flags)
     const outcomes = await this.outcomes(source, (partition) =>

@@ -23,8 +23,7 @@ import { plural } from '../render/format.ts'
 import { transactionsOverview } from '../render/summary/root.ts'
 import { transactionsText } from '../render/summary/transactions.ts'
 import { escapeLine } from '../text/escape.ts'
-import type { PartitionError } from '../operations/error-json.ts'
-import type { RowName } from '../operations/summary/row-names.ts'
+import type { RowError, RowName } from '../operations/summary/row-names.ts'
 
 const SHOWN = 20
 
@@ -71,7 +70,7 @@ paths print a list of results, each with "partition".`
     ...topicFlags,
   }
 
-  override async run(): Promise<Result | readonly (NamedResult | PartitionError)[]> {
+  override async run(): Promise<Result | readonly (NamedResult | RowError)[]> {
     const { argv, flags } = await this.parse(Transactions)
     const source = await this.open(argv, flags)
     if (source.isList && !this.jsonEnabled() && !flags.all) return this.#overview(source)

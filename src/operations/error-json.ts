@@ -16,8 +16,6 @@ export interface ErrorJson {
 /** In a list of results: a partition that has none. */
 export interface PartitionError {
   readonly partition: string
-  /** The partition directory; only in a summary in which names repeat. */
-  readonly directory?: string
   readonly error: ErrorJson
 }
 

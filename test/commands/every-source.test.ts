@@ -89,6 +89,7 @@ const whole = { dirs: partitionsIn(data), refusals: { ...ONE_PARTITION, ...ON_DI
 const payments = [join(data, 'payments-0')]
 const ofCluster = { dirs: whole.dirs, replicas: brokers.flatMap((root) => partitionsIn(root)) }
 const ONE_NODE = { ...ONE_PARTITION, serve: 'are not log directories of one node' }
+const BEHIND = { diff: '"state": "behind"' }
 const REPLICA_READERS =
   'diff dump dump-index epochs offsets producers report segments stats transactions verify recover() verify()'
 
@@ -123,18 +124,18 @@ const KINDS: Readonly<Record<string, Kind>> = {
   'the parent of three brokers': {
     named: { paths: [cluster] },
     ...ofCluster,
-    refusals: { ...ONE_NODE, 'recover()': 'name the log directories below it' },
+    refusals: { ...ONE_NODE, ...BEHIND, 'recover()': 'name the log directories below it' },
   },
   'a topic of three brokers': {
-    named: { paths: brokers, topic: 'payments' },
-    dirs: payments,
-    replicas: brokers.map((root) => join(root, 'payments-0')),
-    refusals: ALL_TOPICS,
+    named: { paths: brokers, topic: 'keyed' },
+    dirs: partitionsIn(data, /^keyed/),
+    replicas: brokers.flatMap((root) => partitionsIn(root, /^keyed/)),
+    refusals: { ...ONE_PARTITION, ...ALL_TOPICS },
   },
   'three brokers in a tar.gz': {
     named: { paths: [join(top, 'cluster.tar.gz')] },
     ...ofCluster,
-    refusals: { ...ONE_NODE, ...ON_DISK },
+    refusals: { ...ONE_NODE, ...BEHIND, ...ON_DISK },
   },
   'a tar.gz': { named: { paths: [join(top, 'data.tar.gz')] }, ...whole },
   'a partition in a tar.gz': {

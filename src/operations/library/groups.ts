@@ -3,7 +3,7 @@ import { type ReadingOptions, withSource } from './source.ts'
 
 export interface GroupsOptions extends ReadingOptions, ListGroupsOptions {}
 
-/** The groups in the log directories of one node, with their lag. Rejects with InvalidArgumentError for other paths. */
+/** The groups in the log directories of a node or a cluster, with their lag. Rejects with InvalidArgumentError for other paths. */
 export async function groups(
   path: string | readonly string[],
   options: GroupsOptions = {},

@@ -10,7 +10,7 @@ export interface TopicsOptions extends ReadingOptions, ListTopicsOptions {
   readonly onLeftOut?: (count: number) => void
 }
 
-/** The topics in the log directories of one node. Rejects with InvalidArgumentError for other paths. */
+/** The topics in the log directories of a node or a cluster. Rejects with InvalidArgumentError for other paths. */
 export async function topics(
   path: string | readonly string[],
   options: TopicsOptions = {},

@@ -10,6 +10,7 @@ import type { Source } from './source.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 import { intactBatches } from './intact-batches.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import type { Replica } from './replicas.ts'
 
 const ASIDE = [
   [STRAY_FOLDER_SUFFIX, 'has renamed as stray'],
@@ -37,26 +38,58 @@ export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths 
       .map((each) => each.shown)
   })
   source.noteLeftOut()
-  for (const error of damageOfChosen(source)) {
-    if (!acceptLoss) throw Object.assign(error, { hint: '--accept-loss adopts it with the damage' })
-    source.note(`${error.file} is damaged, and adopted all the same: ${error.message}`)
-  }
+  const instead = replacementsOfDamaged(source, acceptLoss)
   const clusters = source.clusters.flatMap((each) =>
     each.roots.map(({ dir }) => [dir, each.layout] as const),
   )
-  return { fs: source.fs, dirs, clusters: new Map(clusters) }
+  return {
+    fs: source.fs,
+    dirs: dirs.map((dir) => instead.get(dir) ?? dir),
+    clusters: new Map(clusters),
+  }
 }
 
-/** The first damage of each replica that was chosen among several. A closed log is copied unread, which would pass the damage on. */
-function* damageOfChosen(source: Source): Generator<KafkatsError, void, void> {
+/**
+ * A closed log is copied unread, so each replica that was chosen among several is checked here. Throws its damage, unless an intact
+ * replica holds the same or the loss is accepted.
+ * @returns the directory that takes the place of each damaged one
+ */
+function replacementsOfDamaged(source: Source, acceptLoss: boolean): ReadonlyMap<string, string> {
+  const instead = new Map<string, string>()
   for (const { topic, best, replicas } of source.replicas()) {
     if (topic === METADATA_TOPIC || replicas.length === 1 || best?.path.hasLog !== true) continue
-    const errors: KafkatsError[] = []
-    const batches = intactBatches(best.path, errors)
-    while (errors.length === 0 && batches.next().done !== true);
-    batches.return()
-    yield* errors.slice(0, 1)
+    const error = firstDamageOf(best)
+    if (error === undefined) continue
+    const { shown } = best.path
+    const twin = replicas
+      .slice(1)
+      .find((each) => holdsAllOf(each, best) && firstDamageOf(each) === undefined)
+    if (twin !== undefined) {
+      instead.set(shown, twin.path.shown)
+      source.note(`${shown} is damaged, so ${twin.path.shown} is adopted in its place`)
+    } else if (acceptLoss)
+      source.note(`${shown} is damaged, and adopted all the same: ${error.message}`)
+    else throw Object.assign(error, { hint: '--accept-loss adopts it with the damage' })
   }
+  return instead
+}
+
+function holdsAllOf(other: Replica, best: Replica): boolean {
+  return (
+    !other.isOfOtherTopic &&
+    other.lastEpoch === best.lastEpoch &&
+    other.logStartOffset <= best.logStartOffset &&
+    other.logEndOffset >= best.formerEndOffset &&
+    other.bytes >= best.bytes
+  )
+}
+
+function firstDamageOf({ path }: Replica): KafkatsError | undefined {
+  const errors: KafkatsError[] = []
+  const batches = intactBatches(path, errors)
+  while (errors.length === 0 && batches.next().done !== true);
+  batches.return()
+  return errors[0]
 }
 
 /** Sentences on the directories of a log directory that are adopted only if they are named. */

@@ -1,5 +1,6 @@
 import { basename, resolve, sep } from 'node:path'
 import type { Source } from '../locate/source.ts'
+import type { PartitionError } from '../error-json.ts'
 
 /** What a result of one partition is called in a list. */
 export interface RowName {
@@ -7,6 +8,8 @@ export interface RowName {
   /** The partition directory; only in a list in which names repeat. */
   readonly directory?: string
 }
+
+export interface RowError extends RowName, PartitionError {}
 
 /** Names the partition directories of a list. */
 export function rowNamer(source: Source, dirs: readonly string[]): (dir: string) => RowName {

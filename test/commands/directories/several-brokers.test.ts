@@ -92,6 +92,16 @@ it("adopt takes the number of partitions from a controller's metadata", async ()
   expect(await topics(root)).toMatchObject([{ partitionsOfCluster: 2 }])
 })
 
+it('adopt takes an intact replica in the place of its damaged equal', async () => {
+  const top = temporaryFolder()
+  copyAsBroker(rootWith(join(top, 'b1'), ['payments-0']), join(top, 'b2'), 2)
+  const log = join(top, 'b1/payments-0', logFileName(0n))
+  writeFileSync(log, readFileSync(log).fill(1, 70, 74))
+  const root = temporaryFolder()
+  expect((await runLine(`adopt '${top}' --into '${root}'`)).stderr).toContain('in its place')
+  expect(await verify(root)).toMatchObject({ ok: true })
+})
+
 it('offsets are not reset in one replica alone', async () => {
   const top = cluster()
   const before = folderState(top)
@@ -110,6 +120,8 @@ it.each(['export --topic payments --force -o', 'adopt --into'])(
     copyAsBroker(root, join(top, 'b2'), 2)
     const log = join(root, 'payments-0', logFileName(0n))
     writeFileSync(log, readFileSync(log).fill(1, 70, 74))
+    const other = join(top, 'b2/payments-0', logFileName(20n))
+    writeFileSync(other, readFileSync(other).fill(1, 1000, 1004))
     const line = `${command} '${join(temporaryFolder(), 'out.ndjson')}' '${top}'`
     const { stderr, exitStatus } = await runLine(line)
     expect(exitStatus).toBe(3)
