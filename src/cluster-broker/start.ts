@@ -86,10 +86,9 @@ async function start(setup: BrokerSetup, onFailedStart: OnFailedStart): Promise<
   await lifecycle.catchUp()
 
   // 3. Open the logs with the configs of their topics.
-  const { fs = diskFileSystem } = options
   const logOptions: LogManagerOptions = {
     ...logOptionsOf(config, options),
-    fs,
+    ...(options.fs && { fs: options.fs }),
     areReplicas: true,
     configOf: (topic) =>
       usableTopicProperties(config, metadata.image.topicConfigs.get(topic), topic),
@@ -101,7 +100,7 @@ async function start(setup: BrokerSetup, onFailedStart: OnFailedStart): Promise<
   refuseDamaged(logs)
   for (const { failure } of logs.directories) if (failure) failed('log directories')(failure)
   lifecycle.directoriesFailed(logs.failedIds)
-  formatNewDirectories(fs, directories)
+  formatNewDirectories(options.fs ?? diskFileSystem, directories)
 
   // 4. Lead and follow partitions.
   const forwarding = controllers.newChannel(FORWARDING_MS)
