@@ -7,13 +7,14 @@ import Compact from '../../src/commands/compact.ts'
 import Diff from '../../src/commands/diff.ts'
 import Erase from '../../src/commands/erase.ts'
 import Read from '../../src/commands/read.ts'
+import Recover from '../../src/commands/recover.ts'
 import Truncate from '../../src/commands/truncate.ts'
 import { judged } from '../support/cluster-histories/judged.ts'
 import { played, SCRIPTS } from '../support/cluster-histories/scripts.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { unpackedFixture } from '../support/folders/unpacked.ts'
-import { runCommand } from '../support/run-command.ts'
+import { runCommand, shellWords } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
 
 const NOW = ['--now', '2026-01-02T00:00:00Z']
@@ -108,6 +109,24 @@ test('a segment that every replica has lost is damage', async () => {
   expect(stdout).toContain('offsets 5 to 8: no segment has them')
   expect(stdout).toContain('In orders-0, 4 offsets are intact in no replica.')
   expect(exitStatus).toBe(3)
+})
+
+test('a complete replica is recommended over a damaged one that ranks before it', async () => {
+  const history = await played({ run: SCRIPTS['retention on one broker'].run })
+  history.flip(1, 2)
+  const { stdout } = await runCommand(Diff, [history.cluster.dir])
+  expect(stdout).toContain('In orders-0, elect a complete replica instead')
+})
+
+test.each([
+  ['a damaged best replica', '3 complete -0, 2 behind -5, 1 behind -8'],
+  ['damage in a different place of each replica', '1 complete -0, 2 complete -0, 3 complete -0'],
+] as const)('the hints repair %s', async (name, states) => {
+  const { dir } = (await played(SCRIPTS[name])).cluster
+  const { stdout } = await runCommand(Diff, [dir])
+  for (const [, line = ''] of stdout.matchAll(/"kafkats recover ([^"]+)"/g))
+    await succeeds(Recover, ...shellWords(line))
+  expect((await judged(dir)).states).toEqual([states])
 })
 
 describe('on files of a real Kafka', () => {

@@ -125,6 +125,15 @@ function sumsOf(partitions: readonly PartitionStates[]): string[] {
     )
   }
   if (agreeing + gone.length < partitions.length) lines.push(lossLine(best.map(({ lost }) => lost)))
+  const avoidable = partitions.filter(
+    ({ replicas: [first, ...others] }) =>
+      first?.state !== 'complete' && others.some(({ state }) => state === 'complete'),
+  )
+  if (avoidable.length > 0) {
+    lines.push(
+      `In ${namesOf(avoidable)}, elect a complete replica instead: the ranking looks only at the ends of the logs.`,
+    )
+  }
   if (replicas.some(({ divergence }) => divergence !== null))
     lines.push('The latest leader epoch decides which is best, and not the smallest loss.')
   const removed = best.reduce((sum, { removedRecords }) => sum + removedRecords, 0)
