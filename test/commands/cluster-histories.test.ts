@@ -1,0 +1,65 @@
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import Adopt from '../../src/commands/adopt.ts'
+import Read from '../../src/commands/read.ts'
+import type { PartitionStates } from '../../src/operations/summary/replica-states.ts'
+import type { Acknowledged } from '../support/cluster-histories/history.ts'
+import { judged } from '../support/cluster-histories/judged.ts'
+import { played, type Script, SCRIPTS } from '../support/cluster-histories/scripts.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { runCommand } from '../support/run-command.ts'
+import { succeeds } from '../support/succeeds.ts'
+
+const lineOf = ({ partition, offset, value }: Acknowledged): string =>
+  `${partition} ${offset} ${value}`
+
+async function linesIn(path: string): Promise<readonly string[]> {
+  const argv = [path, '--topic', 'orders', '--skip-damaged', '--template', '%p %o %s\\n']
+  const { stdout } = await runCommand(Read, argv)
+  return stdout.split('\n').slice(0, -1).sort()
+}
+
+/** `diff` must report exactly as many records as were not read, and name the offset of each. */
+function expectReported(
+  unread: readonly Acknowledged[],
+  { replicas, unreadableOffsets }: PartitionStates,
+): void {
+  const { lost, damage, removedRecords, log } =
+    replicas.find(({ isBest }) => isBest) ?? expect.unreachable()
+  expect(lost.records + removedRecords + Number(unreadableOffsets)).toBe(unread.length)
+  const isNamed = ({ offset }: Acknowledged): boolean =>
+    offset < (log?.logStartOffset ?? 0) ||
+    [...lost.ranges, ...damage].some(
+      (each) => each.firstOffset <= offset && offset <= (each.lastOffset ?? offset),
+    )
+  expect(unread.filter((each) => !isNamed(each))).toEqual([])
+}
+
+test.each(Object.entries<Script>(SCRIPTS))(
+  'each acknowledged record is read once or reported as lost after %s',
+  async (_, script) => {
+    const { cluster, ledger } = await played(script)
+    const { partitions, states, exitStatus } = await judged(cluster.dir, '--topic', 'orders')
+    expect({ states, exitStatus }).toEqual({ states: script.states, exitStatus: script.status })
+
+    const read = await linesIn(cluster.dir)
+    expect(read).toEqual(
+      ledger
+        .map(lineOf)
+        .filter((line) => read.includes(line))
+        .sort(),
+    )
+    const unread = ledger.filter((each) => !read.includes(lineOf(each)))
+    for (const [index, found] of partitions.entries()) {
+      expectReported(
+        unread.filter(({ partition }) => partition === index),
+        found,
+      )
+    }
+
+    if (partitions.some(({ replicas }) => replicas[0]?.state === 'damaged')) return
+    const adopted = join(temporaryFolder(), 'adopted')
+    await succeeds(Adopt, cluster.dir, '--into', adopted)
+    expect(await linesIn(adopted)).toEqual(read)
+  },
+)
