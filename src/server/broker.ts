@@ -150,6 +150,7 @@ export class Broker extends TestFunctions {
     return {
       timeoutMs: DEFAULT_TIMEOUT_MS,
       topics: services.topics,
+      configs: services.configs,
       initialTopics: this.#initialTopics,
       image: () => services.metadata.image,
       brokers: () => {

@@ -299,6 +299,7 @@ export class TestCluster extends TestFunctions {
     return {
       timeoutMs: this.#setup.timeoutMs,
       topics: this.#controller.topics,
+      configs: this.#controller.adminServices().configs,
       initialTopics: this.#initialTopics,
       image: () => this.#controller.log.image(),
       brokers: () => {

@@ -1,4 +1,4 @@
-import type { Consumer } from 'kafkajs'
+import { ConfigResourceTypes, type Consumer } from 'kafkajs'
 import { describe, expect, test, vi } from 'vitest'
 import { runSteps } from '../../src/concurrency/run-steps.ts'
 import {
@@ -190,6 +190,22 @@ describe.each([
     await served.groupCaughtUp('shop')
     expect(await valuesOf(served)).toEqual(['new'])
     expect([received, hook.calls, onTaskFailure.mock.calls]).toEqual([['old', 'new'], 0, []])
+  })
+
+  test('restores changed configs in a reset, and the offsets continue', async () => {
+    const served = await start({ topics })
+    await served.seed('prices', [{ key: 'old' }])
+    const admin = await connectedTo(kafkaOf(served).admin())
+    // AlterConfigs also removes the cleanup.policy that it does not name.
+    const configEntries = [{ name: 'max.message.bytes', value: '10' }]
+    await admin.alterConfigs({
+      validateOnly: false,
+      resources: [{ type: ConfigResourceTypes.TOPIC, name: 'prices', configEntries }],
+    })
+    await served.reset()
+    await expect(served.seed('prices', [{}])).rejects.toThrow('is compacted')
+    await served.seed('prices', [{ key: 'new' }])
+    expect(await served.records('prices')).toMatchObject([{ offset: 1n }])
   })
 
   test('never resets what an earlier run has stored', async () => {

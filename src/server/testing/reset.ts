@@ -1,13 +1,15 @@
-import { inspect, isDeepStrictEqual } from 'node:util'
+import { inspect } from 'node:util'
 import { randomUuid } from '../../bytes/uuid.ts'
 import { runSteps } from '../../concurrency/run-steps.ts'
 import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { ERROR_CODES, errorName } from '../../error-codes.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { MetadataImage, NewTopic } from '../../internal-topics/metadata/image.ts'
 import { ReopeningMetadataStore } from '../metadata/reopening-metadata-store.ts'
 import { isInternalTopic, type Partition } from '../replicas/partition.ts'
 import { LANES } from '../scheduling/lanes.ts'
 import type { BrokerServices } from '../services.ts'
+import type { Alteration } from '../topics/config-manager.ts'
 import { newTopic } from '../topics/topic-manager.ts'
 import type { TransactionFilter } from '../transactions/listing.ts'
 import {
@@ -53,6 +55,7 @@ export async function reset(target: TestTarget): Promise<void> {
       await waitFor(target, () => runSteps(LANES.background, work(broker)))
   }
   await target.removeFaults()
+  await waitFor(target, () => runSteps(LANES.background, restoreConfigs(target, initialTopics)))
   await atEachBroker(abortTransactions)
   await waitFor(target, () => restoreTopics(target, initialTopics))
   // Records can only be deleted below the high watermark.
@@ -60,6 +63,25 @@ export async function reset(target: TestTarget): Promise<void> {
   await deleteRecords(target, initialTopics)
   await atEachBroker(deleteEmptyGroups)
   await target.settled()
+}
+
+/** Configs are changed back in place, so that their topics keep their ids and offsets. */
+function* restoreConfigs(
+  target: TestTarget,
+  initialTopics: readonly NewTopic[],
+): Steps<string | undefined> {
+  const alterationsOf = ({ name, configs }: NewTopic): Alteration[] => {
+    const resource = { type: 'topic', name } as const
+    const present = target.configs.own(resource)
+    const changed = [...present.keys(), ...configs.keys()].filter(
+      (key) => present.get(key) !== configs.get(key),
+    )
+    if (changed.length === 0 || !target.image().topics.has(name)) return []
+    return [{ resource, changes: new Map(changed.map((key) => [key, configs.get(key)])) }]
+  }
+  const { errorCode } = yield* target.configs.alter(() => initialTopics.flatMap(alterationsOf))
+  if (errorCode === ERROR_CODES.NONE) return undefined
+  return `the configs of the topics cannot be restored: ${errorName(errorCode)}`
 }
 
 function* abortTransactions({ transactions }: BrokerServices): Steps<string | undefined> {
@@ -71,7 +93,7 @@ function* abortTransactions({ transactions }: BrokerServices): Steps<string | un
 }
 
 /**
- * Deletes the topics that were added or changed, and creates the missing ones. It never yields, so that no client can
+ * Deletes the topics that were added or have another partition count, and creates the missing ones. It never yields, so that no client can
  * auto-create a topic in between.
  * @returns a sentence if it has to be tried again
  */
@@ -80,13 +102,10 @@ function restoreTopics(target: TestTarget, initialTopics: readonly NewTopic[]): 
     if (metadata instanceof ReopeningMetadataStore && metadata.isChanging)
       return 'a client is changing the metadata'
   }
-  const { topics, topicConfigs } = target.image()
+  const { topics } = target.image()
   const wanted = new Map(initialTopics.map((topic) => [topic.name, topic]))
   for (const topic of [...topics.values()]) {
-    const { partitionCount, configs } = wanted.get(topic.name) ?? {}
-    const isUnchanged =
-      partitionCount === topic.partitions.length &&
-      isDeepStrictEqual(new Map(configs), new Map(topicConfigs.get(topic.name)))
+    const isUnchanged = wanted.get(topic.name)?.partitionCount === topic.partitions.length
     if (isUnchanged || isInternalTopic(topic.name)) wanted.delete(topic.name)
     else runToCompletion(target.topics.deleteInSteps(topic, 'at once'))
   }

@@ -85,7 +85,8 @@ export abstract class TestFunctions {
   /**
    * Prepares for the next test: removes hooks, brings back brokers and preferred leaders, aborts open transactions, and
    * deletes all records and the groups without members. Only the topics of the start are left, with their first partitions
-   * and configs. Their offsets continue, so clients can stay connected. ACLs, users, quotas and broker configs stay.
+   * and configs. Their offsets continue, so clients can stay connected, unless a test has deleted a topic or added partitions.
+   * ACLs, users, quotas, broker configs and reassignments stay.
    * @throws InvalidArgumentError if the directory had topics before the start, whose records would be lost
    */
   async reset(): Promise<void> {

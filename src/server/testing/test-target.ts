@@ -3,6 +3,7 @@ import { InvalidArgumentError } from '../../errors.ts'
 import type { MetadataImage, NewTopic } from '../../internal-topics/metadata/image.ts'
 import type { Partition } from '../replicas/partition.ts'
 import type { BrokerServices } from '../services.ts'
+import type { ConfigManager } from '../topics/config-manager.ts'
 import type { TopicManager } from '../topics/topic-manager.ts'
 import { waitUntil } from './wait-until.ts'
 
@@ -12,6 +13,7 @@ export const DEFAULT_TIMEOUT_MS = 30_000
 export interface TestTarget {
   readonly timeoutMs: number
   readonly topics: Pick<TopicManager, 'createInSteps' | 'deleteInSteps'>
+  readonly configs: ConfigManager
   /** The topics that the start has created; undefined if the directory had topics before. */
   readonly initialTopics: readonly NewTopic[] | undefined
   image(): MetadataImage
