@@ -131,12 +131,12 @@ export class Broker extends TestFunctions {
   }
 
   /**
-   * Undoes every `intercept` and `holdMarkers`.
+   * Undoes every `intercept` and `holdMarkers`, and resolves when the held requests are served.
    * @internal
    */
-  removeHooks(): void {
-    this.#interceptors.clear()
+  removeHooks(): Promise<void> {
     this.services.transactions.releaseMarkers()
+    return this.#interceptors.clear()
   }
 
   /** @internal */
@@ -159,7 +159,7 @@ export class Broker extends TestFunctions {
       },
       pendingMetadata: () => undefined,
       settled: () => Promise.resolve(),
-      removeFaults: () => Promise.resolve(this.removeHooks()),
+      removeFaults: () => this.removeHooks(),
     }
   }
 

@@ -309,8 +309,10 @@ export class TestCluster extends TestFunctions {
       pendingMetadata: () => pendingMetadata(this.#controller, this.#reachable),
       settled: () => this.settled(),
       removeFaults: async () => {
-        for (const { broker } of this.#nodes) broker?.removeHooks()
+        // A request that a hook has held may need the other brokers.
+        const served = this.#nodes.flatMap(({ broker }) => broker?.removeHooks() ?? [])
         await Promise.all(this.#nodes.flatMap(({ id }) => [this.reconnect(id), this.start(id)]))
+        await Promise.all(served)
         await this.settled()
         await this.electPreferredLeaders()
       },

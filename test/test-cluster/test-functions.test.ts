@@ -208,6 +208,28 @@ describe.each([
     expect(await served.records('prices')).toMatchObject([{ offset: 1n }])
   })
 
+  test.for([
+    ['a delay', () => ({ delayMs: Infinity })],
+    ['a promise', () => new Promise<never>(() => undefined)],
+  ] as const)('lets no request that %s holds outlast a reset', async ([, hold]) => {
+    const served = await start({ topics: { orders: {} } })
+    const leader = served instanceof Broker ? served : served.broker(served.leaderOf('orders'))
+    const send = await senderOf(kafkaOf(served))
+    const older = leader.intercept('Produce', () => 'close')
+    const isHeld = new Promise<void>((resolve) => {
+      leader.intercept('Produce', () => {
+        resolve()
+        return hold()
+      })
+    })
+    const sent = send('old')
+    await isHeld
+    await served.reset()
+    await sent
+    await send('new')
+    expect([await valuesOf(served), older.calls]).toEqual([['new'], 0])
+  })
+
   test('never resets what an earlier run has stored', async () => {
     const dir = temporaryFolder()
     const first = await start({ dir, topics })

@@ -31,6 +31,9 @@ export interface Interception {
 /** What happens to a request once its delays are over. */
 type Decision = Exclude<Intervention, { readonly delayMs: number }>
 
+/** The responses of these APIs wait for other clients, so {@link Interceptors.clear} does not wait for them. */
+const WAITING_APIS: readonly ApiName[] = ['Fetch', 'JoinGroup', 'ShareFetch', 'SyncGroup']
+
 interface Entry {
   readonly fn: LenientInterceptor
   calls: number
@@ -42,7 +45,9 @@ interface Entry {
  */
 export class Interceptors {
   readonly #entries = new Map<number, Entry[]>()
-  readonly #stopped = new AbortController()
+  /** Ends the wait of the requests that interceptors hold. Its reason is the {@link Decision} for them. */
+  #released = new AbortController()
+  readonly #unanswered = new Set<Promise<Answer>>()
 
   /** @throws InvalidArgumentError for a name that is not an API's, or if `fn` is not a function */
   add<A extends ApiName>(api: A, fn: LenientInterceptor<A>): Interception {
@@ -67,14 +72,20 @@ export class Interceptors {
     }
   }
 
-  /** Removes all interceptors. */
-  clear(): void {
+  /**
+   * Removes all interceptors, and resolves when the requests that they hold are served. Closing their connections instead
+   * would make the clients send them again later.
+   */
+  async clear(): Promise<void> {
     this.#entries.clear()
+    this.#released.abort('pass' satisfies Decision)
+    this.#released = new AbortController()
+    await Promise.allSettled(this.#unanswered)
   }
 
   /** Ends all delays; the delayed requests' connections close. */
   stop(): void {
-    this.#stopped.abort()
+    this.#released.abort('close' satisfies Decision)
   }
 
   /**
@@ -95,12 +106,15 @@ export class Interceptors {
           user: session.principal,
           body: handler.read(readBody(), apiVersion),
         }
-        const decision = await this.#decide(request, connection.signal).catch((error: unknown) => {
+        const decided = this.#decide(request, connection.signal).catch((error: unknown) => {
           if (onFailure === undefined) warnOf(request, error)
           else onFailure(error, connection)
           return 'close' as const
         })
-        return carryOut(decision, { readBody, context, correlationId, handler, services })
+        const pending = { readBody, context, correlationId, handler, services }
+        const answer = decided.then((decision) => carryOut(decision, pending))
+        if (!WAITING_APIS.includes(request.api)) this.#unanswered.add(answer)
+        return answer.finally(() => this.#unanswered.delete(answer))
       },
     }
   }
@@ -108,31 +122,33 @@ export class Interceptors {
   /** @param closed aborts when the request's connection closes */
   async #decide(request: InterceptedRequest, closed: AbortSignal): Promise<Decision> {
     const { api } = request
+    const released = this.#released.signal
     for (const entry of this.#entries.get(APIS[api].key) ?? []) {
       entry.calls++
-      let intervention = checkedIntervention(api, await this.#unlessStopped(entry.fn(request)))
+      let intervention = checkedIntervention(api, await unlessReleased(entry.fn(request), released))
       while (typeof intervention === 'object' && 'delayMs' in intervention) {
-        const signal = AbortSignal.any([this.#stopped.signal, closed])
+        const signal = AbortSignal.any([released, closed])
         await sleep(intervention.delayMs, { signal }).catch(() => undefined)
-        intervention = signal.aborted ? 'close' : (intervention.then ?? 'pass')
+        if (closed.aborted) return 'close'
+        if (released.aborted) return released.reason as Decision
+        intervention = intervention.then ?? 'pass'
       }
-      if (intervention !== 'pass') return intervention
+      if (intervention !== 'pass' || released.reason === 'pass') return intervention
     }
     return 'pass'
   }
+}
 
-  /** A broker that stops does not wait for an interceptor that never answers. */
-  #unlessStopped(intervention: unknown): unknown {
-    // An async interceptor in a Jest test returns a promise of another realm, which `instanceof` would miss.
-    if (!isPromise(intervention)) return intervention
-    const { signal } = this.#stopped
-    return new Promise((resolve, reject) => {
-      const close = (): void => resolve('close')
-      if (signal.aborted) close()
-      else signal.addEventListener('abort', close, { once: true })
-      intervention.then(resolve, reject).finally(() => signal.removeEventListener('abort', close))
-    })
-  }
+/** Neither a stop nor a reset waits for an interceptor that never answers. */
+function unlessReleased(intervention: unknown, signal: AbortSignal): unknown {
+  // An async interceptor in a Jest test returns a promise of another realm, which `instanceof` would miss.
+  if (!isPromise(intervention)) return intervention
+  return new Promise((resolve, reject) => {
+    const release = (): void => resolve(signal.reason)
+    if (signal.aborted) release()
+    else signal.addEventListener('abort', release, { once: true })
+    intervention.then(resolve, reject).finally(() => signal.removeEventListener('abort', release))
+  })
 }
 
 async function carryOut(decision: Decision, pending: PendingRequest): Promise<Answer> {
