@@ -8,6 +8,7 @@ import type { ClusterOptions, ClusterTopic } from '../test-cluster/options.ts'
 import { Broker } from './broker.ts'
 import type { BrokerOptions } from './broker-options.ts'
 import { BROKER_OPTION_TYPES, checkedOptions, FOREIGN_OPTIONS } from './start/option-types.ts'
+import { unappliedOptions, warnOfUnapplied } from './start/unapplied-options.ts'
 
 export {
   adopt,
@@ -39,7 +40,6 @@ export {
   type ScramMechanism,
   type ScramVerifier,
 } from './security/scram.ts'
-import { unappliedOptions, warnOfUnapplied } from './start/unapplied-options.ts'
 export { parseUsers, type SaslUser } from './security/users.ts'
 export type { BrokerStatus, PartitionStatus, TestCluster } from '../test-cluster/cluster.ts'
 export type { ClusterOptions, ClusterTopic } from '../test-cluster/options.ts'
