@@ -115,10 +115,10 @@ undo several repairs, restore the newest backup first.`
         for (const each of plan.damage) this.note(damageText(each))
         if (plan.damage.length > 0) this.setExitStatus(EXIT.corrupt)
       },
-      confirms: async (plan) =>
-        flags.yes ||
-        !canAsk() ||
-        this.confirms(this.jsonEnabled() ? restorePlanText(plan, layout) : ''),
+      confirms: (plan) =>
+        flags.yes || !canAsk()
+          ? Promise.resolve(true)
+          : this.confirms(this.jsonEnabled() ? restorePlanText(plan, layout) : ''),
     })
     const words = [
       '--bootstrap-server',

@@ -9,6 +9,57 @@ import { remoteFlags } from './remote.ts'
 const MAX_REPLICATION_FACTOR = 32_767
 const REPEATABLE = { multiple: true, multipleNonGreedy: true } as const
 
+const choiceFlags = {
+  topic: Flags.string({
+    summary: 'Restore only this topic of the source; repeatable.',
+    helpValue: 'NAME',
+    helpGroup: 'TOPIC',
+    ...REPEATABLE,
+  }),
+  rename: Flags.string({
+    summary: 'Give a topic another name in the cluster; repeatable.',
+    helpValue: 'OLD=NEW',
+    helpGroup: 'TOPIC',
+    ...REPEATABLE,
+  }),
+  'replication-factor': Flags.integer({
+    summary:
+      "Create topics with N replicas [default: the source's if above 1, else the cluster's].",
+    helpValue: 'N',
+    helpGroup: 'TOPIC',
+    min: 1,
+    max: MAX_REPLICATION_FACTOR,
+  }),
+  config: Flags.string({
+    summary: 'Set this config for all restored topics; repeatable.',
+    helpValue: 'NAME=VALUE',
+    helpGroup: 'TOPIC',
+    ...REPEATABLE,
+  }),
+  'no-groups': Flags.boolean({
+    summary: 'Do not restore the offsets of groups.',
+    helpGroup: 'TOPIC',
+  }),
+  'until-timestamp': timeFlag({
+    summary: 'Restore only records before TIME, and transactions that were committed before it.',
+    helpGroup: 'RANGE',
+  }),
+  'skip-damaged': Flags.boolean({
+    summary: 'Restore what can be read of a damaged source.',
+    helpGroup: 'RANGE',
+  }),
+  'no-compare': Flags.boolean({
+    summary: 'Do not read the restored records back.',
+    helpGroup: 'SAFETY',
+  }),
+  yes: Flags.boolean({
+    char: 'y',
+    summary: 'Write to the cluster without asking.',
+    helpGroup: 'SAFETY',
+  }),
+  ...remoteFlags,
+}
+
 /** The flags that `restore` takes only with a cluster. */
 export const clusterRestoreFlags = {
   'bootstrap-server': Flags.string({
@@ -17,56 +68,7 @@ export const clusterRestoreFlags = {
     helpGroup: 'CLUSTER',
   }),
   ...connectionFlags,
-  ...withCluster({
-    topic: Flags.string({
-      summary: 'Restore only this topic of the source; repeatable.',
-      helpValue: 'NAME',
-      helpGroup: 'TOPIC',
-      ...REPEATABLE,
-    }),
-    rename: Flags.string({
-      summary: 'Give a topic another name in the cluster; repeatable.',
-      helpValue: 'OLD=NEW',
-      helpGroup: 'TOPIC',
-      ...REPEATABLE,
-    }),
-    'replication-factor': Flags.integer({
-      summary:
-        "Create topics with N replicas [default: the source's if above 1, else the cluster's].",
-      helpValue: 'N',
-      helpGroup: 'TOPIC',
-      min: 1,
-      max: MAX_REPLICATION_FACTOR,
-    }),
-    config: Flags.string({
-      summary: 'Set this config for all restored topics; repeatable.',
-      helpValue: 'NAME=VALUE',
-      helpGroup: 'TOPIC',
-      ...REPEATABLE,
-    }),
-    'no-groups': Flags.boolean({
-      summary: 'Do not restore the offsets of groups.',
-      helpGroup: 'TOPIC',
-    }),
-    'until-timestamp': timeFlag({
-      summary: 'Restore only records before TIME, and transactions that were committed before it.',
-      helpGroup: 'RANGE',
-    }),
-    'skip-damaged': Flags.boolean({
-      summary: 'Restore what can be read of a damaged source.',
-      helpGroup: 'RANGE',
-    }),
-    'no-compare': Flags.boolean({
-      summary: 'Do not read the restored records back.',
-      helpGroup: 'SAFETY',
-    }),
-    yes: Flags.boolean({
-      char: 'y',
-      summary: 'Write to the cluster without asking.',
-      helpGroup: 'SAFETY',
-    }),
-    ...remoteFlags,
-  }),
+  ...withCluster(choiceFlags),
 }
 
 export type ClusterRestoreFlags = Omit<Interfaces.InferredFlags<typeof clusterRestoreFlags>, 'json'>
