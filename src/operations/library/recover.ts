@@ -56,13 +56,13 @@ export async function recover(
   options: RecoverOptions = {},
 ): Promise<RepairResult | readonly (RepairResult | PartitionError)[]> {
   const paths = checkedPaths('recover', path, options)
-  for (const each of paths) refuseStore(each)
   const { from, s3Endpoint } = options
   if (from === undefined && s3Endpoint) {
     throw new InvalidArgumentError('the option s3Endpoint needs the option from', {
       hint: 'repairs work only on a disk',
     })
   }
+  for (const each of paths) refuseStore(each)
 
   const { dryRun = false, backup = true, brokerIsStopped = false, acceptLoss = false } = options
   const { backupDir, recoveryPoint, signal, onNote, command } = options

@@ -19,7 +19,7 @@ import {
   segmentBases,
 } from '../../storage/index.ts'
 import type { BatchClaim } from './false-offsets.ts'
-import { claimOf, HeaderCheck } from './header-check.ts'
+import { type BatchPlace, claimOf, HeaderCheck } from './header-check.ts'
 import { type CorrectedBatch, withOffset, withRightSize } from './header-correction.ts'
 import { type DamagedBatch, LogWalk, type LostRange } from './log-walk.ts'
 import { countUnproven, type DamagedRange } from './unproven-batches.ts'
@@ -77,6 +77,9 @@ export interface PartitionWalkOptions {
   readonly startOffset: bigint
   /** If no batch seems to hold `startOffset`, check those before it, because a false size may hide it. */
   readonly doubtsGaps?: boolean
+  /** Whether the caller knows that the offsets of a batch are false. @param expected the offset after the batch before */
+  readonly isMisplaced?:
+    ((claim: BatchClaim, place: BatchPlace, expected: bigint) => boolean) | undefined
   /** Segment to begin in, by its base offset; the one that holds `startOffset` by default. */
   readonly fromSegment?: bigint
   /** Segments from this base offset on are left out. */
@@ -377,9 +380,13 @@ export class PartitionWalk {
   #offsetProblem(batch: Batch, claim: BatchClaim, end: number): CorruptBatchError | undefined {
     const { fs, dir } = this.#context
     this.#check ??= HeaderCheck.ofPartition(fs, dir)
-    const problem = this.#check.offsetProblem(claim, { segment: this.#base, end }, this.#minOffset)
+    const place = { segment: this.#base, end }
+    const problem =
+      this.#options.isMisplaced?.(claim, place, this.#minOffset) === true
+        ? 'offsets are false'
+        : this.#check.offsetProblem(claim, place, this.#minOffset)?.text
     if (problem === undefined) return undefined
-    return new CorruptBatchError(`a batch's ${problem.text}`, {
+    return new CorruptBatchError(`a batch's ${problem}`, {
       ...batch.place,
       hint: '"kafkats verify" shows how much of the file is intact',
     })

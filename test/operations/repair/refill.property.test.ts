@@ -130,6 +130,7 @@ test('three damaged replicas repair each other byte for byte, and restore undoes
   fc.assert(fc.property(fc.noShrink(fc.nat()), check), { numRuns: 30 })
 })
 
-test.each([30, 206])('a false size in a source hides none of its other batches (seed %i)', (seed) =>
-  check(seed),
+test.each([30, 206, 563, 1158, 1719, 2077, 2082])(
+  'a false size, offset or epoch discredits no other batch (seed %i)',
+  (seed) => check(seed),
 )

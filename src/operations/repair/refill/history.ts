@@ -57,6 +57,8 @@ function compare(
       const offset = batch.baseOffset
       const isAligned = other.baseOffset === offset && other.endOffset === batch.endOffset
       if (isAligned && haveSameRecords(batch, other)) return { isSame: true, offset }
+      // The same records at other offsets are a damaged header, and no other history.
+      if (haveSameRecords(batch, other)) continue
       const isRewritten = batch.epoch === other.epoch && (batch.isRewritten || other.isRewritten)
       if (!isAligned || !isRewritten) return { isSame: false, offset }
     }

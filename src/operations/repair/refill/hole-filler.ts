@@ -137,15 +137,27 @@ export class HoleFiller {
     const walks = logs.map((other) => this.#batchesOf(other, hole))
     try {
       const heads = walks.map((walk) => walk.next().value ?? undefined)
+      // A batch that does not adjoin the one before it in its own log may have false offsets.
+      const ends = new Map<Replica, bigint>()
+      const skips = ({ replica, baseOffset }: PlacedBatch): number =>
+        Number(baseOffset !== (ends.get(replica) ?? hole.from))
       for (;;) {
         const [batch] = heads
           .filter((head) => head !== undefined)
-          .sort((a, b) => Number(a.baseOffset - b.baseOffset) || b.size - a.size)
+          .sort(
+            (a, b) => Number(a.baseOffset - b.baseOffset) || skips(a) - skips(b) || b.size - a.size,
+          )
         if (batch === undefined) return
         yield batch
         for (const [i, walk] of walks.entries()) {
-          while ((heads[i]?.baseOffset ?? MAX_INT64) < batch.endOffset)
+          for (
+            let head = heads[i];
+            head !== undefined && head.baseOffset < batch.endOffset;
+            head = heads[i]
+          ) {
+            ends.set(head.replica, head.endOffset)
             heads[i] = walk.next().value ?? undefined
+          }
         }
       }
     } finally {

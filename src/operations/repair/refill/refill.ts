@@ -43,7 +43,7 @@ export function refillPartition(
   const log = new Replica(options.fs, target)
   const plan = planRefill(log, others, options)
   const segments = RefilledSegment.allOf(log, plan.fills)
-  if (segments.length > 0) refuseUnsettled(options.fs, target)
+  if (segments.length > 0) refuseUnsettled(options.fs, target, plan)
   refuseUnrelated(target, plan)
   if (!options.dryRun && options.acceptLoss !== true) refuseIncomplete(target, plan)
 
@@ -80,14 +80,20 @@ export function refillPartition(
 }
 
 /** Which offsets belong in which file must be certain before one is rewritten. */
-function refuseUnsettled(fs: FileSystem, { dir, shown }: RepairTarget): void {
+function refuseUnsettled(
+  fs: FileSystem,
+  { dir, shown }: RepairTarget,
+  { lacking }: RefillPlan,
+): void {
   const refuse = (what: string, hint: string): never => {
     throw new InvalidInputError(`${shown} has ${what}, so nothing was changed`, {
       file: shown,
       hint,
     })
   }
-  if (falseNames(fs, dir).size > 0) refuse('segments that were renamed', salvageHint(shown))
+  // The batches of a renamed segment count as damage, and would be lost.
+  if (lacking.length > 0 && falseNames(fs, dir).size > 0)
+    refuse('segments that were renamed', salvageHint(shown))
   if (fs.list(dir).some((name) => name.endsWith(LOG_SUFFIX + SWAP_SUFFIX))) {
     refuse(
       'an unfinished compaction',

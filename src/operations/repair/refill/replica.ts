@@ -2,6 +2,7 @@ import { basename, join } from 'node:path'
 import { countWhile } from '../../../collections/count-while.ts'
 import { ifReadable } from '../../../internal-topics/placement/directories.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../../records/batch.ts'
+import { SIZE_POSITION } from '../../../records/layout.ts'
 import {
   type EpochEntry,
   type FileSystem,
@@ -11,7 +12,8 @@ import {
   segmentBases,
   topicIdIn,
 } from '../../../storage/index.ts'
-import { HeaderCheck, knownEpochs } from '../../scan/header-check.ts'
+import type { BatchClaim } from '../../scan/false-offsets.ts'
+import { type BatchPlace, HeaderCheck, knownEpochs } from '../../scan/header-check.ts'
 import { PartitionWalk, readOnlyContext } from '../../scan/partition-walk.ts'
 import type { RepairTarget } from '../result.ts'
 
@@ -84,10 +86,11 @@ export class Replica implements RepairTarget {
     return epochs[begun - 1]?.epoch
   }
 
-  /** Whether nothing in this directory speaks against the leader epoch of one of its batches. */
+  /** Whether the leader epoch of one of its batches agrees with the checkpoint, or without one with the batches around it. */
   believesEpoch({ hasFalseEpoch, epoch, baseOffset }: PlacedBatch): boolean {
     if (epoch === NO_PARTITION_LEADER_EPOCH) return true
-    return !hasFalseEpoch && epoch === (this.listedEpoch(baseOffset) ?? epoch)
+    const listed = this.listedEpoch(baseOffset)
+    return listed === undefined ? !hasFalseEpoch : epoch === listed
   }
 
   /** The intact batches that have an offset from `from` on and below `to`. */
@@ -101,8 +104,11 @@ export class Replica implements RepairTarget {
     }
   }
 
-  /** All batches and all damage from an offset on. */
-  *walk(startOffset = 0n): Generator<PlacedBatch | DamagedBytes, void> {
+  /** All batches and all damage from an offset on. @param misplaced batches that count as damage */
+  *walk(
+    startOffset: bigint,
+    misplaced: readonly PlacedBatch[] = [],
+  ): Generator<PlacedBatch | DamagedBytes, void> {
     const active = this.bases.at(-1)
     if (active === undefined) return
     const headers = HeaderCheck.ofPartition(this.fs, this.dir)
@@ -112,6 +118,11 @@ export class Replica implements RepairTarget {
         read: 'whole',
         startOffset,
         doubtsGaps: true,
+        isMisplaced: (claim, place, expected) =>
+          this.#nextContradicts(claim, place, expected) ||
+          misplaced.some(
+            (each) => each.position + each.size === place.end && each.segment === place.segment,
+          ),
       })) {
         if (event.kind === 'batch') {
           if (event.segment !== name) segment = offsetOfFileName((name = event.segment)) ?? 0n
@@ -128,6 +139,21 @@ export class Replica implements RepairTarget {
     } finally {
       headers.close()
     }
+  }
+
+  /** Whether the bytes after a batch name the offset that would follow it if it skipped none. They may be damaged otherwise. */
+  #nextContradicts(claim: BatchClaim, { segment, end }: BatchPlace, expected: bigint): boolean {
+    // One flipped bit is the usual cause, and the gaps of a compacted log would cost a read each.
+    const flipped = claim.baseOffset ^ expected
+    if (claim.baseOffset <= expected || (flipped & (flipped - 1n)) !== 0n) return false
+    const bytes = Buffer.alloc(SIZE_POSITION)
+    const file = this.fs.open(this.logPath(segment), 'read')
+    try {
+      file.read(bytes, 0, bytes.length, end)
+    } finally {
+      file.close()
+    }
+    return bytes.readBigInt64BE() === expected + claim.lastOffset - claim.baseOffset + 1n
   }
 
   #placed(view: Batch, segment: bigint, position: number, headers: HeaderCheck): PlacedBatch {

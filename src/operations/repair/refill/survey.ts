@@ -1,6 +1,8 @@
 import { MAX_INT64 } from '../../../bytes/limits.ts'
 import type { DamagedBytes, PlacedBatch, Replica } from './replica.ts'
 
+const MAX_DOUBTED_RUN = 16
+
 /** A place between two intact batches, in one segment or after it, that may have held others. */
 export interface Gap {
   readonly segment: bigint
@@ -43,6 +45,7 @@ export class Survey {
   #last: PlacedBatch | undefined
   /** The epoch that the checkpoint has for the last batch. */
   #listed: number | undefined
+  #sinceChange = 0
   #lone: LoneBatch | undefined
   #damage: DamagedBytes | undefined
   /** So many gaps know the batch after them. */
@@ -51,13 +54,10 @@ export class Survey {
   /** @param misplaced batches that count as damage */
   constructor(log: Replica, misplaced: readonly PlacedBatch[] = []) {
     this.#log = log
-    for (const found of log.walk()) {
-      const { segment, position } = found
-      while (this.#segment < segment) this.#endSegment()
-      if (found.kind !== 'batch') this.#damage = found
-      else if (misplaced.some((each) => each.position === position && each.segment === segment)) {
-        this.#damage = { kind: 'damage', segment, position, end: position + found.size }
-      } else this.#take(found)
+    for (const found of log.walk(0n, misplaced)) {
+      while (this.#segment < found.segment) this.#endSegment()
+      if (found.kind === 'batch') this.#take(found)
+      else this.#damage = found
     }
     while (this.#index < log.bases.length) this.#endSegment()
     this.#keepLone()
@@ -96,11 +96,13 @@ export class Survey {
     }
   }
 
-  /** Only changes are looked at, because a wrong checkpoint contradicts every batch. */
+  /** Only the first batches after a change are looked at, because a wrong checkpoint contradicts every batch. */
   #checkEpoch(batch: PlacedBatch): void {
     const last = this.#last
     const listed = this.#log.listedEpoch(batch.baseOffset)
-    if (batch.epoch === last?.epoch && listed === this.#listed) return
+    this.#sinceChange =
+      batch.epoch === last?.epoch && listed === this.#listed ? this.#sinceChange + 1 : 0
+    if (this.#sinceChange >= MAX_DOUBTED_RUN) return
     this.#listed = listed
     if (last !== undefined && batch.epoch < last.epoch) this.doubtedEpochs.add(last).add(batch)
     else if (!this.#log.believesEpoch(batch)) this.doubtedEpochs.add(batch)
