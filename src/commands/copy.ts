@@ -32,7 +32,7 @@ fails or is interrupted is removed.
 With --topic, the committed records are instead produced to that topic, in the log directory DESTINATION or in the \
 cluster of --bootstrap-server. They are partitioned by key, as by Kafka's producer, and get new offsets. Use this \
 to change a topic's number of partitions. If SOURCE holds several topics, only the one with that name is copied. In a \
-cluster, --config sets configs of the topic, even of an existing one. "kafkats restore" keeps partitions, configs \
+cluster, --config sets configs of the topic, unless they could remove records that it has. "kafkats restore" keeps partitions, configs \
 and group offsets.`
   static override examples = [
     {

@@ -44,7 +44,7 @@ that topic by its key. To import an export of several partitions into one, choos
 all with --merge. Of an export of several topics, --topic takes only the one with that name.
 
 With --bootstrap-server and --topic, the records are sent to a running cluster, and DIR is left out. --config \
-then sets configs of the topic, even of an existing one. If a batch is rejected, earlier batches are kept and reported, and the exit status is 1.`
+then sets configs of the topic, unless they could remove records that it has. If a batch is rejected, earlier batches are kept and reported, and the exit status is 1.`
   static override examples = [
     {
       description: 'Show the records that would be appended.',

@@ -60,6 +60,20 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
     expect(await valuesIn(broker)).toBe('1 1')
   })
 
+  test('sets no --config that could remove earlier records, and none if it cannot write', async () => {
+    const broker = await served()
+    await send(broker, one, [])
+    for (const config of ['retention.ms=1000', 'retention.bytes=5', 'cleanup.policy=compact']) {
+      expect((await send(broker, one, ['--config', config])).stderr).toContain(
+        `${config} has no effect`,
+      )
+    }
+    expect(
+      (await send(broker, one, ['--config', 'segment.ms=5000', '--partition', '5'])).exitStatus,
+    ).toBe(1)
+    expect(configsIn(broker)).toEqual({})
+  })
+
   test.each([
     [['accounts-0', 'orders-0', 'users-0'], 'orders-0'],
     [['orders-0', 'users-0'], 'orders-0'],

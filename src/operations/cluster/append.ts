@@ -39,7 +39,7 @@ export function copyToCluster(
   const { topic } = target
   const { isSourceCompacted = false, nowMs, onNote } = options
   return withCluster(target, async (cluster) => {
-    await configureTopic(cluster, topic, options.configs, onNote)
+    await configureTopic(cluster, { topic, partition: options.partition }, options.configs, onNote)
     await cluster.leadersOf(topic, { create: true })
     const configs = (await unlessRefused(describeTopicConfigs(cluster, topic)))?.effective
     const notes = new CopyNotes({ topic, configs, isSourceCompacted, nowMs })
