@@ -10,6 +10,7 @@ import { TopicPatterns } from '../server/groups/consumer/topic-patterns.ts'
 import { Condition } from '../concurrency/condition.ts'
 import { ReplicaFetcher, isPassing } from '../client/replica-fetcher/replica-fetcher.ts'
 import { restoreCommand } from '../internal-topics/placement/mirror-directory.ts'
+import { namesText } from '../internal-topics/placement/notes.ts'
 import { Deletions } from './deletions.ts'
 import { MirrorFolder, originOf } from './folder.ts'
 import { MirroredOffsets, offsetKeyText } from './groups.ts'
@@ -328,6 +329,12 @@ class Mirroring {
       selected.map(({ name }) => name),
     )
     const topics = selected.map((topic) => ({ ...topic, settings: settings.get(topic.name) }))
+    const unknown = topics.filter((topic) => topic.settings === undefined).map(({ name }) => name)
+    if (isFirst && unknown.length > 0) {
+      this.#note(
+        `the cluster does not describe the configs of ${namesText(unknown)}, so they are not copied; that needs the ACL DESCRIBE_CONFIGS`,
+      )
+    }
     if (this.#deletions.areKept) this.#keepReplaced(selected)
     for (const { name, aside, why } of this.#folder.update(topics)) {
       this.#note(`${name} was renamed to ${aside}: ${why}`)

@@ -32,9 +32,11 @@ export function restorePlanText({ topics, offsets }: ClusterRestore, layout: Lay
     ]),
     ...layout,
   })
-  const configs = topics
-    .filter(({ config }) => Object.keys(config).length > 0)
-    .map(({ topic, config }) => wrap(`${topic}: ${pairsOf(config).join(', ')}`, layout.width))
+  const configs = [...groupBy(topics, ({ config }) => pairsOf(config).join(', '))]
+    .filter(([text]) => text !== '')
+    .map(([text, own]) =>
+      wrap(`${own.map(({ topic }) => topic).join(', ')}: ${text}`, layout.width),
+    )
   const groupTable = renderTable({
     head: ['group', 'offsets', 'plan'],
     align: ['left', 'right', 'left'],
@@ -51,7 +53,7 @@ export function restorePlanText({ topics, offsets }: ClusterRestore, layout: Lay
 function groupPlanText(offsets: readonly RestoredOffset[]): string {
   if (offsets.some(({ outcome }) => outcome === 'has-members')) return 'left alone: it has members'
   const ahead = offsets.filter(
-    ({ offset, offsetBefore }) => (offsetBefore ?? offset) > offset,
+    ({ offset, offsetBefore, outcome }) => outcome === 'kept' && offsetBefore !== offset,
   ).length
   const moves = offsets.some(({ outcome }) => outcome === 'committed')
   if (ahead > 0) return `${moves ? 'commit, but ' : ''}stays ahead in ${plural(ahead, 'partition')}`
@@ -73,7 +75,16 @@ export function restoredText(
     ...(before > 0 ? [`The cluster had ${plural(before, 'record')} already.`] : []),
     ...(compared ? ['The records in the cluster equal those of the source.'] : []),
   ]
-  const commands = topics.flatMap((topic) => retentionCommand(topic, connection))
+  const commands = [...groupBy(topics, retentionFlags)]
+    .filter(([flags]) => flags !== '')
+    .map(([flags, own]) =>
+      configsCommand(
+        connection,
+        own.map(({ topic }) => topic),
+        flags,
+        width,
+      ),
+    )
   const advice = 'Retention is off, because it would delete old records at once. To turn it on:'
   return [
     wrap(sentences.join(' '), width),
@@ -81,20 +92,26 @@ export function restoredText(
   ].join('\n')
 }
 
-function retentionCommand(
-  { topic, retention }: RestoredTopic,
-  connection: readonly string[],
-): string[] {
+function retentionFlags({ retention }: RestoredTopic): string {
   const added = pairsOf(retention)
   const deleted = Object.keys(retention).filter((name) => retention[name] === null)
-  if (added.length + deleted.length === 0) return []
-  const changes = [
-    ...['--topic', topic],
-    ...(added.length > 0 ? ['--add-config', added.join()] : []),
+  return [
+    ...(added.length > 0 ? ['--add-config', shellQuoted(added.join())] : []),
     ...(deleted.length > 0 ? ['--delete-config', deleted.join()] : []),
-  ]
-  const [first, second] = [connection, changes].map((words) => words.map(shellQuoted).join(' '))
-  return [`  kafka-configs.sh ${first} --alter \\\n    ${second}`]
+  ].join(' ')
+}
+
+/** The tool takes one topic at a time. The name of a topic needs no quotes. */
+function configsCommand(
+  connection: readonly string[],
+  topics: readonly string[],
+  flags: string,
+  width: number,
+): string {
+  const tool = `kafka-configs.sh ${connection.map(shellQuoted).join(' ')} --alter \\`
+  if (topics.length === 1) return `  ${tool}\n    --topic ${topics.join()} ${flags}`
+  const loop = wrap(`for topic in ${topics.join(' ')}; do`, width - 6).replaceAll('\n', ' \\\n    ')
+  return `  ${loop}\n    ${tool}\n      --topic "$topic" ${flags}\n  done`
 }
 
 export function damageText({ partition, firstOffset, lastOffset, message }: RestoreDamage): string {

@@ -12,7 +12,7 @@ import type { RepairOptions } from './run.ts'
 /** {@link compactionOf} the topic of a partition, by all log directories of its node. */
 export function targetCompaction(
   target: RepairTarget,
-  { fs, config }: RepairOptions,
+  { fs, config }: Pick<RepairOptions, 'fs' | 'config'>,
 ): Compaction | undefined {
   const { dir, node = nodeAround(fs, dir) } = target
   const { topic = '' } = parsePartitionFolder(basename(dir)) ?? {}

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSyn
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import Reindex from '../../../src/commands/reindex.ts'
+import Restore from '../../../src/commands/restore.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
 import { folderState } from '../../support/folders/state.ts'
@@ -145,6 +146,22 @@ describe('the records', () => {
   })
 })
 
+test('the printed commands turn retention on for each topic', async () => {
+  const target = await newTarget()
+  const { stdout } = await runCommand(Restore, [ROOT, ...target.flags], { columns: 80 })
+  const script = `kafka-configs.sh() { echo "$@"; }\n${stdout.split('To turn it on:')[1]}`
+  expect(
+    execFileSync('bash', ['-c', script], { encoding: 'utf8' }).trim().split('\n').sort(),
+  ).toEqual(
+    TOPICS.filter((topic) => topic !== 'compacted')
+      .map(
+        (topic) =>
+          `${target.flags.join(' ')} --alter --topic ${topic} --delete-config retention.ms`,
+      )
+      .sort(),
+  )
+})
+
 describe('damage', () => {
   test('names its offsets, and stops the restore unless it is to be skipped', async () => {
     const [log, target] = [writtenLog(), await newTarget()]
@@ -165,6 +182,7 @@ describe('damage', () => {
   })
 
   test.each([
+    ['the first', 0],
     ['a middle', 1],
     ['the last', -1],
   ])('includes the loss of %s segment', async (_, index) => {
@@ -176,6 +194,16 @@ describe('damage', () => {
     rmSync(join(dir, name))
     const { exitStatus, stderr } = await (await newTarget()).restore(dir, '--dry-run')
     expect(stderr).toContain(`lacks offsets ${parseInt(name)} to`)
+    expect(exitStatus).toBe(3)
+  })
+
+  test('includes the loss of a whole partition', async () => {
+    const root = copyFixture('broker-4.1.0')
+    for (const name of readdirSync(join(root, 'keyed-1'))) rmSync(join(root, 'keyed-1', name))
+    rmSync(join(root, 'keyed-2'), { recursive: true })
+    const { exitStatus, stderr } = await (await newTarget()).restore(root, '--topic', 'keyed')
+    expect(stderr).toMatch(/keyed-1 lacks offsets 0 to 95.*keyed-2 is damaged/s)
+    expect(stderr).toContain('the offsets of groups in keyed-2 are left out')
     expect(exitStatus).toBe(3)
   })
 

@@ -3,6 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { withCluster } from '../../../src/client/cluster.ts'
 import { alterTopicConfigs } from '../../../src/client/topic-admin.ts'
 import Compact from '../../../src/commands/compact.ts'
+import Mirror from '../../../src/commands/mirror.ts'
 import Restore from '../../../src/commands/restore.ts'
 import { startCluster } from '../../../src/server/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
@@ -86,7 +87,29 @@ describe('a repeated restore', () => {
     await runCommand(Compact, [join(dir, 'compacted-0')])
     const second = await newTarget({ dir })
     expect((await second.records('compacted')).length).toBeLessThan(280)
-    expect((await second.restore(source)).stdout).toContain('Restored 0 records')
+    expect((await second.restore(source)).output).toMatch(
+      /compaction has removed.*Restored 0 records/s,
+    )
+    await withCluster(second, (cluster) =>
+      alterTopicConfigs(cluster, 'compacted', { 'cleanup.policy': 'delete', 'retention.ms': '-1' }),
+    )
+    expect((await second.restore(source)).stderr).toContain('cannot be put between the others')
+  })
+
+  test('does not double the records that a mirror has copied again', async () => {
+    const [dir, target] = [temporaryFolder(), await newTarget(EMPTY_TOPIC)]
+    const mirror = () => runCommand(Mirror, [dir, ...target.flags, '--once', '--keep', 'forever'])
+    await put(target.bootstrap, ['a', 'b'])
+    await mirror()
+    await target.purge('2')
+    expect((await target.restore(dir)).stderr).toContain('a mirror copies them again')
+    const hook = target.broker.intercept('DescribeConfigs', () => ({
+      error: 'TOPIC_AUTHORIZATION_FAILED',
+    }))
+    expect((await mirror()).stderr).toContain('does not describe the configs of t')
+    hook.remove()
+    expect((await target.restore(dir)).stderr).toContain('has copied the restored records of t-0')
+    expect(await target.values()).toEqual(['a', 'b'])
   })
 })
 
@@ -130,6 +153,13 @@ describe('a topic that exists', () => {
     })
   })
 
+  test('may have an offset of an earlier topic, which is replaced', async () => {
+    const [dir, target] = [await backup(), await newTarget(EMPTY_TOPIC)]
+    await target.commit('g', 7n)
+    await target.restore(dir)
+    expect(await target.offsets()).toEqual(['g 4'])
+  })
+
   test('fails when another producer writes to it, and no group is moved', async () => {
     const [dir, target] = [await backup(), await newTarget(EMPTY_TOPIC)]
     const hook = target.broker.intercept('Produce', async () => {
@@ -139,6 +169,7 @@ describe('a topic that exists', () => {
     })
     const { exitStatus, stderr } = await target.restore(dir, '--no-compare')
     expect(stderr).toContain('another producer has written to it')
+    expect(stderr).not.toContain('continues')
     expect([exitStatus, await target.offsets()]).toEqual([1, []])
   })
 
@@ -180,6 +211,7 @@ test('nothing is written by a dry run, after a no, or with a flag that does not 
     ['--topic __consumer_offsets', 2, 'internal topic'],
     ['--rename u=v', 2, 'not among the topics'],
     ['--rename t=a/b', 2, 'cannot have the name'],
+    ['--dry-run --config retention.ms=5', 0, 'may delete the restored records'],
     ['--verbose', 2, '--verbose'],
   ] as const) {
     const { exitStatus, output } = await target.restore(dir, ...flags.split(' '))
@@ -211,6 +243,8 @@ test('a cluster takes a restore while its leader moves, and its disks restore in
   expect(cluster.isrOf('t', 0)).toHaveLength(3)
   await cluster.close()
   const single = await newTarget()
-  expect((await single.restore(dir)).stderr).toContain('min.insync.replicas=2 of t is lowered')
+  expect((await single.restore(dir)).stderr).toContain(
+    'min.insync.replicas=2 is lowered to 1 for t',
+  )
   expect([await single.values(), await single.offsets()]).toEqual([VALUES, ['g 4']])
 }, 60_000)

@@ -32,6 +32,8 @@ export interface ConfigFacts {
 export interface ConfigPlan extends Pick<RestoredTopic, 'retention'> {
   readonly during: ConfigProperties
   readonly after: ConfigProperties
+  /** The user has set a limit of retention for records that are to be sent. */
+  readonly mayExpire: boolean
   /** The largest batch that the topic takes meanwhile. */
   readonly maxBatchBytes: number
 }
@@ -86,7 +88,11 @@ export function planConfigs(facts: ConfigFacts): ConfigPlan {
   const limits = SIZE_LIMITS.map((name) =>
     Number(during[name] ?? effective[name] ?? OLD_MAX_MESSAGE_BYTES),
   )
-  return { during, after, retention, maxBatchBytes: Math.min(...limits) }
+  const mayExpire =
+    hasRecordsToSend &&
+    policy.includes('delete') &&
+    RETENTION.some((name) => (given[name] ?? '-1') !== '-1')
+  return { during, after, retention, mayExpire, maxBatchBytes: Math.min(...limits) }
 }
 
 function temporaryConfigs({ needs, now }: ConfigFacts): Temporary[] {

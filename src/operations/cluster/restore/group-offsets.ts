@@ -13,7 +13,10 @@ import type { RestoreDamage, RestoredOffset } from './result.ts'
 import type { TopicPlan } from './topic-plan.ts'
 
 export type SourceOffset = Place & Pick<RestoredOffset, 'groupId' | 'sourceOffset' | 'metadata'>
-export type TranslatedOffset = Omit<RestoredOffset, 'offsetBefore' | 'outcome'>
+export interface TranslatedOffset extends Omit<RestoredOffset, 'offsetBefore' | 'outcome'> {
+  /** Where the partition will end, if this run sends records to it. An offset beyond that is left over from an earlier topic. */
+  readonly endOffset: bigint | undefined
+}
 
 /** The offsets that groups have committed in the source, however long ago. */
 export function sourceOffsets(
@@ -52,6 +55,19 @@ export function sourceOffsets(
   return { offsets: offsets.filter(({ sourceOffset }) => sourceOffset >= 0n), damage }
 }
 
+/** Notes the offsets that cannot be translated, because their partitions are in other log directories. */
+export function noteAbsentOffsets(
+  offsets: readonly SourceOffset[],
+  { node }: NodePaths,
+  onNote: (text: string) => void,
+): void {
+  const names = [...new Set(offsets.flatMap((each) => node.absenceOf(each)?.name ?? []))]
+  if (names.length === 0) return
+  onNote(
+    `the offsets of groups in ${namesText(names)} are left out; to restore them, name all log directories in one command`,
+  )
+}
+
 /** Damage in one of Kafka's own topics, whose offsets mean nothing to the user. */
 export function damageOf(partition: string, { message }: KafkatsError): RestoreDamage {
   return { partition, firstOffset: null, lastOffset: null, message }
@@ -63,7 +79,7 @@ export function translateOffsets(
   offsetsIn: (partition: number) => readonly SourceOffset[],
   onNote: (text: string) => void,
 ): TranslatedOffset[] {
-  return partitions.flatMap(({ partition, baseOffset, log }) =>
+  return partitions.flatMap(({ partition, baseOffset, log, records, recordsBefore }) =>
     offsetsIn(partition).map((each) => {
       const { groupId, sourceOffset } = each
       if (sourceOffset > log.endOffset) {
@@ -74,6 +90,7 @@ export function translateOffsets(
       return {
         ...each,
         topic: target.name,
+        endOffset: recordsBefore < records ? baseOffset + BigInt(records) : undefined,
         offset: baseOffset + BigInt(log.recordsBelow(sourceOffset)),
       }
     }),
@@ -101,10 +118,14 @@ export async function decideOffsets(
       { members, committed: new Map(positions.map((each) => [nameOf(each), each.offset])) },
     ]),
   )
-  return offsets.map((each) => {
+  return offsets.map(({ endOffset, ...each }) => {
     const { members = [], committed } = groups.get(each.groupId) ?? {}
     const offsetBefore = committed?.get(nameOf(each)) ?? null
-    if (offsetBefore !== null && offsetBefore >= each.offset)
+    if (
+      offsetBefore !== null &&
+      offsetBefore >= each.offset &&
+      offsetBefore <= (endOffset ?? offsetBefore)
+    )
       return { ...each, offsetBefore, outcome: 'kept' }
     return { ...each, offsetBefore, outcome: members.length > 0 ? 'has-members' : 'committed' }
   })

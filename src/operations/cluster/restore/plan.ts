@@ -3,7 +3,7 @@ import { nameOf } from '../../../client/list-offsets.ts'
 import { groupBy } from '../../../collections/group-by.ts'
 import { mapInChunks } from '../../../concurrency/map-in-chunks.ts'
 import { METADATA_FOLDER } from '../../../internal-topics/metadata/log.ts'
-import { namesText } from '../../../internal-topics/placement/notes.ts'
+import { isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import type { Source } from '../../locate/source.ts'
 import type { OperationOptions } from '../../operation.ts'
@@ -11,6 +11,7 @@ import { readTopics } from '../summary/partitions.ts'
 import {
   damageOf,
   decideOffsets,
+  noteAbsentOffsets,
   type SourceOffset,
   sourceOffsets,
   type TranslatedOffset,
@@ -18,9 +19,11 @@ import {
 } from './group-offsets.ts'
 import { readProgress } from './progress.ts'
 import type { ClusterRestore, RestoredTopic } from './result.ts'
-import { nodeAroundSource, sourceTopics, type TopicSelection } from './source-topics.ts'
+import { lostPartitions } from './source-damage.ts'
+import { namesRoots, nodeAroundSource, sourceTopics, type TopicSelection } from './source-topics.ts'
+import { refuseUnfit, targetNotes } from './target-checks.ts'
 import { TargetTopic } from './target-topic.ts'
-import { isIncomplete, planTopic, type TopicPlan } from './topic-plan.ts'
+import { planTopic, type TopicPlan } from './topic-plan.ts'
 
 export interface PlanOptions extends TopicSelection {
   readonly replicationFactor: number | undefined
@@ -33,6 +36,7 @@ export interface PlanOptions extends TopicSelection {
 
 export interface RestorePlan {
   readonly topics: readonly TopicPlan[]
+  readonly offsets: readonly TranslatedOffset[]
   readonly summary: ClusterRestore
 }
 
@@ -73,22 +77,29 @@ export async function planRestore(
     topics.push(plan)
     offsets.push(translateOffsets(plan, offsetsIn, onNote))
   }
-  checkLaterRecords(topics, options, onNote)
-  const single = topics.filter(({ target }) => !target.existed && target.replicationFactor === 1)
-  if (single.length > 0 && brokers.length > 1 && options.replicationFactor === undefined) {
-    onNote(
-      `the cluster's default gives only one replica to ${namesText(single.map(({ target }) => target.name))}; --replication-factor sets more`,
+  refuseUnfit(topics, options.untilTimestamp !== undefined)
+  for (const text of targetNotes(topics)) onNote(text)
+  const isWanted = (topic: string): boolean =>
+    options.topics?.includes(topic) ?? !isKafkasOwn(topic)
+  const named = namesRoots(source) ? around : undefined
+  if (named !== undefined && groups !== undefined) {
+    noteAbsentOffsets(
+      groups.offsets.filter(({ topic }) => isWanted(topic)),
+      named,
+      onNote,
     )
   }
 
   const { error } = around?.node.metadata ?? {}
   const damage = [
     ...topics.flatMap(({ partitions }) => partitions.flatMap(({ log }) => log.damage)),
+    ...(named === undefined ? [] : lostPartitions(named, isWanted)),
     ...(groups?.damage ?? []),
     ...(error === undefined ? [] : [damageOf(METADATA_FOLDER, error)]),
   ]
   return {
     topics,
+    offsets: offsets.flat(),
     summary: {
       executed: false,
       compared: false,
@@ -97,30 +108,6 @@ export async function planRestore(
       damage,
     },
   }
-}
-
-/** Applications write to a topic once it is restored. Before that, or if it is to end at a time, more records are other records. */
-function checkLaterRecords(
-  topics: readonly TopicPlan[],
-  { untilTimestamp }: PlanOptions,
-  onNote: (text: string) => void,
-): void {
-  const hasEqual = ({ partitions }: Pick<TopicPlan, 'partitions'>): boolean =>
-    partitions.some(({ equal }) => equal > 0)
-  const isRepeated = topics.some(hasEqual)
-  const longer = topics.flatMap(({ target, partitions }) => {
-    const found = partitions.find(({ hasLaterRecords }) => hasLaterRecords)
-    if (found === undefined) return []
-    const isOurs = partitions.some(({ records }) => records > 0)
-      ? hasEqual({ partitions })
-      : isRepeated
-    if (isOurs && untilTimestamp === undefined && !partitions.some(isIncomplete)) return target.name
-    throw target.unfit(
-      `${target.name}-${found.partition} has other records in the cluster than in the source, from offset ${found.baseOffset + BigInt(found.records)} on`,
-    )
-  })
-  if (longer.length > 0)
-    onNote(`the cluster has later records than the source in ${namesText(longer)}`)
 }
 
 function summaryOf({ source, target, partitions, configs }: TopicPlan): RestoredTopic {

@@ -7,7 +7,7 @@ import {
 import { hasMembers } from '../../../client/group-coordinator.ts'
 import { isOfCluster } from '../../../client/refusal.ts'
 import { mapInChunks } from '../../../concurrency/map-in-chunks.ts'
-import { type KafkatsError, LossNotAcceptedError } from '../../../errors.ts'
+import { BrokerRefusedError, type KafkatsError, LossNotAcceptedError } from '../../../errors.ts'
 import type { Source } from '../../locate/source.ts'
 import type { OperationOptions } from '../../operation.ts'
 import { commitToCluster } from '../commit-offsets.ts'
@@ -68,7 +68,9 @@ export function restoreIntoCluster(
       const offsets = await restoreOffsets(cluster, plan, options)
       return { ...summary, executed: true, compared: options.compares, offsets }
     } catch (error) {
-      if (!isOfCluster(error) || error instanceof TargetChangedError) throw error
+      // A refusal that is no broker's says that the topic has changed, and there a repeated restore cannot continue.
+      const isFinal = error instanceof BrokerRefusedError && error.kafkaError === undefined
+      if (!isOfCluster(error) || isFinal) throw error
       const hints = [
         error.hint ?? [],
         'the restore is incomplete, and the same command continues it',
@@ -91,7 +93,7 @@ async function restoreTopics({ topics }: RestorePlan, options: RestoreOptions): 
       const onRead = readProgress(paths, progress)
       for (const topic of incomplete) await work(topic, onRead)
     })
-  await mapInChunks(topics, ({ target, configs }) => target.prepare(configs.during))
+  await mapInChunks(topics, ({ target, configs }) => target.prepare(configs))
   await forEach('Restoring', sendRecords)
   if (options.compares) await forEach('Comparing', readBack)
   await mapInChunks(topics, ({ target, configs }) => target.alter(configs.during, configs.after))
@@ -120,10 +122,10 @@ async function readBack({ target, partitions }: TopicPlan, onRead: OnRead): Prom
 
 async function restoreOffsets(
   cluster: Cluster,
-  { summary }: RestorePlan,
+  plan: RestorePlan,
   options: RestoreOptions,
 ): Promise<RestoredOffset[]> {
-  const offsets = await decideOffsets(cluster, summary.offsets)
+  const offsets = await decideOffsets(cluster, plan.offsets)
   const failures = await commitToCluster(
     cluster,
     offsets.filter(({ outcome }) => outcome === 'committed'),

@@ -1,82 +1,61 @@
-import type { KafkatsError } from '../../../errors.ts'
-import { offsetOfFileName, segmentBases } from '../../../storage/index.ts'
-import { type PartitionPath, rootStateOf } from '../../locate/resolve-path.ts'
-import type { SelectedBatch } from '../../read/record-pass.ts'
-import type { RecordSource } from '../../read/record-source.ts'
+import { logFileName } from '../../../storage/index.ts'
+import type { NodePaths } from '../../locate/nodes.ts'
+import { currentPartitions, type PartitionPath, rootStateOf } from '../../locate/resolve-path.ts'
+import { FormerLog, highest } from '../../repair/refill/former-log.ts'
+import { holesOf, isDamage } from '../../repair/refill/holes.ts'
+import { Replica } from '../../repair/refill/replica.ts'
+import { Survey } from '../../repair/refill/survey.ts'
 import type { RestoreDamage } from './result.ts'
 
-/** Finds the offsets that a partition lacks, from the readable batches on both sides of its damage. */
-export class SourceDamage {
-  readonly found: RestoreDamage[] = []
-  /** The offset after the last readable batch. */
-  nextOffset: bigint
-  readonly #path: PartitionPath
-  readonly #isUncompacted: boolean
-  #segment: string | undefined
-  /** What was damaged first since the last readable batch. */
-  #message: string | undefined
-  #isTorn = false
-  readonly #bases: readonly bigint[]
-  /** It is read before the log, which a broker may be appending to. */
-  readonly #state: ReturnType<typeof rootStateOf>
+/** What `recover --from` would repair in a log. A last write that a crash or a snapshot has cut is no damage, and gets a note. */
+export function damageIn(path: PartitionPath, onNote: (text: string) => void): RestoreDamage[] {
+  const { fs, name: partition } = path
+  const log = new Replica(fs, path)
+  // The checkpoints are read before the log, to which a broker may be appending.
+  const former = new FormerLog(log)
+  const holes = holesOf({ log, former, survey: new Survey(log), options: { fs, config: {} } })
+  return holes.filter(isDamage).flatMap(({ segment, position, end, from, to, where, isTail }) => {
+    const firstOffset = highest(from, former.logStartOffset)
+    if (to <= firstOffset && where !== 'log-end') return []
+    if (to <= firstOffset && isTail && former.root?.cleanShutdown === false) {
+      onNote(`${partition} ends in an incomplete batch at offset ${from}, which is left out`)
+      return []
+    }
+    const message =
+      end > position
+        ? `${end - position} bytes at byte ${position} of ${logFileName(segment)} are no intact batch`
+        : 'no segment has them'
+    return { partition, firstOffset, lastOffset: to > firstOffset ? to - 1n : null, message }
+  })
+}
 
-  constructor(path: PartitionPath, { logStartOffset = 0n }: RecordSource, isUncompacted: boolean) {
-    this.#path = path
-    this.#isUncompacted = isUncompacted
-    this.#state = rootStateOf(path)
-    this.#bases = segmentBases(path.fs, path.dir)
-    const [first = 0n] = this.#bases
-    this.nextOffset = first > logStartOffset ? first : logStartOffset
-  }
-
-  /** @param isTail the last segment ends inside a batch */
-  add({ message }: KafkatsError, isTail = false): void {
-    this.#isTorn = isTail && this.#message === undefined
-    this.#message ??= message
-  }
-
-  /** Takes in a readable batch. @returns whether something is lacking before it */
-  pass({ batch, segment }: SelectedBatch): boolean {
-    if (segment !== this.#segment) this.#checkGap(offsetOfFileName(segment) ?? 0n)
-    this.#segment = segment
-    const isLacking = this.#message !== undefined
-    if (isLacking) this.#report(batch.baseOffset)
-    this.nextOffset = batch.lastOffset + 1n
-    return isLacking
-  }
-
-  /** @returns whether the log ends in a write that a crash or a snapshot has cut, which no producer was told of as complete */
-  end(): boolean {
-    const { highWatermark = 0n, recoveryPoint = 0n, cleanShutdown = true } = this.#state ?? {}
-    const lastBase = this.#bases.at(-1) ?? 0n
-    this.#checkGap(lastBase)
-    const checkpoint = highWatermark > recoveryPoint ? highWatermark : recoveryPoint
-    if (checkpoint > this.nextOffset && checkpoint > lastBase) {
-      this.#message ??= `the log ends before offset ${checkpoint}, which its checkpoint has reached`
-    } else if (this.#isTorn && !cleanShutdown) return true
-    const knownEnd = checkpoint > lastBase ? checkpoint : lastBase
-    this.#report(knownEnd > this.nextOffset ? knownEnd : undefined)
-    return false
-  }
-
-  #checkGap(segmentBase: bigint): void {
-    if (!this.#isUncompacted || segmentBase <= this.nextOffset) return
-    this.#isTorn = false
-    this.#message ??= 'no segment has them, and the topic is not compacted'
-  }
-
-  #report(endOffset: bigint | undefined): void {
-    const message = this.#message
-    if (message === undefined) return
-    this.#message = undefined
-    const lacksNone = endOffset !== undefined && endOffset <= this.nextOffset
-    this.found.push({
-      partition: this.#path.name,
-      firstOffset: lacksNone ? null : this.nextOffset,
-      lastOffset: lacksNone || endOffset === undefined ? null : endOffset - 1n,
-      message: lacksNone
-        ? `no record is lost at offset ${this.nextOffset}, but ${message}`
-        : message,
-    })
-  }
+/** The partitions that belong in the log directories, and have lost their whole log. */
+export function lostPartitions(
+  { roots, node }: NodePaths,
+  isWanted: (topic: string) => boolean,
+): RestoreDamage[] {
+  const paths = roots.flatMap(currentPartitions).filter(({ topic }) => isWanted(topic))
+  // A backup may have only some topics on purpose.
+  const topics = new Set(paths.map(({ topic }) => topic))
+  const emptied = paths.flatMap((path) => {
+    if (path.hasLog) return []
+    const { logStartOffset: firstOffset = 0n, highWatermark = 0n } = rootStateOf(path) ?? {}
+    if (highWatermark <= firstOffset) return []
+    return {
+      partition: path.name,
+      firstOffset,
+      lastOffset: highWatermark - 1n,
+      message: 'its directory has no segment',
+    }
+  })
+  const missing = node
+    .absentPartitions()
+    .filter(({ topic, whereabouts }) => topics.has(topic) && whereabouts.kind === 'missing')
+    .map(({ name }) => ({
+      partition: name,
+      firstOffset: null,
+      lastOffset: null,
+      message: 'its directory is missing',
+    }))
+  return [...emptied, ...missing]
 }

@@ -1,5 +1,7 @@
 import { InvalidInputError } from '../../../errors.ts'
 import { MAX_INT64 } from '../../../bytes/limits.ts'
+import { NO_TIMESTAMP } from '../../../records/batch.ts'
+import { segmentBases } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../locate/resolve-path.ts'
 import { isDamage } from '../../read/damage.ts'
 import { IndexedAborts } from '../../read/indexed-aborts.ts'
@@ -10,7 +12,7 @@ import { readOnlyContext } from '../../scan/partition-walk.ts'
 import { RecordCounts } from './record-counts.ts'
 import type { RestoreDamage } from './result.ts'
 import { type SourceBatch, sourceBatchOf } from './source-batch.ts'
-import { SourceDamage } from './source-damage.ts'
+import { damageIn } from './source-damage.ts'
 import type { TopicNeeds } from './topic-needs.ts'
 
 /** Counts the bytes of the source that were read. The reader waits for what it returns. */
@@ -18,8 +20,7 @@ export type OnRead = (bytes: number) => Promise<void> | undefined
 
 export interface SourceLogOptions {
   readonly untilTimestamp: bigint | undefined
-  readonly isUncompacted: boolean
-  /** The offsets at which groups stand. */
+  /** The offsets below which the records are to be counted. */
   readonly positions: readonly bigint[]
   readonly needs: TopicNeeds
   readonly onRead: OnRead
@@ -35,10 +36,12 @@ export interface SourceLogOptions {
  */
 export class SourceLog {
   readonly path: PartitionPath
+  readonly damage: RestoreDamage[]
+  /** The offset after the last readable batch. */
+  endOffset: bigint
   readonly #source: RecordSource
   readonly #options: SourceLogOptions
   readonly #counts: RecordCounts
-  readonly #damage: SourceDamage
   readonly #transactions = new OpenTransactions([])
   /** The last offsets of the batches whose checksums are right, and whose records cannot be read. */
   readonly #unreadable = new Set<bigint>()
@@ -51,7 +54,8 @@ export class SourceLog {
     this.#source = folderSource(path)
     this.#options = options
     this.#counts = new RecordCounts(options.positions)
-    this.#damage = new SourceDamage(path, this.#source, options.isUncompacted)
+    this.damage = damageIn(path, options.onNote)
+    this.endOffset = segmentBases(path.fs, path.dir)[0] ?? 0n
   }
 
   static async read(path: PartitionPath, options: SourceLogOptions): Promise<SourceLog> {
@@ -62,14 +66,6 @@ export class SourceLog {
 
   get records(): number {
     return this.#totals?.records ?? 0
-  }
-
-  get endOffset(): bigint {
-    return this.#damage.nextOffset
-  }
-
-  get damage(): readonly RestoreDamage[] {
-    return this.#damage.found
   }
 
   /** @param position one of {@link SourceLogOptions.positions} */
@@ -113,7 +109,6 @@ export class SourceLog {
     const pass = await this.#source.open({ corrects: true, control: true })
     try {
       for (let event = await pass.next(); event !== undefined; event = await pass.next()) {
-        if ('error' in event) this.#damage.add(event.error, event.kind === 'tail')
         if (event.kind === 'tail') break
         if (event.kind !== 'batch') continue
         this.#take(event)
@@ -122,8 +117,6 @@ export class SourceLog {
     } finally {
       pass.close()
     }
-    if (this.#damage.end())
-      onNote(`${name} ends in an incomplete batch at offset ${this.endOffset}, which is left out`)
     for (const { firstOffset } of this.#counts.openTransactions) {
       onNote(
         `the transaction that begins at offset ${firstOffset} of ${name} has not ended, so its records are left out`,
@@ -134,12 +127,18 @@ export class SourceLog {
 
   #take(event: SelectedBatch): void {
     const { batch } = event
-    const { untilTimestamp, needs } = this.#options
+    const { untilTimestamp, needs, onNote } = this.#options
     try {
       const found = batch.isControl ? undefined : sourceBatchOf(event, untilTimestamp)
       if (found !== undefined) needs.add(found)
       const ended = this.#transactions.observe(batch)
-      if (this.#damage.pass(event)) this.#endAbortedBefore(batch.baseOffset)
+      const { baseOffset, lastOffset } = batch
+      if (baseOffset > this.endOffset && this.#hasDamageBefore(baseOffset))
+        this.#endAbortedBefore(baseOffset)
+      this.endOffset = lastOffset + 1n
+      if (batch.count === 0 && !batch.hasProducerId && batch.maxTimestamp === NO_TIMESTAMP) {
+        onNote(`the mirror has missed offsets ${baseOffset} to ${lastOffset} of ${this.path.name}`)
+      }
       if (found !== undefined) {
         this.#head ??= headOf(found)
         this.#counts.add(found)
@@ -154,8 +153,21 @@ export class SourceLog {
     } catch (error) {
       if (!isDamage(error)) throw error
       this.#unreadable.add(batch.lastOffset)
-      this.#damage.add(error)
+      this.damage.push({
+        partition: this.path.name,
+        firstOffset: this.endOffset,
+        lastOffset: batch.lastOffset,
+        message: error.message,
+      })
     }
+  }
+
+  /** Whether damage lies between the last readable batch and an offset. */
+  #hasDamageBefore(offset: bigint): boolean {
+    return this.damage.some(
+      ({ lastOffset }) =>
+        lastOffset !== null && lastOffset >= this.endOffset && lastOffset < offset,
+    )
   }
 
   /** Damage may have taken an abort marker, and then the producer's next commit must not count for the aborted records. */

@@ -2,7 +2,7 @@ import { groupBy } from '../../../collections/group-by.ts'
 import { InvalidArgumentError } from '../../../errors.ts'
 import { byTopicAndNumber, isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
 import { cleanedTopics, compactionOf } from '../../../internal-topics/placement/compaction.ts'
-import { namesText } from '../../../internal-topics/placement/notes.ts'
+import { namesText, REMOTE_HINT, remoteNotes } from '../../../internal-topics/placement/notes.ts'
 import { type ConfigProperties, isValidTopicName, topicIdIn } from '../../../storage/index.ts'
 import type { NodePaths } from '../../locate/nodes.ts'
 import type { PartitionPath } from '../../locate/resolve-path.ts'
@@ -24,8 +24,7 @@ export interface SourceTopic {
   readonly layout:
     { readonly partitionCount: number; readonly replicationFactor: number } | undefined
   readonly configs: ConfigProperties
-  /** Nothing explains a gap between two of its segments. */
-  readonly isUncompacted: boolean
+  readonly topicId: string | undefined
   /** The offsets that groups have committed under its name are those of a later topic. */
   readonly isReplaced: boolean
 }
@@ -33,9 +32,13 @@ export interface SourceTopic {
 /** These name the brokers of the old cluster. */
 const THROTTLED_REPLICAS = /\.throttled\.replicas$/
 
+export function namesRoots(source: Source): boolean {
+  return source.named.every(({ kind }) => kind === 'data-root')
+}
+
 /** The log directories that are named, or that the named partitions are in. Undefined if they are in none. */
 export function nodeAroundSource(source: Source): NodePaths | undefined {
-  if (source.named.every(({ kind }) => kind === 'data-root')) return source.notedNode()
+  if (namesRoots(source)) return source.notedNode()
   const roots = new Set(source.partitions().flatMap(({ root }) => root ?? []))
   return roots.size === 0 ? undefined : new Source(source.fs, [...roots]).node()
 }
@@ -79,15 +82,21 @@ export function sourceTopics(
         ...(compaction !== undefined &&
           compaction.isGuess !== true && { 'cleanup.policy': compaction.policy }),
       },
-      isUncompacted: state !== undefined && compaction === undefined && !wasCleaned,
+      topicId: id,
     }
   })
   checkNames(topics, selection)
-  source.noteLeftOut()
+  source.noteAbsent()
+  const outcome = `are left out, and cannot be added afterwards. ${REMOTE_HINT}`
+  for (const text of remoteNotes(
+    topics.flatMap(({ partitions }) => partitions),
+    outcome,
+  ))
+    source.note(text)
   const unknown = topics.filter(({ layout }) => layout === undefined).map(({ name }) => name)
   if (unknown.length > 0) {
     source.note(
-      `no metadata log has the configs and the number of partitions of ${namesText(unknown)}; to choose them, create the topic first`,
+      `no metadata log has the configs and the number of partitions of ${namesText(unknown)}; to choose them, create the topic first, or name the controller's directory too`,
     )
   }
   return topics

@@ -17,7 +17,7 @@ import {
 import { BrokerRefusedError, InvalidArgumentError } from '../../../errors.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import type { NamedTopic } from '../summary/partitions.ts'
-import { configChanges, hasArrived } from './configs.ts'
+import { configChanges, type ConfigPlan, hasArrived } from './configs.ts'
 import type { SourceTopic } from './source-topics.ts'
 
 export interface TargetOptions {
@@ -44,6 +44,8 @@ export class TargetTopic {
   replicationFactor: number | undefined
   /** What the topic had before the restore; for a new one the defaults of the brokers. */
   configs: TopicConfigs = { effective: {}, own: {} }
+  /** The configs of the source that {@link acceptedConfigs} has changed or left out. */
+  readonly changedConfigs: { readonly change: string; readonly reason: string }[] = []
   readonly #source: SourceTopic
   readonly #options: TargetOptions
 
@@ -60,6 +62,9 @@ export class TargetTopic {
     if (layout === undefined ? this.partitionCount < needed : this.partitionCount !== needed) {
       throw this.unfit(
         `the number of partitions of ${name} is ${this.partitionCount} in the cluster and ${needed} in the source`,
+        this.partitionCount < needed
+          ? `give it ${needed} partitions with kafka-topics.sh --alter, or `
+          : '',
       )
     }
     // A mirror has one replica of everything, which says nothing about its cluster.
@@ -92,26 +97,46 @@ export class TargetTopic {
     return topic
   }
 
+  /** It is the very topic that the source is a copy of. */
+  get isOriginal(): boolean {
+    const { topicId } = this.#source
+    return topicId !== undefined && topicId === this.#options.existing?.topicId
+  }
+
+  get isCompacted(): boolean {
+    return this.configs.effective['cleanup.policy']?.includes('compact') === true
+  }
+
+  get hasOneReplicaByDefault(): boolean {
+    const { brokerCount, replicationFactor: given } = this.#options
+    return !this.existed && given === undefined && this.replicationFactor === 1 && brokerCount > 1
+  }
+
+  hasOtherRecords(partition: number, offset: bigint): InvalidArgumentError {
+    return this.unfit(
+      `${this.name}-${partition} has other records in the cluster than in the source, from offset ${offset} on`,
+    )
+  }
+
   /** The error for a topic that cannot take the records of the source. */
-  unfit(reason: string): InvalidArgumentError {
+  unfit(reason: string, remedy = ''): InvalidArgumentError {
     const { name } = this.#source
     return new InvalidArgumentError(`nothing was changed, because ${reason}`, {
-      hint: `restore it beside that topic with --rename ${name}=${this.name}-restored, or choose the other topics with --topic`,
+      hint: `${remedy}restore it beside that topic with --rename ${name}=${this.name}-restored, or choose the other topics with --topic`,
     })
   }
 
-  /** The configs of the source that this cluster takes, after a note on each other one. Another Kafka version may have written them. */
+  /** The configs of the source that this cluster takes. Another Kafka version may have written them. */
   async acceptedConfigs(): Promise<ConfigProperties> {
-    const { name, replicationFactor = Infinity } = this
-    const { onNote } = this.#options
+    const { replicationFactor = Infinity } = this
     const all = { ...this.#source.configs }
     // The source had Kafka's default, and that of these brokers would remove records.
-    if (this.configs.effective['cleanup.policy']?.includes('compact') === true)
-      all['cleanup.policy'] ??= 'delete'
+    if (this.isCompacted) all['cleanup.policy'] ??= 'delete'
     if (Number(all[MIN_ISR]) > replicationFactor) {
-      onNote(
-        `${MIN_ISR}=${all[MIN_ISR]} of ${name} is lowered to its replication factor of ${replicationFactor}`,
-      )
+      this.changedConfigs.push({
+        change: `${MIN_ISR}=${all[MIN_ISR]} is lowered to ${replicationFactor}`,
+        reason: 'there are no more replicas',
+      })
       all[MIN_ISR] = String(replicationFactor)
     }
     if ((await this.#objectionTo(all)) === undefined) return all
@@ -119,7 +144,11 @@ export class TargetTopic {
     for (const [key, value] of Object.entries(all)) {
       const objection = await this.#objectionTo({ ...accepted, [key]: value })
       if (objection === undefined) accepted[key] = value
-      else onNote(`${key}=${value} is left out, because otherwise ${objection}`)
+      else
+        this.changedConfigs.push({
+          change: `${key}=${value} is left out`,
+          reason: `otherwise ${objection}`,
+        })
     }
     return accepted
   }
@@ -135,9 +164,11 @@ export class TargetTopic {
     )
   }
 
-  /** Creates or changes the topic, and waits until its leaders have these configs. */
-  async prepare(configs: ConfigProperties): Promise<void> {
-    await (this.existed ? this.alter(this.configs.own, configs) : this.#create(configs))
+  /** Creates or changes the topic. Whether the user may change a new topic afterwards can be asked only now. */
+  async prepare({ during, after }: ConfigPlan): Promise<void> {
+    if (this.existed) return this.alter(this.configs.own, during)
+    await this.#create(during)
+    await alterTopicConfigs(this.cluster, this.name, configChanges(during, after), VALIDATE)
   }
 
   /** Changes the configs, and waits until the leaders know that: they learn it after the controller has answered. */

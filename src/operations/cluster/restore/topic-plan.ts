@@ -48,21 +48,19 @@ export async function planTopic(
   target: TargetTopic,
   options: TopicPlanOptions,
 ): Promise<TopicPlan> {
-  const { isUncompacted } = source
   const needs = new TopicNeeds()
   const ranges = target.existed ? await target.ranges() : []
   const readers = target.existed ? await sourcesOfTopic(target.cluster, { topic: target.name }) : []
   const partitions: PartitionPlan[] = []
   for (const [index, path] of source.partitions.entries()) {
     const { partition } = path
+    const { logStartOffset: baseOffset, logEndOffset } = ranges[index] ?? EMPTY
     const log = await SourceLog.read(path, {
       ...options,
       needs,
-      isUncompacted,
-      positions: options.positionsIn(partition),
+      positions: [baseOffset, ...options.positionsIn(partition)],
     })
     const { records } = log
-    const { logStartOffset: baseOffset, logEndOffset } = ranges[index] ?? EMPTY
     const present = Number(logEndOffset - baseOffset)
     const recordsBefore = Math.min(present, records)
     const reader = recordsBefore > 0 ? readers[partition] : undefined
@@ -75,11 +73,7 @@ export async function planTopic(
           range,
         ))) ??
       {}
-    if (differsAt !== undefined) {
-      throw target.unfit(
-        `${target.name}-${partition} has other records in the cluster than in the source, from offset ${differsAt} on`,
-      )
-    }
+    if (differsAt !== undefined) throw target.hasOtherRecords(partition, differsAt)
     partitions.push({
       partition,
       records,

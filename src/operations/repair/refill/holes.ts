@@ -22,7 +22,7 @@ export interface Examined {
   readonly log: Replica
   readonly former: FormerLog
   readonly survey: Survey
-  readonly options: RepairOptions
+  readonly options: Pick<RepairOptions, 'fs' | 'config'>
 }
 
 /** Whether a hole is to be filled. The others may be the work of compaction or `erase`. */
