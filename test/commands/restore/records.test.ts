@@ -197,6 +197,15 @@ describe('damage', () => {
     expect(exitStatus).toBe(3)
   })
 
+  test.each(['damaged/torn-tail/before', 'tiered/aiven-plain.tar.gz/aiven-plain/bucket'])(
+    'is not found in %s',
+    async (path) => {
+      expect(await (await newTarget()).restore(join(FIXTURES, path))).toMatchObject({
+        exitStatus: 0,
+      })
+    },
+  )
+
   test('includes the loss of a whole partition', async () => {
     const root = copyFixture('broker-4.1.0')
     for (const name of readdirSync(join(root, 'keyed-1'))) rmSync(join(root, 'keyed-1', name))

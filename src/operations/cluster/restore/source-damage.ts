@@ -14,10 +14,12 @@ export function damageIn(path: PartitionPath, onNote: (text: string) => void): R
   // The checkpoints are read before the log, to which a broker may be appending.
   const former = new FormerLog(log)
   const holes = holesOf({ log, former, survey: new Survey(log), options: { fs, config: {} } })
+  // The leader epochs in a bucket are as old as its segments, so they do not show what retention has removed since.
+  const remoteStart = fs.mounts?.remotePartOf(path.dir) && log.bases[0]
   return holes.filter(isDamage).flatMap(({ segment, position, end, from, to, where, isTail }) => {
-    const firstOffset = highest(from, former.logStartOffset)
+    const firstOffset = highest(from, former.logStartOffset, remoteStart)
     if (to <= firstOffset && where !== 'log-end') return []
-    if (to <= firstOffset && isTail && former.root?.cleanShutdown === false) {
+    if (to <= firstOffset && isTail && former.root?.cleanShutdown !== true) {
       onNote(`${partition} ends in an incomplete batch at offset ${from}, which is left out`)
       return []
     }
