@@ -4,6 +4,7 @@ import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
 import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
+import { cleanedTopics, type Gaps, gapsOf } from '../../internal-topics/placement/compaction.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { groupByNode, type NodePaths } from './nodes.ts'
@@ -18,6 +19,7 @@ export class ClusterPaths {
   readonly layout: ClusterLayout
   readonly #byTopic: ReadonlyMap<string, readonly PlacedPartition[]>
   readonly #ranked = new Map<string, readonly PartitionReplicas[]>()
+  #cleaned: ReadonlySet<string> | undefined
 
   constructor(roots: readonly DataRootPath[], fs: FileSystem) {
     this.roots = roots
@@ -55,6 +57,13 @@ export class ClusterPaths {
   /** The best of each of {@link replicas}. */
   best(topic?: string): readonly PartitionPath[] {
     return this.replicas(topic).flatMap(({ best }) => best?.path ?? [])
+  }
+
+  gapsOf(topic: string): Gaps {
+    const { fs, clusterConfigs } = this.layout
+    this.#cleaned ??= new Set(this.roots.flatMap(({ dir }) => [...cleanedTopics(fs, dir)]))
+    const configs = this.layout.configsOf(topic)
+    return gapsOf(topic, { configs, clusterConfigs, wasCleaned: this.#cleaned.has(topic) })
   }
 
   /** The replicas of the partition whose best replica is at a path, or has a file there. */

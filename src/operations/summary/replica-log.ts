@@ -1,3 +1,4 @@
+import type { Gaps } from '../../internal-topics/placement/compaction.ts'
 import type { Batch } from '../../records/batch.ts'
 import { NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import type { LogRecord } from '../../records/record.ts'
@@ -16,9 +17,6 @@ export interface DamagedOffsets {
   readonly place: BatchPlace | null
   readonly message: string
 }
-
-/** Whether compaction may have left gaps between the offsets of a topic. */
-export type Gaps = 'expected' | 'unexpected' | 'unknown'
 
 /** Why a replica lacks an offset. `removed` is by retention or compaction, and `incomplete` by another rewrite, such as an erasure. */
 export type Absence = 'removed' | 'incomplete' | 'damaged' | 'behind'

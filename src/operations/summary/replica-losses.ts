@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import type { Gaps } from '../../internal-topics/placement/compaction.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import {
@@ -8,7 +9,7 @@ import {
   smallestOf,
   walkReplicas,
 } from './replica-diff.ts'
-import { type DamagedOffsets, type Gaps, ReplicaLog } from './replica-log.ts'
+import { type DamagedOffsets, ReplicaLog } from './replica-log.ts'
 
 /** Records that other replicas hold intact. Each counts once, and transaction markers do not count. */
 export interface Loss {

@@ -3,13 +3,11 @@ import { groupBy } from '../../collections/group-by.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { cleanedTopics, compactionOf } from '../../internal-topics/placement/compaction.ts'
 import { namesText, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import type { ClusterPaths } from '../locate/cluster-paths.ts'
 import type { PartitionReplicas, Replica } from '../locate/replicas.ts'
 import { isChosen, requireChosen, Source, type TopicChoice } from '../locate/source.ts'
 import { countedAfter, type OperationOptions, walkToEnd } from '../operation.ts'
-import type { Gaps } from './replica-log.ts'
 import { type Loss, replicaLosses, type ReplicaVerdict } from './replica-losses.ts'
 import type { RootDiff } from './replica-pairs.ts'
 
@@ -64,14 +62,13 @@ export async function clusterDiffOf(
   requireChosen(whole, chosen, source.paths.join(', '))
   source.noteDamage()
   for (const text of notesOn(cluster, chosen)) source.note(text)
-  const gapsOf = gapsIn(cluster)
   const totalBytes = chosen.reduce((sum, each) => sum + bytesOf(each), 0)
   const partitions: PartitionStates[] = []
   const failures: ClusterDiff['failures'][number][] = []
   let done = 0
   for (const each of chosen) {
     try {
-      const walk = countedAfter(done, statesOf(each, cluster, gapsOf(each.topic)))
+      const walk = countedAfter(done, statesOf(each, cluster))
       const states = await walkToEnd(walk, { ...options, totalBytes })
       if (states.replicas.length > 0) partitions.push(states)
     } catch (error) {
@@ -153,17 +150,6 @@ function notesOn(cluster: ClusterPaths, chosen: readonly PartitionReplicas[]): r
   return notes
 }
 
-function gapsIn({ roots, layout }: ClusterPaths): (topic: string) => Gaps {
-  const cleaned = new Set(roots.flatMap(({ dir }) => [...cleanedTopics(layout.fs, dir)]))
-  return (topic) => {
-    const configs = layout.configsOf(topic)
-    const facts = { configs, clusterConfigs: layout.clusterConfigs, wasCleaned: false }
-    // The cleaner has left its gaps even if the topic is not compacted any more.
-    if (cleaned.has(topic) || compactionOf(topic, facts) !== undefined) return 'expected'
-    return configs === undefined ? 'unknown' : 'unexpected'
-  }
-}
-
 function isCompared({ path, isOfOtherTopic }: Replica): boolean {
   return path.hasLog && !isOfOtherTopic
 }
@@ -195,13 +181,12 @@ function placementOf(found: PartitionReplicas, { layout, nodes }: ClusterPaths):
 function* statesOf(
   found: PartitionReplicas,
   cluster: ClusterPaths,
-  gaps: Gaps,
 ): Generator<number, PartitionStates, void> {
   const { best } = found
   const compared = found.replicas.filter(isCompared)
   const losses = yield* replicaLosses(
     compared.map(({ path }) => path),
-    gaps,
+    cluster.gapsOf(found.topic),
   )
   const { assigned, missing, unnamed } = placementOf(found, cluster)
   const present = found.replicas.map((replica): ReplicaState => {

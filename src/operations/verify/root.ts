@@ -47,7 +47,7 @@ import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { remoteOffsetsOf, tieringOf } from '../../internal-topics/placement/tiering.ts'
 import { remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
 import { expiryText, expiryTimeOf } from '../loading/expiry.ts'
-import { compactionOf } from '../../internal-topics/placement/compaction.ts'
+import { gapsOf } from '../../internal-topics/placement/compaction.ts'
 
 const CLEAN_SHUTDOWN_NAME = '.kafka_cleanshutdown'
 /** The directories of a log directory that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */
@@ -310,12 +310,13 @@ export class RootFiles implements PlacedRoot {
   /** Only compaction takes offsets from the middle of a log. */
   #checkGap({ partition, gap }: PartitionReport): void {
     const { topic = '' } = parsePartitionFolder(partition) ?? {}
-    // The cleaner has left its gaps even if the topic is not compacted any more.
-    if (gap === undefined || this.#cleaned.has(checkpointName(partition))) return
-    const configs = this.#node.configsOf(topic)
-    if (configs === undefined) return
-    const { clusterConfigs } = this.#node
-    if (compactionOf(topic, { configs, clusterConfigs, wasCleaned: false }) !== undefined) return
+    if (gap === undefined) return
+    const gaps = gapsOf(topic, {
+      configs: this.#node.configsOf(topic),
+      clusterConfigs: this.#node.clusterConfigs,
+      wasCleaned: this.#cleaned.has(checkpointName(partition)),
+    })
+    if (gaps !== 'unexpected') return
     const { first, last } = gap
     const offsets = first === last ? `offset ${first}` : `offsets ${first} to ${last}`
     this.#reporter.report(
