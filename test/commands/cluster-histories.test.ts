@@ -2,12 +2,14 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import Adopt from '../../src/commands/adopt.ts'
 import Read from '../../src/commands/read.ts'
+import Recover from '../../src/commands/recover.ts'
+import Verify from '../../src/commands/verify.ts'
 import type { PartitionStates } from '../../src/operations/summary/replica-states.ts'
 import type { Acknowledged } from '../support/cluster-histories/history.ts'
 import { judged } from '../support/cluster-histories/judged.ts'
 import { played, type Script, SCRIPTS } from '../support/cluster-histories/scripts.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { runCommand } from '../support/run-command.ts'
+import { runCommand, shellWords } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
 
 const lineOf = ({ partition, offset, value }: Acknowledged): string =>
@@ -63,3 +65,23 @@ test.each(Object.entries<Script>(SCRIPTS))(
     expect(await linesIn(adopted)).toEqual(read)
   },
 )
+
+test('a segment that the best replica has lost is reported until the hint is followed', async () => {
+  const history = await played(SCRIPTS['brokers that fail one after the other'])
+  const { dir } = history.cluster
+  history.removeSegment(3, 2)
+  for (const argv of [[], ['--topic', 'orders']]) {
+    const { stdout, exitStatus } = await runCommand(Verify, [dir, ...argv])
+    expect(stdout).toContain('no segment has offsets 2 to 4')
+    expect(exitStatus).toBe(3)
+  }
+  const read = await runCommand(Read, [dir, '--topic', 'orders'])
+  expect(read.stderr).toContain('offsets 2 to 4 are in no segment')
+
+  const adopted = join(temporaryFolder(), 'adopted')
+  const { stderr, exitStatus } = await runCommand(Adopt, [dir, '--into', adopted])
+  expect(exitStatus).toBe(3)
+  await succeeds(Recover, ...shellWords(/"kafkats recover ([^"]+)"/.exec(stderr)?.[1] ?? ''))
+  await succeeds(Adopt, dir, '--into', adopted)
+  expect(await linesIn(adopted)).toEqual(history.ledger.map(lineOf).sort())
+})

@@ -1,4 +1,4 @@
-import { type KafkatsError, NotAPartitionError } from '../../errors.ts'
+import { CorruptBatchError, type KafkatsError, NotAPartitionError } from '../../errors.ts'
 import {
   DELETE_FOLDER_SUFFIX,
   type FileSystem,
@@ -39,13 +39,10 @@ export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths 
   })
   source.noteLeftOut()
   const instead = replacementsOfDamaged(source, acceptLoss)
-  const clusters = source.clusters.flatMap((each) =>
-    each.roots.map(({ dir }) => [dir, each.layout] as const),
-  )
   return {
     fs: source.fs,
     dirs: dirs.map((dir) => instead.get(dir) ?? dir),
-    clusters: new Map(clusters),
+    clusters: source.layouts,
   }
 }
 
@@ -58,12 +55,12 @@ function replacementsOfDamaged(source: Source, acceptLoss: boolean): ReadonlyMap
   const instead = new Map<string, string>()
   for (const { topic, best, replicas } of source.replicas()) {
     if (topic === METADATA_TOPIC || replicas.length === 1 || best?.path.hasLog !== true) continue
-    const error = firstDamageOf(best)
+    const error = firstDamageOf(best, source)
     if (error === undefined) continue
     const { shown } = best.path
     const twin = replicas
       .slice(1)
-      .find((each) => holdsAllOf(each, best) && firstDamageOf(each) === undefined)
+      .find((each) => holdsAllOf(each, best) && firstDamageOf(each, source) === undefined)
     if (twin !== undefined) {
       instead.set(shown, twin.path.shown)
       source.note(`${shown} is damaged, so ${twin.path.shown} is adopted in its place`)
@@ -84,7 +81,10 @@ function holdsAllOf(other: Replica, best: Replica): boolean {
   )
 }
 
-function firstDamageOf({ path }: Replica): KafkatsError | undefined {
+function firstDamageOf(replica: Replica, { clusters }: Source): KafkatsError | undefined {
+  const { path } = replica
+  const lost = clusters.find(({ layout }) => layout === path.node)?.findLostSegment(replica)
+  if (lost !== undefined) return new CorruptBatchError(lost, { file: path.dir })
   const errors: KafkatsError[] = []
   const batches = intactBatches(path, errors)
   while (errors.length === 0 && batches.next().done !== true);

@@ -7,8 +7,16 @@ import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts
 import { cleanedTopics, type Gaps, gapsOf } from '../../internal-topics/placement/compaction.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import type { FileSystem } from '../../storage/index.ts'
+import { offsetsAre } from '../finding.ts'
 import { groupByNode, type NodePaths } from './nodes.ts'
-import { type PartitionReplicas, type PlacedPartition, ranked, rankReplicas } from './replicas.ts'
+import { findSegmentGap } from './replica-extent.ts'
+import {
+  type PartitionReplicas,
+  type PlacedPartition,
+  ranked,
+  rankReplicas,
+  type Replica,
+} from './replicas.ts'
 import { currentPartitions, type DataRootPath, type PartitionPath } from './resolve-path.ts'
 
 /** The log directories of several nodes of one cluster. The replicas of a topic are ranked when they are first asked for. */
@@ -64,6 +72,16 @@ export class ClusterPaths {
     this.#cleaned ??= new Set(this.roots.flatMap(({ dir }) => [...cleanedTopics(fs, dir)]))
     const configs = this.layout.configsOf(topic)
     return gapsOf(topic, { configs, clusterConfigs, wasCleaned: this.#cleaned.has(topic) })
+  }
+
+  /** Says which offsets a replica has lost with a segment, which a reader of its batches would not notice. */
+  findLostSegment({ path, logStartOffset }: Replica): string | undefined {
+    if (this.gapsOf(path.topic) !== 'unexpected') return undefined
+    const gap = ifReadable(() => findSegmentGap(path, logStartOffset))
+    return (
+      gap &&
+      `${offsetsAre(gap.firstOffset, gap.lastOffset, 'in no segment')} of ${path.shown}, and the topic is not compacted`
+    )
   }
 
   /** The replicas of the partition whose best replica is at a path, or has a file there. */

@@ -20,7 +20,7 @@ import {
 } from './resolve-path.ts'
 import { ClusterPaths } from './cluster-paths.ts'
 import { groupByCluster, resolvePaths } from './clusters.ts'
-import { choiceNotes, otherReplicasHint, repeatNotes } from './replica-notes.ts'
+import { choiceNotes, lostSegmentNotes, otherReplicasHint, repeatNotes } from './replica-notes.ts'
 import type { PartitionReplicas } from './replicas.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 
@@ -125,6 +125,13 @@ export class Source implements TopicChoice {
     return this.named.every((found) => this.clusterOf(found) === first) ? first : undefined
   }
 
+  /** The layout of the cluster of each log directory of {@link clusters}, by its absolute path. */
+  get layouts(): ReadonlyMap<string, ClusterPaths['layout']> {
+    return new Map(
+      this.clusters.flatMap(({ roots, layout }) => roots.map(({ dir }) => [dir, layout])),
+    )
+  }
+
   clusterOf(found: ResolvedPath): ClusterPaths | undefined {
     if (found.kind !== 'data-root') return undefined
     return this.clusters.find(({ roots }) => roots.some(({ dir }) => dir === found.dir))
@@ -179,6 +186,8 @@ export class Source implements TopicChoice {
         : withLogs(found).map((partition) => ({ partition, segment: undefined })),
     )
     this.#requireAmong(logs.map(({ partition }) => partition))
+    for (const cluster of this.allReplicas ? [] : this.clusters)
+      this.#noteOnce(this.#replicasIn(cluster).flatMap((each) => lostSegmentNotes(each, cluster)))
     return logs
   }
 

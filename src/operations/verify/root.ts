@@ -212,8 +212,11 @@ export class RootFiles implements PlacedRoot {
     return names
   }
 
-  /** Checks the checkpoints against one partition; they have no entries for one that was deleted or set aside. */
-  check(report: PartitionReport): void {
+  /**
+   * Checks the checkpoints against one partition; they have no entries for one that was deleted or set aside.
+   * @param cluster gives the configs of a topic that the node's own metadata lacks
+   */
+  check(report: PartitionReport, cluster?: NodeLayout): void {
     const { partition, logEndOffset, firstBaseOffset = 0n, activeBaseOffset = 0n } = report
     if (report.topicId !== undefined) this.replicas.push(join(this.dir, partition))
     const aside = setAside(partition)
@@ -229,7 +232,7 @@ export class RootFiles implements PlacedRoot {
     // All that it lacks is in the directory below.
     if (report.isTooDeep) return
     this.#checkRemote(report)
-    this.#checkGap(report)
+    this.#checkGap(report, cluster)
     this.#checkAge(report)
     this.#checkTopicId(report)
     if (!report.isEndKnown) return
@@ -308,12 +311,13 @@ export class RootFiles implements PlacedRoot {
   }
 
   /** Only compaction takes offsets from the middle of a log. */
-  #checkGap({ partition, gap }: PartitionReport): void {
+  #checkGap({ partition, gap }: PartitionReport, cluster = this.#node): void {
     const { topic = '' } = parsePartitionFolder(partition) ?? {}
     if (gap === undefined) return
+    const layout = this.#node.topic(topic) === undefined ? cluster : this.#node
     const gaps = gapsOf(topic, {
-      configs: this.#node.configsOf(topic),
-      clusterConfigs: this.#node.clusterConfigs,
+      configs: layout.configsOf(topic),
+      clusterConfigs: layout.clusterConfigs,
       wasCleaned: this.#cleaned.has(checkpointName(partition)),
     })
     if (gaps !== 'unexpected') return

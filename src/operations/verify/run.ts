@@ -31,6 +31,7 @@ import { compareRoots } from '../loading/log-directories.ts'
 import { metadataLogs, type MetadataLogs, readableMetadata } from '../loading/metadata-log.ts'
 import { checkPlacement } from '../loading/placement.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { groupBy } from '../../collections/group-by.ts'
 
 /** What was checked, without partitions that are being deleted. */
@@ -52,6 +53,8 @@ export interface VerifyOptions {
   readonly load?: boolean | undefined
   /** The log directories of each node; by default all are taken for those of one. */
   readonly nodes?: readonly (readonly string[])[] | undefined
+  /** The cluster of each log directory that has one, by its absolute path. */
+  readonly layouts?: ReadonlyMap<string, NodeLayout> | undefined
   /** Receives each finding as it is found. */
   readonly onFinding: (finding: Finding) => void
   /** What other threads do ahead of the walk; absent if it does everything itself. */
@@ -168,7 +171,7 @@ class VerifyRun {
       }
       if (report === undefined) continue
       macOsFiles += report.macOsFiles
-      root.check(report)
+      root.check(report, this.#options.layouts?.get(resolve(dir)))
       if (parsePartitionFolder(name)?.suffix === undefined) this.#count(report)
     }
     if (root.isBrokers) checkClusterFiles(this.#options.fileSystem, root, this.#reporter)
@@ -188,7 +191,7 @@ class VerifyRun {
     }
     this.#count(report)
     reportMacOsFiles(this.#reporter, shown, report.macOsFiles)
-    root?.check(report)
+    root?.check(report, this.#options.layouts?.get(resolve(root.dir)))
     if (basename(shown) === METADATA_FOLDER) {
       const { fileSystem } = this.#options
       const dir = dirname(shown)

@@ -60,11 +60,11 @@ export async function verifySource(
   const totalBytes = bytesToVerify(fs, paths)
   const isLarge = totalBytes >= THREADS_FROM_BYTES[deep ? 'deep' : 'plain']
   const { threads = isLarge ? availableParallelism() : 1 } = options
-  const nodes = verifiedNodes(source)
+  const common = { deep, onFinding, nodes: verifiedNodes(source), layouts: source.layouts }
   const walk =
     threads > 1 && source.allowsThreads
-      ? verifyInThreads(paths, { deep, onFinding, threads, nodes })
-      : verify(paths, { fileSystem: fs, deep, onFinding, nodes })
+      ? verifyInThreads(paths, { ...common, threads })
+      : verify(paths, { ...common, fileSystem: fs })
   const totals = await walkToEnd(walk, { ...options, totalBytes, ready })
   checkTopicPlacement(source, onFinding)
   if (buckets !== undefined) await walkToEnd(buckets.verify({ deep, onFinding }), { signal, ready })

@@ -22,7 +22,10 @@ const LET_IN_EVERY_MS = 8
 const MAX_WAITING_FINDINGS = 10_000
 const NOTHING: VerifyTotals = { partitions: 0, segments: 0, bytes: 0, batches: 0, records: 0 }
 
-export interface ThreadedVerifyOptions extends Pick<VerifyOptions, 'deep' | 'onFinding' | 'nodes'> {
+export interface ThreadedVerifyOptions extends Pick<
+  VerifyOptions,
+  'deep' | 'onFinding' | 'nodes' | 'layouts'
+> {
   /**
    * Threads to use at most. If partitions are handed out, all of them are workers, and this thread puts together what
    * they find; in one large partition it does its share.
@@ -43,10 +46,17 @@ export async function* verifyInThreads(
   paths: readonly string[],
   options: ThreadedVerifyOptions,
 ): AsyncGenerator<number, VerifyTotals, void> {
-  const { deep, onFinding, threads, chunkBytes, nodes } = options
+  const { deep, onFinding, threads, chunkBytes, nodes, layouts } = options
   const plan = planUnits(diskFileSystem, paths, { deep, threads, chunkBytes })
   const pool = new VerifyPool(plan, threads, options.workerEntry ?? workerEntry('verify'))
-  const walk = verify(paths, { fileSystem: diskFileSystem, deep, onFinding, nodes, ahead: pool })
+  const walk = verify(paths, {
+    fileSystem: diskFileSystem,
+    deep,
+    onFinding,
+    nodes,
+    layouts,
+    ahead: pool,
+  })
   try {
     let doneBytes = 0
     for (let step = walk.next(); ; step = walk.next()) {
