@@ -1,3 +1,4 @@
+import { rmSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import Adopt from '../../src/commands/adopt.ts'
@@ -5,7 +6,7 @@ import Read from '../../src/commands/read.ts'
 import Recover from '../../src/commands/recover.ts'
 import Verify from '../../src/commands/verify.ts'
 import type { PartitionStates } from '../../src/operations/summary/replica-states.ts'
-import type { Acknowledged } from '../support/cluster-histories/history.ts'
+import type { Acknowledged, History } from '../support/cluster-histories/history.ts'
 import { judged } from '../support/cluster-histories/judged.ts'
 import { played, type Script, SCRIPTS } from '../support/cluster-histories/scripts.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
@@ -85,3 +86,20 @@ test('a segment that the best replica has lost is reported until the hint is fol
   await succeeds(Adopt, dir, '--into', adopted)
   expect(await linesIn(adopted)).toEqual(history.ledger.map(lineOf).sort())
 })
+
+test.each<[string, string, (history: History) => void]>([
+  ['damaged', 'damaged', (h) => h.flip(2, 3)],
+  ['torn', 'damaged', (h) => truncateSync(h.segment(2, 3), 30)],
+  ['gone', 'complete', (h) => h.removeSegment(2, 3)],
+])(
+  'a stale leader stays diverged if the only batch of its successor is %s',
+  async (_, state, afterwards) => {
+    const { cluster } = await played({ ...SCRIPTS['a longer stale leader'], afterwards })
+    rmSync(join(cluster.dir, 'broker3'), { recursive: true })
+    expect(await judged(cluster.dir)).toMatchObject({
+      states: [`2 ${state} -7, 1 diverged@3/0 -0`],
+      partitions: [{ unreadableOffsets: 2, replicas: [{ repairFrom: [] }, {}] }],
+    })
+    expect(await linesIn(cluster.dir)).toHaveLength(3)
+  },
+)

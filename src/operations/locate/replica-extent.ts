@@ -63,10 +63,13 @@ function readExtent(partition: PartitionPath): ReplicaExtent {
   const { last, end } = withoutFalseGap(tailOf(context, bases), known)
   const logEndOffset = greatest(last?.nextOffset, bases.at(-1))
   const formerEndOffset = greatest(logEndOffset, known)
-  // The checkpoint also lists epochs without records, so it counts only where the last batch is damaged or has expired.
-  const isLost = last === undefined || (end === 'damaged' && formerEndOffset > last.nextOffset)
-  const epochs = isLost && formerEndOffset > 0n ? knownEpochs(fs, dir) : []
-  const listed = epochs.findLast(({ startOffset }) => startOffset < formerEndOffset) ?? epochs[0]
+  // The checkpoint also lists epochs without records, so it counts only for offsets that the log is known to have had.
+  const epochs = formerEndOffset > (last?.nextOffset ?? 0n) ? knownEpochs(fs, dir) : []
+  // A log that was only cut ranks by its first lost offset, because a replica of that epoch may have more of its records.
+  const isCut = last !== undefined && end !== 'damaged'
+  const listed = isCut
+    ? epochs.findLast(({ startOffset }) => startOffset === last.nextOffset)
+    : (epochs.findLast(({ startOffset }) => startOffset < formerEndOffset) ?? epochs[0])
   return {
     logStartOffset: greatest(bases[0], state?.logStartOffset),
     logEndOffset,

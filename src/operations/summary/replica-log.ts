@@ -3,7 +3,7 @@ import type { Batch } from '../../records/batch.ts'
 import { NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { type EpochEntry, offsetOfFileName, segmentBases, SwapView } from '../../storage/index.ts'
-import type { PartitionPath } from '../locate/resolve-path.ts'
+import type { Replica } from '../locate/replicas.ts'
 import { HeaderCheck, knownEpochs } from '../scan/header-check.ts'
 import { type BatchPlace, type DamagedBytes, ReplicaCursor } from './replica-cursor.ts'
 import { MAX_DAMAGE } from './replica-diff.ts'
@@ -33,6 +33,7 @@ export class ReplicaLog extends ReplicaCursor {
   /** The leader epoch of the batch, or at the end of the last one. A damaged epoch is corrected. */
   epoch = NO_PARTITION_LEADER_EPOCH
   readonly #gaps: Gaps
+  readonly #lastEpoch: number
   readonly #lastSegment: bigint
   readonly #epochs: readonly EpochEntry[]
   readonly #check: HeaderCheck
@@ -46,7 +47,7 @@ export class ReplicaLog extends ReplicaCursor {
   #records: Iterator<LogRecord, void> | undefined
   #record: LogRecord | void = undefined
 
-  constructor(partition: PartitionPath, gaps: Gaps) {
+  constructor({ path: partition, lastEpoch }: Replica, gaps: Gaps) {
     const passed: { damage?: DamagedBytes | undefined } = {}
     super(partition.fs, partition, (damage) => (passed.damage ??= damage))
     const { dir } = partition
@@ -55,6 +56,7 @@ export class ReplicaLog extends ReplicaCursor {
     const [firstSegment = 0n] = bases
     this.#passed = passed
     this.#gaps = gaps
+    this.#lastEpoch = lastEpoch
     this.startOffset = firstSegment > this.logStartOffset ? firstSegment : this.logStartOffset
     this.#nextOffset = this.startOffset
     this.#lastSegment = bases.at(-1) ?? 0n
@@ -135,11 +137,10 @@ export class ReplicaLog extends ReplicaCursor {
     if (epoch === NO_PARTITION_LEADER_EPOCH || this.epoch === NO_PARTITION_LEADER_EPOCH)
       return false
     if (epoch < this.#previousEpoch) return true
-    if (this.batch === undefined) return false
-    if (epoch > this.epoch) return true
+    if (this.batch !== undefined && epoch > this.epoch) return true
     // Compaction and damage leave the checkpoint as the only witness of where an epoch began.
     return (
-      epoch < this.epoch &&
+      epoch < (this.batch === undefined ? this.#lastEpoch : this.epoch) &&
       this.#epochs.some((each) => each.epoch > epoch && each.startOffset <= offset)
     )
   }

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Gaps } from '../../internal-topics/placement/compaction.ts'
 import type { LogRecord } from '../../records/record.ts'
-import type { PartitionPath } from '../locate/resolve-path.ts'
+import type { Replica as RankedReplica } from '../locate/replicas.ts'
 import {
   countRecords,
   type OffsetRange,
@@ -67,12 +67,12 @@ interface Held extends OffsetRange {
  * @param ranked with the best one first
  */
 export function* replicaLosses(
-  ranked: readonly PartitionPath[],
+  ranked: readonly RankedReplica[],
   gaps: Gaps,
 ): Generator<number, ReplicaLosses, void> {
   const replicas: Replica[] = []
   try {
-    for (const partition of ranked) replicas.push(new Replica(partition, gaps))
+    for (const each of ranked) replicas.push(new Replica(each, gaps))
   } catch (error) {
     for (const { log } of replicas) log.close()
     throw error
@@ -203,9 +203,9 @@ class Replica {
   /** How many of its unreadable offsets another replica has, and the last of them. */
   #elsewhere = { count: 0n, lastOffset: -1n }
 
-  constructor(partition: PartitionPath, gaps: Gaps) {
-    this.log = new ReplicaLog(partition, gaps)
-    this.#shown = partition.shown
+  constructor(found: RankedReplica, gaps: Gaps) {
+    this.log = new ReplicaLog(found, gaps)
+    this.#shown = found.path.shown
   }
 
   /** Whether records that it lacks belong to another history than its own. */

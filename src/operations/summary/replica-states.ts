@@ -184,10 +184,7 @@ function* statesOf(
 ): Generator<number, PartitionStates, void> {
   const { best } = found
   const compared = found.replicas.filter(isCompared)
-  const losses = yield* replicaLosses(
-    compared.map(({ path }) => path),
-    cluster.gapsOf(found.topic),
-  )
+  const losses = yield* replicaLosses(compared, cluster.gapsOf(found.topic))
   const { assigned, missing, unnamed } = placementOf(found, cluster)
   const present = found.replicas.map((replica): ReplicaState => {
     const {
