@@ -103,3 +103,15 @@ test.each<[string, string, (history: History) => void]>([
     expect(await linesIn(cluster.dir)).toHaveLength(3)
   },
 )
+
+test('records that were deleted while the chosen replica was down come with a note', async () => {
+  const { cluster } = await played({
+    async run(h) {
+      await h.send(5)
+      await h.cluster.stop(3)
+      await h.deleteBefore(3)
+    },
+  })
+  const { stderr } = await runCommand(Read, [cluster.dir, '--topic', 'orders'])
+  expect(stderr).toContain('may have been deleted on purpose')
+})

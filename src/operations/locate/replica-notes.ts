@@ -43,6 +43,14 @@ export function choiceNotes(all: readonly PartitionReplicas[], node: ClusterLayo
         `offsets below the start of the chosen replica are left out, and are still in ${names}`,
     ),
     ...noteOn(
+      among(
+        (each, best) =>
+          each.logStartOffset > best.logStartOffset && each.path.topic !== METADATA_TOPIC,
+      ),
+      (names) =>
+        `offsets below the start of ${names} are taken too, although they may have been deleted on purpose`,
+    ),
+    ...noteOn(
       among((each, best) => each !== best && each.end === 'damaged'),
       (names) =>
         `the end of ${names} is damaged or cannot be read, so another replica is taken; "kafkats verify" shows the damage`,

@@ -108,6 +108,15 @@ export class History {
     return connectedTo(kafkaOf(this.cluster.broker(this.cluster.leaderOf('orders'))).admin())
   }
 
+  /** Moves the log start of partition 0. */
+  async deleteBefore(offset: number): Promise<void> {
+    const admin = await this.admin()
+    // kafkajs does not load the metadata for this request.
+    await admin.fetchTopicOffsets('orders')
+    const partitions = [{ partition: 0, offset: String(offset) }]
+    await admin.deleteTopicRecords({ topic: 'orders', partitions })
+  }
+
   /** Stops everything. Isolated brokers go first, because they would otherwise reconnect and truncate. */
   async end(): Promise<void> {
     for (const { id, state } of this.cluster.brokers)

@@ -169,13 +169,7 @@ export const SCRIPTS = {
       await h.cluster.stop(2)
       await h.cluster.stop(3)
       await h.send(2)
-      const admin = await h.admin()
-      // kafkajs does not load the metadata for this request.
-      await admin.fetchTopicOffsets('orders')
-      await admin.deleteTopicRecords({
-        topic: 'orders',
-        partitions: [{ partition: 0, offset: '3' }],
-      })
+      await h.deleteBefore(3)
     },
     states: ['1 complete -0, 2 behind -2, 3 behind -2'],
     status: 4,
