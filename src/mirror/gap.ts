@@ -12,7 +12,7 @@ const MAX_BATCH_OFFSETS = 1n << 30n
  *
  * The markers of open transactions may be among those offsets, so the transactions are aborted, as far as there are offsets
  * for their markers. Otherwise they would hide all later records from readers of committed ones, or end as their producer's
- * next transaction does.
+ * next transaction does. None of these batches has a timestamp, by which `isPlaceholder` tells them from the cluster's.
  * @returns the first offsets of the aborted transactions
  */
 export function fillGap(log: Log, endOffset: bigint): readonly bigint[] {
@@ -22,12 +22,12 @@ export function fillGap(log: Log, endOffset: bigint): readonly bigint[] {
   for (const { producerId, firstOffset } of producerState.ongoingTransactions()) {
     const producer = producerState.producer(producerId)
     if (producer === undefined || log.logEndOffset === endOffset) continue
-    const { producerEpoch, coordinatorEpoch, lastTimestamp: timestamp } = producer
+    const { producerEpoch, coordinatorEpoch } = producer
     const baseOffset = log.logEndOffset
     log.appendAsFollower(
       buildEndTransactionMarker(
         { type: 'ABORT', coordinatorEpoch: Math.max(0, coordinatorEpoch) },
-        { producerId, producerEpoch, timestamp, baseOffset, partitionLeaderEpoch },
+        { producerId, producerEpoch, timestamp: NO_TIMESTAMP, baseOffset, partitionLeaderEpoch },
       ),
     )
     aborted.push(firstOffset)

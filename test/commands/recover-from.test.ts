@@ -11,10 +11,11 @@ import Retain from '../../src/commands/retain.ts'
 import Truncate from '../../src/commands/truncate.ts'
 import Verify from '../../src/commands/verify.ts'
 import { LossNotAcceptedError } from '../../src/errors.ts'
+import { fillGap } from '../../src/mirror/gap.ts'
 import { recover } from '../../src/operations/library/recover.ts'
 import { refillPartition } from '../../src/operations/repair/refill/refill.ts'
 import { Replica } from '../../src/operations/repair/refill/replica.ts'
-import { diskFileSystem as fs, snapshotFileName } from '../../src/storage/index.ts'
+import { diskFileSystem as fs, PartitionWriter, snapshotFileName } from '../../src/storage/index.ts'
 import { folderBytes } from '../support/folders/repaired.ts'
 import {
   alter,
@@ -249,9 +250,41 @@ describe('brings nothing back', () => {
     await succeed(command, b, ...argv)
     await expectRepaired(a, b, left)
   })
+
+  test('that was erased from a segment of which no file is left', async () => {
+    const { a, b } = pair()
+    await succeed(Erase, a, '--offset', '50')
+    const left = logBytes(a)
+    removeSegment(storedBatches(a).find(({ offset }) => offset >= 50n)?.path ?? '')
+    await expectUntouched(a, [b], 3, 'that "erase" has removed here')
+    await succeed(Erase, b, '--offset', '50')
+    await expectRepaired(a, b, left)
+  })
 })
 
 describe('refuses', () => {
+  test.each([
+    ['a commit marker', 17, []],
+    ['records', 19, []],
+    ['records of a compacted topic', 19, COMPACTED],
+  ])('what a mirror has written in place of %s', async (_, batches, config) => {
+    const { parent, a, b, original } = pair({ segmentBytes: 300 })
+    const missed = batchOf(a, batches)
+    const later = storedBatches(a).slice(batches + 1)
+    const mirror = writeReplica(join(parent, 'mirror/events-0'), { segmentBytes: 2000, batches })
+    const writer = PartitionWriter.open(mirror, { fs, now: () => NOW })
+    fillGap(writer.log, nth(later, 0).offset)
+    writer.log.appendAsFollower(original.subarray(-later.reduce((sum, { size }) => sum + size, 0)))
+    writer.close({ flush: true, isOnlyReplica: true })
+    rmSync(missed.path)
+    await expectUntouched(a, [mirror, ...config], 3, 'no source can supply')
+    const partly = copyOf(a)
+    await succeed(Recover, partly, '--from', mirror, '--accept-loss', ...config)
+    expect(storedBatches(partly).map(({ offset }) => offset)).not.toContain(missed.offset)
+    await succeed(Recover, a, '--from', mirror, '--from', b, ...config)
+    expect(logBytes(a)).toEqual(original)
+  })
+
   test.each([
     [{ topicId: 'MkU3OEVBNTcwNTJENDM2Qg' }, 'has topic id'],
     [{ seed: 2 }, 'has diverged, with another batch'],

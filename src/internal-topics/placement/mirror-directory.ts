@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { type Batch, NO_TIMESTAMP } from '../../records/batch.ts'
 import { ifReadable } from './directories.ts'
 import { namesText } from './notes.ts'
 import {
@@ -70,4 +71,10 @@ function strayNotes({ partitions }: NamedRoot, topic: string | undefined): strin
   return [
     `earlier records of ${names} are in ${where}, and are left out; "kafkats read ${shellQuoted(first.shown)}" reads ${which}`,
   ]
+}
+
+/** Whether a mirror wrote the batch for offsets that it has missed: an empty batch or an abort marker, without a timestamp. */
+export function isPlaceholder(batch: Batch): boolean {
+  if (batch.maxTimestamp !== NO_TIMESTAMP) return false
+  return batch.hasProducerId ? batch.isControl : batch.count === 0
 }

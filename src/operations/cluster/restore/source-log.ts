@@ -1,6 +1,6 @@
+import { isPlaceholder } from '../../../internal-topics/placement/mirror-directory.ts'
 import { InvalidInputError } from '../../../errors.ts'
 import { MAX_INT64 } from '../../../bytes/limits.ts'
-import { NO_TIMESTAMP } from '../../../records/batch.ts'
 import { segmentBases } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../locate/resolve-path.ts'
 import { isDamage } from '../../read/damage.ts'
@@ -136,7 +136,7 @@ export class SourceLog {
       if (baseOffset > this.endOffset && this.#hasDamageBefore(baseOffset))
         this.#endAbortedBefore(baseOffset)
       this.endOffset = lastOffset + 1n
-      if (batch.count === 0 && !batch.hasProducerId && batch.maxTimestamp === NO_TIMESTAMP) {
+      if (batch.count === 0 && isPlaceholder(batch)) {
         onNote(`the mirror has missed offsets ${baseOffset} to ${lastOffset} of ${this.path.name}`)
       }
       if (found !== undefined) {

@@ -121,6 +121,7 @@ export class HoleFiller {
 
   /** Whether the offsets that another log lacks in a hole were all removed on purpose. */
   #isIntact(log: Replica, { from, to }: Hole): boolean {
+    if (log.hasMissed(from, to)) return false
     const examined = this.#examinedOthers.get(log) ?? {
       ...{ log, former: new FormerLog(log), survey: new Survey(log) },
       options: { ...this.#examined.options, fs: log.fs },

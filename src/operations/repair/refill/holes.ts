@@ -38,11 +38,13 @@ export function holesOf(examined: Examined): Hole[] {
       ({ position, end, from, to }) => end > position || to > highest(from, former.logStartOffset),
     )
   if (gaps.length === 0) return []
-  const removalAt = removals(examined)
+  const compactionAt = compactions(examined)
   return gaps.map((gap) => {
-    const removal = removalAt(gap)
-    const isLoss = gap.where !== 'inside' && (removal === undefined || isProven(examined, gap))
-    return { ...gap, removal, isLoss }
+    const compaction = compactionAt(gap)
+    const isErased = former.erasedBases.some((base) => base >= gap.segment && base < gap.to)
+    // Unlike the cleaner, `erase` leaves no gap between segments.
+    const isLoss = gap.where !== 'inside' && (compaction === undefined || isProven(examined, gap))
+    return { ...gap, removal: isErased ? 'erase' : compaction, isLoss }
   })
 }
 
@@ -84,7 +86,7 @@ function isProven({ log, former }: Examined, { segment, from, to, where }: Gap):
   return isLost || former.segment(segment).endOffset > from
 }
 
-function removals(examined: Examined): (gap: Gap) => Hole['removal'] {
+function compactions(examined: Examined): (gap: Gap) => Hole['removal'] {
   const { log, former, survey, options } = examined
   const { topic = '' } = parsePartitionFolder(basename(log.dir)) ?? {}
   const isCompacted = targetCompaction(log, options) !== undefined
@@ -95,8 +97,7 @@ function removals(examined: Examined): (gap: Gap) => Hole['removal'] {
     (gap) => gap.end === 0 && gap.where === 'segment-end' && !isProven(examined, gap),
   )
   const mayBeCompacted = isCompacted || (!isPolicyKnown && (lastRewritten >= 0n || hasEmptied))
-  return ({ segment, from, to, where }) => {
-    if (former.erasedBases.some((base) => base >= segment && base < to)) return 'erase'
+  return ({ from, to, where }) => {
     // The cleaner has left its gaps even if the topic is not compacted any more.
     if (from < (former.cleanedTo ?? 0n)) return 'compaction'
     if (!mayBeCompacted || where === 'log-end') return undefined

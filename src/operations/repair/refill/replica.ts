@@ -1,6 +1,7 @@
 import { basename, join } from 'node:path'
 import { countWhile } from '../../../collections/count-while.ts'
 import { ifReadable } from '../../../internal-topics/placement/directories.ts'
+import { isPlaceholder } from '../../../internal-topics/placement/mirror-directory.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../../records/batch.ts'
 import { SIZE_POSITION } from '../../../records/layout.ts'
 import {
@@ -93,8 +94,18 @@ export class Replica implements RepairTarget {
     return listed === undefined ? !hasFalseEpoch : epoch === listed
   }
 
-  /** The intact batches that have an offset from `from` on and below `to`. */
+  /** The intact batches that have an offset from `from` on and below `to`, without the placeholders of a mirror. */
   *batches(from: bigint, to: bigint): Generator<PlacedBatch, void> {
+    for (const batch of this.#stored(from, to)) if (!isPlaceholder(batch.view)) yield batch
+  }
+
+  /** Whether it is a mirror that has missed some of these offsets. */
+  hasMissed(from: bigint, to: bigint): boolean {
+    for (const { view } of this.#stored(from, to)) if (isPlaceholder(view)) return true
+    return false
+  }
+
+  *#stored(from: bigint, to: bigint): Generator<PlacedBatch, void> {
     if (from >= to) return
     for (const found of this.walk(from)) {
       if (found.kind !== 'batch') continue
