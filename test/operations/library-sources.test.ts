@@ -126,7 +126,8 @@ describe('an unknown option', () => {
       const { flags } = await commandNamed(name.replace('Records', ''))
       const withoutEffect = ['format', 'template', 'verbose', 'quiet', 'all-groups']
       const names = [...known, ...refused.keys(), ...withoutEffect]
-      expect(Object.keys(flags).filter((flag) => nameLike(flag, names) === undefined)).toEqual([])
+      const options = Object.keys(flags).map((flag) => flag.replace('remote-key', 'remoteKeys'))
+      expect(options.filter((flag) => nameLike(flag, names) === undefined)).toEqual([])
     },
   )
 })

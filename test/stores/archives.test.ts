@@ -144,12 +144,12 @@ it('gives what is before the cut of an archive with --skip-damaged', async () =>
   expect(Number(run.stdout)).toBeGreaterThan(1000)
 })
 
-it('names the log directories of an archive that has several', async () => {
-  const archive = join(FIXTURES, 'tiered/aiven-cluster.tar.gz')
+it('names the log directories of an archive that has several clusters', async () => {
+  const archive = tarOf(join(FIXTURES, 'releases'), 'several.tgz', '-z')
   const run = await runCommand(Read, [archive])
   expect(run).toMatchObject({
     exitStatus: 1,
-    stderr: expect.stringContaining(`${archive}/aiven-cluster/broker-2`) as string,
+    stderr: expect.stringMatching(/several\.tgz\S*\/0\.11\.0\.3/) as string,
   })
 })
 
