@@ -42,12 +42,21 @@ test('Kafka serves a mirror with a gap, and leaves its replaced topics alone', a
   const copy = (): Promise<unknown> =>
     mirror({ bootstrap: source.bootstrap }, root, { once: true, keepMs: Infinity })
   for (const topic of ['orders', 'users']) await send(topic)
+  const producer = new kafkajs.Kafka({ brokers: [source.bootstrap], logLevel: 0 }).producer({
+    transactionalId: 'open',
+  })
+  onTestFinished(() => producer.disconnect())
+  await producer.connect()
+  const transaction = await producer.transaction()
+  await transaction.send({ topic: 'orders', messages: [{ value: 'its marker is missed' }] })
   await copy()
+  await transaction.commit()
+  await expect.poll(() => admin.fetchTopicOffsets('orders'), WAIT).toMatchObject([{ high: '5' }])
   await admin.deleteTopics({ topics: ['users'] })
   await expect.poll(() => admin.listTopics(), WAIT).not.toContain('users')
   for (const topic of ['orders', 'orders', 'users']) await send(topic)
   await admin.fetchTopicOffsets('orders')
-  await admin.deleteTopicRecords({ topic: 'orders', partitions: [{ partition: 0, offset: '7' }] })
+  await admin.deleteTopicRecords({ topic: 'orders', partitions: [{ partition: 0, offset: '9' }] })
   await copy()
 
   const replaced = (): unknown =>
@@ -61,7 +70,7 @@ test('Kafka serves a mirror with a gap, and leaves its replaced topics alone', a
   const question = { cmd: 'consume', topic: 'orders', isolation: 'read_committed' }
   const { records } = await clients.ask({ ...question, bootstrap: kafka.bootstrap })
   expect((records as { offset: unknown }[]).map(({ offset }) => Number(offset))).toEqual([
-    0, 1, 2, 7, 8,
+    0, 1, 2, 9, 10,
   ])
   expect(replaced()).toEqual(before)
 }, 400_000)
