@@ -56,8 +56,8 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
       command: '<%= config.bin %> recover data/orders-0',
     },
     {
-      description: 'Replace damaged batches by those of another replica.',
-      command: '<%= config.bin %> recover broker-1/orders-0 --from broker-2',
+      description: 'Replace damaged batches by those of a backup or another replica.',
+      command: '<%= config.bin %> recover data/orders-0 --from backup',
     },
     {
       description: 'Copy everything that can still be read.',
