@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { expect, test, vi } from 'vitest'
 import type * as Timers from '../../src/platform/timers.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
@@ -7,6 +8,25 @@ import { served } from '../support/server/served.ts'
 function fakeEverything(): void {
   vi.useFakeTimers({ now: new Date('2001-01-01') })
   atEndOfTest(() => void vi.useRealTimers())
+}
+
+/** Test files share a process, so a client of an earlier one may set a timer meanwhile. Only `work` and what it starts get the fakes. */
+async function fakingEverythingFor<T>(work: () => Promise<T>): Promise<T> {
+  const real = { setTimeout, setInterval, setImmediate }
+  fakeEverything()
+  const fake = { setTimeout, setInterval, setImmediate }
+  const timers = new AsyncLocalStorage<typeof fake>()
+  for (const name of ['setTimeout', 'setInterval', 'setImmediate'] as const) {
+    const apply = (_: unknown, self: unknown, args: unknown[]): unknown =>
+      Reflect.apply((timers.getStore() ?? real)[name], self, args)
+    Reflect.set(globalThis, name, new Proxy(fake[name], { apply }))
+  }
+  try {
+    return await timers.run(fake, work)
+  } finally {
+    timers.disable()
+    Object.assign(globalThis, fake)
+  }
 }
 
 test('a consumer joins and gets records under fake timers, and the broker keeps the real time', async () => {
@@ -29,8 +49,7 @@ test('a consumer joins and gets records under fake timers, and the broker keeps 
 })
 
 test('a cluster fails over under fake timers, and advancing them does nothing to it', async () => {
-  fakeEverything()
-  const cluster = await clusterOf({ topics: { orders: {} } })
+  const cluster = await fakingEverythingFor(() => clusterOf({ topics: { orders: {} } }))
   expect(vi.getTimerCount()).toBe(0)
   vi.advanceTimersByTime(3_600_000)
   await cluster.kill(1)
