@@ -1,4 +1,5 @@
 import { dirname, resolve } from 'node:path'
+import { highest } from '../../collections/highest.ts'
 import { groupBy } from '../../collections/group-by.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
@@ -108,7 +109,7 @@ export class ClusterPaths {
       return {
         root: dirname(dir),
         epoch: Math.max(epoch, replica.lastEpoch),
-        offset: offset > replica.logEndOffset ? offset : replica.logEndOffset,
+        offset: highest(offset, replica.logEndOffset),
       }
     })
     return ranked(logs, [({ epoch }) => epoch, ({ offset }) => offset]).map(({ root }) => root)

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { highest } from '../../collections/highest.ts'
 import { KafkatsError } from '../../errors.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
@@ -59,10 +60,10 @@ function readExtent(partition: PartitionPath): ReplicaExtent {
   const bases = segmentBases(fs, dir)
   if (bases.length === 0) return NO_EXTENT
   const state = rootStateOf(partition)
-  const known = greatest(bases.at(-1), state?.recoveryPoint, state?.highWatermark)
+  const known = highest(0n, bases.at(-1), state?.recoveryPoint, state?.highWatermark)
   const { last, end } = withoutFalseGap(tailOf(context, bases), known)
-  const logEndOffset = greatest(last?.nextOffset, bases.at(-1))
-  const formerEndOffset = greatest(logEndOffset, known)
+  const logEndOffset = highest(0n, last?.nextOffset, bases.at(-1))
+  const formerEndOffset = highest(logEndOffset, known)
   // The checkpoint also lists epochs without records, so it counts only for offsets that the log is known to have had.
   const epochs = formerEndOffset > (last?.nextOffset ?? 0n) ? knownEpochs(fs, dir) : []
   // A log that was only cut ranks by its first lost offset, because a replica of that epoch may have more of its records.
@@ -71,7 +72,7 @@ function readExtent(partition: PartitionPath): ReplicaExtent {
     ? epochs.findLast(({ startOffset }) => startOffset === last.nextOffset)
     : (epochs.findLast(({ startOffset }) => startOffset < formerEndOffset) ?? epochs[0])
   return {
-    logStartOffset: greatest(bases[0], state?.logStartOffset),
+    logStartOffset: highest(0n, bases[0], state?.logStartOffset),
     logEndOffset,
     formerEndOffset,
     highWatermark: state?.highWatermark ?? 0n,
@@ -93,7 +94,7 @@ export function findSegmentGap(
     const nextBase = bases[at + 1]
     if (nextBase === undefined) break
     const { last, end } = tailOf(context, [base])
-    const firstOffset = greatest(base, last?.nextOffset, logStartOffset)
+    const firstOffset = highest(base, last?.nextOffset, logStartOffset)
     if (end === 'clean' && firstOffset < nextBase) return { firstOffset, lastOffset: nextBase - 1n }
   }
   return undefined
@@ -128,7 +129,7 @@ function offsetNearEnd(context: SegmentContext, base: bigint): bigint {
   const segment = LogSegment.open(context, base)
   try {
     const { offsetIndex } = segment
-    return offsetIndex.lookup(greatest(base, offsetIndex.lastOffset - 1n)).offset
+    return offsetIndex.lookup(highest(base, offsetIndex.lastOffset - 1n)).offset
   } finally {
     segment.closeHandles()
   }
@@ -159,8 +160,4 @@ function walkFrom(context: SegmentContext, segment: bigint, startOffset: bigint)
     headers.close()
   }
   return { last, end }
-}
-
-function greatest(...offsets: readonly (bigint | undefined)[]): bigint {
-  return offsets.reduce<bigint>((most, each = 0n) => (each > most ? each : most), 0n)
 }

@@ -1,3 +1,4 @@
+import { highest } from '../../collections/highest.ts'
 import type { Gaps } from '../../internal-topics/placement/compaction.ts'
 import type { Batch } from '../../records/batch.ts'
 import { NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
@@ -57,7 +58,7 @@ export class ReplicaLog extends ReplicaCursor {
     this.#passed = passed
     this.#gaps = gaps
     this.#lastEpoch = lastEpoch
-    this.startOffset = firstSegment > this.logStartOffset ? firstSegment : this.logStartOffset
+    this.startOffset = highest(firstSegment, this.logStartOffset)
     this.#nextOffset = this.startOffset
     this.#lastSegment = bases.at(-1) ?? 0n
     this.#epochs = knownEpochs(fs, dir)

@@ -1,4 +1,5 @@
 import { basename, join, resolve } from 'node:path'
+import { highest } from '../../collections/highest.ts'
 import { CorruptCheckpointError, StorageIoError } from '../../errors.ts'
 import {
   type FileSystem,
@@ -220,7 +221,7 @@ class PartitionVerification {
           sums.bytes += report.size
           sums.batches += report.batches
           sums.records += report.records
-          sums.maxTimestamp = max(sums.maxTimestamp, report.maxTimestamp)
+          sums.maxTimestamp = highest(sums.maxTimestamp, report.maxTimestamp)
           sums.tailBytes = report.size - report.end
           sums.lastMagic = report.lastMagic ?? sums.lastMagic
           if (report.lastOffset !== undefined) logEndOffset = report.lastOffset + 1n
@@ -243,7 +244,7 @@ class PartitionVerification {
       this.#compareSnapshots(logEndOffset)
       if (!isBefore) this.#checkSnapshotNames(logEndOffset)
       this.#epochs.end({
-        start: max(segments[0]?.baseOffset ?? 0n, root?.logStartOffset ?? 0n),
+        start: highest(segments[0]?.baseOffset ?? 0n, root?.logStartOffset ?? 0n),
         logEndOffset,
         lastMagic: sums.lastMagic,
       })
@@ -326,7 +327,7 @@ class PartitionVerification {
     const { dir, root } = this.#task
     for (const offset of this.#ahead) this.#readSnapshot(offset) // beyond the log end: only by itself
     const bases = segments.map(({ baseOffset }) => baseOffset)
-    const start = max(bases[0] ?? 0n, root?.logStartOffset ?? 0n)
+    const start = highest(bases[0] ?? 0n, root?.logStartOffset ?? 0n)
     const known = new Set(bases)
     for (const offset of snapshots) {
       const place = { file: snapshotPath(dir, offset), offset }
@@ -378,8 +379,4 @@ class PartitionVerification {
       `the file was modified at ${new Date(modified).toISOString()}; retention uses it if records have no timestamps`,
     )
   }
-}
-
-function max(a: bigint, b: bigint): bigint {
-  return a > b ? a : b
 }

@@ -1,3 +1,4 @@
+import { highest } from '../../collections/highest.ts'
 import { CorruptBatchError } from '../../errors.ts'
 import { JavaLongHashMap } from '../producers/java-long-hash-map.ts'
 import type { CompletedTxn, ProducerAppendInfo } from '../producers/append-info.ts'
@@ -53,7 +54,7 @@ export function* rebuildProducerState(params: RebuildParams): Steps<void> {
   if (lastOffset > producerState.mapEndOffset && !wasEmpty) {
     const lastSegment = segments.floor(lastOffset)
     for (const segment of segments.range(producerState.mapEndOffset, lastOffset)) {
-      const startOffset = max(segment.baseOffset, producerState.mapEndOffset, logStartOffset)
+      const startOffset = highest(segment.baseOffset, producerState.mapEndOffset, logStartOffset)
       producerState.updateMapEndOffset(startOffset)
       if (snapshotAt.has(segment.baseOffset)) yield* producerState.takeSnapshotInSteps()
       const end =
@@ -71,10 +72,6 @@ export function* rebuildProducerState(params: RebuildParams): Steps<void> {
   })
   if (snapshot !== undefined) params.syncLater?.(snapshot)
   if (damage !== undefined) throw damage
-}
-
-function max(...offsets: readonly bigint[]): bigint {
-  return offsets.reduce((a, b) => (a > b ? a : b))
 }
 
 /**

@@ -67,7 +67,7 @@ export async function planRestore(
     options,
   )
   const topics: TopicPlan[] = []
-  const offsets: TranslatedOffset[][] = []
+  const offsetsByTopic: TranslatedOffset[][] = []
   for (const [topic, target] of pairs) {
     const offsetsIn = (partition: number): readonly SourceOffset[] =>
       topic.isReplaced ? [] : (byPartition.get(nameOf({ topic: topic.name, partition })) ?? [])
@@ -75,8 +75,9 @@ export async function planRestore(
       offsetsIn(partition).map(({ sourceOffset }) => sourceOffset)
     const plan = await planTopic(topic, target, { ...options, positionsIn, onRead, onNote })
     topics.push(plan)
-    offsets.push(translateOffsets(plan, offsetsIn, onNote))
+    offsetsByTopic.push(translateOffsets(plan, offsetsIn, onNote))
   }
+  const offsets = offsetsByTopic.flat()
   refuseUnfit(topics, options.untilTimestamp !== undefined)
   for (const text of targetNotes(topics)) onNote(text)
   const isWanted = (topic: string): boolean =>
@@ -99,12 +100,12 @@ export async function planRestore(
   ]
   return {
     topics,
-    offsets: offsets.flat(),
+    offsets,
     summary: {
       executed: false,
       compared: false,
       topics: topics.map(summaryOf),
-      offsets: await decideOffsets(cluster, offsets.flat()),
+      offsets: await decideOffsets(cluster, offsets),
       damage,
     },
   }

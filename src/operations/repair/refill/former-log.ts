@@ -1,4 +1,5 @@
 import { basename, join } from 'node:path'
+import { highest } from '../../../collections/highest.ts'
 import { ifReadable } from '../../../internal-topics/placement/directories.ts'
 import {
   BACKUP_FOLDER_PREFIX,
@@ -92,10 +93,6 @@ export class FormerLog {
     this.#last = { base, segment: { entries, newest, endOffset } }
     return this.#last.segment
   }
-}
-
-export function highest(first: bigint, ...others: readonly (bigint | undefined)[]): bigint {
-  return others.reduce<bigint>((most, each = most) => (each > most ? each : most), first)
 }
 
 function offsetsOf(names: readonly string[], suffix: string): bigint[] {

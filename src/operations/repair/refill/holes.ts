@@ -1,11 +1,12 @@
 /** Tells what a log has lost from what retention, compaction or `erase` has removed, and from what it never had. */
 import { basename } from 'node:path'
+import { highest } from '../../../collections/highest.ts'
 import { MAX_INT64 } from '../../../bytes/limits.ts'
 import { parsePartitionFolder } from '../../../storage/index.ts'
 import { targetCompaction } from '../compacted.ts'
 import type { RepairOptions } from '../run.ts'
 import { hasRemoteOffsets } from '../tiered.ts'
-import { type FormerLog, highest } from './former-log.ts'
+import type { FormerLog } from './former-log.ts'
 import type { Replica } from './replica.ts'
 import type { Gap, Survey } from './survey.ts'
 
