@@ -60,9 +60,10 @@ export function findingsText(
   let text = ''
   for (const [file, findings] of worstFirst(byFile))
     text += `${fileText(file, findings, color, width)}\n`
+  const hasMetadata = options.root?.hasMetadata ?? false
   text +=
     least === 'info'
-      ? notesText(listed.filter(isShort), { color, width, base })
+      ? notesText(listed.filter(isShort), { color, width, base, hasMetadata })
       : caveatsText(result.findings, width)
   const partitions = result.partitions > 1 ? partitionVerdicts(result, color) : ''
   const start = options.root === undefined ? '' : startVerdict(result.findings, options.root)

@@ -2,13 +2,14 @@ import { basename, isAbsolute, relative } from 'node:path'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import type { Finding, FindingCode } from '../operations/finding.ts'
 import { paint } from './color.ts'
-import { formatCount, sentence } from './format.ts'
+import { formatCount, plural, sentence } from './format.ts'
 import { wrap } from './wrap.ts'
 
-/** A broker's ordinary work leaves these, so their codes are enough. Any other note may call for action, and keeps its message. */
+/** A broker's ordinary work leaves these notes or sets them right, so they are only counted. Any other note may call for action. */
 const ROUTINE: ReadonlySet<FindingCode> = new Set([
   'L14-no-epoch',
   'L19-coordinator-epoch',
+  'I3-preallocated',
   'I6-older-writer',
   'I9-older-writer',
   'X4-older-writer',
@@ -18,9 +19,10 @@ const ROUTINE: ReadonlySet<FindingCode> = new Set([
   'E2-start-at-end',
   'E3-starts-later',
   'E5-older-format',
-  'N2-offset-gap',
   'N4-leftover',
   'K3-log-start',
+  'K5-cleaner-offset',
+  'K8-metadata-edited',
 ] as const)
 
 /** These limit what the verdict covers, so several of one kind are told with the names of their partitions. */
@@ -42,25 +44,38 @@ interface NotesOptions {
   readonly width: number
   /** Files below this path are named from there. */
   readonly base?: string | undefined
+  /** A whole log directory was checked, and no metadata log is missing from it. */
+  readonly hasMetadata: boolean
 }
 
-/** The notes of `verify` in short: each kind once, without hints. Empty without notes. */
+/** The notes of `verify` in short: a sentence for each kind that may call for action, and a count of the rest. Empty without notes. */
 export function notesText(notes: readonly Finding[], options: NotesOptions): string {
   if (notes.length === 0) return ''
-  const routine: string[] = []
-  const others: string[] = []
-  for (const code of new Set(notes.map((note) => note.code))) {
-    const ofKind = notes.filter((note) => note.code === code)
-    if (ROUTINE.has(code)) routine.push(counted(code, ofKind))
-    else if (OF_LOG_DIRECTORY.has(code))
-      others.push(...ofKind.map((note) => kindText([note], options)))
-    else others.push(kindText(ofKind, options))
-  }
-  const label = paint('cyan', 'info', options.color)
-  const lines = [...(routine.length === 0 ? [] : [routine.join(', ')]), ...others].map(
-    (text) => `${label} ${wrap(text, options.width - 5).replaceAll('\n', '\n     ')}\n`,
+  const { color, width, hasMetadata } = options
+  // With the topics' configs, a lost segment is an error of its own. Without them, as with ZooKeeper, a gap may be its only sign.
+  const knowsConfigs = hasMetadata && notes.every(({ code }) => code !== 'K14-older-writer')
+  const told = notes.filter(
+    ({ code }) => !(code === 'N2-offset-gap' ? knowsConfigs : ROUTINE.has(code)),
   )
-  return `${lines.join('')}${paint('dim', '--verbose shows the notes in full.', options.color)}\n\n`
+  const texts = [...new Set(told.map(({ code }) => code))].flatMap((code) => {
+    const ofKind = told.filter((note) => note.code === code)
+    return OF_LOG_DIRECTORY.has(code)
+      ? ofKind.map((note) => kindText([note], options))
+      : kindText(ofKind, options)
+  })
+  const label = paint('cyan', 'Note:', color)
+  const lines = texts.map(
+    (text) => `${label} ${wrap(`${text}.`, width - 6).replaceAll('\n', '\n      ')}\n`,
+  )
+  const rest = routineText(countOf(notes) - countOf(told), told.length > 0)
+  return `${lines.join('')}${paint('dim', rest, color)}\n\n`
+}
+
+function routineText(count: number, followsOthers: boolean): string {
+  if (count === 0) return '--verbose shows the notes in full.'
+  return followsOthers
+    ? `${plural(count, 'other note needs', 'other notes need')} no action; --verbose shows all in full.`
+    : `${plural(count, 'note needs', 'notes need')} no action; --verbose shows ${count === 1 ? 'it' : 'them'}.`
 }
 
 /** For an output without notes: what the verdict does not cover and what a broker would delete must still be said. */
@@ -78,20 +93,20 @@ function partitionsText(code: FindingCode, notes: readonly Finding[]): string | 
   return OF_PARTITIONS[code]?.(namesText(notes.map(({ file }) => basename(file))))
 }
 
-function counted(code: FindingCode, notes: readonly Finding[]): string {
-  const count = notes.reduce((sum, { repeated = 1 }) => sum + repeated, 0)
-  return count === 1 ? code : `${code} (${formatCount(count)})`
+function countOf(notes: readonly Finding[]): number {
+  return notes.reduce((sum, { repeated = 1 }) => sum + repeated, 0)
 }
 
 function kindText(notes: readonly Finding[], { base }: NotesOptions): string {
   const [first, second] = notes
   if (first === undefined) return ''
-  const { code, file, offset, message } = first
+  const { code, file, message } = first
   const ofAll = second && partitionsText(code, notes)
-  if (ofAll !== undefined) return `${counted(code, notes)}: ${ofAll}`
+  if (ofAll !== undefined) return ofAll
   const path = shortPath(file, base)
-  const place = `${offset === undefined ? '' : ` at offset ${offset}`}${path === '' ? '' : ` in ${path}`}`
-  return `${counted(code, notes)}${second === undefined ? '' : ', the first'}${place}: ${message}`
+  const place = path === '' || message.split(/[\s:;,]+/).includes(path) ? '' : `${path}: `
+  const more = countOf(notes) - 1
+  return `${place}${message}${more === 0 ? '' : ` (and ${formatCount(more)} more of this kind)`}`
 }
 
 /** A file as it is reached from `base`. It is empty for `base` itself, and unchanged if it lies elsewhere. */

@@ -24,23 +24,36 @@ describe('notes', () => {
   const root = join(FIXTURES, 'broker-4.1.0')
   const printed = async (...argv: string[]): Promise<string> =>
     relative((await runCommand(Verify, argv, { columns: 80 })).output)
-  beforeEach(() => void vi.setSystemTime('2027-01-01T00:00:00Z'))
+  // The time lies after any checkout, because a file from the future gets a note.
+  beforeEach(() => void vi.setSystemTime('2200-01-01T00:00:00Z'))
   afterEach(() => void vi.useRealTimers())
 
-  it('of an intact log directory are named once each, before the verdict', async () => {
+  it('of an intact log directory are told if they may call for action, and otherwise counted', async () => {
     expect(await printed(root)).toMatchInlineSnapshot(`
-      "info S2-stray-snapshot (3), E2-start-at-end (14), N2-offset-gap
-      info K28-expired: about 30 seconds after its start, a broker deletes all records
-           of appendtime-0, disorder-0, keyed-0, keyed-1, keyed-2, keyed-3,
-           orders-gzip-0, orders-lz4-0 and 5 more: they are older than retention.ms,
-           by the topic's configs or Kafka's default
-      --verbose shows the notes in full.
+      "Note: about 30 seconds after its start, a broker deletes all records of
+            appendtime-0, disorder-0, keyed-0, keyed-1, keyed-2, keyed-3,
+            orders-gzip-0, orders-lz4-0 and 5 more: they are older than retention.ms,
+            by the topic's configs or Kafka's default.
+      18 other notes need no action; --verbose shows all in full.
 
       17 partitions, 87 segments, 2,596 batches, 15,433 records, 1.5 MiB in a moment
       Intact (19 notes)
       A broker can start on this log directory.
       "
     `)
+  })
+
+  it('tell of a gap if no config says that the topic is compacted', async () => {
+    const dir = copyFixture('broker-4.1.0/orders-none-0')
+    for (const suffix of ['log', 'index', 'timeindex'])
+      rmSync(join(dir, `00000000000000000450.${suffix}`))
+    expect(await printed(dir)).toMatch(/^Note: 0+900\.log: 450 offsets are missing/)
+  })
+
+  it('of one kind are told once, with their number', async () => {
+    const text = await printed(join(FIXTURES, 'releases/1.1.1'))
+    expect(text.replaceAll(/\s+/g, ' ')).toContain('t-gzip-0 (and 59 more of this kind).')
+    expect(text).toContain('5 other notes need no action')
   })
 
   it('are all listed with --verbose, with their hints', async () => {
@@ -53,7 +66,7 @@ describe('notes', () => {
 
   it('are left out with --min-severity, which still tells what a broker would delete', async () => {
     const text = await printed(root, '--min-severity', 'warning')
-    expect(text).not.toContain('info ')
+    expect(text).not.toMatch(/info |Note:|no action/)
     expect(text).toContain('a broker deletes all records of appendtime-0')
   })
 })
@@ -138,8 +151,7 @@ describe('verify', () => {
           "kafkats recover", and a broker after a crash, would end the log at offset 175 and remove 148 offsets, among them 135 valid records
           Hint: "kafkats recover damaged/flip-mid-segment/before/ledger-0 --from REPLICA" repairs it from a replica or a backup; without one, copy all that can be read with "kafkats recover damaged/flip-mid-segment/before/ledger-0 --salvage DIR"
 
-      info I3-preallocated (2), the first in 00000000000000000318.index: 128 unused entries end the file, which is being written, or was when its writer died
-      --verbose shows the notes in full.
+      2 notes need no action; --verbose shows them.
 
       1 partition, 3 segments, 78 batches, 300 records, 15.9 KiB in a moment
       Damaged (2 errors, 2 notes)

@@ -210,9 +210,7 @@ describe('a partition directory that the metadata log', () => {
       rmSync(join(root, name))
     }
     const { stdout } = await runCommand(Verify, [root])
-    expect(stdout).toMatch(
-      /\ninfo K25-partition-not-there in (\S+-\d): there is no directory \1: a broker creates it empty\n/,
-    )
+    expect(stdout).toMatch(/^Note: there is no directory t-none-0: a broker creates it empty\.$/m)
   })
 
   it('has is looked for in all log directories that are named', () => {
