@@ -212,9 +212,12 @@ export abstract class BaseCommand<T = void> extends Command {
   #addUsageHint(error: Error & { hint?: string }): void {
     const id = this.id?.replaceAll(':', this.config.topicSeparator) ?? ''
     const help = `"${this.config.bin} ${id} --help"`
-    const flags = Object.keys({ ...this.ctor.baseFlags, ...this.ctor.flags })
-    if (this.ctor.enableJsonFlag) flags.push('json')
-    error.hint ??= usageHint(error, { flags, help })
+    const flags = {
+      ...this.ctor.baseFlags,
+      ...this.ctor.flags,
+      ...(this.ctor.enableJsonFlag && { json: {} }),
+    }
+    error.hint ??= usageHint(error, { id: this.id ?? '', flags, help })
   }
 
   #printError(error: unknown): void {

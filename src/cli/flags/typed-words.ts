@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { commaList } from '../../text/comma-list.ts'
-import { FOREIGN_FLAGS } from './foreign.ts'
+import { findAlias } from './spellings.ts'
 import { nameLike } from '../../text/name-like.ts'
 
 /** As much of oclif's definition of a flag as decides how its words are read. */
@@ -29,7 +29,7 @@ const LISTED_TOPIC = /[^,:]+:\d+(?:,\d+)+(?=,|$)|[^,]+/g
  * their exact spelling, and lists lose their blanks. What is not understood stays as it is, for the parser to refuse.
  */
 export function parserWords(argv: readonly string[], command: CommandShape): string[] {
-  const { id, flags } = command
+  const { flags } = command
   const words: string[] = []
   const rest = argv.toReversed()
   for (let word = rest.pop(); word !== undefined; word = rest.pop()) {
@@ -40,24 +40,21 @@ export function parserWords(argv: readonly string[], command: CommandShape): str
     const next = attached ?? rest.at(-1)
     const name = ownFlagName(typed, next, command)
     const flag = name === undefined ? undefined : flags[name]
-    const foreign = FOREIGN_FLAGS.find(
-      ({ names, commands, needs = '' }) =>
-        flag === undefined && names.includes(typed) && (commands?.includes(id) ?? needs in flags),
-    )
-    const hasValue = flag?.type === 'option' || foreign?.hasValue === true
-    if ((flag ?? foreign) === undefined || (!hasValue && isLong && attached !== undefined)) {
+    const alias = flag === undefined ? findAlias(typed, command) : undefined
+    const hasValue = flag?.type === 'option' || alias?.hasValue === true
+    if ((flag ?? alias) === undefined || (!hasValue && isLong && attached !== undefined)) {
       words.push(word)
     } else if (!hasValue) {
-      words.push(...(foreign?.words('') ?? [typed]))
+      words.push(...(alias?.words('') ?? [typed]))
       // Short flags without a value may be joined, as in -Ceq.
       if (attached !== undefined) rest.push(`-${attached}`)
     } else if (next === undefined) {
-      words.push(foreign?.needs === undefined ? word : `--${foreign.needs}`)
+      words.push(alias?.ours === undefined ? word : `--${alias.ours}`)
     } else {
       if (attached === undefined) rest.pop()
-      const ours = name ?? foreign?.needs ?? typed.slice(2)
+      const ours = name ?? alias?.ours ?? typed.slice(2)
       for (const value of valuesOf(next, rest, ours, flags[ours])) {
-        words.push(...(foreign?.words(value) ?? [`--${ours}`, value]))
+        words.push(...(alias?.words(value) ?? [`--${ours}`, value]))
       }
     }
   }

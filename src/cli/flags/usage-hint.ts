@@ -1,10 +1,8 @@
 import { nearestFlag } from '../nearest-command.ts'
-import { foreignFlagHint } from './foreign.ts'
+import { findHint, type SpelledCommand } from './spellings.ts'
 
 /** As much of a command as decides which hint is true of it. */
-export interface HintedCommand {
-  /** Its flags, including `json` if it has that. */
-  readonly flags: readonly string[]
+export interface HintedCommand extends SpelledCommand {
   /** The command line that prints its help, in quotes. */
   readonly help: string
 }
@@ -13,21 +11,20 @@ export interface HintedCommand {
 const JSON_FORMAT = /^Expected --(format|input)=json(?:l|-?lines)? to be one of: .*\bndjson\b/i
 
 /** What to do about an error of the parser: use our flag for what was meant, or read the help. */
-export function usageHint(
-  error: Error & { flags?: unknown },
-  { flags, help }: HintedCommand,
-): string {
+export function usageHint(error: Error & { flags?: unknown }, command: HintedCommand): string {
+  const { flags, help } = command
   const [, formatFlag] = JSON_FORMAT.exec(error.message) ?? []
   if (formatFlag !== undefined) {
     const lines = `--${formatFlag} ndjson is JSON with one object per line`
-    return formatFlag === 'format' && flags.includes('json')
+    return formatFlag === 'format' && 'json' in flags
       ? `${lines}, and --json prints the result as one document`
       : lines
   }
   const [typed] = Array.isArray(error.flags) ? (error.flags as string[]) : []
   if (typed === undefined) return `see ${help}`
-  const nearest = nearestFlag(typed, flags)
+  const nearest = nearestFlag(typed, Object.keys(flags))
   const guess =
     nearest === undefined ? `see ${help}` : `did you mean --${nearest}? ${help} lists the flags`
-  return foreignFlagHint(typed, flags) ?? guess
+  const name = typed.startsWith('--') ? typed.replace(/=.*/s, '') : typed.slice(0, 2)
+  return findHint(name, command) ?? guess
 }
