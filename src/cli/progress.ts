@@ -19,6 +19,8 @@ export interface ProgressOptions {
   readonly text: string
   /** Bytes there are in all; absent if unknown. */
   readonly totalBytes?: number | undefined
+  /** Something else needs the terminal, such as input that is typed. */
+  readonly isHidden?: boolean
   /** The stream to draw on; stderr by default. */
   readonly stream?: NodeJS.WriteStream
 }
@@ -31,6 +33,7 @@ const SILENT: Progress = { update: () => undefined, stop: () => undefined }
  */
 export async function startProgress(options: ProgressOptions): Promise<Progress> {
   const { stream = process.stderr } = options
+  if (options.isHidden === true) return SILENT
   // Some terminals report 0 columns (serial lines, `script`). ora divides by them and would clear endless lines.
   if (stream.isTTY !== true || !(stream.columns > 0)) return SILENT
   const { default: ora } = await import('ora')

@@ -1,4 +1,5 @@
 import { Args } from '@oclif/core'
+import { openAppendInput } from '../cli/append-input.ts'
 import { AppendCommand, type AppendResult } from '../cli/base/append-command.ts'
 import {
   appendFlags,
@@ -19,19 +20,18 @@ import { batchFeed } from '../operations/append/batch-feed.ts'
 import { recordFeed } from '../operations/append/feed.ts'
 import { appendToFolder } from '../operations/append/folder.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
-import { lineRecords, textRecords } from '../operations/input/formats.ts'
-import { Input } from '../operations/input/input.ts'
+import { decodeText } from '../operations/input/encoding.ts'
 import { allowsLargeRows } from '../operations/input/limits.ts'
 
 export default class Append extends AppendCommand {
   static override enableJsonFlag = true
   static override summary = 'Append records to a partition.'
-  static override description = `Appends the records of FILE or stdin to a partition, with the same checks as a \
+  static override description = `Appends the records of --value, FILE or stdin to a partition, with the same checks as a \
 leader. DIR must be named topic-partition, and is created if it is missing.
 
 Each line is a value, or with -K a key and a value. Lines are taken as bytes. --input text instead converts them to \
 UTF-8 and removes a byte order mark and carriage returns. --input ndjson accepts the output of "read --format \
-ndjson". --input batches accepts encoded batches, as in a .log file.
+ndjson". --input batches accepts encoded batches, as in a .log file. --input whole makes one value of all bytes.
 
 If a batch is rejected, none of it reaches the log. Earlier batches are kept and reported, and the exit status is \
 1. A transaction marker counts as a record. The command never writes to the log directory of a running broker. It \
@@ -44,8 +44,16 @@ producer. With --bootstrap-server and --topic, they are sent to a running cluste
 only argument.`
   static override examples = [
     {
-      description: 'Append three records.',
+      description: 'Append one record.',
+      command: '<%= config.bin %> append new/orders-0 --key ada --value paid',
+    },
+    {
+      description: 'Append a record for each line.',
       command: "printf 'one\\ntwo\\nthree\\n' | <%= config.bin %> append new/orders-0",
+    },
+    {
+      description: 'Delete a key of a compacted topic with a tombstone.',
+      command: "<%= config.bin %> append new/orders-0 --key ada --value '' -Z",
     },
     {
       description: 'Append records with keys and a header, compressed.',
@@ -97,29 +105,26 @@ only argument.`
     const partitioner = await partitionerOf(flags.partitioner ?? 'murmur2')
     const headers = headersOf(flags)
     const folderOptions = appendOptionsOf(flags)
-    const input = Input.open(target.file)
-    const options = { text: 'Appending', totalBytes: input.sizeInBytes }
+    const encodings = encodingsOf(flags)
+    const key = flags.key === undefined ? undefined : decodeText(flags.key, encodings.key, '--key')
+    const onNote = (text: string): void => this.note(text)
+    const hasLargeRows = allowsLargeRows(folderOptions.config)
+    const isTyped = flags.value === undefined && this.announceTerminalInput(target.file)
+    const { input, groups } = await openAppendInput(target.file, flags, {
+      encodings,
+      hasLargeRows,
+      onNote,
+    })
+    const options = { text: 'Appending', totalBytes: input?.sizeInBytes, isHidden: isTyped }
     const outcome = await withProgress(options, async (onProgress) => {
-      const onNote = (text: string): void => this.note(text)
-      const reading = { charset: flags.charset, encodings: encodingsOf(flags), onNote }
-      const groups =
-        flags.input === 'ndjson'
-          ? textRecords(input, 'ndjson', {
-              ...reading,
-              columns: undefined,
-              hasLargeRows: allowsLargeRows(folderOptions.config),
-            })
-          : lineRecords(input, {
-              ...reading,
-              isText: flags.input === 'text',
-              separator: flags['key-separator'],
-            })
       const lines = recordFeed(groups, {
         headers,
+        key,
+        emptyAsNull: flags['empty-as-null'],
         signal: this.interruption.signal,
         now: () => flags.timestamp ?? nowOf(flags.now),
-        lingerMs: input.sizeInBytes === undefined ? flags['linger-ms'] : undefined,
-        onProgress: () => onProgress(input.doneBytes),
+        lingerMs: input?.sizeInBytes === undefined ? flags['linger-ms'] : undefined,
+        onProgress: () => onProgress(input?.doneBytes ?? 0),
         onNote,
       })
       if (target.kind === 'cluster') {
@@ -127,7 +132,7 @@ only argument.`
         const topicOptions = topicOptionsOf(flags, target.cluster, partitioner)
         return appendToTopic(target.cluster, topicOptions, lines)
       }
-      if (target.kind === 'root' || flags.input !== 'batches') {
+      if (target.kind === 'root' || flags.input !== 'batches' || input === undefined) {
         return this.appendTo(target, flags, partitioner, folderOptions, lines)
       }
       const as = flags.as ?? 'leader'
@@ -139,7 +144,7 @@ only argument.`
         signal: this.interruption.hold(),
       })
       return appendToFolder(target.dir, { ...folderOptions, onNote }, batches)
-    }).finally(() => input.close())
+    }).finally(() => input?.close())
     return this.report(outcome)
   }
 }

@@ -97,7 +97,9 @@ then sets configs of the topic, unless they could remove records that it has. If
     const folderOptions = folderOptionsOf('import', flags)
     const partitioner = await partitionerOf(flags.partitioner ?? 'murmur2')
     const onNote = (text: string): void => this.note(text)
-    const input = await openImport(words.slice(target.kind === 'cluster' ? 0 : 1), {
+    const paths = words.slice(target.kind === 'cluster' ? 0 : 1)
+    const isTyped = this.announceTerminalInput(paths[0])
+    const input = await openImport(paths, {
       ...importOptionsOf(flags, target),
       hasLargeRows: allowsLargeRows(folderOptions.config),
       onNote,
@@ -107,7 +109,7 @@ then sets configs of the topic, unless they could remove records that it has. If
       this.noteUnused([format === 'parquet' ? 'charset' : 'time-of-day'], `on ${format}`)
     const firstRecords: PreviewRecord[] = []
     const groups = flags['dry-run'] ? withPreview(input.groups, firstRecords) : input.groups
-    const options = { text: 'Importing', totalBytes: input.sizeInBytes }
+    const options = { text: 'Importing', totalBytes: input.sizeInBytes, isHidden: isTyped }
     const outcome = await withProgress(options, async (onProgress) => {
       const feed = recordFeed(groups, {
         signal: this.interruption.signal,

@@ -1,12 +1,13 @@
 import type { AppendedTotals, PartitionTotals } from '../operations/append/sink.ts'
 import type { AppendTotals } from '../storage/index.ts'
 import { formatBytes, formatOffsets, plural } from './format.ts'
+import { wrap } from './wrap.ts'
 
 /** The human-readable totals of an append: one line for a directory, one for each partition of a topic. */
-export function appendText(totals: AppendedTotals): string {
-  if (!isOfTopic(totals)) return folderText(totals)
+export function appendText(totals: AppendedTotals, width = Infinity): string {
+  if (!isOfTopic(totals)) return wrap(folderText(totals), width)
   if (totals.length === 0) return 'nothing appended'
-  return totals.map((each) => `${each.partition}: ${appendedText(each)}`).join('\n')
+  return totals.map((each) => wrap(`${each.partition}: ${appendedText(each)}`, width)).join('\n')
 }
 
 function isOfTopic(totals: AppendedTotals): totals is readonly PartitionTotals[] {

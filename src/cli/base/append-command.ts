@@ -5,6 +5,7 @@ import type { PartitionerFactory } from '../../operations/append/partitioner.ts'
 import { appendToRoot } from '../../operations/append/root.ts'
 import type { AppendedTotals, AppendOutcome, RecordFeed } from '../../operations/append/sink.ts'
 import { unknownPartitionsNote } from '../../operations/append/unknown-partitions.ts'
+import { isStdin } from '../../operations/input/input.ts'
 import { appendText } from '../../render/append-text.ts'
 import { BaseCommand, EXIT, exitStatusFor } from './base-command.ts'
 import type { Destination } from '../flags/append.ts'
@@ -18,6 +19,14 @@ export type AppendResult =
 
 /** A command that appends records. What was accepted before a refusal stays, so it reports both. */
 export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
+  /** Says so if the command is about to wait for input from a terminal, and returns whether it is. */
+  protected announceTerminalInput(file: string | undefined): boolean {
+    if (!isStdin(file) || !process.stdin.isTTY) return false
+    const end = process.platform === 'win32' ? 'Ctrl-C' : 'Ctrl-D'
+    this.note(`reading records from stdin; type them, and end with ${end}`)
+    return true
+  }
+
   /** Appends to a partition directory, or to several of a log directory. */
   protected async appendTo(
     target: Exclude<Destination, { readonly kind: 'cluster' }>,
@@ -51,7 +60,8 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
 
   /** Prints the totals, then the error. */
   protected report({ totals, failure }: AppendOutcome<AppendedTotals>): AppendResult {
-    this.print(`${appendText(totals)}\n`)
+    // Scripts expect one line for each partition.
+    this.print(appendText(totals, process.stdout.isTTY ? this.width : Infinity))
     return failure === undefined ? totals : { error: this.reportFailure(failure), result: totals }
   }
 

@@ -78,10 +78,29 @@ export const charsetFlag = Flags.string({
 
 /** The records of `append`. */
 export const appendFlags = {
-  input: Flags.option({
-    summary: 'Read the input as lines of bytes, lines of text, JSON or batches.',
+  key: Flags.string({
+    summary: 'Give this key to records that have none.',
     helpGroup: 'FORMAT',
-    options: ['lines', 'text', 'ndjson', 'batches'] as const,
+    helpValue: 'TEXT',
+  }),
+  value: Flags.string({
+    summary: 'Append this value and read no input; repeatable.',
+    helpGroup: 'FORMAT',
+    helpValue: 'TEXT',
+    multiple: true,
+    multipleNonGreedy: true,
+    exclusive: ['input', 'key-separator', 'charset'],
+  }),
+  'empty-as-null': Flags.boolean({
+    char: 'Z',
+    summary: 'Write empty keys and values as null (tombstones).',
+    helpGroup: 'FORMAT',
+  }),
+  input: Flags.option({
+    summary:
+      'Read the input as lines of bytes, lines of text, JSON, batches, or whole as one value.',
+    helpGroup: 'FORMAT',
+    options: ['lines', 'text', 'ndjson', 'batches', 'whole'] as const,
     default: 'lines' as const,
   })(),
   charset: charsetFlag,
@@ -188,9 +207,12 @@ interface WriteFlags {
   readonly 'follow-links': boolean
 }
 
-interface AppendFlags extends WriteFlags {
+export interface AppendFlags extends WriteFlags {
   readonly charset?: string | undefined
-  readonly input: 'lines' | 'text' | 'ndjson' | 'batches'
+  readonly input: 'lines' | 'text' | 'ndjson' | 'batches' | 'whole'
+  readonly key?: string | undefined
+  readonly value?: readonly string[] | undefined
+  readonly 'empty-as-null'?: boolean | undefined
   readonly 'key-separator'?: string | undefined
   readonly header?: readonly string[] | undefined
   readonly timestamp?: bigint | undefined
@@ -261,14 +283,15 @@ export function checkAppendFlags(flags: AppendFlags): void {
   if (flags['key-separator'] !== undefined && flags.input !== 'lines' && flags.input !== 'text') {
     only('key-separator', 'lines')
   }
-  if (flags.charset !== undefined && flags.input === 'batches') only('charset', 'text')
+  if (flags.charset !== undefined && ['batches', 'whole'].includes(flags.input))
+    only('charset', 'text')
   if (flags.input !== 'batches') {
     if (flags.as !== undefined) only('as', 'batches')
     return
   }
-  const given = (['header', 'timestamp', 'batch-size', 'producer-id'] as const).find(
-    (name) => flags[name] !== undefined,
-  )
+  const given = (
+    ['key', 'empty-as-null', 'header', 'timestamp', 'batch-size', 'producer-id'] as const
+  ).find((name) => flags[name] !== undefined)
   const wrong = given ?? (flags.compression === 'none' ? undefined : 'compression')
   if (wrong !== undefined) {
     throw new InvalidArgumentError(`--${wrong} cannot change batches that are already encoded`)

@@ -1,5 +1,6 @@
+import type { RecordInput } from '../../records/record.ts'
 import { isSlower } from '../input/is-slower.ts'
-import type { Headers, RecordGroups } from '../input/record.ts'
+import type { Headers, ParsedRecord, RecordGroups } from '../input/record.ts'
 import { likelyUnit, timestampText } from '../scan/segment-age.ts'
 import type { RecordFeed, RecordSink } from './sink.ts'
 import { untilAborted } from '../../concurrency/unless-aborted.ts'
@@ -14,6 +15,10 @@ export interface FeedOptions {
   readonly now: () => bigint
   /** For every record, after its own. */
   readonly headers?: Headers | undefined
+  /** The key of records that have none. */
+  readonly key?: Uint8Array | undefined
+  /** Empty keys and values become null. */
+  readonly emptyAsNull?: boolean | undefined
   /** How long a record waits for its batch to become full. 0: until the input pauses. By default until the input ends. */
   readonly lingerMs?: number | undefined
   /** Ends the input, even while it waits. The records that were read are appended, and then the feed rejects with the reason. */
@@ -26,7 +31,8 @@ export interface FeedOptions {
 /** Adds the records of an input as they arrive. The records before an invalid one are appended. */
 export function recordFeed(input: RecordGroups, options: FeedOptions): RecordFeed {
   const groups = untilAborted(input, options.signal)
-  const { headers = [], lingerMs } = options
+  const { headers = [], key, emptyAsNull, lingerMs } = options
+  const isAsRead = headers.length === 0 && key === undefined && emptyAsNull !== true
   let isUnitNoted = false
   // A log refuses timestamps in larger units itself.
   const noteSeconds = (timestamp: bigint): void => {
@@ -47,10 +53,7 @@ export function recordFeed(input: RecordGroups, options: FeedOptions): RecordFee
           const { timestamp } = record
           if (timestamp !== undefined && !isUnitNoted && timestamp < MAX_SECONDS)
             noteSeconds(timestamp)
-          const whole =
-            headers.length === 0
-              ? record
-              : { key: record.key, value: record.value, headers: [...record.headers, ...headers] }
+          const whole = isAsRead ? record : completed(record, options)
           sink.add(timestamp ?? arrivedAt, whole, record.partition)
         }
         const appended = sink.appendReady()
@@ -60,6 +63,16 @@ export function recordFeed(input: RecordGroups, options: FeedOptions): RecordFee
     } finally {
       if (sink.hasPending) await sink.flush()
     }
+  }
+}
+
+/** A record with what the options add to each. */
+function completed({ key, value, headers }: ParsedRecord, options: FeedOptions): RecordInput {
+  const { emptyAsNull = false } = options
+  return {
+    key: (emptyAsNull && key?.length === 0 ? null : key) ?? options.key ?? null,
+    value: emptyAsNull && value?.length === 0 ? null : value,
+    headers: [...headers, ...(options.headers ?? [])],
   }
 }
 

@@ -1,0 +1,46 @@
+import { InvalidArgumentError } from '../errors.ts'
+import { readWholeValue, valueRecords } from '../operations/append/values.ts'
+import { decodeBytes, decodeText } from '../operations/input/encoding.ts'
+import { lineRecords, textRecords } from '../operations/input/formats.ts'
+import { Input } from '../operations/input/input.ts'
+import type { RecordGroups } from '../operations/input/record.ts'
+import type { Encodings } from '../operations/read/record-json.ts'
+import type { AppendFlags } from './flags/append.ts'
+
+/** The records of `append`, and the input that they are still to be read from, which the caller closes. */
+export async function openAppendInput(
+  file: string | undefined,
+  flags: AppendFlags,
+  options: {
+    readonly encodings: Encodings
+    readonly hasLargeRows: boolean
+    readonly onNote: (text: string) => void
+  },
+): Promise<{ readonly groups: RecordGroups; readonly input?: Input }> {
+  const encoding = options.encodings.value
+  if (flags.value !== undefined) {
+    if (file !== undefined) {
+      throw new InvalidArgumentError(`--value and the file "${file}" cannot both be appended`, {
+        hint: 'put a value with blanks in quotes, and repeat --value for each record',
+      })
+    }
+    return {
+      groups: valueRecords(flags.value.map((text) => decodeText(text, encoding, '--value'))),
+    }
+  }
+  if (flags.input === 'whole')
+    return {
+      groups: valueRecords([decodeBytes(await readWholeValue(file), encoding, 'the input')]),
+    }
+  const input = Input.open(file)
+  const reading = { ...options, charset: flags.charset }
+  const groups =
+    flags.input === 'ndjson'
+      ? textRecords(input, 'ndjson', { ...reading, columns: undefined })
+      : lineRecords(input, {
+          ...reading,
+          isText: flags.input === 'text',
+          separator: flags['key-separator'],
+        })
+  return { groups, input }
+}
