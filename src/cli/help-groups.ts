@@ -26,7 +26,14 @@ export const COMMAND_GROUPS: readonly (readonly [title: string, ids: readonly st
   ['MEASURE', ['bench']],
   [
     'SHELL',
-    ['help', 'completion:bash', 'completion:zsh', 'completion:fish', 'completion:powershell'],
+    [
+      'help',
+      'version',
+      'completion:bash',
+      'completion:zsh',
+      'completion:fish',
+      'completion:powershell',
+    ],
   ],
 ]
 

@@ -55,14 +55,8 @@ export async function runCli(
   if (columns > 0) settings.columns = columns
   process.env['NODE_ENV'] ??= 'production'
   guardStandardStreams()
-  if (argv.length === 2 && /^(--version|-v) --verbose$/.test(argv.join(' '))) {
-    const { verboseVersion } = await import('../render/version.ts')
-    printText(
-      'stdout',
-      verboseVersion(readJson('package.json') as Parameters<typeof verboseVersion>[0], ROOT),
-    )
-    return
-  }
+  if (argv.length === 2 && /^(--version|-v) --verbose$/.test(argv.join(' ')))
+    return runCli(['version', '--verbose'], options)
   try {
     await run(argv, loadOptions({ ...options, argv }))
     // The status of serve may be that of the program which it ran.

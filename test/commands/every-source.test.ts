@@ -177,7 +177,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
 }
 
 const NO_READERS =
-  'append assign bench compact completion erase help import mirror partition-of recover reindex restore retain truncate'
+  'append assign bench compact completion erase help import mirror partition-of recover reindex restore retain truncate version'
 
 it('the tables have every command that reads, and every function', () => {
   const commands = new Set(commandNames().map((name) => name.replace(/ .*/, '')))

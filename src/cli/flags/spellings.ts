@@ -54,7 +54,13 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   renamed('-b --broker-list --brokers --bootstrap-servers', 'bootstrap-server'),
   renamed('-t', 'topic'),
   renamed('-p', 'partition'),
-  renamed('-c', 'max-messages'),
+  renamed('-c --limit', 'max-messages'),
+  // The --offset of erase names single records, and no beginning.
+  renamed('--from-offset', 'offset', 'read export stream'),
+  renamed('--epoch', 'to-epoch'),
+  renamed('-o --output', 'html'),
+  { ...renamed('--port', 'listen'), words: (port) => [`--listen=127.0.0.1:${port}`] },
+  renamed('-k', 'key', 'append'),
   renamed('-F --consumer.config --producer.config', 'command-config'),
   renamed('--isolation-level', 'isolation'),
   renamed('-r', 'schema-registry'),
@@ -145,7 +151,6 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
     'this command ends at the end of the log by itself; --max-messages N ends it sooner',
   ),
   hint('--include --whitelist', '--topic', '--topic NAME chooses a topic'),
-  hint('-k', '--key-separator', '-K TEXT splits each line into key and value'),
   hint(
     '-c --max-messages --limit',
     '--max-bytes',
@@ -180,7 +185,7 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   hint('--files', '*', 'give the paths as arguments, without a flag'),
   // These are no flags of Kafka's tools, but what people try who know other command lines.
   hint(
-    '--limit --num --head --tail',
+    '--num --head --tail',
     '--max-records',
     '--max-records N, or -n N, takes the first N records, and --last N the last',
   ),
@@ -202,7 +207,7 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   ),
   hint('--limit', '*', '"kafkats read --max-records N" prints the first N records'),
   hint(
-    '--epoch --leader-epoch',
+    '--leader-epoch',
     '--to-epoch',
     '--to-epoch N keeps the records up to the end of leader epoch N',
   ),

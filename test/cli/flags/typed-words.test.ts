@@ -4,10 +4,13 @@ import { parserWords } from '../../../src/cli/flags/typed-words.ts'
 import Append from '../../../src/commands/append.ts'
 import BenchWrite from '../../../src/commands/bench/write.ts'
 import Dump from '../../../src/commands/dump.ts'
+import Erase from '../../../src/commands/erase.ts'
 import Export from '../../../src/commands/export.ts'
 import Groups from '../../../src/commands/groups.ts'
 import Mirror from '../../../src/commands/mirror.ts'
 import Read from '../../../src/commands/read.ts'
+import Report from '../../../src/commands/report.ts'
+import Serve from '../../../src/commands/serve.ts'
 import Truncate from '../../../src/commands/truncate.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
@@ -28,6 +31,7 @@ test.each([
   [Read, 'ROOT -Ceq -tkeyed -p1 -c2', 'ROOT --topic keyed --partition 1 -n 2'],
   [Read, 'KEYED --from-beginning --max-messages=3', 'KEYED -n 3'],
   [Read, 'KEYED -o beginning -n 3', 'KEYED -n 3'],
+  [Read, 'ROOT -t keyed --from-offset 5 --limit 2', 'ROOT -t keyed --offset 5 --max-messages 2'],
   [Read, 'KEYED -o -2', 'KEYED --last 2'],
   [Read, 'KEYED -o 5 -n 1', 'KEYED --offset 5 -n 1'],
   [Read, 'KEYED -o s@1767225600044 -n 1', 'KEYED --timestamp 1767225600044 -n 1'],
@@ -76,6 +80,10 @@ test.each([
   ['read', Read, '--key NDJSON --format xml', '--key NDJSON --format xml'],
   ['read', Read, '-b a:1, b:2 x', '--bootstrap-server=a:1,b:2 x'],
   ['read', Read, "--files 'a.log, b.log'", 'a.log b.log'],
+  ['truncate', Truncate, '--epoch 2', '--to-epoch=2'],
+  ['report', Report, '-o a.html', '--html=a.html'],
+  ['serve', Serve, '--port 0 -- app --port 1', '--listen=127.0.0.1:0 -- app --port 1'],
+  ['erase', Erase, '--from-offset 2', '--from-offset 2'],
   ['export', Export, '-o beginning', '--output beginning'],
   ['groups', Groups, '--topic a:0,3,b,c:1', '--topic a:0,3 --topic b --topic c:1'],
   ['mirror', Mirror, "--topic 'a, b' --topic c{1,2}", '--topic a --topic b --topic c{1,2}'],
@@ -93,12 +101,12 @@ test.each([
   [Dump, 'LOG -b ADDRESS', 'kafkats mirror'],
   [Dump, '--bootstrap-server=ADDRESS', 'kafkats mirror'],
   [Dump, 'LOG --index-sanity-check', 'dump-index --check'],
-  [Read, 'KEYED --limit 3', '--max-records N'],
-  [Export, 'KEYED --limit=3', '--max-records N'],
+  [Read, 'KEYED --head 3', '--max-records N'],
+  [Export, 'KEYED --head=3', '--max-records N'],
   [Dump, 'LOG --limit 3', '--max-bytes'],
   [Read, 'KEYED --since 1h', '--timestamp TIME'],
   [Read, 'KEYED --until 1h', '--until-timestamp TIME'],
-  [Truncate, 'absent-0 --epoch 2', '--to-epoch N'],
+  [Truncate, 'absent-0 --leader-epoch 2', '--to-epoch N'],
   [Append, 'KEYED --epoch 2', '--leader-epoch N'],
   [Read, 'KEYED --epoch 2', 'kafkats epochs'],
   [Read, 'KEYED --format json', '--format ndjson'],
