@@ -404,3 +404,22 @@ describe('bench --compare', () => {
     expect(run2.exitStatus).toBe(1)
   })
 })
+
+it.each([1, 16, 37])(
+  'write --records %i counts exactly that many with every codec',
+  async (records) => {
+    const flags = `--records ${records} --record-size 20 --compression all --from all --rounds 1 --json`
+    const { stdout } = await runCommand(BenchWrite, flags.split(' '))
+    expect(JSON.parse(stdout)).toMatchObject(
+      Array(10).fill({ records, batches: Math.ceil(records / 16) }),
+    )
+  },
+)
+
+it('write shows by how much a codec shrinks the values', async () => {
+  const { stdout } = await runCommand(
+    BenchWrite,
+    '--records 32 --compression none,gzip --rounds 1'.split(' '),
+  )
+  expect(stdout).toMatch(/ratio of values to log.*\n.*\nwrite none +0\.99 .*\nwrite gzip +2\.\d\d /)
+})

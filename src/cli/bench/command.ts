@@ -6,7 +6,14 @@ import {
 } from '../../operations/bench/run.ts'
 import { renderBenches } from '../../render/bench/table.ts'
 import { BaseCommand } from '../base/base-command.ts'
-import { benchFlags, benchSizesOf, benchWatch, roundsFlag, type BenchFlags } from './flags.ts'
+import {
+  benchFlags,
+  benchSizesOf,
+  benchWatch,
+  codecsOf,
+  roundsFlag,
+  type BenchFlags,
+} from './flags.ts'
 
 /** A benchmark: the command names its modes, the base measures and shows them. One mode has one result, several have a list. */
 export abstract class BenchCommand extends BaseCommand<BenchResult | readonly BenchResult[]> {
@@ -32,7 +39,7 @@ export abstract class ReadingBenchCommand extends BenchCommand {
     flags: BenchFlags,
   ): Promise<BenchResult | readonly BenchResult[]> {
     const sizes = benchSizesOf(flags)
-    const modes = flags.compression.map((compression) => ({ bench, ...sizes, compression }))
+    const modes = codecsOf(flags).map((compression) => ({ bench, ...sizes, compression }))
     return this.measure(modes, flags)
   }
 }

@@ -27,7 +27,7 @@ export const benchFlags = {
   }),
   compression: Flags.option({
     summary: 'Compress with this codec, or compare several, separated by commas.',
-    options: CODECS,
+    options: [...CODECS, 'all'] as const,
     multiple: true,
     multipleNonGreedy: true,
     delimiter: ',',
@@ -65,9 +65,14 @@ export interface BenchFlags {
   readonly size: number
   readonly 'record-size': number
   readonly 'records-per-batch': number
-  readonly compression: readonly (typeof CODECS)[number][]
+  readonly compression: readonly ((typeof CODECS)[number] | 'all')[]
   readonly dir?: string | undefined
   readonly rounds?: number | undefined
+}
+
+/** The codecs of `--compression`. One that is named twice is measured twice, which shows the noise. */
+export function codecsOf({ compression }: BenchFlags): (typeof CODECS)[number][] {
+  return compression.flatMap((codec) => (codec === 'all' ? CODECS : [codec]))
 }
 
 /** The sizes, as a run takes them. */

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core'
 import { BenchCommand } from '../../cli/bench/command.ts'
-import { benchFlags, benchSizesOf, roundsFlag, withAll } from '../../cli/bench/flags.ts'
+import { benchFlags, benchSizesOf, codecsOf, roundsFlag, withAll } from '../../cli/bench/flags.ts'
 import { sizeFlag } from '../../cli/flags/common.ts'
 import { FOLDER_STATES, type BenchResult } from '../../operations/bench/run.ts'
 
@@ -53,7 +53,7 @@ one combination, and a list for several.`
   override async run(): Promise<BenchResult | readonly BenchResult[]> {
     const { flags } = await this.parse(BenchOpen)
     const sizes = { ...benchSizesOf(flags), segmentSize: flags['segment-size'] }
-    const modes = flags.compression.flatMap((compression) =>
+    const modes = codecsOf(flags).flatMap((compression) =>
       withAll(flags.state, FOLDER_STATES).map((state) => ({
         bench: 'open' as const,
         ...sizes,

@@ -1,6 +1,13 @@
 import { Flags } from '@oclif/core'
 import { BaseCommand } from '../../cli/base/base-command.ts'
-import { benchFlags, benchSizesOf, benchWatch, roundsFlag, withAll } from '../../cli/bench/flags.ts'
+import {
+  benchFlags,
+  benchSizesOf,
+  benchWatch,
+  codecsOf,
+  roundsFlag,
+  withAll,
+} from '../../cli/bench/flags.ts'
 import { renderStreamBenches } from '../../render/bench/stream-table.ts'
 import { oneOrAll } from '../../operations/bench/run.ts'
 import {
@@ -58,7 +65,7 @@ for one combination, and a list for several.`
     const { flags } = await this.parse(BenchStream)
     const { dir, rounds, to, reader } = flags
     const methods = withAll(flags.method, await availableMethods())
-    const modes = flags.compression.flatMap((compression) =>
+    const modes = codecsOf(flags).flatMap((compression) =>
       methods.map((method) => ({ ...benchSizesOf(flags), compression, method, to, reader })),
     )
     const results = await runStreamBenches(modes, { dir, rounds, watch: benchWatch })

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core'
 import { BenchCommand } from '../../cli/bench/command.ts'
-import { benchFlags, benchSizesOf, roundsFlag, withAll } from '../../cli/bench/flags.ts'
+import { benchFlags, benchSizesOf, codecsOf, roundsFlag, withAll } from '../../cli/bench/flags.ts'
 import { sizeFlag } from '../../cli/flags/common.ts'
 import { FSYNC_MODES, SOURCES, type BenchResult } from '../../operations/bench/run.ts'
 
@@ -12,7 +12,7 @@ broker does with those of a producer.
 
 Each round starts a new partition, warms up, and then writes --size bytes. The latency of a batch includes encoding \
 it and any fsync. --fsync never leaves the final flush out of the time, end counts one flush per round, and batch \
-counts one per append.
+counts one per append. Sizes and MiB/s count the bytes of the log, after compression.
 
 If you give several values, separated by commas, or all, they run alternately. The table shows the median, slowest \
 and fastest round of each, and percentiles cover all rounds. --json prints one result for one combination, and a \
@@ -29,8 +29,7 @@ files.`
     },
     {
       description: 'Measure all codecs, and save the result for a later comparison.',
-      command:
-        '<%= config.bin %> bench write --compression none,gzip,snappy,lz4,zstd --size 16MiB --rounds 1 --json',
+      command: '<%= config.bin %> bench write --compression all --records 10000 --rounds 1 --json',
     },
   ]
   static override flags = {
@@ -40,6 +39,13 @@ files.`
       helpGroup: 'SIZE',
       default: 64 * 1024 * 1024,
       defaultHelp: () => Promise.resolve('64MiB'),
+    }),
+    records: Flags.integer({
+      summary: 'Write N records in each round, in place of --size.',
+      helpValue: 'N',
+      helpGroup: 'SIZE',
+      min: 1,
+      exclusive: ['size'],
     }),
     rounds: roundsFlag,
     from: Flags.option({
@@ -62,10 +68,14 @@ files.`
 
   override async run(): Promise<BenchResult | readonly BenchResult[]> {
     const { flags } = await this.parse(BenchWrite)
-    const sizes = benchSizesOf(flags)
+    const { records } = flags
+    const sizes = {
+      ...benchSizesOf(flags),
+      ...(records !== undefined && { records, size: records * Math.max(1, flags['record-size']) }),
+    }
     const fsyncs = withAll(flags.fsync, FSYNC_MODES)
     const modes = withAll(flags.from, SOURCES).flatMap((from) =>
-      flags.compression.flatMap((compression) =>
+      codecsOf(flags).flatMap((compression) =>
         fsyncs.map((fsync) => ({ bench: 'write' as const, ...sizes, from, compression, fsync })),
       ),
     )

@@ -24,6 +24,8 @@ export interface BenchMode {
   readonly bench: Bench
   /** Bytes of log that a round writes, reads or opens. */
   readonly size: number
+  /** Of `write` alone: a round ends after this many records, and `size` is only that of their values. */
+  readonly records?: number
   readonly recordSize: number
   readonly recordsPerBatch: number
   readonly compression: CompressionType

@@ -54,27 +54,30 @@ export function logConfigOf({ segmentSize }: BenchMode): Record<string, string> 
   }
 }
 
-/** Does `step` until `bytes` are done or `maxMs` are over. */
+/** Does `step` until `bytes` are done, or `records` if they are given, or until `maxMs` are over. */
 export async function repeat(
   step: (tally: Tally) => void,
   options: {
     readonly text: string
     readonly watch: BenchWatch
     readonly bytes: number
+    readonly records?: number | undefined
     readonly maxMs?: number
     readonly tally?: Tally
   },
 ): Promise<{ readonly tally: Tally; readonly ms: number }> {
-  const { watch, bytes, maxMs = Infinity, tally = new Tally() } = options
+  const { watch, bytes, records, maxMs = Infinity, tally = new Tally() } = options
   const progress = await watch.start(options.text, bytes)
   const startedAt = performance.now()
   let lookUpAt = 0
   try {
-    while (tally.bytes < bytes) {
+    while (records === undefined ? tally.bytes < bytes : tally.records < records) {
       step(tally)
       if (tally.bytes < lookUpAt && maxMs === Infinity) continue
       lookUpAt = tally.bytes + LOOK_UP_APPENDING_BYTES
-      progress.update(tally.bytes)
+      progress.update(
+        records === undefined ? tally.bytes : Math.round((bytes * tally.records) / records),
+      )
       await watch.yieldToEventLoop()
       if (performance.now() - startedAt > maxMs) break
     }

@@ -46,11 +46,11 @@ export class BenchWorkload {
   }
 
   /** The next batch, encoded (and compressed) now from the next records. */
-  encodeBatch(timestamp: bigint): Buffer {
-    const { recordsPerBatch, compression } = this.#options
+  encodeBatch(timestamp: bigint, count = this.#options.recordsPerBatch): Buffer {
+    const { compression } = this.#options
     const values = this.#values
     const builder = new BatchBuilder({ compressionType: compression })
-    for (let i = 0; i < recordsPerBatch; i++) {
+    for (let i = 0; i < count; i++) {
       builder.append(timestamp, { key: null, value: values[this.#next++ % values.length] ?? null })
     }
     const batch = builder.build()

@@ -34,8 +34,7 @@ export class WriteSubject implements BenchSubject {
     const log = Log.open(partition, { config: logConfigOf(mode) })
     let isDone = false
     try {
-      const step = appendStep(mode, this.#room, log)
-      const warmUp = await repeat(step, {
+      const warmUp = await repeat(appendStep(mode, this.#room, log), {
         text: `Warming up, ${text}`,
         watch,
         bytes: warmUpBytes(mode),
@@ -43,7 +42,8 @@ export class WriteSubject implements BenchSubject {
       })
       // The first fsync that counts must not write what the warm-up left in the page cache.
       if (mode.fsync !== 'never') log.flush()
-      const measured = { text: `Writing, ${text}`, watch, bytes: mode.size }
+      const measured = { text: `Writing, ${text}`, watch, bytes: mode.size, records: mode.records }
+      const step = appendStep(mode, this.#room, log, mode.records)
       const { tally, ms } = await repeat(step, { ...measured, tally: new Tally(latency) })
       const flushFrom = performance.now()
       if (mode.fsync === 'end') log.flush()
@@ -68,15 +68,27 @@ export class WriteSubject implements BenchSubject {
   }
 }
 
-function appendStep(mode: BenchMode, room: BenchRoom, log: Log): (tally: Tally) => void {
+/** @param records the last batch is smaller if that makes exactly this many */
+function appendStep(
+  mode: BenchMode,
+  room: BenchRoom,
+  log: Log,
+  records = Infinity,
+): (tally: Tally) => void {
   const { recordsPerBatch, from = 'records', fsync = 'never' } = mode
   const workload = room.workloads.of(mode)
+  const rest = records % recordsPerBatch
+  const readyRest = rest > 0 ? workload.encodeBatch(BigInt(Date.now()), rest) : undefined
   return (tally) => {
+    const count = Math.min(recordsPerBatch, records - tally.records)
+    const last = count < recordsPerBatch ? readyRest : undefined
     const startedAt = performance.now()
     const batch =
-      from === 'records' ? workload.encodeBatch(BigInt(Date.now())) : workload.readyBatch()
+      from === 'records'
+        ? workload.encodeBatch(BigInt(Date.now()), count)
+        : (last ?? workload.readyBatch())
     log.appendAsLeader(batch)
     if (fsync === 'batch') log.flush()
-    tally.add(batch.length, recordsPerBatch, performance.now() - startedAt)
+    tally.add(batch.length, count, performance.now() - startedAt)
   }
 }

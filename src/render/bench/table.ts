@@ -1,5 +1,6 @@
 import type { BenchResult } from '../../operations/bench/result.ts'
 import { paint } from '../color.ts'
+import { plural } from '../format.ts'
 import { bar } from '../bars.ts'
 import { formatBytes, formatCount, formatDuration, renderTable } from '../table.ts'
 import { fieldOf, formatMs, nameWith, roomFor, TELLING, type TableOptions } from './layout.ts'
@@ -16,7 +17,11 @@ export function renderBenches(runs: readonly BenchResult[], options: TableOption
   const same = TELLING.filter((key) => !differing.includes(key))
   const tables = runs.every((run) => run.bench === 'open')
     ? [openingTable(named, options)]
-    : [throughputTable(named, options), latencyTable(named, options)]
+    : [
+        throughputTable(named, options),
+        latencyTable(named, options),
+        ...ratioTables(named, options),
+      ]
   return `${[headline(runs, same, options), ...tables].join('\n\n')}\n`
 }
 
@@ -66,6 +71,17 @@ function latencyTable(runs: readonly NamedRun[], options: TableOptions): string 
   })
 }
 
+/** The throughput counts compressed bytes, by which the codec that compresses best would look slowest. */
+function ratioTables(runs: readonly NamedRun[], options: TableOptions): string[] {
+  if (runs.every(({ config }) => config.compression === 'none')) return []
+  const rows = runs.map(({ name, records, bytes, mibPerSecond, config }) => {
+    const ratio = (records * config.recordSize) / bytes
+    return [name, ratio.toFixed(2), (mibPerSecond * ratio).toFixed(1)]
+  })
+  const head = ['compression', 'ratio of values to log', 'MiB/s of values']
+  return [renderTable({ ...options, head, align: [LEFT, RIGHT, RIGHT], rows })]
+}
+
 /** Openings are few, so their higher percentiles would all be the slowest one. */
 function openingTable(runs: readonly NamedRun[], options: TableOptions): string {
   const slowest = Math.max(...runs.map((run) => run.latencyMs.p50))
@@ -100,7 +116,9 @@ function headline(
   if (run === undefined) return ''
   const facts = [
     nameWith(run, same),
-    `${formatBytes(Number(fieldOf(run, 'size')))} of log`,
+    run.config.records === undefined
+      ? `${formatBytes(run.config.size)} of log`
+      : plural(run.config.records, 'record'),
     `${String(fieldOf(run, 'recordsPerBatch'))} records of ${formatBytes(Number(fieldOf(run, 'recordSize')))} a batch`,
   ]
   const rounds = runs.map((each) => each.rounds?.length ?? 1)
