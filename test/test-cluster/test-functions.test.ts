@@ -84,6 +84,19 @@ describe.each([
     expect(await served.records('orders')).toEqual(sent)
   })
 
+  test('seeds a timestamp that is a number, a Date or digits', async () => {
+    const served = await start({ topics })
+    const ms = Date.now() - 1000
+    const forms = [ms, BigInt(ms), new Date(ms), String(ms)]
+    await served.seed(
+      'orders',
+      forms.map((timestamp) => ({ timestamp })),
+    )
+    expect(await served.records('orders')).toMatchObject(
+      forms.map(() => ({ timestamp: BigInt(ms) })),
+    )
+  })
+
   test('names a wrong record, and writes none of the others', async () => {
     const served = await start({ topics })
     for (const [record, message] of [
@@ -92,6 +105,9 @@ describe.each([
       [{ value: { id: 1 } }, 'the value of record 1 must be a string, a Buffer or null'],
       [{ partition: 3 }, 'must be from 0 to 2, not 3'],
       [{ timestamp: 'now' }, 'whole milliseconds'],
+      [{ timestamp: '' }, 'whole milliseconds'],
+      [{ timestamp: '9'.repeat(19) }, 'whole milliseconds'],
+      [{ timestamp: new Date(NaN) }, 'not Invalid Date'],
       [{ headers: [] }, 'an object of values by name'],
       [{ partition: 2, value: Buffer.alloc(2 ** 21) }, 'max.message.bytes of orders'],
     ] as const) {

@@ -65,17 +65,15 @@ function checkedRecord(record: SeedRecord, name: string, partitionCount: number)
   }
   const key = bytesOf(record.key, `the key of ${name}`)
   const { partition = key === null ? 0 : partitionForKey(key, partitionCount) } = record
-  const { headers = {}, timestamp = wallClockMs() } = record
+  const { headers = {} } = record
   if (!Number.isInteger(partition) || partition < 0 || partition >= partitionCount) {
     throw wrong(`the partition of ${name}`, `from 0 to ${partitionCount - 1}`, partition)
   }
-  if (typeof timestamp !== 'bigint' && !Number.isInteger(timestamp)) {
-    throw wrong(`the timestamp of ${name}`, 'whole milliseconds since 1970', timestamp)
-  }
+  const timestamp = timestampOf(record.timestamp, `the timestamp of ${name}`)
   if (!isObject(headers))
     throw wrong(`the headers of ${name}`, 'an object of values by name', headers)
   return {
-    ...{ key, partition, timestamp: BigInt(timestamp) },
+    ...{ key, partition, timestamp },
     value: bytesOf(record.value, `the value of ${name}`),
     headers: Object.entries(headers).flatMap(([header, values]) =>
       [values].flat().map((value) => ({
@@ -84,6 +82,16 @@ function checkedRecord(record: SeedRecord, name: string, partitionCount: number)
       })),
     ),
   }
+}
+
+function timestampOf(value: unknown, name: string): bigint {
+  if (value === undefined) return BigInt(wallClockMs())
+  const ms = types.isDate(value) ? value.getTime() : value
+  if (typeof ms === 'bigint') return ms
+  if (typeof ms === 'number' && Number.isInteger(ms)) return BigInt(ms)
+  // kafkajs gives "-1" for a record without a timestamp. Up to 18 digits always fit an int64.
+  if (typeof ms === 'string' && /^(-1|\d{1,18})$/.test(ms)) return BigInt(ms)
+  throw wrong(name, 'a Date or whole milliseconds since 1970', value)
 }
 
 function bytesOf(value: unknown, name: string): Uint8Array | null {

@@ -7,8 +7,8 @@ export interface SeedRecord {
     Readonly<Record<string, SeedRecord['value'] | readonly SeedRecord['value'][]>> | undefined
   /** By default the partition that Kafka's Java client chooses for the key, or 0 without a key. */
   readonly partition?: number | undefined
-  /** Milliseconds since 1970; the present by default. */
-  readonly timestamp?: bigint | number | undefined
+  /** A Date, or milliseconds since 1970, which may be a string of digits as in kafkajs; the present by default. */
+  readonly timestamp?: bigint | number | string | Date | undefined
 }
 
 /** A record that `records` returns. */
