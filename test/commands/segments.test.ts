@@ -76,7 +76,7 @@ describe('segments', () => {
       "
     `)
     for (const { folder } of PARTITIONS) {
-      const text = (await runCommand(Segments, [folder])).stdout
+      const text = (await runCommand(Segments, [folder], { columns: 80 })).stdout
       expect(Math.max(...text.split('\n').map((line) => line.length))).toBeLessThanOrEqual(80)
     }
   })

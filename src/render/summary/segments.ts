@@ -3,9 +3,34 @@ import { formatBytes, formatCount, formatTime, renderTable } from '../table.ts'
 
 const DIGITS_TO_SECOND = 19
 
-/** Two lines for each segment, so that a row fits 80 columns. */
-export function segmentsText(segments: readonly SegmentStats[]): string {
-  const table = renderTable({
+/** One line for each segment if that fits `width`, and otherwise two, which fit 80 columns. */
+export function segmentsText(segments: readonly SegmentStats[], width = 80): string {
+  const wide = wideTable(segments)
+  const fits = wide.split('\n').every((line) => line.length <= width)
+  return `${fits ? wide : narrowTable(segments)}\n`
+}
+
+function wideTable(segments: readonly SegmentStats[]): string {
+  return renderTable({
+    head: [
+      'first',
+      'last',
+      'records',
+      'batches',
+      'bytes',
+      'first time',
+      'last time',
+      'codec',
+      'index entries',
+    ],
+    align: ['right', 'right', 'right', 'right', 'right'],
+    rows: segments.map((segment) => cellsOf(segment, ', ').flat()),
+    width: Infinity,
+  })
+}
+
+function narrowTable(segments: readonly SegmentStats[]): string {
+  return renderTable({
     head: [
       'first\nlast',
       'records\nbatches',
@@ -15,22 +40,26 @@ export function segmentsText(segments: readonly SegmentStats[]): string {
       'index\nentries',
     ],
     align: ['right', 'right', 'right', 'left', 'left', 'left'],
-    rows: segments.map((segment) => [
-      `${segment.baseOffset}\n${segment.lastOffset ?? 'empty'}`,
-      `${formatCount(segment.records)}\n${formatCount(segment.batches)}`,
-      formatBytes(segment.size),
-      [segment.firstTimestamp, segment.lastTimestamp].map(timeText).join('\n'),
-      Object.entries(segment.compression).map(codecText).join('\n'),
-      indexesText(segment),
-    ]),
+    rows: segments.map((segment) => cellsOf(segment, '\n').map((cells) => cells.join('\n'))),
   })
-  return `${table}\n`
+}
+
+/** The cells of the wide table, grouped by the column that they share in the narrow one. */
+function cellsOf(segment: SegmentStats, separator: string): string[][] {
+  return [
+    [`${segment.baseOffset}`, `${segment.lastOffset ?? 'empty'}`],
+    [formatCount(segment.records), formatCount(segment.batches)],
+    [formatBytes(segment.size)],
+    [segment.firstTimestamp, segment.lastTimestamp].map(timeText),
+    [Object.entries(segment.compression).map(codecText).join(separator)],
+    [indexTexts(segment).join(separator)],
+  ]
 }
 
 /** The entries of each index, by its name. Few segments have a transaction index. */
-function indexesText({ indexEntries, timeIndexEntries, txnIndexEntries }: SegmentStats): string {
+function indexTexts({ indexEntries, timeIndexEntries, txnIndexEntries }: SegmentStats): string[] {
   const txn = txnIndexEntries === 0 ? [] : [`txn ${txnIndexEntries}`]
-  return [`offset ${indexEntries}`, `time ${timeIndexEntries}`, ...txn].join('\n')
+  return [`offset ${indexEntries}`, `time ${timeIndexEntries}`, ...txn]
 }
 
 function codecText([type, { ratio }]: [string, CodecStats]): string {
