@@ -39,6 +39,15 @@ function unclosed(page: string): string[] {
   return open
 }
 
+it('says why the topics have more records than are valid', async () => {
+  const { page } = await pageOf(join(FIXTURES, 'damaged/flip-mid-segment/before'))
+  expect(page).toContain('<dt>valid records</dt><dd>300</dd>')
+  expect(page).toContain('The topics have 305 records by the batch headers')
+  const intact = await pageOf(join(FIXTURES, 'damaged/as-is/before'))
+  expect(intact.page).toContain('<dt>valid records</dt><dd>305</dd>')
+  expect(intact.page).not.toContain('The topics have')
+})
+
 describe('the page of a log directory', () => {
   let page: string
   let run: CommandRun

@@ -42,7 +42,7 @@ export function reportPage(report: Report, program: string): string {
     ...(isRoot ? [['partitions', formatCount(verified.partitions)] as const] : []),
     ['segments', formatCount(verified.segments)],
     ['batches', formatCount(verified.batches)],
-    ['records', formatCount(verified.records)],
+    ['valid records', formatCount(verified.records)],
     ['checked', formatBytes(verified.bytes)],
   ]
   const known = factRows(info.facts).filter(([name]) => !sums.some(([sum]) => sum === name))

@@ -42,7 +42,7 @@ function barCell(text: string, value: number, most: number): Html {
   return markup`${text}<svg class="cell" width="100%" height="4" aria-hidden="true"><rect class="bar" x="${100 - width}%" width="${width}%" height="4"/></svg>`
 }
 
-export function topicsSection({ topics }: Report): Html | undefined {
+export function topicsSection({ topics, verified }: Report): Html | undefined {
   if (topics === undefined) return undefined
   const shown = topics.slice(0, MAX_TOPICS)
   const most = Math.max(0, ...shown.map(({ bytes }) => bytes))
@@ -69,8 +69,13 @@ export function topicsSection({ topics }: Report): Html | undefined {
     { title: 'Last' },
     { title: 'From first to last' },
   ]
+  const total = topics.reduce((sum, { records }) => sum + (records ?? 0n), 0n)
+  const difference =
+    total === BigInt(verified.records)
+      ? undefined
+      : markup`<p class="more">The topics have ${formatCount(total)} records by the batch headers from each log start offset on, whatever their checksums. The ${formatCount(verified.records)} valid records above are those of all intact batches.</p>`
   return markup`<section id="topics"><h2>Topics</h2>
-${table({ label: 'Topics', columns, rows, more: topics.length - shown.length })}${settingsTable(shown)}</section>
+${table({ label: 'Topics', columns, rows, more: topics.length - shown.length })}${difference}${settingsTable(shown)}</section>
 `
 }
 
