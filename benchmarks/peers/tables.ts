@@ -98,7 +98,7 @@ function limits(results: Results): Cells {
  * The rows that the page shows. The others compare kafkats with itself or with C, or repeat what `bench:commands` and
  * `bench:scale` measure; a run prints them all.
  */
-const PAGE_ROWS = ['verify-deep', 'dump', 'recover', 'append', 'stream-sendfile', 'stream-copy']
+const PAGE_ROWS = ['verify-deep', 'dump', 'recover', 'stream-sendfile', 'stream-copy']
 
 /** The median alone, which is what the page shows of a figure. */
 export function middle({ median }: Spread, unit: string): string {

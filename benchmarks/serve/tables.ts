@@ -32,11 +32,15 @@ function comparisons(results: ServeResults): Cells {
   }
 }
 
+/** Kafka's client bounds these rates, so the page takes the throughput for producers from `bench:scale`. A run prints them. */
+const LISTED_ELSEWHERE = ['produce-1', 'produce-all']
+
 function pageComparisons(results: ServeResults): Cells {
+  const shown = compareServe(results).filter(({ name }) => !LISTED_ELSEWHERE.includes(name))
   return {
     head: ['what', 'kafkats', 'Kafka'],
     texts: 1,
-    rows: compareServe(results).map(({ name, kafkats, kafka }) => [
+    rows: shown.map(({ name, kafkats, kafka }) => [
       FIGURES[name].what,
       middle(kafkats, FIGURES[name].unit),
       middle(kafka, FIGURES[name].unit),
