@@ -77,7 +77,8 @@ test.each(['docs/export.md', 'docs/repair.md'])(
       .flatMap(({ text }) => text.trim().split('\n'))
       .filter((line) => line.startsWith('kafkats '))
     for (const line of lines) {
-      const output = await folder.run(line.replace('-o orders', '-o days'))
+      const output = await folder.run(line)
+      if (line.startsWith('kafkats export')) expect(output).toMatch(/^2,000 records/m)
       // A dry run that finds something to do says so.
       expect([line, line.includes('--dry-run') ? [0, 3] : [0], output]).toEqual([
         line,
