@@ -18,6 +18,7 @@ const WITH_EXAMPLE_DATA = ['README.md', 'docs/cookbook.md', 'docs/reading-output
 /** Pages whose `console` blocks run here, each as a whole in its own directory. */
 const PAGES = [
   ...WITH_EXAMPLE_DATA,
+  'docs/tutorial.md',
   'docs/troubleshooting.md',
   'docs/compatibility.md',
   'docs/finding-records.md',
@@ -37,7 +38,7 @@ function withoutChance(command: string, output: string): string {
       .replaceAll(/\b\d[\d.,]*/g, 'N')
       .replaceAll(/([ ─█])\1+/g, '$1')
       .replaceAll(/Node \S+/g, 'Node')
-  return command.includes('--now') ? output : output.replaceAll(/\d{8}T\d{6}Z/g, 'TIME')
+  return command.includes('--now') ? output : output.replaceAll(/\d{8}T\d{6}Z(-\d+)?/g, 'TIME')
 }
 
 /** With WRITE_DOCS=1 outputs that differ are written to the page, except those that are shortened with `…`. */
@@ -49,8 +50,8 @@ test.each(PAGES)('%s: every command prints what the page shows', async (page) =>
   for (const { command, output, source } of commands) {
     const printed = await folder.run(command)
     const problem = difference(withoutChance(command, output), withoutChance(command, printed))
-    if (page === 'README.md') {
-      expect(folder.exitStatus, command).toBe(0)
+    if (page === 'README.md') expect(folder.exitStatus, command).toBe(0)
+    if (page === 'README.md' || page === 'docs/tutorial.md') {
       expect.soft(`${source}${printed}`.split('\n').filter((line) => line.length > 80)).toEqual([])
     }
     const writes = WRITES && !output.includes('…')
@@ -62,6 +63,10 @@ test.each(PAGES)('%s: every command prints what the page shows', async (page) =>
       )
   }
   if (WRITES) writeFileSync(join(ROOT, page), text)
+  if (page === 'README.md') {
+    // A reader goes on to the cookbook, whose outputs need the example data unchanged.
+    expect(await folder.run('kafkats diff data backup')).toBe('18 partitions are the same.')
+  }
 })
 
 test.each([...PAGES, 'docs/library.md'])(
@@ -92,6 +97,7 @@ test.each([...PAGES, 'docs/library.md'])(
 )
 
 test.each([
+  ['append.ts', '0n paid\n'],
   ['broker.ts', ''],
   ['engine.ts', '0n\n0n first\n'],
 ])('docs/examples/%s runs as it stands', async (name, printed) => {
