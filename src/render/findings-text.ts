@@ -153,12 +153,17 @@ function indent(text: string): string {
 }
 
 function summaryLine(result: PrintedVerification, width: number): string {
+  const { partitions, segments, batches, records, bytes } = result
+  // Files that were named alone are no partition, and "0 segments" would suggest that nothing was checked.
+  const areFiles = partitions === 0 && bytes > 0
+  const counted = (count: number, one: string, many?: string): string[] =>
+    areFiles && count === 0 ? [] : [plural(count, one, many)]
   const parts = [
-    plural(result.partitions, 'partition'),
-    plural(result.segments, 'segment'),
-    plural(result.batches, 'batch', 'batches'),
-    plural(result.records, 'record'),
-    formatBytes(result.bytes),
+    ...counted(partitions, 'partition'),
+    ...counted(segments, 'segment'),
+    ...counted(batches, 'batch', 'batches'),
+    ...counted(records, 'record'),
+    `${formatBytes(bytes)}${areFiles ? ' checked' : ''}`,
   ]
   return wrap(`${parts.join(', ')} in ${formatDuration(result.seconds * 1000)}`, width)
 }

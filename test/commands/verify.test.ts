@@ -161,6 +161,12 @@ describe('verify', () => {
     expect(exitStatus).toBe(3)
   })
 
+  it('counts no partitions or segments for an index alone', async () => {
+    const index = join(FIXTURES, 'broker-4.1.0/payments-0/00000000000000000000.index')
+    const { stdout } = await runCommand(Verify, [index])
+    expect(relative(stdout)).toBe('16 B checked in a moment\nIntact\n')
+  })
+
   it('reports that a log is intact', async () => {
     const { stdout, exitStatus } = await runCommand(Verify, [SOUND, '--deep'])
     expect(relative(stdout)).toMatch(/ in a moment\nIntact( \(1 note\))?\n$/)
