@@ -106,7 +106,7 @@ describe('reading a tiered partition without its bucket', () => {
   it('verify says what it has not checked, and takes the log start for right', async () => {
     const { stdout, exitStatus } = await runCommand(Verify, [ROOT, '--fail-on', 'warning'])
     expect(stdout).toMatch(/only in remote storage were not checked\.\n[^]*\nIntact/)
-    expect(stdout).not.toContain('K3-')
+    expect((await runCommand(Verify, [ROOT, '--verbose'])).stdout).not.toContain('K3-')
     expect(exitStatus).toBe(0)
   })
 

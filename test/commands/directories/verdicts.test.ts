@@ -121,7 +121,7 @@ describe('a path is known by its content', () => {
 describe('no alarm for', () => {
   it('the line ends of a Kafka on Windows', async () => {
     const root = join(unpackedFixture('directories/windows'), 'kafka-logs')
-    const { stdout, exitStatus } = await runCommand(Verify, [root, ...STRICT])
+    const { stdout, exitStatus } = await runCommand(Verify, [root, ...STRICT, '--verbose'])
     expect(stdout).not.toMatch(/E1-format|K8-metadata-edited/)
     expect(exitStatus).toBe(0)
   })
@@ -144,7 +144,7 @@ describe('no alarm for', () => {
     const { producerId, producerEpoch, maxTimestamp } = batchAt(log.subarray(data.length))
     const fields = { baseOffset: 1n, attributes: 0x30, producerId, producerEpoch, maxTimestamp }
     writeFileSync(join(dir, FIRST_LOG), Buffer.concat([data, emptyBatch(fields)]))
-    const { stdout, exitStatus } = await runCommand(Verify, [dir, ...STRICT])
+    const { stdout, exitStatus } = await runCommand(Verify, [dir, ...STRICT, '--verbose'])
     expect(stdout).not.toContain('S3-')
     expect(exitStatus).toBe(0)
   })
