@@ -9,7 +9,7 @@ import {
   type OffsetBounds,
   offsetOfFileName,
 } from '../../storage/index.ts'
-import { claimOf, type BatchPlace, HeaderCheck } from '../scan/header-check.ts'
+import { claimOf, type BatchPlace, HeaderCheck, type Predecessor } from '../scan/header-check.ts'
 import { type DamagedBatch, LogWalk, type LostRange } from '../scan/log-walk.ts'
 import { isLastSegment } from '../scan/segment-walk.ts'
 import { unprovenBatches } from '../scan/unproven-batches.ts'
@@ -85,6 +85,7 @@ export function* dumpLog(
   const size = file.size()
   const end = Math.min(size, options.maxBytes ?? size)
   let nextOffset: bigint | undefined
+  let nextPosition = 0
   const walk = new LogWalk(file, {
     end,
     read: 'checked',
@@ -120,13 +121,16 @@ export function* dumpLog(
         const valid = kind === 'batch' || (event.problem.kind === 'magic' && walk.isIntact(batch))
         const shown = needsAll ? walk.whole(batch) : batch
         const place = { segment: segment ?? 0n, end: walk.position }
-        const misplaced =
-          kind === 'batch' ? misplacementOf(check, shown, place, nextOffset) : undefined
+        const before = {
+          nextOffset: nextOffset ?? place.segment,
+          isAdjacent: position === nextPosition,
+        }
+        const misplaced = kind === 'batch' ? misplacementOf(check, shown, place, before) : undefined
         if (misplaced !== undefined) {
           yield { kind: 'batch', position, batch: shown, valid, unproven: shown, misplaced }
           continue
         }
-        if (kind === 'batch') nextOffset = shown.lastOffset + 1n
+        if (kind === 'batch') [nextOffset, nextPosition] = [shown.lastOffset + 1n, place.end]
         const [unproven] = kind === 'damaged' && !valid ? unprovenIn(event) : []
         yield { kind: 'batch', position, batch: shown, valid, unproven }
       }
@@ -147,11 +151,12 @@ function misplacementOf(
   check: HeaderCheck | undefined,
   batch: Batch,
   place: BatchPlace,
-  expected = place.segment,
+  before: Predecessor,
 ): string | undefined {
   if (check === undefined || batch.isControl) return undefined
-  const problem = check.offsetProblem(claimOf(batch), place, expected)
-  const isKnown = problem === undefined || check.correctOffset(batch, place, expected) !== undefined
+  const problem = check.offsetProblem(claimOf(batch), place, before)
+  const isKnown =
+    problem === undefined || check.correctOffset(batch, place, before.nextOffset) !== undefined
   return isKnown ? undefined : problem.text
 }
 

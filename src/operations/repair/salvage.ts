@@ -265,7 +265,8 @@ class Salvage {
 
   #take(found: Batch, place: SourcePlace): void {
     const { path, position } = place
-    const problem = this.#check.offsetProblem(claimOf(found), place, this.#nextOffset)
+    const before = { nextOffset: this.#nextOffset, isAdjacent: position === 0 || !this.#isBroken }
+    const problem = this.#check.offsetProblem(claimOf(found), place, before)
     const batch = problem === undefined ? found : this.#withRightOffset(found, place)
     const { sizeInBytes, lastOffset, baseOffset } = batch ?? found
     const refusal = batch === undefined ? `its ${problem?.text}` : this.#append(batch, place)

@@ -23,6 +23,14 @@ export interface BatchPlace {
   readonly end: number
 }
 
+/** What a walk knows of the log before a batch. */
+export interface Predecessor {
+  /** The offset after the last batch that was found to be right. */
+  readonly nextOffset: bigint
+  /** False if damaged or unread bytes lie in between. They may hold any number of offsets. */
+  readonly isAdjacent: boolean
+}
+
 /** Why the offsets of a batch cannot be right. */
 export interface OffsetProblem {
   /**
@@ -40,8 +48,8 @@ interface Surroundings {
   readonly bases: readonly bigint[]
   /** Of the same files. */
   readonly logs: readonly string[]
-  /** Offsets at which a writer closed the log, or began a segment. */
-  readonly snapshots: ReadonlySet<bigint>
+  /** Offsets at which a writer closed the log, or began a segment, in order. */
+  readonly snapshots: readonly bigint[]
   readonly epochs: readonly EpochEntry[]
 }
 
@@ -71,25 +79,29 @@ export class HeaderCheck {
     return new HeaderCheck(fs, {
       bases,
       logs: bases.map((base) => join(dir, logFileName(base))),
-      snapshots: new Set(offsetsOfFiles(fs, dir, SNAPSHOT_SUFFIX)),
+      snapshots: offsetsOfFiles(fs, dir, SNAPSHOT_SUFFIX),
       epochs: knownEpochs(fs, dir),
     })
   }
 
   /** For a log without its directory. */
   static ofLog(fs: FileSystem, path: string, segment: bigint): HeaderCheck {
-    return new HeaderCheck(fs, { bases: [segment], logs: [path], snapshots: new Set(), epochs: [] })
+    return new HeaderCheck(fs, { bases: [segment], logs: [path], snapshots: [], epochs: [] })
   }
 
-  /** @param expected the offset after the last batch before that is right */
-  offsetProblem(claim: BatchClaim, place: BatchPlace, expected: bigint): OffsetProblem | undefined {
+  /** Undefined if nothing speaks against the offsets of a batch. A gap alone does not, because compaction and `erase` leave gaps. */
+  offsetProblem(
+    claim: BatchClaim,
+    place: BatchPlace,
+    before: Predecessor,
+  ): OffsetProblem | undefined {
     const { baseOffset, lastOffset } = claim
     const { segment, end } = place
-    const { bases, snapshots } = this.#around
+    const { bases } = this.#around
     const log = this.#logOf(segment)
     if (log < 0) return undefined // retention has just removed it
     const next = bases[log + 1]
-    const first = expected > segment ? expected : segment
+    const first = before.nextOffset > segment ? before.nextOffset : segment
     const isInSegment = next === undefined || lastOffset < next
     if (baseOffset === first && lastOffset >= first && isInSegment) return undefined
     const problem = (kind: OffsetProblem['kind'], why: string): OffsetProblem => ({
@@ -109,9 +121,21 @@ export class HeaderCheck {
       if (!offsetsContradict(claim, first, this.#later.after(log, end))) return undefined
       return problem('contradicted', 'contradict the batches after it')
     }
-    const isEnd = snapshots.has(first + lastOffset - baseOffset + 1n)
+    const isEnd = before.isAdjacent && this.#wouldEndLog(claim, first)
     if (!isEnd || this.#later.after(log, end).length > 0) return undefined
     return problem('contradicted', 'contradict the producer snapshot at the log end')
+  }
+
+  /**
+   * Whether a batch after a gap would end where the log was closed if it began at `first`. Only the newest snapshot can name that
+   * offset, because each restart leaves an older one.
+   */
+  #wouldEndLog({ baseOffset, lastOffset, epoch }: BatchClaim, first: bigint): boolean {
+    const { bases, snapshots } = this.#around
+    const end = first + lastOffset - baseOffset + 1n
+    if (end !== snapshots.at(-1) || end < (bases.at(-1) ?? 0n)) return false
+    // A broker that truncates inside a batch or a gap leaves a snapshot there too, and continues in a new epoch.
+    return epoch === undefined || this.#epochAt.get(baseOffset) !== epoch
   }
 
   /**
@@ -128,7 +152,7 @@ export class HeaderCheck {
     if ((flipped & (flipped - 1n)) !== 0n) return undefined
     const after = first + lastOffset - baseOffset + 1n
     const [next] = this.#later.after(log, end)
-    const isEnd = next === undefined && this.#around.snapshots.has(after)
+    const isEnd = next === undefined && this.#around.snapshots.includes(after)
     return next?.baseOffset === after || isEnd ? first : undefined
   }
 
@@ -253,10 +277,14 @@ function rightEpoch(
   if (listed !== undefined && next[0] === listed) return listed
   if (epoch === before) return undefined
   const epochs = [...known.values()]
+  const [firstListed] = known
+  // A broker forgets the epochs below the log start offset, whose batches may still be in their segment.
+  const isForgotten =
+    firstListed === undefined || (baseOffset < firstListed[0] && epoch < firstListed[1])
   const isTooHigh =
     next.length > 0
       ? mostRising(next, before ?? 0) > mostRising(next, epoch)
-      : known.size > 0 && !epochs.includes(epoch)
+      : !isForgotten && !epochs.includes(epoch)
   const first = batches.find((batch) => batch.epoch === epoch)
   // DeleteRecords moves the first entry to the new log start, and leaves the batches before it in their segment.
   const beginsLater =

@@ -22,6 +22,7 @@ import type { BatchClaim } from './false-offsets.ts'
 import { type BatchPlace, claimOf, HeaderCheck } from './header-check.ts'
 import { type CorrectedBatch, withOffset, withRightSize } from './header-correction.ts'
 import { type DamagedBatch, LogWalk, type LostRange } from './log-walk.ts'
+import { offsetBefore } from './segment-walk.ts'
 import { countUnproven, type DamagedRange } from './unproven-batches.ts'
 
 /** Intact batches of one log that may be passed together: each has higher offsets than the one before. */
@@ -130,6 +131,8 @@ export class PartitionWalk {
   #position: number
   /** The smallest offset that a batch after the last one can have. */
   #minOffset = 0n
+  /** Byte position up to which the batches of the current segment are known to end at `#minOffset`. */
+  #knownTo = 0
   /** Where {@link unread} returns to. */
   #last: { readonly position: number; readonly minOffset: bigint } | undefined
   /** What follows the damage that was returned last, in order. */
@@ -149,6 +152,9 @@ export class PartitionWalk {
     const index = this.#bases.findLastIndex((base) => base <= from)
     this.#enter(Math.max(index, 0))
     this.#position = this.#startPosition()
+    // Where reading takes requests, nothing is fetched only to confirm offsets.
+    const isChecked = options.read === 'whole' && context.fs.mounts === undefined
+    if (isChecked && this.#position > 0) this.#readPredecessor()
   }
 
   get #isLast(): boolean {
@@ -159,6 +165,7 @@ export class PartitionWalk {
     this.#index = index
     this.#base = this.#bases[index] ?? 0n
     this.#minOffset = this.#base
+    this.#knownTo = 0
     this.#name = logFileName(this.#base)
     this.#file = join(this.#context.dir, this.#name)
   }
@@ -187,6 +194,12 @@ export class PartitionWalk {
       }
       throw error
     }
+  }
+
+  /** After a seek, the first batch is judged by the one before it, as in a walk from the start. That stays unknown if it is damaged. */
+  #readPredecessor(): void {
+    const nextOffset = offsetBefore(this.#openSegment(), this.#position, this.#options.startOffset)
+    if (nextOffset !== undefined) this.#raiseMinOffset(nextOffset - 1n)
   }
 
   #openSegment(): LogSegment {
@@ -271,7 +284,7 @@ export class PartitionWalk {
     const claim = claimOf(batch)
     const { lastOffset } = claim
     const isWhole = this.#options.read === 'whole'
-    const error = isWhole ? this.#offsetProblem(batch, claim, log.position) : undefined
+    const error = isWhole ? this.#offsetProblem(batch, claim, log) : undefined
     if (lastOffset < this.#options.startOffset && lastOffset >= this.#minOffset) {
       if (error === undefined) this.#raiseMinOffset(lastOffset)
       return undefined
@@ -376,15 +389,16 @@ export class PartitionWalk {
     return this.#log?.whole(batch) ?? batch
   }
 
-  /** Offsets of a batch that no checksum covers, and that cannot be right. @param end position after the batch */
-  #offsetProblem(batch: Batch, claim: BatchClaim, end: number): CorruptBatchError | undefined {
+  /** Offsets of a batch that no checksum covers, and that cannot be right. */
+  #offsetProblem(batch: Batch, claim: BatchClaim, log: LogWalk): CorruptBatchError | undefined {
     const { fs, dir } = this.#context
     this.#check ??= HeaderCheck.ofPartition(fs, dir)
-    const place = { segment: this.#base, end }
+    const place = { segment: this.#base, end: log.position }
+    const before = { nextOffset: this.#minOffset, isAdjacent: this.#knownTo === log.batchPosition }
     const problem =
       this.#options.isMisplaced?.(claim, place, this.#minOffset) === true
         ? 'offsets are false'
-        : this.#check.offsetProblem(claim, place, this.#minOffset)?.text
+        : this.#check.offsetProblem(claim, place, before)?.text
     if (problem === undefined) return undefined
     return new CorruptBatchError(`a batch's ${problem}`, {
       ...batch.place,
@@ -401,7 +415,9 @@ export class PartitionWalk {
     return { first, last: next !== undefined && next <= most ? next - 1n : most }
   }
 
+  /** @param lastOffset of the batch that ends at the current position */
   #raiseMinOffset(lastOffset: bigint): void {
+    this.#knownTo = this.#position
     if (lastOffset >= this.#minOffset) this.#minOffset = lastOffset + 1n
   }
 

@@ -1,7 +1,7 @@
 import { basename, dirname } from 'node:path'
 import { CorruptBatchError, CorruptIndexError, KafkatsError } from '../../errors.ts'
 import { batchAt, offsetAfter } from '../../records/batches.ts'
-import { MAX_OFFSET_DELTA, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
+import { MAGIC_VALUE_V2, MAX_OFFSET_DELTA, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import {
   type FileSystem,
   LOG_SUFFIX,
@@ -95,6 +95,37 @@ function lastIndexedPosition(segment: LogSegment): number {
     if (error instanceof CorruptBatchError || error instanceof CorruptIndexError) return 0
     throw error
   }
+}
+
+/**
+ * The offset after the batch that ends at a position, by the headers from the index entry before it. Undefined if they do not lead
+ * there, or if a gap before that batch leaves its own offsets in doubt.
+ *
+ * @param sought the offset whose search has led to the position
+ */
+export function offsetBefore(
+  segment: LogSegment,
+  position: number,
+  sought: bigint,
+): bigint | undefined {
+  let start = position
+  // The batch at the position may have an entry itself, and the one before needs a predecessor too.
+  let offset = sought
+  for (let entries = 0; entries < 3 && start > 0; entries++) {
+    start = segment.indexedPosition(offset)
+    offset = segment.offsetIndex.lookup(offset, true).offset - 1n
+  }
+  if (start >= position) return undefined
+  let nextOffset = segment.baseOffset
+  let isConfirmed = false as boolean
+  const range = { read: 'headers', start, end: position, isFollowed: () => true } as const
+  const end = resultOf(
+    walkSegment(segment.file, range, ({ batch }) => {
+      isConfirmed = batch.magic < MAGIC_VALUE_V2 || batch.baseOffset === nextOffset
+      nextOffset = batch.lastOffset + 1n
+    }),
+  )
+  return end === undefined && isConfirmed ? nextOffset : undefined
 }
 
 /** Whether no segment in the directory of a log begins above it. */

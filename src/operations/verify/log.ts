@@ -148,6 +148,8 @@ class LogCheck {
   #falseEpoch: number | undefined
   /** After the last intact batch. */
   #expected: bigint | undefined
+  /** Byte position after that batch. */
+  #expectedAt = 0
 
   constructor(options: LogCheckOptions) {
     this.#options = options
@@ -238,7 +240,10 @@ class LogCheck {
           : lastOffset
     const place = { segment: this.#options.baseOffset ?? 0n, end: this.#walk.position }
     if ((before !== undefined && baseOffset !== before) || this.#isBeyondSegment(lastOffset)) {
-      const problem = this.#options.headers.offsetProblem(claimOf(batch), place, before ?? 0n)
+      const problem = this.#options.headers.offsetProblem(claimOf(batch), place, {
+        nextOffset: before ?? 0n,
+        isAdjacent: position === this.#expectedAt,
+      })
       if (problem !== undefined) {
         this.#falseOffsets(problem, position, baseOffset)
         return
@@ -257,6 +262,7 @@ class LogCheck {
     this.#lastOffset = lastOffset
     const nextOffset = lastOffset + 1n
     this.#expected = nextOffset
+    this.#expectedAt = place.end
     this.#lastMagic = batch.magic
     if (maxTimestamp > this.#maxTimestamp) {
       this.#maxTimestamp = maxTimestamp

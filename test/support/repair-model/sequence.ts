@@ -16,7 +16,8 @@ import { seededRandom } from '../fault-file-system.ts'
 import { runCommand } from '../run-command.ts'
 import { verified } from '../verified.ts'
 import { type Entry, Model } from './model.ts'
-import { expectModel, type Row, rowOf, servedFrom, withBrokerLog } from './served.ts'
+import { flagsOf, ISOLATIONS, rightReads, rowsIn, startsIn } from './reads.ts'
+import { expectModel, followCompaction, rowOf, servedFrom, withBrokerLog } from './served.ts'
 
 const MINUTE = 60_000
 const MONTH = 30 * 24 * 60 * MINUTE
@@ -37,6 +38,8 @@ export class Sequence {
   readonly #folder: string
   readonly #name: string
   readonly #random: () => number
+  /** Reads draw their own numbers, so that a seed always gives the same commands. */
+  readonly #randomRead: () => number
   readonly #segmentBytes: number
   readonly #history: string[] = []
   #wasCompacted = false
@@ -47,6 +50,7 @@ export class Sequence {
     this.#folder = folder
     this.#name = `model${seed}-0`
     this.#random = seededRandom(seed)
+    this.#randomRead = seededRandom(seed)
     this.#segmentBytes = this.#pick([250, 400, 900])
     this.dir = this.#makeLogDirectory(join(folder, 'data'))
   }
@@ -85,12 +89,18 @@ export class Sequence {
     expectModel(served, model, this.hasEmptiedSegment)
     const { findings } = verified([dirname(dir)], { deep: true })
     expect(findings.filter(({ severity }) => severity !== 'info')).toEqual([])
-    const read = await runCommand(Read, [dir, '--format=ndjson', '--isolation=read_committed'])
-    const rows = read.stdout.split('\n').flatMap((line) => (line ? (JSON.parse(line) as Row) : []))
-    const [least = [], most = []] = model.stableOffsets.map((offset) =>
-      model.committedBelow(offset),
-    )
-    expect(rows.map(rowOf)).toEqual(most.slice(0, Math.max(rows.length, least.length)).map(rowOf))
+    const starts = startsIn(model)
+    const chosen = [0, 1, 2].map(() => starts[Math.floor(this.#randomRead() * starts.length)] ?? {})
+    for (const start of [{}, ...chosen]) {
+      for (const isolation of ISOLATIONS) {
+        const flags = [...flagsOf(start), `--isolation=${isolation}`]
+        const read = await runCommand(Read, [dir, '--format=ndjson', ...flags])
+        expect(read.exitStatus, read.stderr).toBe(0)
+        expect(rightReads(model, start, isolation), flags.join(' ')).toContainEqual(
+          rowsIn(read.stdout),
+        )
+      }
+    }
   }
 
   async #append(): Promise<void> {
@@ -170,20 +180,14 @@ export class Sequence {
     expect(model.present).toEqual(expect.arrayContaining(kept))
   }
 
-  /** The model does not say how far a pass of the cleaner gets, only what it may remove. */
   async #compact(): Promise<void> {
     const { model } = this
     await this.#repair(Compact)
     this.#wasCompacted = true
-    const left = new Set<number>()
     withBrokerLog(this.dir, this.#now, (log) => {
-      for (const batch of log.batches())
-        for (const { offset } of batch.records()) left.add(Number(offset))
+      followCompaction(model, log)
       this.hasEmptiedSegment ||= log.segments.slice(0, -1).some((it) => it.maxTimestamp < 0n)
     })
-    const removed = model.present.filter(({ offset }) => !left.has(offset))
-    expect(removed.filter((entry) => !model.mayCompact(entry))).toEqual([])
-    for (const entry of removed) entry.removedBy = 'compact'
   }
 
   async #erase(): Promise<void> {

@@ -84,3 +84,13 @@ export function expectModel(served: Served, model: Model, hasEmptiedSegment: boo
     ),
   })
 }
+
+/** The model does not say how far a pass of the cleaner gets, only what it may remove. */
+export function followCompaction(model: Model, log: Log): void {
+  const left = new Set<number>()
+  for (const batch of log.batches())
+    for (const { offset } of batch.records()) left.add(Number(offset))
+  const removed = model.present.filter(({ offset }) => !left.has(offset))
+  expect(removed.filter((entry) => !model.mayCompact(entry))).toEqual([])
+  for (const entry of removed) entry.removedBy = 'compact'
+}
