@@ -15,6 +15,7 @@ import {
   UnsupportedCompressionError,
   UnsupportedVersionError,
 } from '../errors.ts'
+import { UnsupportedReleaseError } from '../internal-topics/metadata/releases.ts'
 import { isDamage } from '../operations/read/damage.ts'
 import { paint } from '../render/color.ts'
 import { wrap, wrapHint } from '../render/wrap.ts'
@@ -49,6 +50,7 @@ export function exitStatusFor(error: unknown): ExitStatus {
     // An error that names a line is about the input, and the command line was right.
     return 'lineNumber' in error ? EXIT.failed : EXIT.usage
   }
+  if (error instanceof UnsupportedReleaseError) return EXIT.failed
   if (DATA_ERRORS.some((kind) => error instanceof kind)) return EXIT.corrupt
   return EXIT.failed
 }

@@ -1,4 +1,4 @@
-import { UnsupportedVersionError } from '../../errors.ts'
+import { UnsupportedReleaseError } from './releases.ts'
 import type { NewerMetadataRecord } from '../../protocol/metadata-record.ts'
 
 /** Counts the records of a metadata log that a newer Kafka wrote, by type and version. */
@@ -25,12 +25,12 @@ export class NewerRecords {
     ).join(', ')
   }
 
-  /** @throws UnsupportedVersionError unless there are none */
+  /** @throws UnsupportedReleaseError unless there are none */
   ensureNone(dir: string): void {
     const [found] = this.#found.values()
     if (found === undefined) return
     const { type, name, version } = found.first
-    throw new UnsupportedVersionError(name ?? `metadata record of type ${type}`, version, {
+    throw new UnsupportedReleaseError(name ?? `metadata record of type ${type}`, version, {
       file: dir,
       hint: `a newer Kafka wrote the metadata log (${this.toString()}); --read-only serves the directory and leaves these records out`,
     })

@@ -119,13 +119,18 @@ export function levelOfRelease(release: string): number {
   })
 }
 
-/** @throws UnsupportedVersionError for a level whose records may have another shape */
+/** An intact log directory is of a release of Kafka whose metadata cannot be written. */
+export class UnsupportedReleaseError extends UnsupportedVersionError {
+  override readonly name = 'UnsupportedVersionError'
+}
+
+/** @throws UnsupportedReleaseError for a level whose records may have another shape */
 export function ensureWritableLevel(level: number, file: string): void {
   if (level >= OLDEST_LEVEL && level <= NEWEST_LEVEL) return
   const isNewer = level > NEWEST_LEVEL
   const age = isNewer ? 'a newer Kafka' : 'an older Kafka'
   const adoption = isNewer ? '' : ', and --adopt DIR copies its partitions into a new log directory'
-  throw new UnsupportedVersionError(`${METADATA_VERSION_FEATURE} of ${age}`, level, {
+  throw new UnsupportedReleaseError(`${METADATA_VERSION_FEATURE} of ${age}`, level, {
     file,
     hint: `kafkats can write metadata versions ${levelName(OLDEST_LEVEL)} to ${levelName(NEWEST_LEVEL)}; --read-only serves the directory as it is${adoption}`,
   })

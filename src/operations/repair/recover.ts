@@ -10,6 +10,7 @@ import { notLoaded } from '../loading/not-loaded.ts'
 import { isRefusal } from '../loading/refusal.ts'
 import { isRoutine } from './routine.ts'
 import { RepairThreads } from './threads.ts'
+import { ValidIndexes } from './valid-indexes.ts'
 import { withWriter } from './writer-pass.ts'
 
 export interface RecoverOptions extends RepairOptions {
@@ -59,6 +60,7 @@ export function recoveryWork(
       }),
       { cleanShutdown: false, recoveryPoint: options.recoveryPoint, verifiedLogs },
     )
+  const validIndexes = new ValidIndexes()
   return {
     command: 'recover',
     plan: (fs) => {
@@ -71,7 +73,7 @@ export function recoveryWork(
       }
     },
     act: recover,
-    isRoutine,
+    isRoutine: (change, context) => isRoutine(change, context) || validIndexes.has(change, context),
     verifiedLogs,
   }
 }

@@ -18,7 +18,7 @@ import {
 /**
  * Whether a broker makes this change whenever it loads the partition, after a clean stop too: it removes files that were
  * deleted from the log, forgets leader epochs without a record yet and producers that were silent for a day, and removes
- * snapshots that are not above the log start, or that are below the active segment and belong to no segment.
+ * snapshots that are not above the log start, or that are below the log end and belong to no segment.
  *
  * Kafka: LogLoader.load, ProducerStateManager.removeStraySnapshots, .truncateAndReload
  */
@@ -39,17 +39,20 @@ export function isRoutine(change: FileChange, context: RoutineContext): boolean 
 function losesUnusedEpochs(path: string, { before, after, logEndOffset }: RoutineContext): boolean {
   const used = epochsIn(before, path)?.filter(({ startOffset }) => startOffset < logEndOffset)
   if (used === undefined || !isDeepStrictEqual(used, epochsIn(after, path) ?? [])) return false
-  // Where nothing is left of a log, its epochs had records.
-  return used.length > 0 || logsBeside(before, path).every((log) => before.stat(log)?.size === 0)
+  // Where recovery leaves nothing of a log, its epochs had records.
+  const isKept = (log: string): boolean => before.stat(log)?.size === (after.stat(log)?.size ?? 0)
+  return used.length > 0 || logsBeside(before, path).every(isKept)
 }
 
-function isStraySnapshot(path: string, { before, logStartOffset }: RoutineContext): boolean {
+function isStraySnapshot(
+  path: string,
+  { before, logStartOffset, logEndOffset }: RoutineContext,
+): boolean {
   const offset = offsetOfFileName(basename(path))
   if (offset === undefined) return false
   const bases = logsBeside(before, path).flatMap((log) => offsetOfFileName(basename(log)) ?? [])
-  return (
-    offset <= logStartOffset || (!bases.includes(offset) && bases.some((base) => base > offset))
-  )
+  const isBelowEnd = offset < logEndOffset || bases.some((base) => base > offset)
+  return offset <= logStartOffset || (!bases.includes(offset) && isBelowEnd)
 }
 
 /** Whether all others are as before. */

@@ -24,6 +24,8 @@ const CHANGES: Readonly<Record<ChangedFile['change'], string>> = {
 export interface TextLength {
   /** Lists all files and findings. */
   readonly isVerbose?: boolean
+  /** The plan stands before a question, so it does not say that nothing was touched. */
+  readonly isQuestion?: boolean
   /** Of a line with a reason; 80 by default. */
   readonly width?: number
 }
@@ -31,7 +33,7 @@ export interface TextLength {
 /** The result of a command that repairs, cuts or removes. */
 export function repairText(
   result: RepairResult,
-  { isVerbose = false, width = 80 }: TextLength = {},
+  { isVerbose = false, isQuestion = false, width = 80 }: TextLength = {},
 ): string {
   const { dryRun } = result
   const findings = withDeletedTogether(result.findings, (old) => ({
@@ -58,7 +60,7 @@ export function repairText(
       `${files} ${dryRun === true ? 'would change' : 'changed'}; --verbose lists the files.`,
     )
   }
-  const closing = [...closingLines(result), ...uncheckedLines(result)]
+  const closing = [...closingLines(result, isQuestion), ...uncheckedLines(result)]
   return `${[...lines, ...closing.map(escapeLine)].join('\n').trimEnd()}\n`
 }
 
@@ -171,16 +173,19 @@ function uncheckedLines({ uncheckedBelow }: RepairResult): string[] {
   ]
 }
 
-function closingLines({
-  filesChanged,
-  backup,
-  dryRun,
-  bytesRemoved,
-  recordsRemoved = 0,
-  logStartOffset,
-  logEndOffsetBefore,
-  lacking = [],
-}: RepairResult): string[] {
+function closingLines(
+  {
+    filesChanged,
+    backup,
+    dryRun,
+    bytesRemoved,
+    recordsRemoved = 0,
+    logStartOffset,
+    logEndOffsetBefore,
+    lacking = [],
+  }: RepairResult,
+  isQuestion: boolean,
+): string[] {
   const records = plural(recordsRemoved, 'valid record')
   if (filesChanged.length === 0) {
     if (lacking.length > 0) return ['Nothing can be repaired from these sources.']
@@ -188,11 +193,16 @@ function closingLines({
   }
   const lines: string[] = []
   if (lacking.length > 0 && dryRun === true) lines.push('This repair needs --accept-loss.')
-  if (lacking.length === 0 && !hasWork({ filesChanged }))
-    lines.push('This is not damage. A broker does the same at every startup.')
+  if (lacking.length === 0 && !hasWork({ filesChanged })) {
+    const when = filesChanged.some(({ file }) => file.endsWith('index'))
+      ? 'when it recovers a healthy log'
+      : 'at every startup'
+    lines.push(`This is not damage. A broker does the same ${when}.`)
+  }
   if (dryRun === true) {
-    const removed = bytesRemoved === 0 ? '' : ` ${bytesRemoved} bytes of the log would be removed.`
-    lines.push(`Nothing was touched.${removed}`)
+    const sentences = isQuestion ? [] : ['Nothing was touched.']
+    if (bytesRemoved > 0) sentences.push(`${bytesRemoved} bytes of the log would be removed.`)
+    if (sentences.length > 0) lines.push(sentences.join(' '))
     if (recordsRemoved > 0) {
       lines.push(`${records} would be lost; --from REPLICA or --salvage DIR saves them.`)
     }

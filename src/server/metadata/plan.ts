@@ -18,6 +18,7 @@ import {
   ensureWritableLevel,
   METADATA_VERSION_FEATURE,
   NEWEST_LEVEL,
+  UnsupportedReleaseError,
 } from '../../internal-topics/metadata/releases.ts'
 
 /** Kafka 3.0 to 3.2 named no level in the log. Kafka: MetadataVersion.java, 3.0-IV1 */
@@ -136,7 +137,9 @@ function identityOf(
     })
   }
   if (version !== 1 || clusterId === undefined || nodeId === undefined) {
-    throw new UnsupportedVersionError(META_PROPERTIES_NAME, version, {
+    // No checksum covers the file, so a version that no Kafka has written counts as damage.
+    const Refusal = version === 0 ? UnsupportedReleaseError : UnsupportedVersionError
+    throw new Refusal(META_PROPERTIES_NAME, version, {
       file: path,
       hint:
         version === 0

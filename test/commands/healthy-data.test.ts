@@ -1,0 +1,22 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import Recover from '../../src/commands/recover.ts'
+import Serve from '../../src/commands/serve.ts'
+import { copyFixture } from '../support/fixtures.ts'
+import { runCommand } from '../support/run-command.ts'
+
+it('serve refuses a directory of ZooKeeper without the status of damage', async () => {
+  const run = await runCommand(Serve, [copyFixture('releases/1.1.1'), '--listen=127.0.0.1:0'])
+  expect(run.stderr).toContain('--read-only serves it')
+  expect(run.exitStatus).toBe(1)
+})
+
+it('a dry run of recover tells the indexes of a restarted broker from damaged ones', async () => {
+  const root = copyFixture('broker-4.1.0')
+  const healthy = await runCommand(Recover, [root, '--dry-run'])
+  expect(healthy.stdout).toContain('when it recovers a healthy log')
+  expect(healthy.exitStatus).toBe(0)
+  writeFileSync(join(root, '__transaction_state-0/00000000000000000000.index'), Buffer.alloc(8, 1))
+  expect((await runCommand(Recover, [root, '--dry-run'])).exitStatus).toBe(3)
+})
