@@ -172,6 +172,7 @@ export const FINDING_KINDS = {
   'N8-segment-missing': error(FROM_REPLICA),
   'N9-folder-too-deep': error(),
   'N10-macos-files': fatal(),
+  'N11-not-checked': info(),
   'P1-not-loaded': fatal(),
   'P2-recovery-removes': error(FROM_REPLICA),
   'P3-hidden-records': error({

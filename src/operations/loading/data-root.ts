@@ -27,7 +27,7 @@ import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** What keeps a broker from starting on a log directory, apart from its partitions. */
 
-const BOOTSTRAP_NAME = 'bootstrap.checkpoint'
+export const BOOTSTRAP_NAME = 'bootstrap.checkpoint'
 
 /**
  * Why a broker does not start with a `meta.properties` that can be read; undefined if it does.

@@ -60,6 +60,13 @@ export class VolumeError extends NotAPartitionError {
   }
 }
 
+/** The paths at or below a directory that have logs, and can be named. */
+export function logsAtOrBelow(fs: FileSystem, dir: string): readonly string[] {
+  const hasLogs =
+    isDataRoot(fs, dir) || fs.list(dir).some((name) => parseFileName(name)?.kind === 'log')
+  return hasLogs ? [dir] : logDirectoriesBelow(fs, dir, dir)
+}
+
 /** The paths, from `shown` on, of the directories that have a broker's files or a directory with segments. Only links to a log directory are followed. */
 function logDirectoriesBelow(fs: FileSystem, dir: string, shown: string): string[] {
   const found = new Set<string>()

@@ -18,6 +18,7 @@ import {
   type RootState,
 } from '../../storage/index.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 import { refuseRedpanda, refuseVolume } from './below.ts'
 import { cachedCheckpoint } from './checkpoint-cache.ts'
 
@@ -214,7 +215,7 @@ function missing(path: string, what: string, hint = HINT): NotAPartitionError {
 /** A topic has no directory of its own. */
 function topicHint(fs: FileSystem, path: string): string | undefined {
   if (!fs.exists(`${resolve(path)}-0`)) return undefined
-  return `that is a topic: name its partition directories, as in ${path}-*`
+  return `that is a topic: name its partition directories, as in ${shellQuoted(path)}-*`
 }
 
 function filePath(fs: FileSystem, { absolute, shown }: Found): FilePath {

@@ -242,6 +242,12 @@ export class Source implements TopicChoice {
     return other
   }
 
+  /** Other paths with the same options. */
+  withPaths(paths: readonly string[]): Source {
+    const { fs, topic, partition, allReplicas } = this
+    return new Source(fs, paths, { topic, partition, allReplicas, onNote: this.#onNote })
+  }
+
   /** {@link node} with only the chosen partitions. */
   chosenNode(): NodePaths {
     const roots = new Map(this.chosen.map(needDataRoot).map((root) => [root.dir, root]))

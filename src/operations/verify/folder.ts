@@ -16,6 +16,7 @@ import {
 } from '../../storage/index.ts'
 import type { FindingReporter } from '../finding.ts'
 import { believedHeaders } from '../scan/believed-headers.ts'
+import { reportUnchecked } from './unchecked.ts'
 
 /** Not part of a log: a KRaft quorum's own file, and what kafkats puts into a partition directory. */
 const KNOWN_NAMES = new Set(['quorum-state', '.lock'])
@@ -88,6 +89,7 @@ export function listPartition(
     if (stat.isDirectory || parsed === undefined) {
       if (!KNOWN_NAMES.has(name) && !(stat.isDirectory && KEPT_FOLDERS.test(name))) {
         reportUnknown(name, path, stat.isFile, reporter)
+        if (stat.isDirectory) reportUnchecked(fileSystem, path, reporter)
       }
       continue
     }
@@ -116,7 +118,10 @@ export function listPartition(
   const isTooDeep = below !== undefined && !hasRecords(fileSystem, dir, logs)
   if (below !== undefined) {
     if (isTooDeep) reportTooDeep(dir, below, reporter)
-    else reportUnknown(basename(below), below, false, reporter)
+    else {
+      reportUnknown(basename(below), below, false, reporter)
+      reportUnchecked(fileSystem, below, reporter)
+    }
   }
   for (const { name, kind, base } of orphans) {
     if (logs.has(base)) continue

@@ -3,6 +3,7 @@ import { groupBy } from '../../collections/group-by.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
+import { isOfZooKeeper } from '../loading/data-root.ts'
 import type { DataRootPath } from '../locate/resolve-path.ts'
 import type { Source } from '../locate/source.ts'
 
@@ -20,8 +21,9 @@ interface Disk {
  * directories it lies, so that it is found there.
  */
 export function verifiedNodes(source: Source): readonly (readonly string[])[] | undefined {
-  if (source.clusters.length === 0) return undefined
   const roots = source.named.filter((found) => found.kind === 'data-root')
+  if (source.clusters.length === 0)
+    return areWholeNodes(roots, source) ? roots.map(({ shown }) => [shown]) : undefined
   const disks = roots.map((root) => diskOf(root, source))
   const byParent = groupBy(disks, ({ root }) => dirname(root.dir))
   const hosts = new Map(Array.from(byParent, ([parent, beside]) => [parent, onlyBrokerIn(beside)]))
@@ -31,6 +33,20 @@ export function verifiedNodes(source: Source): readonly (readonly string[])[] | 
     return host ?? hostOf(disk, disks) ?? disk.node ?? disk.nodeId ?? disk.root.dir
   })
   return Array.from(nodes.values(), (node) => node.map(({ root }) => root.shown))
+}
+
+/** Whether several log directories each need no other, and are copies or of different clusters, as data beside its backup is. */
+function areWholeNodes(roots: readonly DataRootPath[], { fs }: Source): boolean {
+  if (roots.length < 2) return false
+  const withLog = roots.filter((root) => hasMetadataLog({ root }))
+  const others = roots.filter((root) => !withLog.includes(root))
+  if (others.length > 1 || !others.every(({ dir }) => isOfZooKeeper(fs, dir))) return false
+  const metas = roots.map(({ dir }) => logDirectoryAt(fs, dir).meta)
+  return [...groupBy(metas, (meta) => meta?.clusterId).values()].every(([first, ...rest]) =>
+    rest.every(
+      (meta) => meta?.directoryId !== undefined && meta.directoryId === first?.directoryId,
+    ),
+  )
 }
 
 function diskOf(root: DataRootPath, source: Source): Disk {
@@ -80,10 +96,10 @@ function mayBeNode(own: readonly Disk[], all: readonly Disk[]): boolean {
   return all.some((disk) => !own.includes(disk) && namesIn(disk).some((name) => names.has(name)))
 }
 
-function hasMetadataLog(disk: Disk): boolean {
+function hasMetadataLog(disk: Pick<Disk, 'root'>): boolean {
   return namesIn(disk).includes(METADATA_FOLDER)
 }
 
-function namesIn({ root }: Disk): readonly string[] {
+function namesIn({ root }: Pick<Disk, 'root'>): readonly string[] {
   return root.partitions.map(({ name }) => name)
 }

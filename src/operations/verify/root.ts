@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { CorruptCheckpointError, StorageIoError } from '../../errors.ts'
 import {
   CheckpointNumberError,
+  CLEAN_SHUTDOWN_NAME,
   CLEANER_OFFSET_CHECKPOINT_NAME,
   type FileSystem,
   isDataRoot,
@@ -27,6 +28,7 @@ import {
   reportDenied,
 } from '../finding.ts'
 import type { PartitionInRoot, PartitionReport } from './partition.ts'
+import { reportUnchecked } from './unchecked.ts'
 import { BEFORE_0_11, zooKeeperReleases } from './writer-era.ts'
 import { hadRecordsAfterEnd } from '../loading/closed-end.ts'
 import { missingTopicIdHint } from '../loading/remedy.ts'
@@ -49,11 +51,11 @@ import { remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
 import { expiryText, expiryTimeOf } from '../loading/expiry.ts'
 import { gapsOf } from '../../internal-topics/placement/compaction.ts'
 
-const CLEAN_SHUTDOWN_NAME = '.kafka_cleanshutdown'
 /** The directories of a log directory that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */
 const OWN_FOLDERS = ['remote-log-index-cache', CLEAN_SHUTDOWN_NAME, REPLACED_TOPICS_FOLDER]
 
 export const ROOT_FILE_NAMES: readonly string[] = [
+  CLEAN_SHUTDOWN_NAME,
   META_PROPERTIES_NAME,
   RECOVERY_POINT_CHECKPOINT_NAME,
   LOG_START_OFFSET_CHECKPOINT_NAME,
@@ -199,7 +201,9 @@ export class RootFiles implements PlacedRoot {
       } else {
         // A link counts as a partition too: brokers follow it.
         if (parsePartitionFolder(name) !== undefined) names.push(name)
-        else if (!OWN_FOLDERS.includes(name) && this.isBrokers) {
+        else if (OWN_FOLDERS.includes(name)) continue
+        else if (!this.isBrokers) reportUnchecked(this.#fileSystem, path, this.#reporter)
+        else {
           this.#reporter.report(
             'K11-stray-folder',
             { file: path },

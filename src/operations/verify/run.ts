@@ -2,6 +2,7 @@ import { basename, dirname, join, resolve, sep } from 'node:path'
 import { NotAPartitionError } from '../../errors.ts'
 import {
   type FileSystem,
+  isDataRoot,
   isPermissionDenied,
   META_PROPERTIES_NAME,
   offsetOfFileName,
@@ -23,14 +24,26 @@ import {
 import type { VerifyAhead } from './ahead.ts'
 import { checkLog } from './log.ts'
 import { verifyPartition, type PartitionReport } from './partition.ts'
-import { resolvePath, type PartitionPath, type ResolvedPath } from '../locate/resolve-path.ts'
+import {
+  type FilePath,
+  resolvePath,
+  type PartitionPath,
+  type ResolvedPath,
+} from '../locate/resolve-path.ts'
 import { HeaderCheck } from '../scan/header-check.ts'
 import { ROOT_FILE_NAMES, RootFiles } from './root.ts'
-import { checkClusterFiles, checkTwins, sharedIdHint } from '../loading/data-root.ts'
+import { checkBootstrap } from '../loading/metadata-files.ts'
+import {
+  BOOTSTRAP_NAME,
+  checkClusterFiles,
+  checkTwins,
+  sharedIdHint,
+} from '../loading/data-root.ts'
 import { compareRoots } from '../loading/log-directories.ts'
 import { metadataLogs, type MetadataLogs, readableMetadata } from '../loading/metadata-log.ts'
 import { checkPlacement } from '../loading/placement.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { groupBy } from '../../collections/group-by.ts'
 
@@ -146,7 +159,7 @@ class VerifyRun {
   *target(target: ResolvedPath): Generator<number, void, void> {
     if (target.kind === 'data-root') yield* this.#root(target.shown)
     else if (target.kind === 'partition') yield* this.#partition(target)
-    else yield* this.#file(dirname(target.shown), target.name)
+    else yield* this.#file(target)
   }
 
   *#root(dir: string): Generator<number, void, void> {
@@ -180,11 +193,26 @@ class VerifyRun {
     this.#reporter.flush()
   }
 
-  *#partition({ shown, root: rootDir }: PartitionPath): Generator<number, void, void> {
-    const root =
-      rootDir === undefined
-        ? undefined
-        : new RootFiles(this.#options.fileSystem, rootDir, this.#reporter, [], this.#logs)
+  #rootOf({ root }: PartitionPath, reporter: FindingReporter): RootFiles | undefined {
+    if (root === undefined) return undefined
+    return new RootFiles(this.#options.fileSystem, root, reporter, [], this.#logs)
+  }
+
+  #checkMetadata(
+    { name, shown }: PartitionPath,
+    root: RootFiles | undefined,
+    reporter: FindingReporter,
+  ): void {
+    if (name !== METADATA_FOLDER) return
+    const { fileSystem } = this.#options
+    const dir = join(shown, '..')
+    const files = root ?? { dir, meta: undefined, metadata: readableMetadata(fileSystem, dir) }
+    checkClusterFiles(fileSystem, files, reporter)
+  }
+
+  *#partition(partition: PartitionPath): Generator<number, void, void> {
+    const { shown } = partition
+    const root = this.#rootOf(partition, this.#reporter)
     const report = yield* this.#walk(shown, root)
     if (report === undefined) {
       throw new NotAPartitionError(`${shown} was deleted while it was checked`, { file: shown })
@@ -192,12 +220,7 @@ class VerifyRun {
     this.#count(report)
     reportMacOsFiles(this.#reporter, shown, report.macOsFiles)
     root?.check(report, this.#options.layouts?.get(resolve(root.dir)))
-    if (basename(shown) === METADATA_FOLDER) {
-      const { fileSystem } = this.#options
-      const dir = dirname(shown)
-      const files = root ?? { dir, meta: undefined, metadata: readableMetadata(fileSystem, dir) }
-      checkClusterFiles(fileSystem, files, this.#reporter)
-    }
+    this.#checkMetadata(partition, root, this.#reporter)
     this.#reporter.flush()
   }
 
@@ -279,7 +302,7 @@ class VerifyRun {
     if (suffix === '-stray') return
     const namesake = this.#topics.get(topicId)
     if (namesake === undefined) this.#topics.set(topicId, { topic, dir })
-    else if (namesake.topic !== topic) {
+    else if (namesake.topic !== topic && this.#mayBeLoadedTogether(dir, namesake.dir)) {
       this.#reporter.report(
         'K19-shared-topic-id',
         { file: join(dir, 'partition.metadata') },
@@ -300,8 +323,15 @@ class VerifyRun {
     }
   }
 
+  /** A copy that lies outside of any log directory meets only the partitions beside it. */
+  #mayBeLoadedTogether(...dirs: readonly string[]): boolean {
+    const parents = [...new Set(dirs.map((dir) => dirname(resolve(dir))))]
+    return parents.length === 1 || parents.every((dir) => isDataRoot(this.#options.fileSystem, dir))
+  }
+
   /** One file: a log by itself, any other against the directory it is in. */
-  *#file(dir: string, name: string): Generator<number, void, void> {
+  *#file({ shown, name, partition }: FilePath): Generator<number, void, void> {
+    const dir = dirname(shown)
     const { fileSystem, onFinding } = this.#options
     const path = join(dir, name)
     const parsed = parseFileName(name)
@@ -311,12 +341,20 @@ class VerifyRun {
       return
     }
     const reporter = new FindingReporter((finding) => {
-      if (finding.file === path) onFinding(finding)
+      if (resolve(finding.file) === resolve(path)) onFinding(finding)
     })
     if (ROOT_FILE_NAMES.includes(name)) {
       new RootFiles(fileSystem, dir, reporter)
       return
     }
+    if (name === BOOTSTRAP_NAME) {
+      checkBootstrap(fileSystem, path, reporter)
+      return
+    }
+    const root = this.#rootOf(partition, reporter)
+    const isOfQuorum = name === QUORUM_STATE_NAME || parsed?.kind === 'kraft-snapshot'
+    if (isOfQuorum) this.#checkMetadata(partition, root, reporter)
+    if (name === QUORUM_STATE_NAME && partition.name === METADATA_FOLDER) return
     if (parsed === undefined) {
       throw new NotAPartitionError(`${path} is not part of a Kafka log`, {
         file: path,
@@ -330,7 +368,7 @@ class VerifyRun {
       {
         dir,
         deep: false,
-        root: undefined,
+        root: root?.of(partition.name),
         onlySegment: isOfSegment ? baseOffset : kind === 'partition-metadata' ? -1n : undefined,
       },
       reporter,
@@ -389,9 +427,13 @@ class VerifyRun {
 
   #compareDisks(disks: readonly RootFiles[]): void {
     const isOneBroker = compareRoots(disks, this.#reporter)
-    const groups = disks.map(({ replicas }) => replicas)
-    for (const folders of isOneBroker ? [groups.flat()] : groups) {
-      checkTwins(folders, this.#reporter)
+    // No broker starts on a directory of copied partitions, so those may repeat the partitions of another.
+    const groups = groupBy(disks, (root) => (isOneBroker && root.isBrokers ? 'broker' : root))
+    for (const roots of groups.values()) {
+      checkTwins(
+        roots.flatMap(({ replicas }) => replicas),
+        this.#reporter,
+      )
     }
     const brokers = disks.filter((root) => root.isBrokers)
     for (const roots of isOneBroker ? [brokers] : brokers.map((root) => [root])) {

@@ -9,12 +9,16 @@ import type { OpenedSource } from '../mount/open-source.ts'
 import { type OperationOptions, walkToEnd } from '../operation.ts'
 import { THREADS_FROM_BYTES } from '../parallel/chunks.ts'
 import type { BucketChecks } from './bucket.ts'
+import { pathsToVerify } from './named-paths.ts'
 import { bytesToVerify } from './plan.ts'
 import { replicaHints } from './replica-hints.ts'
 import { verify, type VerifyTotals } from './run.ts'
 import { verifyInThreads } from './threads.ts'
 import { checkTopicPlacement } from './topic-placement.ts'
 import { verifiedNodes } from './nodes.ts'
+
+const CHECKED_APART =
+  'the log directories are copies or belong to different clusters, so each is checked by itself; one broker cannot start with all of them'
 
 export interface VerifySourceOptions extends OperationOptions {
   /** Decompress and decode every record too. */
@@ -37,15 +41,17 @@ export interface VerifyResult extends VerifyTotals {
  * @param takeFinding the walk waits for a promise that it returns
  */
 export async function verifySource(
-  source: OpenedSource,
+  opened: OpenedSource,
   options: VerifySourceOptions,
   takeFinding: (finding: Finding) => Promise<void> | undefined,
   ownChecks?: BucketChecks,
 ): Promise<Omit<VerifyResult, 'findings'>> {
   const { deep = false, failOn = 'error', signal } = options
+  const { mounted } = opened
+  const source = sourceToVerify(opened)
   if (source.topic !== undefined) source.noteAbsent()
   else source.noteReplacedTopics()
-  const { fs, mounted, chosenPaths: paths } = source
+  const { fs, chosenPaths: paths } = source
   const buckets = ownChecks ?? (mounted && (await import('./bucket.ts')).bucketChecks(mounted))
   let ok = true
   let taken: Promise<void> | undefined
@@ -60,7 +66,9 @@ export async function verifySource(
   const totalBytes = bytesToVerify(fs, paths)
   const isLarge = totalBytes >= THREADS_FROM_BYTES[deep ? 'deep' : 'plain']
   const { threads = isLarge ? availableParallelism() : 1 } = options
-  const common = { deep, onFinding, nodes: verifiedNodes(source), layouts: source.layouts }
+  const nodes = verifiedNodes(source)
+  if (nodes !== undefined && source.clusters.length === 0) source.note(CHECKED_APART)
+  const common = { deep, onFinding, nodes, layouts: source.layouts }
   const walk =
     threads > 1 && source.allowsThreads
       ? verifyInThreads(paths, { ...common, threads })
@@ -71,10 +79,17 @@ export async function verifySource(
   return { ok, ...totals, seconds: Math.round(performance.now() - startedAt) / 1000 }
 }
 
+function sourceToVerify(source: Source): Source {
+  if (source.paths.length < 2) return source
+  const paths = pathsToVerify(source.fs, source.paths)
+  return paths.length === source.paths.length ? source : source.withPaths(paths)
+}
+
 /** Undefined unless whole log directories of a broker are checked, and not only copied partitions, on which none starts. */
 export function verifiedRoot(
-  source: Source,
+  opened: Source,
 ): { readonly hasMetadata: boolean; readonly nodeCount: number } | undefined {
+  const source = sourceToVerify(opened)
   const { fs, named, topic } = source
   const areRoots = named.every((each) => each.kind === 'data-root' && isDataRoot(fs, each.dir))
   if (!areRoots || topic !== undefined) return undefined

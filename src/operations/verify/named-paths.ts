@@ -1,0 +1,52 @@
+import { realpathSync } from 'node:fs'
+import { basename, dirname, resolve } from 'node:path'
+import { groupBy } from '../../collections/group-by.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import {
+  dataRootOf,
+  type FileSystem,
+  isDataRoot,
+  LEADER_EPOCH_CHECKPOINT_NAME,
+  parsePartitionFolder,
+} from '../../storage/index.ts'
+
+/**
+ * The paths to check, so that the verdict does not depend on how they were named. All entries of a log directory or a partition
+ * directory, as `data/*` gives them, stand for that directory, because only it shows what is missing. A log directory counts once,
+ * because it would contradict itself as a second one.
+ */
+export function pathsToVerify(fs: FileSystem, paths: readonly string[]): readonly string[] {
+  const whole = new Map(
+    [...groupBy(paths, dirname)].filter(([dir, entries]) =>
+      ifReadable(() => areAllEntries(fs, dir, entries)),
+    ),
+  )
+  const joined = paths.flatMap((path) => {
+    const entries = whole.get(dirname(path))
+    if (entries === undefined) return path
+    return path === entries[0] ? dirname(path) : []
+  })
+  const same = groupBy([...joined.entries()], ([at, path]) => realLogDirectory(fs, path) ?? at)
+  return [...same.values()].flatMap(([first]) => first?.[1] ?? [])
+}
+
+function areAllEntries(fs: FileSystem, dir: string, paths: readonly string[]): boolean {
+  if (paths.length < 2) return false
+  const named = new Set(paths.map((path) => basename(path)))
+  const absolute = resolve(dir)
+  // Files that somebody has collected in a directory are no partition.
+  const isPartition =
+    named.has(LEADER_EPOCH_CHECKPOINT_NAME) ||
+    (parsePartitionFolder(basename(absolute)) !== undefined &&
+      dataRootOf(fs, absolute) !== undefined)
+  if (!isPartition && !isDataRoot(fs, absolute)) return false
+  // A shell's pattern leaves out the names that begin with a dot.
+  const entries = fs.list(absolute).filter((name) => !name.startsWith('.') || named.has(name))
+  return entries.length === named.size && entries.every((name) => named.has(name))
+}
+
+/** Undefined for any other path. Buckets and archives have no links. */
+function realLogDirectory(fs: FileSystem, path: string): string | undefined {
+  if (ifReadable(() => isDataRoot(fs, resolve(path))) !== true) return undefined
+  return fs.mounts === undefined ? realpathSync(path) : resolve(path)
+}

@@ -1,0 +1,17 @@
+import { basename } from 'node:path'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import type { FileSystem } from '../../storage/index.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
+import type { FindingReporter } from '../finding.ts'
+import { logsAtOrBelow } from '../locate/below.ts'
+
+/** Names a directory that lies in a checked one and is no part of it, because the verdict says nothing about what it holds. */
+export function reportUnchecked(fs: FileSystem, dir: string, reporter: FindingReporter): void {
+  const logs = ifReadable(() => logsAtOrBelow(fs, dir))?.map(shellQuoted) ?? []
+  reporter.report(
+    'N11-not-checked',
+    { file: dir },
+    `the directory ${basename(dir)} was not checked`,
+    logs.length === 0 ? undefined : `"kafkats verify ${logs.join(' ')}" checks its logs`,
+  )
+}
