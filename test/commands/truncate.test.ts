@@ -10,6 +10,7 @@ import { Log } from '../../src/storage/log/log.ts'
 import { readOffsetCheckpoint } from '../../src/storage/checkpoints/offset-checkpoint.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { folderBytes, restored } from '../support/folders/repaired.ts'
+import { folderState } from '../support/folders/state.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
@@ -73,6 +74,20 @@ describe('--to-offset', () => {
     expect(Number(log.logEndOffset)).toBe(result.logEndOffset)
     log.close()
   })
+
+  it.each(['orders-none-0', 'trimmed-0', 'compacted-0', 'payments-0', '__transaction_state-0'])(
+    'changes no file of %s if there is nothing to remove',
+    async (name) => {
+      for (const dir of [join(copyRoot(name), name), copyFixture(`broker-4.1.0/${name}`)]) {
+        const before = folderState(join(dir, '..'))
+        for (const goal of ['--to-offset=9999', '--before-offset=0']) {
+          const run = await runCommand(Truncate, [dir, goal, '--json', '--now=2030-01-01'])
+          expect(resultOf(run)).toMatchObject({ filesChanged: [], backup: null })
+        }
+        expect(folderState(join(dir, '..'))).toEqual(before)
+      }
+    },
+  )
 
   it('cuts nothing at the log end', async () => {
     const dir = copyFixture('broker-4.1.0/orders-none-0')

@@ -43,7 +43,7 @@ import {
   type RepairResult,
   type RepairTarget,
 } from './result.ts'
-import type { RoutineContext } from './routine.ts'
+import { isRoutine, type RoutineContext } from './routine.ts'
 import { hasRemoteOffsets } from './tiered.ts'
 import { removedRecords } from './removed-records.ts'
 
@@ -105,6 +105,8 @@ export interface RepairOutcome {
   readonly state?: FolderState
   /** All that opening the log removes was to go anyway. */
   readonly isWanted?: boolean
+  /** The work has found nothing to do. Unless the log needs recovery, no file changes, and a broker does its own cleanup. */
+  readonly isNeedless?: boolean
   /** See {@link RepairResult}. */
   readonly isStillDamaged?: true
 }
@@ -149,11 +151,11 @@ export function runRepair(
     logStartOffset,
     logStartOffsetBefore,
     isWanted,
+    isNeedless,
     isStillDamaged,
     findings: found,
     state,
   } = work.plan(overlay)
-  const findings = [...(loaded ?? []).map((finding) => repairFinding(target, finding)), ...found]
   const recordsRemoved =
     loaded === undefined || isWanted === true
       ? undefined
@@ -162,7 +164,7 @@ export function runRepair(
     ensureLossAccepted([{ dir: target.shown, records: recordsRemoved ?? 0 }], options.acceptLoss)
   }
   const all = overlay.changes()
-  const changes = all.filter(
+  const reported = all.filter(
     (change) => isReported(target, change) && work.concerns?.(change) !== false,
   )
   const before = readableEnd(fs, target.dir, (path, size) =>
@@ -188,6 +190,10 @@ export function runRepair(
           after,
         )
   const context = { before: fs, after: overlay, ...after, now: options.now }
+  const isLeft = isNeedless === true && reported.every((change) => isRoutine(change, context))
+  const changes = isLeft ? [] : reported
+  const loadFindings = isLeft ? [] : (loaded ?? [])
+  const findings = [...loadFindings.map((finding) => repairFinding(target, finding)), ...found]
   const filesChanged = changes.map((change) => ({
     ...changedFile(target, change),
     ...(work.isRoutine?.(change, context) === true && { isRoutine: true as const }),

@@ -78,6 +78,8 @@ export function truncatePartition(
         loaded,
         findings: notes,
         isWanted,
+        isNeedless:
+          log.logStartOffset === logStartOffsetBefore && log.logEndOffset === logEndOffset,
       }
     })
   }
