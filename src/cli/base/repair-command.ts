@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os'
 import { dirname } from 'node:path'
 import { KafkatsError } from '../../errors.ts'
 import { RepairRefusedError } from '../../operations/loading/refusal.ts'
+import type { PartitionPath } from '../../operations/locate/resolve-path.ts'
 import { Source, type TopicChoice } from '../../operations/locate/source.ts'
 import { topicSettings } from '../../operations/locate/topic-settings.ts'
 import {
@@ -105,7 +106,7 @@ interface PartitionRepair<R> {
   readonly refuse?: (target: RepairTarget, options: RepairOptions) => void
   /** The settings that decide, of those that are known. */
   readonly settings?: (target: RepairTarget, options: RepairOptions) => RepairOptions['config']
-  readonly repair: (target: RepairTarget, options: RepairOptions) => R
+  readonly repair: (target: PartitionPath, options: RepairOptions) => R
   readonly text?: (result: R, length?: TextLength) => string
 }
 
@@ -136,7 +137,7 @@ export abstract class PartitionRepairCommand<R extends RepairResult> extends Rep
     if (settings !== undefined) this.#printSettings(settings(target, options), config)
     if (!options.dryRun && options.acceptLoss !== true) {
       const plan = repair(target, { ...options, dryRun: true })
-      const shown = text(plan, layout)
+      const shown = text(plan, { ...layout, isQuestion: true })
       // Without consent the repair itself refuses to lose valid records, and names them.
       if ((plan.recordsRemoved ?? 0) > 0) options.acceptLoss = await agrees(`${shown}Do it?`)
       else if (takesRecords(plan) && !(await this.confirms(shown))) return plan

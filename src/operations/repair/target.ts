@@ -32,7 +32,7 @@ export function repairTargets({ fs, paths, chosen, clusters }: Source): readonly
 }
 
 /** Exactly one partition directory. Throws InvalidArgumentError for a log directory, and as {@link repairTargets}. */
-export function repairTarget(path: string, fs: FileSystem = diskFileSystem): RepairTarget {
+export function repairTarget(path: string, fs: FileSystem = diskFileSystem): PartitionPath {
   const found = resolvePath(path, fs)
   if (found.kind !== 'data-root') return partitionOf(found)
   throw new InvalidArgumentError(

@@ -127,21 +127,8 @@ export function groupsReading(
  */
 export function* groupsOf(named: NodePaths, now: bigint): Generator<number, GroupsOfRoot, void> {
   const partitions = livePartitions(named)
-  const replay = new GroupReplay()
   const errors: KafkatsError[] = []
-  const shareState = new ShareStateReplay()
-  let doneBytes = 0
-  for (const each of partitions) {
-    if (each.topic !== OFFSETS_TOPIC && each.topic !== SHARE_STATE_TOPIC) continue
-    attempt(errors, () => {
-      for (const batch of intactBatches(each, errors)) {
-        if (each.topic === OFFSETS_TOPIC) replay.add(each.partition, batch)
-        else shareState.add(batch)
-        doneBytes += batch.sizeInBytes
-      }
-    })
-    yield doneBytes
-  }
+  const { replay, shareState } = yield* replayGroupTopics(partitions, errors)
   const { found, error } = named.node.metadata
   if (error !== undefined) errors.push(error)
   const ends = new LogEnds(partitions, errors)
@@ -164,15 +151,42 @@ export function* groupsOf(named: NodePaths, now: bigint): Generator<number, Grou
     return summaryOf(group, offsets.sort(byTopicAndNumber), found?.image)
   })
   const hasOffsets = partitions.some(({ topic }) => topic === OFFSETS_TOPIC)
-  const absent = named.node
-    .absentPartitions()
-    .filter(({ topic }) => topic === OFFSETS_TOPIC || topic === SHARE_STATE_TOPIC)
+  const absent = named.node.absentPartitions().filter(keepsGroups)
   const notes = [
     ...(hasOffsets ? [] : [`this directory has no partition of ${OFFSETS_TOPIC}`]),
     ...absenceNotes(absent).map((text) => `${text}; the groups that are kept there are left out`),
   ]
   const unreadable = replay.unreadable + shareState.unreadable
   return { groups, errors, unreadable, hasOffsets, notes }
+}
+
+export function keepsGroups({ topic }: Place): boolean {
+  return topic === OFFSETS_TOPIC || topic === SHARE_STATE_TOPIC
+}
+
+/** Replays the partitions that keep groups, and yields the bytes that it has read. What is damaged is put into `errors`. */
+export function* replayGroupTopics(
+  partitions: readonly PartitionPath[],
+  errors: KafkatsError[],
+): Generator<
+  number,
+  { readonly replay: GroupReplay; readonly shareState: ShareStateReplay },
+  void
+> {
+  const replay = new GroupReplay()
+  const shareState = new ShareStateReplay()
+  let doneBytes = 0
+  for (const each of partitions.filter(keepsGroups)) {
+    attempt(errors, () => {
+      for (const batch of intactBatches(each, errors)) {
+        if (each.topic === OFFSETS_TOPIC) replay.add(each.partition, batch)
+        else shareState.add(batch)
+        doneBytes += batch.sizeInBytes
+      }
+    })
+    yield doneBytes
+  }
+  return { replay, shareState }
 }
 
 interface Place {

@@ -1,0 +1,69 @@
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import Truncate from '../../src/commands/truncate.ts'
+import { groups } from '../../src/operations/index.ts'
+import { copyFixture } from '../support/fixtures.ts'
+import { flip, nth, storedBatches } from '../support/folders/written-replicas.ts'
+import { runLine } from '../support/readers.ts'
+import { runCommand } from '../support/run-command.ts'
+
+async function truncate(dir: string, ...flags: string[]) {
+  const { exitStatus, stdout, output } = await runCommand(Truncate, [dir, ...flags])
+  expect(exitStatus, output).toBe(0)
+  return stdout
+}
+
+async function offsetsIn(root: string) {
+  return (await groups(root)).flatMap(({ groupId, offsets }) =>
+    offsets.map(({ topic, partition, offset }) => ({ groupId, topic, partition, offset })),
+  )
+}
+
+it('names the groups beyond the log end, with a command that moves only those offsets', async () => {
+  const root = copyFixture('broker-4.1.0')
+  const dir = join(root, 'orders-none-0')
+  const before = await offsetsIn(root)
+  const named = 'the group billing-kip848 is at offset 2000, beyond the new log end 450'
+  expect(await truncate(dir, '--to-offset=450', '--dry-run')).toContain(named)
+  const text = await truncate(dir, '--to-offset=450')
+  expect(text).toContain(named)
+  expect(text).not.toContain('txgroup')
+  expect((await runLine(/"kafkats (groups .*)"/.exec(text)?.[1] ?? '')).exitStatus).toBe(0)
+  expect(await offsetsIn(root)).toEqual(
+    before.map((it) =>
+      it.topic === 'orders-none' && it.offset > 450n ? { ...it, offset: 450n } : it,
+    ),
+  )
+})
+
+it('says nothing of groups if none is beyond the log end', async () => {
+  const dir = join(copyFixture('broker-4.1.0'), 'payments-0')
+  expect(await truncate(dir, '--to-epoch=2')).not.toContain('group')
+})
+
+it.each<[string, (dir: string) => void]>([
+  ['is not there', (dir) => rmSync(dir, { recursive: true })],
+  ['is damaged', (dir) => flip(nth(storedBatches(dir), 1))],
+])('says that groups are unknown if their partition %s', async (_, harm) => {
+  const root = copyFixture('broker-4.1.0')
+  harm(join(root, '__consumer_offsets-0'))
+  expect(await truncate(join(root, 'orders-none-0'), '--to-offset=450')).toContain(
+    'not all groups were checked',
+  )
+})
+
+it('names the running cluster if the offsets cannot be reset in the log directory', async () => {
+  const root = copyFixture('broker-4.1.0')
+  rmSync(join(root, '__cluster_metadata-0'), { recursive: true })
+  expect(await truncate(join(root, 'orders-none-0'), '--to-offset=450')).toContain(
+    'groups --bootstrap-server HOST:PORT --reset-offsets',
+  )
+})
+
+it('names a share group', async () => {
+  const dir = join(copyFixture('share-groups'), 't-grow-0')
+  expect(await truncate(dir, '--to-offset=0')).toMatch(
+    /the share group \S+ is at offset \d+, beyond/,
+  )
+})
