@@ -1,8 +1,9 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import Append from '../../src/commands/append.ts'
 import Truncate from '../../src/commands/truncate.ts'
-import { groups } from '../../src/operations/index.ts'
+import { groups, readRecords } from '../../src/operations/index.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { flip, nth, storedBatches } from '../support/folders/written-replicas.ts'
 import { runLine } from '../support/readers.ts'
@@ -62,8 +63,19 @@ it('names the running cluster if the offsets cannot be reset in the log director
 })
 
 it('names a share group', async () => {
-  const dir = join(copyFixture('share-groups'), 't-grow-0')
-  expect(await truncate(dir, '--to-offset=0')).toMatch(
-    /the share group \S+ is at offset \d+, beyond/,
+  const root = copyFixture('share-groups')
+  for (const state of [0, 1].map((n) => join(root, `__share_group_state-${n}`))) {
+    let stdin = ''
+    for await (const { key, value } of readRecords(state, { encoding: 'hex' })) {
+      if (!key?.startsWith('0000')) continue
+      // In a snapshot, the start offset follows the version and three epochs.
+      const bytes = Buffer.from(value ?? '', 'hex')
+      bytes.writeBigInt64BE(50n, 14)
+      stdin += `${key}:${bytes.toString('hex')}\n`
+    }
+    await runCommand(Append, [state, '-K:', '--encoding=hex'], { stdin })
+  }
+  expect(await truncate(join(root, 't-grow-0'), '--to-offset=0')).toMatch(
+    /the share group \S+ is at offset 50, beyond/,
   )
 })

@@ -12,7 +12,7 @@ import {
   removeSegment,
   storedBatches,
 } from '../support/folders/written-replicas.ts'
-import { runLine } from '../support/readers.ts'
+import { rootWith, runLine } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const BROKER = join(FIXTURES, 'broker-4.1.0')
@@ -82,7 +82,7 @@ it('a log directory that is named twice counts once', async () => {
 
 it.each<[string, () => string]>([
   ['its backup', () => copyFixture('broker-4.1.0')],
-  ['another cluster', () => join(FIXTURES, 'releases/4.4.0')],
+  ['another cluster', () => rootWith(temporaryFolder(), ['keyed-0'])],
   ['a directory of ZooKeeper', () => join(FIXTURES, 'releases/1.1.1')],
   ['a renamed copy of a partition', () => copyTo(join(temporaryFolder(), 'copy-0'), 'keyed-0')],
   [

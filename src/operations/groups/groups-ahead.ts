@@ -14,7 +14,7 @@ import { nameOf } from './new-offset.ts'
 import { homeOf } from './stored-groups.ts'
 import type { StoppedNode } from './stored-logs.ts'
 
-const CLUSTER = '--bootstrap-server HOST:PORT'
+const CLUSTER = ['--bootstrap-server', 'HOST:PORT']
 
 /** Where a group continues in the partition. */
 interface GroupPosition {
@@ -83,7 +83,7 @@ function* messages(
   known: KnownGroups,
   end: bigint,
 ): Generator<string, void> {
-  const place = `--topic ${shellQuoted(`${partition.topic}:${partition.partition}`)}`
+  const place = ['--topic', `${partition.topic}:${partition.partition}`]
   const ahead = known.positions.filter(({ offset }) => offset > end)
   for (const { groupId, offset, isShareGroup } of ahead) {
     const skips = `group ${groupId} is at offset ${offset}, beyond the new log end ${end}, and would skip new records`
@@ -95,16 +95,17 @@ function* messages(
   if (groupIds.length > 0) {
     const { stopped } = known
     const isOffline = groupIds.every((id) => attempt([], () => homeOf(id, stopped)) !== undefined)
-    const where = isOffline ? shellQuoted(join(partition.shown, '..')) : CLUSTER
-    const groups = groupIds.map((id) => `--group=${shellQuoted(id)}`).join(' ')
+    const where = isOffline ? [join(partition.shown, '..')] : CLUSTER
+    const groups = groupIds.map((id) => `--group=${id}`)
+    const reset = [...where, '--reset-offsets', ...groups, ...place, '--to-offset', `${end}`]
     const replicas =
       stopped.node.topic(partition.topic)?.partitions.get(partition.partition)?.replicas ?? []
     const when =
       replicas.length > 1
         ? 'unless another replica brings the records back'
         : 'after the truncation'
-    yield `${when}, reset the offsets with "kafkats groups ${where} --reset-offsets ${groups} ${place} --to-offset ${end} --execute"`
+    yield `${when}, reset the offsets with "kafkats groups ${reset.map(shellQuoted).join(' ')} --execute"`
   }
   if (known.whyIncomplete !== undefined)
-    yield `not all groups were checked, because ${known.whyIncomplete}; "kafkats groups ${CLUSTER} ${place}" shows a negative lag for those beyond the log end`
+    yield `not all groups were checked, because ${known.whyIncomplete}; "kafkats groups ${[...CLUSTER, ...place].map(shellQuoted).join(' ')}" shows a negative lag for those beyond the log end`
 }

@@ -7,11 +7,13 @@ import { logsAtOrBelow } from '../locate/below.ts'
 
 /** Names a directory that lies in a checked one and is no part of it, because the verdict says nothing about what it holds. */
 export function reportUnchecked(fs: FileSystem, dir: string, reporter: FindingReporter): void {
-  const logs = ifReadable(() => logsAtOrBelow(fs, dir))?.map(shellQuoted) ?? []
+  const logs = ifReadable(() => logsAtOrBelow(fs, dir)) ?? []
   reporter.report(
     'N11-not-checked',
     { file: dir },
     `the directory ${basename(dir)} was not checked`,
-    logs.length === 0 ? undefined : `"kafkats verify ${logs.join(' ')}" checks its logs`,
+    logs.length === 0
+      ? undefined
+      : `"kafkats verify ${logs.map(shellQuoted).join(' ')}" checks its logs`,
   )
 }
