@@ -185,6 +185,11 @@ export class UnsupportedVersionError extends KafkatsError {
   }
 }
 
+/** An intact log directory is of a release of Kafka whose metadata cannot be written. */
+export class UnsupportedReleaseError extends UnsupportedVersionError {
+  override readonly name = 'UnsupportedVersionError'
+}
+
 /** A batch names a codec that does not exist, or that its format may not use. */
 export class UnsupportedCompressionError extends KafkatsError {
   constructor(message: string, options: KafkatsErrorOptions = {}) {

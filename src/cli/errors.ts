@@ -13,9 +13,9 @@ import {
   KafkatsError,
   LossNotAcceptedError,
   UnsupportedCompressionError,
+  UnsupportedReleaseError,
   UnsupportedVersionError,
 } from '../errors.ts'
-import { UnsupportedReleaseError } from '../internal-topics/metadata/releases.ts'
 import { isDamage } from '../operations/read/damage.ts'
 import { paint } from '../render/color.ts'
 import { wrap, wrapHint } from '../render/wrap.ts'

@@ -150,7 +150,9 @@ describe('recover', () => {
     const flags = ['--dry-run', '--verbose', '--config', 'index.interval.bytes=1024', ...NOW]
     const kept = await runCommand(Recover, [root, ...flags])
     expect(kept.stdout).toContain('leader-epoch-checkpoint  rewritten  15 -> 8 bytes')
-    expect(kept.stdout).toContain('This is not damage. A broker does the same at every startup.')
+    expect(kept.stdout).toContain(
+      'This is not damage. A broker does the same when it recovers a healthy log.',
+    )
     expect(kept.stdout).toMatch(/\n2 partitions: 2 without files to truncate or rebuild\n$/)
     expect(kept.exitStatus).toBe(0)
     cpSync(damaged('flip-mid-segment'), join(root, 'ledger-0'), { recursive: true })

@@ -1,4 +1,4 @@
-import { InvalidArgumentError, UnsupportedVersionError } from '../../errors.ts'
+import { InvalidArgumentError, UnsupportedReleaseError } from '../../errors.ts'
 
 /** The feature whose level decides which versions of records a controller writes. */
 export const METADATA_VERSION_FEATURE = 'metadata.version'
@@ -117,11 +117,6 @@ export function levelOfRelease(release: string): number {
   throw new InvalidArgumentError(`${JSON.stringify(release)} is not a known release of Kafka`, {
     hint: `the known releases are ${releases.join(', ')}; you can also give a metadata version such as 4.1-IV0`,
   })
-}
-
-/** An intact log directory is of a release of Kafka whose metadata cannot be written. */
-export class UnsupportedReleaseError extends UnsupportedVersionError {
-  override readonly name = 'UnsupportedVersionError'
 }
 
 /** @throws UnsupportedReleaseError for a level whose records may have another shape */

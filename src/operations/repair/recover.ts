@@ -10,7 +10,7 @@ import { notLoaded } from '../loading/not-loaded.ts'
 import { isRefusal } from '../loading/refusal.ts'
 import { isRoutine } from './routine.ts'
 import { RepairThreads } from './threads.ts'
-import { ValidIndexes } from './valid-indexes.ts'
+import { ValidFiles } from './valid-files.ts'
 import { withWriter } from './writer-pass.ts'
 
 export interface RecoverOptions extends RepairOptions {
@@ -60,7 +60,7 @@ export function recoveryWork(
       }),
       { cleanShutdown: false, recoveryPoint: options.recoveryPoint, verifiedLogs },
     )
-  const validIndexes = new ValidIndexes()
+  const validFiles = new ValidFiles()
   return {
     command: 'recover',
     plan: (fs) => {
@@ -73,7 +73,7 @@ export function recoveryWork(
       }
     },
     act: recover,
-    isRoutine: (change, context) => isRoutine(change, context) || validIndexes.has(change, context),
+    isRoutine: (change, context) => isRoutine(change, context) || validFiles.has(change, context),
     verifiedLogs,
   }
 }

@@ -2,10 +2,12 @@ import { basename, dirname, join } from 'node:path'
 import {
   type FileChange,
   type FileSystem,
+  isZero,
   logFileName,
   parseFileName,
+  segmentBases,
   TIME_INDEX_ENTRY_BYTES,
-  isZero,
+  timeIndexFileName,
 } from '../../storage/index.ts'
 import { FindingReporter, isAtLeast } from '../finding.ts'
 import { resultOf } from '../operation.ts'
@@ -13,26 +15,39 @@ import { verifyPartition } from '../verify/partition.ts'
 import type { RoutineContext } from './routine.ts'
 
 /**
- * Tells a valid index that recovery rebuilds from a damaged one. The distance between entries restarts whenever a log is opened, so
- * a rebuilt index differs after any restart. Each segment is checked once, and only if nothing else shows that it needed recovery.
+ * Tells the valid files of a partition that recovery rebuilds from damaged ones, by asking `verify`. The distance between index
+ * entries restarts whenever a log is opened, and snapshots remember records that are gone, so a rebuilt file can differ from a valid one.
  */
-export class ValidIndexes {
-  /** The files with a warning or worse, by the base offset of the checked segment. */
-  readonly #faulty = new Map<bigint, ReadonlySet<string>>()
+export class ValidFiles {
+  #isClosed: boolean | undefined
+  /** The files with a warning or worse, by the base offset of the checked segment; by undefined for the whole log. */
+  readonly #faulty = new Map<bigint | undefined, ReadonlySet<string>>()
 
-  has({ path, sizeBefore, sizeAfter }: FileChange, { before, after }: RoutineContext): boolean {
+  has({ path, sizeBefore, sizeAfter }: FileChange, context: RoutineContext): boolean {
     const { kind, baseOffset } = parseFileName(basename(path)) ?? {}
-    if ((kind !== 'offset-index' && kind !== 'time-index') || baseOffset === undefined) return false
-    if (sizeBefore === undefined || sizeAfter === undefined) return false
-    const log = join(dirname(path), logFileName(baseOffset))
-    if (before.stat(log)?.size !== after.stat(log)?.size || isUntrimmed(before, path)) return false
-    const faulty = this.#faulty.get(baseOffset) ?? faultyFiles(before, dirname(path), baseOffset)
-    this.#faulty.set(baseOffset, faulty)
-    return !faulty.has(path)
+    if (kind === undefined || kind === 'log' || sizeBefore === undefined || sizeAfter === undefined)
+      return false
+    const dir = dirname(path)
+    // A log that needs recovery anyway is not read a second time.
+    if (!(this.#isClosed ??= isClosed(dir, context))) return false
+    const segment = kind === 'offset-index' || kind === 'time-index' ? baseOffset : undefined
+    const faulty = this.#faulty.get(segment) ?? faultyFiles(dir, segment, context)
+    this.#faulty.set(segment, faulty)
+    // A batch that contradicts the leader epochs or a snapshot is reported at its log.
+    return segment === undefined ? faulty.size === 0 : !faulty.has(path)
   }
 }
 
-function isUntrimmed(fs: FileSystem, path: string): boolean {
+/** Whether recovery keeps every byte of the segments, and the last time index was trimmed. */
+function isClosed(dir: string, { before, after }: RoutineContext): boolean {
+  const bases = segmentBases(before, dir)
+  const logs = bases.map((base) => join(dir, logFileName(base)))
+  if (logs.some((log) => before.stat(log)?.size !== after.stat(log)?.size)) return false
+  const index = join(dir, timeIndexFileName(bases.at(-1) ?? 0n))
+  return before.exists(index) && !endsWithZeros(before, index)
+}
+
+function endsWithZeros(fs: FileSystem, path: string): boolean {
   const file = fs.open(path, 'read')
   try {
     const size = file.size()
@@ -42,11 +57,22 @@ function isUntrimmed(fs: FileSystem, path: string): boolean {
   }
 }
 
-function faultyFiles(fs: FileSystem, dir: string, onlySegment: bigint): ReadonlySet<string> {
+function faultyFiles(
+  dir: string,
+  onlySegment: bigint | undefined,
+  { before, logStartOffset }: RoutineContext,
+): ReadonlySet<string> {
   const files = new Set<string>()
   const reporter = new FindingReporter(({ file, severity }) => {
     if (isAtLeast(severity, 'warning')) files.add(file)
   })
-  resultOf(verifyPartition(fs, { dir, deep: false, root: undefined, onlySegment }, reporter))
+  const root = {
+    logStartOffset,
+    recoveryPoint: undefined,
+    cleanShutdown: true,
+    wasClosed: true,
+    mayLackTimeIndexes: false,
+  }
+  resultOf(verifyPartition(before, { dir, deep: false, load: false, root, onlySegment }, reporter))
   return files
 }

@@ -69,7 +69,11 @@ function removedText({ firstOffset, lastOffset, records }: RemovedRecords, dryRu
     records === null
       ? `Up to ${plural(lastOffset - firstOffset + 1n, 'record')}`
       : plural(records, 'record')
-  const verb = dryRun ? 'would be' : records === 1 ? 'was' : 'were'
+  const verb = dryRun
+    ? 'would be'
+    : Number(records ?? lastOffset - firstOffset + 1n) === 1
+      ? 'was'
+      : 'were'
   return `${count} ${verb} removed, at ${formatOffsets(firstOffset, lastOffset)}.`
 }
 
@@ -193,12 +197,8 @@ function closingLines(
   }
   const lines: string[] = []
   if (lacking.length > 0 && dryRun === true) lines.push('This repair needs --accept-loss.')
-  if (lacking.length === 0 && !hasWork({ filesChanged })) {
-    const when = filesChanged.some(({ file }) => file.endsWith('index'))
-      ? 'when it recovers a healthy log'
-      : 'at every startup'
-    lines.push(`This is not damage. A broker does the same ${when}.`)
-  }
+  if (lacking.length === 0 && !hasWork({ filesChanged }))
+    lines.push('This is not damage. A broker does the same when it recovers a healthy log.')
   if (dryRun === true) {
     const sentences = isQuestion ? [] : ['Nothing was touched.']
     if (bytesRemoved > 0) sentences.push(`${bytesRemoved} bytes of the log would be removed.`)

@@ -3,6 +3,7 @@ import { randomUuid } from '../../bytes/uuid.ts'
 import {
   CorruptCheckpointError,
   InvalidArgumentError,
+  UnsupportedReleaseError,
   UnsupportedVersionError,
 } from '../../errors.ts'
 import {
@@ -18,7 +19,6 @@ import {
   ensureWritableLevel,
   METADATA_VERSION_FEATURE,
   NEWEST_LEVEL,
-  UnsupportedReleaseError,
 } from '../../internal-topics/metadata/releases.ts'
 
 /** Kafka 3.0 to 3.2 named no level in the log. Kafka: MetadataVersion.java, 3.0-IV1 */
