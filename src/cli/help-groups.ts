@@ -1,3 +1,13 @@
+/** The main jobs, each with a command line. The first page of the help begins with them. */
+export const JOBS: readonly (readonly [job: string, line: string])[] = [
+  ['Append a record', 'append orders-0 --key ada --value paid'],
+  ['Read records', 'read orders-0 --last 10'],
+  ['Dump the indexes', 'dump-index orders-0'],
+  ['Verify checksums', 'verify orders-0'],
+  ['Truncate to an epoch', 'truncate orders-0 --to-epoch 0 --dry-run'],
+  ['Measure appending', 'bench write --records 10000'],
+]
+
 /** The commands by purpose, as the first page of the help lists them. `:` separates a topic from its command. */
 export const COMMAND_GROUPS: readonly (readonly [title: string, ids: readonly string[]])[] = [
   [
@@ -38,7 +48,7 @@ export const COMMAND_GROUPS: readonly (readonly [title: string, ids: readonly st
 ]
 
 /**
- * Groups of flags, in the order in which a page shows them; those without a group come first. `helpGroup` of a flag is
+ * Groups of flags, in the order in which a page shows them; the everyday flags and those without a group come first. `helpGroup` of a flag is
  * one of these.
  */
 export const FLAG_GROUPS = [
@@ -54,7 +64,9 @@ export const FLAG_GROUPS = [
   'MEASUREMENT', // how often a benchmark measures, and where
   'SETTINGS', // settings of topics and brokers, the clock
   'SECURITY', // who may connect, and how
+  'TEST CLUSTER', // several brokers in one process
   'CLUSTER', // a topic of a running cluster instead of a directory
+  'REMOTE STORAGE', // buckets and tiered storage
   'SAFETY', // what is tried first, what is kept
   'GLOBAL',
 ] as const

@@ -1,8 +1,9 @@
-import { Config, Flags, type Command } from '@oclif/core'
+import { Config, Flags, type Command, type Interfaces } from '@oclif/core'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { beforeAll, describe, expect, test } from 'vitest'
+import { EVERYDAY_FLAGS, everydayFlags } from '../../src/cli/flags/everyday.ts'
 import { COMMAND_GROUPS, FLAG_GROUPS } from '../../src/cli/help-groups.ts'
 import { KafkatsHelp } from '../../src/cli/help.ts'
 import { loadOptions } from '../../src/cli/run-cli.ts'
@@ -14,10 +15,23 @@ const DOCS = fileURLToPath(new URL('../../docs/commands', import.meta.url))
 
 class CaughtHelp extends KafkatsHelp {
   text = ''
+  override isShort = false
 
   protected override log(text = ''): void {
     this.text += `${text}\n`
   }
+}
+
+/** oclif's manifest has the result of a default that is a function, and prefers `defaultHelp`. */
+async function withShownDefaults(flags: Interfaces.FlagInput): Promise<object> {
+  const shown: Record<string, object> = {}
+  for (const [name, flag] of Object.entries(flags)) {
+    const given: unknown = ('defaultHelp' in flag ? flag.defaultHelp : undefined) ?? flag.default
+    const value: unknown =
+      typeof given === 'function' ? await Reflect.apply(given, flag, [{ flags: {} }]) : given
+    shown[name] = { ...flag, default: value }
+  }
+  return shown
 }
 
 /** As oclif hands a command to the help, without loading it by oclif, which cannot read TypeScript here. */
@@ -38,7 +52,11 @@ async function commands(): Promise<Command.Loadable[]> {
         args: Object.fromEntries(
           Object.entries(args).map(([name, arg]) => [name, { ...arg, name }]),
         ),
-        flags: { ...flags, ...(module.default.enableJsonFlag && { json }), ...baseFlags },
+        flags: await withShownDefaults({
+          ...(module.default.enableJsonFlag && { json }),
+          ...baseFlags,
+          ...flags,
+        }),
       } as unknown as Command.Loadable
     }),
   )
@@ -53,9 +71,10 @@ beforeAll(async () => {
   config = await Config.load(loadOptions({ commands: './test/support/no-commands' }))
 })
 
-async function pageOf(command: Command.Loadable): Promise<string> {
+async function pageOf(command: Command.Loadable, isShort = false): Promise<string> {
   const { helpOptions } = config.pjson.oclif
   const help = new CaughtHelp(config, helpOptions)
+  help.isShort = isShort
   await help.showCommandHelp(command)
   return help.text
 }
@@ -105,7 +124,7 @@ async function docsPages(): Promise<ReadonlyMap<string, string>> {
 test('the pages that help names come with the package', async () => {
   const { files } = config.pjson as unknown as { readonly files: readonly string[] }
   expect(files).toContain('docs')
-  const texts = await Promise.all(every.map(pageOf))
+  const texts = await Promise.all(every.map((command) => pageOf(command)))
   const named = texts.flatMap((text) => text.match(/docs\/[\w/-]+\.md/g) ?? [])
   expect(named).toContain('docs/verify.md')
   for (const page of named)
@@ -141,7 +160,7 @@ describe('the page of every command', () => {
   test('has flags in known groups, in their order', async () => {
     for (const command of every) {
       const page = await pageOf(command)
-      const headings = [...page.matchAll(/^([A-Z]+) FLAGS$/gm)].map(([, name = '']) => name)
+      const headings = [...page.matchAll(/^([A-Z ]+) FLAGS$/gm)].map(([, name = '']) => name)
       const known = FLAG_GROUPS.filter((name) => headings.includes(name))
       expect(headings, command.id).toEqual(known)
     }
@@ -154,4 +173,45 @@ describe('the page of every command', () => {
     const page = (await pageOf(append)).replace(/\n +/g, ' ')
     expect(page).toContain('Represent keys and values in this text encoding [default: utf8].')
   })
+})
+
+test.each(['read', 'bench write'])(
+  'the page of %s here is the one that --help prints',
+  async (name) => {
+    const pages = every
+      .filter(({ id }) => id.replace(':', ' ') === name)
+      .map((command) => pageOf(command))
+    const { stdout } = await runBin([...name.split(' '), '--help'])
+    expect([stdout]).toEqual(await Promise.all(pages))
+  },
+)
+
+test('every everyday flag exists', () => {
+  for (const [name, flags] of Object.entries(EVERYDAY_FLAGS)) {
+    const command = every.find(({ id }) => id.replace(' ', ':') === name)
+    expect(command && everydayFlags(command).join(' '), name).toBe(flags)
+  }
+})
+
+test('-h fits 40 lines, with examples and the flags that --help begins with', async () => {
+  const flagsOf = (page: string): string[] => page.match(/(?<=^ {2}(-\w, )?--)[\w-]+/gm) ?? []
+  for (const command of every) {
+    const page = await pageOf(command, true)
+    const everyday = everydayFlags(command)
+    expect.soft(page.split('\n').length - 1, command.id).toBeLessThanOrEqual(40)
+    expect.soft(widest(page), command.id).toBeLessThanOrEqual(80)
+    expect(page).toContain('\nEXAMPLES\n')
+    expect(flagsOf(page)).toEqual(everyday)
+    expect(flagsOf(await pageOf(command)).slice(0, everyday.length)).toEqual(everyday)
+  }
+})
+
+test.each([
+  ['-h', 'SIX JOBS'],
+  ['bench -h', 'USAGE'],
+  ['read orders-0 -h', 'USAGE'],
+])('%s prints a short page', async (line, title) => {
+  const lines = (await runBin(line.split(' '))).stdout.trimEnd().split('\n')
+  expect(lines.length).toBeLessThan(40)
+  expect(lines[2]).toBe(title)
 })

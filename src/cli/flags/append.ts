@@ -97,8 +97,7 @@ export const appendFlags = {
     helpGroup: 'FORMAT',
   }),
   input: Flags.option({
-    summary:
-      'Read the input as lines of bytes, lines of text, JSON, batches, or whole as one value.',
+    summary: 'Read the input in this format.',
     helpGroup: 'FORMAT',
     options: ['lines', 'text', 'ndjson', 'batches', 'whole'] as const,
     default: 'lines' as const,

@@ -21,6 +21,8 @@ interface Row {
 export interface Alias extends Row {
   /** Our flag, if the alias always stands for the same one. */
   readonly ours?: string
+  /** How the help writes it, if its value is not that of our flag. */
+  readonly shown?: string
   readonly hasValue: boolean
   readonly words: (value: string) => readonly string[]
 }
@@ -54,12 +56,16 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   renamed('-b --broker-list --brokers --bootstrap-servers', 'bootstrap-server'),
   renamed('-t', 'topic'),
   renamed('-p', 'partition'),
-  renamed('-c --limit', 'max-messages'),
+  renamed('--limit -c', 'max-messages'),
   // The --offset of erase names single records, and no beginning.
   renamed('--from-offset', 'offset', 'read export stream'),
   renamed('--epoch', 'to-epoch'),
   renamed('-o --output', 'html'),
-  { ...renamed('--port', 'listen'), words: (port) => [`--listen=127.0.0.1:${port}`] },
+  {
+    ...renamed('--port', 'listen'),
+    shown: '--port N',
+    words: (port) => [`--listen=127.0.0.1:${port}`],
+  },
   renamed('-k', 'key', 'append'),
   renamed('-F --consumer.config --producer.config', 'command-config'),
   renamed('--isolation-level', 'isolation'),
@@ -244,4 +250,14 @@ export function findAlias(name: string, command: SpelledCommand): Alias | undefi
 /** What to use in place of a flag that the command refuses. */
 export function findHint(name: string, command: SpelledCommand): string | undefined {
   return SPELLINGS.filter((row) => 'hint' in row).find((row) => fits(row, name, command))?.hint
+}
+
+/** The aliases that the help names for a flag: the first of each row. */
+export function aliasesOf(flag: string, command: SpelledCommand): string[] {
+  return SPELLINGS.flatMap((row) => {
+    const [name = ''] = row.names.split(' ')
+    return 'words' in row && row.ours === flag && fits(row, name, command)
+      ? [row.shown ?? name]
+      : []
+  })
 }

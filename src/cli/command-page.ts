@@ -1,0 +1,136 @@
+import { CommandHelp, type Command } from '@oclif/core'
+import { everydayFlags } from './flags/everyday.ts'
+import { aliasesOf } from './flags/spellings.ts'
+import { FLAG_GROUPS } from './help-groups.ts'
+
+type Flag = Command.Flag.Any
+
+/** What every flag with a time accepts; see `parseTime`. */
+const TIME_HELP =
+  'TIME is an ISO 8601 time (UTC unless it names a zone), milliseconds since 1970, or a time before now such as -1h or "2d ago".'
+
+function isTime(helpValue: string | readonly string[] | undefined): boolean {
+  return [helpValue ?? []].flat().some((value) => value.split('|').includes('TIME'))
+}
+
+/** A word of a shell, with the flag before it if it is a value. */
+const UNBROKEN = /(?:--?[\w-]+ (?!-))?(?:'[^']*'|"[^"]*"|\S)+/g
+
+/** The page of `--help`. */
+export class CommandPage extends CommandHelp {
+  /** The command, its arguments and the flags that it needs; the sections below list the others. */
+  protected override usage(): string {
+    const { id, args, flags, strict } = this.command
+    const needed = Object.values(flags).filter(({ required, hidden }) => required && !hidden)
+    const words = Object.values(args)
+      .filter(({ hidden }) => hidden !== true)
+      .map((arg) => {
+        const name = `${arg.name.toUpperCase()}${strict === false ? '...' : ''}`
+        return arg.required === true ? name : `[${name}]`
+      })
+    const labels = needed.map((flag) => this.flagHelpLabel(flag).replace(/^.*?--/, '--'))
+    return ['$', this.config.bin, id, ...words, ...labels, '[FLAGS]'].join(' ')
+  }
+
+  /** Unlike oclif, it gives every command line a prompt, and keeps a flag on the line of its value. */
+  protected override examples(examples: Command.Example[] = []): string | undefined {
+    const texts = examples.map((example) =>
+      typeof example === 'string'
+        ? this.#shellLines(example)
+        : `${this.wrap(example.description)}\n${this.#shellLines(example.command)}`,
+    )
+    return texts.length === 0 ? undefined : texts.join('\n')
+  }
+
+  #shellLines(command: string): string {
+    const lines: string[] = []
+    let line = '  $'
+    for (const part of this.render(command).match(UNBROKEN) ?? []) {
+      if (`${line} ${part} \\`.length + this.indentSpacing > this.opts.maxWidth) {
+        lines.push(line)
+        line = '     '
+      }
+      line += ` ${part}`
+    }
+    return [...lines, line].join(' \\\n')
+  }
+
+  /** Without the summary, which is the first line of the page. */
+  protected override description(): string | undefined {
+    const { description, flags } = this.command
+    const takesTime = Object.values(flags).some(
+      (flag) => flag.type === 'option' && flag.hidden !== true && isTime(flag.helpValue),
+    )
+    const texts = [description, takesTime ? TIME_HELP : undefined].filter(
+      (text) => text !== undefined,
+    )
+    return texts.length === 0 ? undefined : this.wrap(texts.join('\n\n'))
+  }
+
+  /** As oclif has them, but the default and the aliases come last. */
+  protected override flags(flags: Flag[]): [string, string | undefined][] | undefined {
+    const texts = flags.map((flag) => {
+      const aliases = aliasesOf(flag.name, this.command)
+      const also = aliases.length === 0 ? '' : ` Also ${aliases.join(', ')}.`
+      if (flag.name === 'json') return { ...flag, summary: 'Print the result as JSON.' }
+      if (flag.type !== 'option') return flag
+      const { summary = '' } = flag
+      const text =
+        flag.default === undefined
+          ? summary
+          : `${summary.replace(/\.$/, '')} [default: ${String(flag.default)}].`
+      return { ...flag, summary: text + also, default: undefined }
+    })
+    return super.flags(texts)?.map(([label, text]) => [label.trim(), text])
+  }
+
+  protected override groupFlags(flags: Flag[]): ReturnType<CommandHelp['groupFlags']> {
+    const everyday = everydayFlags(this.command).flatMap((name) =>
+      flags.filter((flag) => flag.name === name),
+    )
+    const { mainFlags, flagGroups } = super.groupFlags(
+      flags.filter((flag) => !everyday.includes(flag)),
+    )
+    const order = (group: string): number => FLAG_GROUPS.findIndex((name) => name === group)
+    return {
+      mainFlags: [...everyday, ...mainFlags],
+      flagGroups: Object.fromEntries(
+        Object.entries(flagGroups).sort(([a], [b]) => order(a) - order(b)),
+      ),
+    }
+  }
+}
+
+const SHORT_EXAMPLE_COUNT = 3
+
+/** The page of `-h`, which fits one screen. */
+export class ShortCommandPage extends CommandPage {
+  override generate(): string {
+    const { id, args, flags, examples = [] } = this.command
+    const shown = everydayFlags(this.command).flatMap((name) => {
+      const flag = flags[name]
+      return flag === undefined ? [] : [withChoicesInText({ ...flag, name })]
+    })
+    const sections = [
+      ['USAGE', this.usage()],
+      ['ARGUMENTS', this.args(Object.values(args))],
+      ['EXAMPLES', this.examples(examples.slice(0, SHORT_EXAMPLE_COUNT))],
+      ['FLAGS', this.flags(shown)],
+    ] as const
+    return [
+      ...sections.flatMap(([title, body]) =>
+        body === undefined ? [] : [this.section(title, body)],
+      ),
+      `"${this.config.bin} ${id} --help" has all flags and the details.`,
+    ].join('\n\n')
+  }
+}
+
+/** oclif gives the choices a line of their own. */
+function withChoicesInText(flag: Flag): Flag {
+  if (flag.type !== 'option') return flag
+  const { options = [], ...rest } = flag
+  if (options.length === 0) return flag
+  const summary = (flag.summary ?? '').replace(/( \[default.*)?\.$/, ` (${options.join(', ')})$&`)
+  return { ...rest, summary, helpValue: 'NAME' }
+}

@@ -1,0 +1,58 @@
+/** Of a command that is not listed below. It need not have them all. */
+const USUAL = 'topic partition verbose json'
+
+const OF_BENCHES = 'size record-size records-per-batch compression rounds dir json'
+
+/** The flags that most people need, by the id of the command. `-h` shows only these, and `--help` begins with them. */
+export const EVERYDAY_FLAGS: Readonly<Record<string, string>> = {
+  adopt: 'into topic link config json',
+  append:
+    'key value key-separator empty-as-null header input compression leader-epoch config topic',
+  assign: 'members topic assignor protocol then json',
+  bench: 'compare json',
+  'bench:open': `state segment-size ${OF_BENCHES}`,
+  'bench:read': OF_BENCHES,
+  'bench:stream': `method to ${OF_BENCHES}`,
+  'bench:verify': OF_BENCHES,
+  'bench:write': `records from fsync ${OF_BENCHES}`,
+  compact: 'config dry-run yes json',
+  copy: 'compression topic partitions skip-damaged bootstrap-server json',
+  diff: 'cluster topic partition json',
+  dump: 'print-data-log deep-iteration format skip-damaged max-bytes',
+  'dump-index': 'type check format',
+  erase: 'offset key where topic dry-run yes no-backup json',
+  export: 'output format topic offset timestamp where value-decoder resume force bootstrap-server',
+  groups: 'group bootstrap-server reset-offsets topic to-earliest to-latest to-offset execute json',
+  import: 'format key-column value-column timestamp-column topic dry-run bootstrap-server',
+  metadata: 'topic internal bootstrap-server bootstrap-controller json',
+  mirror: 'bootstrap-server topic once keep rate command-config',
+  offsets: 'timestamp topic partition bootstrap-server json',
+  'partition-of': 'partitions partitioner encoding json',
+  read: 'topic offset timestamp last max-messages follow key where count format',
+  recover: 'dry-run from salvage accept-loss yes verbose json',
+  redact: 'output secret topic json',
+  reindex: 'dry-run config topic verbose json',
+  report: 'html force samples topic',
+  restore: 'dry-run bootstrap-server topic rename until-timestamp yes',
+  retain: 'config now dry-run yes json',
+  serve: 'listen advertise topic read-only brokers config-file broker-config',
+  stream: 'to offset max-bytes',
+  topics: 'topic internal fast bootstrap-server json',
+  transactions: 'all topic partition json',
+  truncate: 'to-offset to-epoch before-offset dry-run yes json',
+  verify: 'deep topic verbose quiet fail-on json',
+}
+
+/** The names of a command's everyday flags, in the order in which they are shown. */
+export function everydayFlags({
+  id,
+  flags,
+}: {
+  readonly id: string
+  readonly flags: object
+}): string[] {
+  // oclif's help writes ids with blanks.
+  return (EVERYDAY_FLAGS[id.replaceAll(' ', ':')] ?? USUAL)
+    .split(' ')
+    .filter((name) => name in flags)
+}
