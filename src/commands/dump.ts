@@ -67,6 +67,9 @@ Records of Kafka's internal topics are decoded according to the name of their di
     'print-data-log': Flags.boolean({
       summary: 'Print keys and values of records; implies --deep-iteration.',
     }),
+    'skip-record-metadata': Flags.boolean({
+      summary: 'Leave out the offset, time, sizes and headers of each record.',
+    }),
     'max-bytes': sizeFlag({ summary: 'Print only batches in the first SIZE bytes of each log.' }),
     'skip-damaged': Flags.boolean({ summary: 'Continue after damage, at the next valid batch.' }),
     decoder: decoderFlag,
@@ -85,6 +88,7 @@ Records of Kafka's internal topics are decoded according to the name of their di
     const options = {
       deep,
       printData,
+      skipsRecordMetadata: flags['skip-record-metadata'],
       encodings: encodingsOf(flags),
       asKafka: flags.format === 'kafka',
       release: version === undefined ? undefined : dumpRulesOf(version),

@@ -46,6 +46,7 @@ const UNUSED: readonly UnusedFlags[] = [
   ['copy', `batch-size fsync ${OF_EXISTING_LOGS}`, 'without --topic', ({ has }) => !has('topic')],
   ['dump', ENCODINGS, 'without --format ndjson', ({ format }) => format !== 'ndjson'],
   ['dump', 'kafka-version', 'without --format kafka', ({ format }) => format !== 'kafka'],
+  ['dump', 'skip-record-metadata', 'with --format ndjson', ({ format }) => format === 'ndjson'],
   ['export', 'force', 'without --output', ({ has }) => !has('output')],
   [
     'groups',

@@ -9,6 +9,8 @@ export interface DumpFormatOptions {
   readonly deep: boolean
   /** Keys and values of records, if the format can leave them out. */
   readonly printData: boolean
+  /** Of each record only the key and the value, if the format can leave out the rest. */
+  readonly skipsRecordMetadata?: boolean | undefined
   readonly encodings: Encodings
   /** What the output of kafka-dump-log.sh of one release has, line for line. */
   readonly release?: DumpRules | undefined

@@ -104,7 +104,10 @@ function* recordLines(
   options: DumpFormatOptions,
 ): Generator<string | Buffer, void, void> {
   const checks = batch instanceof LegacyBatch ? messageChecks(batch) : undefined
-  const { isControl, magic, timestampType } = batch
+  const { isControl } = batch
+  const hasMetadata = options.skipsRecordMetadata !== true
+  // Without the metadata, Kafka's tool begins a line with the bar only if it prints a key.
+  const keyLabel = hasMetadata ? ' key: ' : '| key: '
   const records = batch.records()
   for (;;) {
     let record: LogRecord | undefined
@@ -120,36 +123,22 @@ function* recordLines(
       throw error
     }
     const { key, value } = record
-    out.ascii('| offset: ')
-    out.int64(record.offset)
-    out.ascii(' ')
-    out.ascii(timestampType)
-    out.ascii(': ')
-    out.int64(record.timestamp)
-    out.ascii(' keySize: ')
-    out.number(key?.length ?? -1)
-    out.ascii(' valueSize: ')
-    out.number(value?.length ?? -1)
-    if (magic >= 2) {
-      out.ascii(' sequence: ')
-      out.number(record.sequence)
-      out.ascii(' headerKeys: [')
-      for (const [index, header] of record.headers.entries()) {
-        if (index > 0) out.ascii(',')
-        writeJavaUtf8(out, header.key)
-      }
-      out.ascii(']')
-    }
-    if (check !== undefined) {
+    if (hasMetadata) writeRecordMetadata(out, record, batch)
+    if (hasMetadata && check !== undefined) {
       const brace = options.release?.hasBraceAfterCrc === true ? '}' : ''
       out.text(` isValid: ${check.isValid} crc: ${check.crc}${brace}`)
     }
-    if (isControl) out.text(control)
+    if (isControl) out.text(hasMetadata ? control : '')
     else if (options.printData && options.encodings.decoder !== undefined) {
-      out.text(decodedText(record, options.encodings.decoder, options.release))
+      out.text(
+        decodedText(record, options.encodings.decoder, options.release).replace(
+          /^ key: /,
+          keyLabel,
+        ),
+      )
     } else if (options.printData) {
       if (key !== null) {
-        out.ascii(' key: ')
+        out.ascii(keyLabel)
         writeJavaUtf8(out, key)
       }
       if (value !== null) {
@@ -161,6 +150,34 @@ function* recordLines(
     if (out.length < PIECE_BYTES && !out.hasLarge) continue
     yield* out.parts()
     out.clear()
+  }
+}
+
+function writeRecordMetadata(
+  out: TextBuffer,
+  record: LogRecord,
+  { magic, timestampType }: Batch,
+): void {
+  const { key, value } = record
+  out.ascii('| offset: ')
+  out.int64(record.offset)
+  out.ascii(' ')
+  out.ascii(timestampType)
+  out.ascii(': ')
+  out.int64(record.timestamp)
+  out.ascii(' keySize: ')
+  out.number(key?.length ?? -1)
+  out.ascii(' valueSize: ')
+  out.number(value?.length ?? -1)
+  if (magic >= 2) {
+    out.ascii(' sequence: ')
+    out.number(record.sequence)
+    out.ascii(' headerKeys: [')
+    for (const [index, header] of record.headers.entries()) {
+      if (index > 0) out.ascii(',')
+      writeJavaUtf8(out, header.key)
+    }
+    out.ascii(']')
   }
 }
 

@@ -28,7 +28,9 @@ export const textFormat: DumpFormat = {
     const shown = unproven ?? (item.valid ? item.batch : undefined)
     if (shown === undefined) return
     for (const record of shown.records()) {
-      yield RECORD_INDENT + (unproven === undefined ? '' : 'UNPROVEN  ')
+      const parts = options.skipsRecordMetadata === true ? [] : metadataOf(record)
+      if (unproven !== undefined) parts.unshift('UNPROVEN')
+      if (parts.length > 0) yield `${RECORD_INDENT}${parts.join('  ')}\n`
       yield* recordLines(shown, record, options)
     }
   },
@@ -107,20 +109,20 @@ function batchLines({ batch, position, valid, misplaced }: DumpedBatch): string 
   return `${line}\n${DETAIL_INDENT}${details.join('  ')}\n${horizon}${invalid}${elsewhere}`
 }
 
+function metadataOf({ offset, timestamp, key, value }: LogRecord): string[] {
+  return [`offset ${offset}`, formatTime(timestamp), `key ${sizeOf(key)}`, `value ${sizeOf(value)}`]
+}
+
 function* recordLines(
   batch: Batch,
   record: LogRecord,
   options: DumpFormatOptions,
 ): Generator<string | Buffer, void, void> {
-  const parts = [`offset ${record.offset}`, formatTime(record.timestamp)]
-  parts.push(`key ${sizeOf(record.key)}`, `value ${sizeOf(record.value)}`)
-  const line = `${parts.join('  ')}\n`
   if (batch.isControl) {
-    yield line + controlLine(batch, record)
+    yield controlLine(batch, record)
     return
   }
-  yield line
-  yield* headerLines(record, options)
+  if (options.skipsRecordMetadata !== true) yield* headerLines(record, options)
   if (!options.printData) return
   const { decoder } = options.encodings
   const decoded = decoder === undefined ? undefined : decodeInternalRecord(decoder, record)
