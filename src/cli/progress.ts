@@ -27,15 +27,18 @@ export interface ProgressOptions {
 
 const SILENT: Progress = { update: () => undefined, stop: () => undefined }
 
+export function isProgressShown({ stream = process.stderr, isHidden }: ProgressOptions): boolean {
+  // Some terminals report 0 columns (serial lines, `script`). ora divides by them and would clear endless lines.
+  return isHidden !== true && stream.isTTY === true && stream.columns > 0
+}
+
 /**
  * A line on stderr with bytes done of all, rate and time left, drawn when the work has taken a moment. Without a
  * terminal nothing is loaded and nothing is shown. The caller stops it, also when it fails.
  */
 export async function startProgress(options: ProgressOptions): Promise<Progress> {
   const { stream = process.stderr } = options
-  if (options.isHidden === true) return SILENT
-  // Some terminals report 0 columns (serial lines, `script`). ora divides by them and would clear endless lines.
-  if (stream.isTTY !== true || !(stream.columns > 0)) return SILENT
+  if (!isProgressShown(options)) return SILENT
   const { default: ora } = await import('ora')
   const color = wantsColor(stream) && 'cyan'
   // The engine is synchronous, so ora's own timer would not run; drawing happens from update().

@@ -1,5 +1,4 @@
 import { Flags } from '@oclif/core'
-import { fstatSync } from 'node:fs'
 import { EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { withSkipHint } from '../cli/errors.ts'
@@ -10,6 +9,7 @@ import { decoderFlags, decodersOf } from '../cli/flags/value-decoder.ts'
 import { filterFlags, filterOf, recordArgs } from '../cli/flags/filter.ts'
 import { Output } from '../cli/output.ts'
 import { yieldToEventLoop, withProgress } from '../cli/progress.ts'
+import { isStdoutPiped, withReadProgress } from '../cli/read-progress.ts'
 import { emptyRangeNote, isWholeRange, rangeFlags, selectionOf } from '../cli/flags/range.ts'
 import { InvalidArgumentError, NotAPartitionError } from '../errors.ts'
 import { decodingOf } from '../operations/decode/decoding.ts'
@@ -21,15 +21,13 @@ import {
   type ExportResult,
 } from '../operations/export/destination.ts'
 import { importCommandNote } from '../operations/input/import-command.ts'
-import { withFolderSources } from '../operations/read/folder-sources.ts'
+import { type Decoding, withFolderSources } from '../operations/read/folder-sources.ts'
 import { type RecordSource, sizeOfSources } from '../operations/read/record-source.ts'
 import { searching } from '../operations/read/searched-sources.ts'
 import { exportText, uncommittedNote } from '../render/export-text.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
 import { withSignal } from '../cli/signals.ts'
 import { replicaFlags } from '../cli/flags/topic.ts'
-
-const STDOUT = 1
 
 /** A file to write that was given as one to read. */
 function withOutputHint(error: Error): Error {
@@ -141,9 +139,12 @@ continues after the damage.`
     )
     const decoding = searching(decoders, { ...options, latestPerKey: flags['latest-per-key'] })
     const importNote = importCommandNote(path, options, decodersOf(flags))
+    const isHidden = path === undefined && (process.stdout.isTTY || isStdoutPiped())
+    // The export itself does not see the pass that chooses the latest or the last records.
+    const hasFirstPass = !resume && (flags['latest-per-key'] || flags.last !== undefined)
     const run = async (sources: readonly RecordSource[]): Promise<ExportResult | undefined> => {
       const totalBytes = isWholeRange(flags) && !resume ? sizeOfSources(sources) : undefined
-      const progress = { text: 'Exporting', totalBytes }
+      const progress = { text: 'Exporting', totalBytes, isHidden: isHidden || hasFirstPass }
       if (path === undefined) {
         const stdout = new Output('data')
         const write = async (bytes: Uint8Array): Promise<boolean> => {
@@ -152,11 +153,7 @@ continues after the damage.`
         }
         const exporting = (onProgress?: (doneBytes: number) => void) =>
           exportToStream(sources, { ...options, write, onProgress }).finally(() => stdout.end())
-        // The reader of a pipe may print on the same terminal, where the line of progress would be in its way.
-        const isRedirected = fstatSync(STDOUT).isFile()
-        const { uncommittedRecords } = await (isRedirected
-          ? withProgress(progress, exporting)
-          : exporting())
+        const { uncommittedRecords } = await withProgress(progress, exporting)
         if (!stdout.closed) this.#noteAtEnd(uncommittedRecords, importNote)
         return undefined
       }
@@ -175,8 +172,13 @@ continues after the damage.`
       options.selection.filter?.noteFindings((text) => this.note(text))
       return result
     }
-    if (target === undefined) return withFolderSources(source, { ...options, decoding }, search)
-    const { withTopicSources } = await import('../operations/cluster/topic-sources.ts')
-    return withTopicSources(target, (sources) => search(decoding(sources)))
+    const progress = { text: 'Exporting', isHidden: isHidden || !hasFirstPass }
+    return withReadProgress(progress, flags, async (watched) => {
+      const searched: Decoding = (stored) => decoding(watched(stored))
+      if (target === undefined)
+        return withFolderSources(source, { ...options, decoding: searched }, search)
+      const { withTopicSources } = await import('../operations/cluster/topic-sources.ts')
+      return withTopicSources(target, (sources) => search(searched(sources)))
+    })
   }
 }

@@ -9,12 +9,13 @@ import { decoderFlags, decodersOf } from '../cli/flags/value-decoder.ts'
 import { filterFlags, filterOf, recordArgs } from '../cli/flags/filter.ts'
 import { emptyRangeNote, rangeFlags, selectionOf } from '../cli/flags/range.ts'
 import { yieldToEventLoop } from '../cli/progress.ts'
+import { isStdoutPiped, withReadProgress } from '../cli/read-progress.ts'
 import { RecordPrinter } from '../cli/record-printer.ts'
 import { InvalidArgumentError, type KafkatsError } from '../errors.ts'
 import { decodingOf } from '../operations/decode/decoding.ts'
 import { countRecords } from '../operations/read/count.ts'
 import { withDecoder } from '../operations/read/decoder-choice.ts'
-import { withFolderSources } from '../operations/read/folder-sources.ts'
+import { type Decoding, withFolderSources } from '../operations/read/folder-sources.ts'
 import { mergedSource } from '../operations/read/merge.ts'
 import type { PartitionName } from '../operations/read/record-pass.ts'
 import type { RecordSource, TopicChanges } from '../operations/read/record-source.ts'
@@ -170,8 +171,20 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       })
       await printer.print(inOrder)
     }
-    if (target === undefined) return withFolderSources(named, { ...options, decoding }, print)
-    const { withTopicSources } = await import('../operations/cluster/topic-sources.ts')
-    return withTopicSources(target, (sources, changes) => print(decoding(sources), changes))
+    // On a terminal, records that keep coming show progress themselves, and a line without its end would be drawn over.
+    const hasRoom = process.stdout.isTTY
+      ? isFiltered && /(\\n|\n)$/.test(flags.template ?? '\n')
+      : !isStdoutPiped()
+    const progress = {
+      text: flags.count ? 'Counting' : 'Reading',
+      isHidden: flags.follow || !(flags.count || hasRoom),
+    }
+    return withReadProgress(progress, flags, async (watched) => {
+      const searched: Decoding = (stored) => decoding(watched(stored))
+      if (target === undefined)
+        return withFolderSources(named, { ...options, decoding: searched }, print)
+      const { withTopicSources } = await import('../operations/cluster/topic-sources.ts')
+      return withTopicSources(target, (sources, changes) => print(searched(sources), changes))
+    })
   }
 }

@@ -1,0 +1,38 @@
+import type { ReadEvent } from './record-pass.ts'
+import type { RecordSource } from './record-source.ts'
+
+/** The same source, whose passes show each event to `onEvent` first. A pass waits if that returns a promise. */
+export function watchedSource(
+  source: RecordSource,
+  onEvent: (event: ReadEvent) => Promise<void> | void,
+): RecordSource {
+  const shown = (
+    event: ReadEvent | undefined,
+  ): ReadEvent | undefined | Promise<ReadEvent | undefined> => {
+    const waiting = event && onEvent(event)
+    return waiting instanceof Promise ? waiting.then(() => event) : event
+  }
+  const { name, topic, partition, folder, selectsLast } = source
+  return {
+    ...{ name, topic, partition, folder, selectsLast },
+    isBeingWritten: () => source.isBeingWritten(),
+    // `derivedSource` asks for the size at once, which in a bucket can take many requests.
+    get sizeInBytes() {
+      return source.sizeInBytes
+    },
+    open: async (selection) => {
+      const pass = await source.open(selection)
+      return {
+        get isDone() {
+          return pass.isDone
+        },
+        next: () => {
+          const event = pass.next()
+          return event instanceof Promise ? event.then(shown) : shown(event)
+        },
+        refresh: () => pass.refresh(),
+        close: () => pass.close(),
+      }
+    },
+  }
+}
