@@ -2,15 +2,18 @@ import { InvalidArgumentError } from '../errors.ts'
 import { readWholeValue, valueRecords } from '../operations/append/values.ts'
 import { decodeBytes, decodeText } from '../operations/input/encoding.ts'
 import { lineRecords, textRecords } from '../operations/input/formats.ts'
-import { Input } from '../operations/input/input.ts'
+import { Input, isStdin } from '../operations/input/input.ts'
 import type { RecordGroups } from '../operations/input/record.ts'
 import type { Encodings } from '../operations/read/record-json.ts'
 import type { AppendFlags } from './flags/append.ts'
+import { notingEmptyLines } from './kcat-notes.ts'
+import type { OtherTools } from './other-tools.ts'
 
 /** The records of `append`, and the input that they are still to be read from, which the caller closes. */
 export async function openAppendInput(
   file: string | undefined,
   flags: AppendFlags,
+  tools: OtherTools,
   options: {
     readonly encodings: Encodings
     readonly hasLargeRows: boolean
@@ -34,13 +37,16 @@ export async function openAppendInput(
     }
   const input = Input.open(file)
   const reading = { ...options, charset: flags.charset }
-  const groups =
-    flags.input === 'ndjson'
-      ? textRecords(input, 'ndjson', { ...reading, columns: undefined })
-      : lineRecords(input, {
-          ...reading,
-          isText: flags.input === 'text',
-          separator: flags['key-separator'],
-        })
-  return { groups, input }
+  if (flags.input === 'ndjson')
+    return { input, groups: textRecords(input, 'ndjson', { ...reading, columns: undefined }) }
+  if (!isStdin(file) && tools.has('-P -b') && !tools.has('-l input'))
+    tools.noteOnce(
+      'each line of the file becomes a record; --input whole makes it one record, as kcat does without -l',
+    )
+  const lines = lineRecords(input, {
+    ...reading,
+    isText: flags.input === 'text',
+    separator: flags['key-separator'],
+  })
+  return { input, groups: notingEmptyLines(lines, tools) }
 }

@@ -14,6 +14,7 @@ import {
 } from '../cli/flags/append.ts'
 import { clusterFlags } from '../cli/flags/cluster.ts'
 import { encodingsOf, nowOf } from '../cli/flags/common.ts'
+import { notingKeys } from '../cli/kcat-notes.ts'
 import { withProgress } from '../cli/progress.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { batchFeed } from '../operations/append/batch-feed.ts'
@@ -31,7 +32,8 @@ leader. DIR must be named topic-partition, and is created if it is missing.
 
 Each line is a value, or with -K a key and a value. Lines are taken as bytes. --input text instead converts them to \
 UTF-8 and removes a byte order mark and carriage returns. --input ndjson accepts the output of "read --format \
-ndjson". --input batches accepts encoded batches, as in a .log file. --input whole makes one value of all bytes.
+ndjson". --input batches accepts encoded batches, as in a .log file. --input whole makes one value of all bytes. \
+-Z also leaves out empty lines, as kcat does.
 
 If a batch is rejected, none of it reaches the log. Earlier batches are kept and reported, and the exit status is \
 1. A transaction marker counts as a record. The command never writes to the log directory of a running broker. It \
@@ -102,7 +104,10 @@ only argument.`
     if (target.kind === 'root' && flags.input === 'batches') {
       throw new InvalidArgumentError('--input batches needs one partition: add --partition N')
     }
-    const partitioner = await partitionerOf(flags.partitioner ?? 'murmur2')
+    const partitioner = notingKeys(
+      await partitionerOf(flags.partitioner ?? 'murmur2'),
+      this.otherTools,
+    )
     const headers = headersOf(flags)
     const folderOptions = appendOptionsOf(flags)
     const encodings = encodingsOf(flags)
@@ -110,7 +115,7 @@ only argument.`
     const onNote = (text: string): void => this.note(text)
     const hasLargeRows = allowsLargeRows(folderOptions.config)
     const isTyped = flags.value === undefined && this.announceTerminalInput(target.file)
-    const { input, groups } = await openAppendInput(target.file, flags, {
+    const { input, groups } = await openAppendInput(target.file, flags, this.otherTools, {
       encodings,
       hasLargeRows,
       onNote,

@@ -8,6 +8,7 @@ import { decoderFlag } from '../cli/flags/decoder.ts'
 import { decoderFlags, decodersOf } from '../cli/flags/value-decoder.ts'
 import { filterFlags, filterOf, recordArgs } from '../cli/flags/filter.ts'
 import { emptyRangeNote, rangeFlags, selectionOf } from '../cli/flags/range.ts'
+import { transactionNotes } from '../cli/kcat-notes.ts'
 import { yieldToEventLoop } from '../cli/progress.ts'
 import { isStdoutPiped, withReadProgress } from '../cli/read-progress.ts'
 import { RecordPrinter } from '../cli/record-printer.ts'
@@ -20,6 +21,7 @@ import { mergedSource } from '../operations/read/merge.ts'
 import type { PartitionName } from '../operations/read/record-pass.ts'
 import type { RecordSource, TopicChanges } from '../operations/read/record-source.ts'
 import { searching } from '../operations/read/searched-sources.ts'
+import { watchedSource } from '../operations/read/watched-source.ts'
 import { RECORD_FORMATS, recordFormat, type RecordFormat } from '../render/record-format.ts'
 import { replicaFlags } from '../cli/flags/topic.ts'
 
@@ -42,7 +44,7 @@ are printed one after the other, with internal topics last. --merge puts their r
 merges them by time.
 
 The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEMPLATE, --json, --from-beginning, \
---files.`
+--files. docs/other-tools.md lists where the results differ.`
   static override examples = [
     {
       description: 'Print all records of a partition.',
@@ -136,11 +138,16 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
         this.note(text)
       },
     }
-    const decoding = searching(await decodingOf(decodersOf(flags), (text) => this.note(text)), {
+    const search = searching(await decodingOf(decodersOf(flags), (text) => this.note(text)), {
       ...options,
       latestPerKey,
       printedWith: (topic) => withDecoder(encodings, flags.decoder, topic).decoder,
     })
+    const noteBatch = transactionNotes(isolation, this.otherTools)
+    const decoding: Decoding = (stored) =>
+      search(
+        noteBatch === undefined ? stored : stored.map((source) => watchedSource(source, noteBatch)),
+      )
     const print = async (
       sources: readonly RecordSource[],
       changes?: TopicChanges,

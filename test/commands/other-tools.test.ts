@@ -1,7 +1,11 @@
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Dump from '../../src/commands/dump.ts'
+import Read from '../../src/commands/read.ts'
+import Topics from '../../src/commands/topics.ts'
+import { FIXTURES } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 
@@ -21,4 +25,57 @@ test('--skip-record-metadata leaves of each record what kafka-dump-log.sh does',
   expect((await runCommand(Dump, argv)).stdout).toMatch(
     /transactional\n +key +a\n +value +1\n +key +b\n +value +2\n/,
   )
+})
+
+/** Expects exactly one note with this text, or none. */
+function expectNote(stderr: string, text: string | undefined): void {
+  expect(stderr.split('\n').slice(0, -1)).toEqual(
+    text === undefined ? [] : [expect.stringContaining(text)],
+  )
+}
+
+test.each([
+  ['-P -p 0', 'a\nb\n', '0 =a,0 =b,', '--input whole'],
+  ['-P -p 0 --input whole', 'a\nb\n', '0 =a\nb\n,', undefined],
+  ['-P -p 0 -l', 'a\nb\n', '0 =a,0 =b,', undefined],
+  ['-P -p 0 -l', 'a\n\n\n', '0 =a,0 =,0 =,', 'an empty line becomes a record'],
+  ['-P -p 0 -l -Z -k k', 'a\n\n', '0 k=a,', 'empty lines are left out'],
+  ['-Pl -K: --partitions 6', 'alice:1\nalice:2', '3 alice=1,3 alice=2,', '--partitioner crc32'],
+  ['-Pl -K: --partitions 6 --partitioner crc32', 'alice:1', '5 alice=1,', undefined],
+  ['-Pl -K: --partitions 1', 'alice:1', '0 alice=1,', undefined],
+  ['-K: --partitions 6', 'alice:1', '3 alice=1,', undefined],
+])(
+  'append %s notes where kcat would write %j in another way',
+  async (flags, input, records, note) => {
+    const [root, file] = [temporaryFolder(), join(temporaryFolder(), 'input')]
+    writeFileSync(file, input)
+    expectNote(
+      (await runCommand(Append, [root, file, '-t', 'users', ...shellWords(flags)])).stderr,
+      note,
+    )
+    expect((await runCommand(Read, [root, '--template', '%p %k=%s,'])).stdout).toBe(records)
+  },
+)
+
+test.each([
+  ['-t payments -Ceq -f %o', Read, '--isolation read_committed'],
+  ['-t payments -f %o', Read, '--isolation read_committed'],
+  ['-t payments -Ce -f %o --isolation read_uncommitted', Read, undefined],
+  ['-t payments --template %o', Read, undefined],
+  ['-t payments -o -50 --isolation read_committed', Read, 'counts records'],
+  ['-t keyed -Ce -o -5 -f %o', Read, undefined],
+  ['-t keyed -Ce', Read, '--template'],
+  ['-t keyed -CeJ', Read, '"payload"'],
+  ['-t keyed -C -f %o', Read, '--follow'],
+  ['-t keyed -c 0', Read, 'everything in kcat'],
+  ['-t keyed -o s@1767225600044', Read, 'out of order'],
+  ['-t keyed --files', Dump, '--format kafka'],
+  ['--list', Topics, '--internal'],
+])('%s has a note only if the other tool prints something else', async (flags, command, note) => {
+  const { stderr, exitStatus } = await runCommand(command, [
+    ...shellWords(flags),
+    join(FIXTURES, 'broker-4.1.0'),
+  ])
+  expectNote(stderr, note)
+  expect(exitStatus).toBe(0)
 })

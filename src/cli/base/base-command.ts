@@ -18,6 +18,7 @@ import { stringify } from '../../render/json.ts'
 import { addressHint } from '../address-hint.ts'
 import { keyFilesOf, type SourceFlags } from '../flags/remote.ts'
 import { printNote } from '../note.ts'
+import { OtherTools } from '../other-tools.ts'
 import { guardStandardStreams, wantsColor } from '../output.ts'
 import { withOperationProgress } from '../progress.ts'
 import { printText } from '../terminal.ts'
@@ -45,6 +46,12 @@ export abstract class BaseCommand<T = void> extends Command {
   #source: OpenedSource | undefined
 
   #typed: TypedFlags | undefined
+
+  /** Notes where the result differs from that of the tool whose flags were typed. */
+  protected readonly otherTools = new OtherTools(
+    (name) => this.#typed?.has(name) === true,
+    (text) => this.note(text),
+  )
 
   /** A command holds it from its first write on. It is released when the command ends, which then has the signal's exit status. */
   protected readonly interruption = new Interruption()
@@ -161,11 +168,14 @@ export abstract class BaseCommand<T = void> extends Command {
         ...(strict !== undefined && { strict }),
         ...(enableJsonFlag !== undefined && { enableJsonFlag }),
       },
-      parserWords(argv, { id: this.id ?? '', flags: { ...baseFlags, ...flags } }),
+      parserWords(argv, { id: this.id ?? '', flags: { ...baseFlags, ...flags } }, (name) =>
+        this.otherTools.addAlias(name),
+      ),
     )
     refuseStores(parsed, { args, flags }, this.sourceCount?.(parsed) ?? 0)
     this.#typed = new TypedFlags(parsed)
     for (const text of this.#typed.modeNotes(this.id ?? '')) this.note(text)
+    this.otherTools.noteCommandLine(this.id ?? '', parsed.flags)
     return parsed
   }
 

@@ -27,8 +27,14 @@ const LISTED_TOPIC = /[^,:]+:\d+(?:,\d+)+(?=,|$)|[^,]+/g
 /**
  * A command line as oclif's parser needs it, from one as people type it: the flags of other tools become ours, option values get
  * their exact spelling, and lists lose their blanks. What is not understood stays as it is, for the parser to refuse.
+ *
+ * @param onAlias is given each flag that was not ours, as it was typed
  */
-export function parserWords(argv: readonly string[], command: CommandShape): string[] {
+export function parserWords(
+  argv: readonly string[],
+  command: CommandShape,
+  onAlias?: (name: string) => void,
+): string[] {
   const { flags } = command
   const words: string[] = []
   const rest = argv.toReversed()
@@ -41,6 +47,7 @@ export function parserWords(argv: readonly string[], command: CommandShape): str
     const name = ownFlagName(typed, next, command)
     const flag = name === undefined ? undefined : flags[name]
     const alias = flag === undefined ? findAlias(typed, command) : undefined
+    if (alias !== undefined || (typed === '-f' && name === 'template')) onAlias?.(typed)
     const hasValue = flag?.type === 'option' || alias?.hasValue === true
     if ((flag ?? alias) === undefined || (!hasValue && isLong && attached !== undefined)) {
       words.push(word)

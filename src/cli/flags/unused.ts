@@ -78,7 +78,7 @@ export class TypedFlags {
   modeNotes(command: string): readonly string[] {
     const { argv, flags } = this.#parsed
     const mode: Mode = {
-      has: (...names) => names.some((name) => this.#has(name)),
+      has: (...names) => names.some((name) => this.has(name)),
       format: flags['format'],
       input: flags['input'],
       namesBucket: [argv, ...Object.values(flags)]
@@ -94,11 +94,12 @@ export class TypedFlags {
 
   /** One note for each of the flags that was typed, unless `--quiet` was too. */
   notes(names: readonly string[], when: string): readonly string[] {
-    if (this.#has('quiet')) return []
-    return names.filter((name) => this.#has(name)).map((name) => `--${name} has no effect ${when}`)
+    if (this.has('quiet')) return []
+    return names.filter((name) => this.has(name)).map((name) => `--${name} has no effect ${when}`)
   }
 
-  #has(name: string): boolean {
+  /** Whether the user typed the flag or an alias of it. */
+  has(name: string): boolean {
     const { flags, metadata } = this.#parsed
     return (flags[name] ?? false) !== false && metadata.flags[name]?.setFromDefault !== true
   }

@@ -51,7 +51,10 @@ test.each([
 ])('%#: a line as people type it does what ours does', async (command, theirs, ours) => {
   const expected = await runCommand(command, argvOf(ours))
   expect(expected.stdout).not.toBe('')
-  expect(await runCommand(command, argvOf(theirs))).toMatchObject({ ...expected, exitStatus: 0 })
+  const { stdout, stderr, exitStatus } = await runCommand(command, argvOf(theirs))
+  expect([stdout, exitStatus]).toEqual([expected.stdout, 0])
+  // other-tools.test.ts has the notes that compare with the other tool.
+  expect(stderr.replaceAll(/^Note: .*(kcat|kafka-dump-log).*\n/gm, '')).toBe(expected.stderr)
 })
 
 test('-c counts the records of all partitions together, as in kcat', async () => {

@@ -1,0 +1,64 @@
+import type { PartitionerFactory } from '../operations/append/partitioner.ts'
+import type { ParsedRecord, RecordGroups } from '../operations/input/record.ts'
+import type { ReadEvent } from '../operations/read/record-pass.ts'
+import type { OtherTools } from './other-tools.ts'
+
+/** The differences from kcat that show only in the records. Each is noted at the first record that it concerns. */
+
+/** The same partitioner, which notes that kcat hashes keys in another way. */
+export function notingKeys(create: PartitionerFactory, tools: OtherTools): PartitionerFactory {
+  if (!tools.isKcat || tools.has('partitioner partition')) return create
+  return (options) => {
+    const partitioner = create(options)
+    let isDue = options.partitions > 1
+    return {
+      partitionFor: (record, hasRoom) => {
+        if (isDue && record.key !== null) {
+          isDue = false
+          tools.noteOnce(
+            "keys go to the partitions that Kafka's Java producer chooses; --partitioner crc32 chooses those of kcat",
+          )
+        }
+        return partitioner.partitionFor(record, hasRoom)
+      },
+    }
+  }
+}
+
+/** The records of lines. With `-Z` an empty line is left out as by kcat, because it would delete the key of `--key`. */
+export async function* notingEmptyLines(groups: RecordGroups, tools: OtherTools): RecordGroups {
+  const skips = tools.has('empty-as-null')
+  const note = skips
+    ? `with -Z empty lines are left out; a tombstone is a line "KEY:" with -K :, or --key KEY --value ''`
+    : 'an empty line becomes a record; -Z leaves it out as kcat does, but also makes empty keys and values null'
+  function* checked(group: Iterable<ParsedRecord>): Generator<ParsedRecord, void, void> {
+    for (const record of group) {
+      const isEmpty = record.value?.length === 0 && record.key === null
+      if (isEmpty) tools.noteOnce(note)
+      if (!isEmpty || !skips) yield record
+    }
+  }
+  if (!skips && !tools.has('-P -l')) return yield* groups
+  for await (const group of groups) yield checked(group)
+}
+
+/** What notes for each batch that kcat reads transactions in another way; undefined if there is nothing to note. */
+export function transactionNotes(
+  isolation: string,
+  tools: OtherTools,
+): ((event: ReadEvent) => void) | undefined {
+  const notes: string[] = []
+  if (tools.isKcat && isolation === 'read_uncommitted' && !tools.has('isolation'))
+    notes.push(
+      'records of aborted and open transactions are included; --isolation read_committed leaves them out, as kcat does',
+    )
+  if (tools.has('-o') && tools.has('last'))
+    notes.push(
+      '-o -N counts records here and offsets in kcat, which include transaction markers; --offset begins at an offset',
+    )
+  if (notes.length === 0) return undefined
+  return (event) => {
+    if (event.kind === 'batch' && event.batch.isTransactional)
+      for (const note of notes) tools.noteOnce(note)
+  }
+}
