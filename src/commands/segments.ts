@@ -35,7 +35,7 @@ With --json, the result is a list of segments. For a log directory or several pa
     )
     const { width, color } = this
     return this.finish(found, {
-      text: (each) => segmentsText(each.segments),
+      text: (each) => segmentsText(each.segments, width),
       overview: (all) =>
         segmentsOverview(
           all.map(({ partition, segments: result }) => ({ partition, result })),
