@@ -64,12 +64,16 @@ export function withSkipHint<E>(error: E): E {
 
 /** What `--json` prints of an error, which may be one of oclif's parser. */
 export function errorToJson(error: unknown): ErrorJson {
+  // A command adds hints to the errors of oclif and of the system too.
+  const hint =
+    error instanceof Error && 'hint' in error && typeof error.hint === 'string'
+      ? error.hint
+      : undefined
   if (error instanceof Errors.CLIError) {
-    const hint = 'hint' in error && typeof error.hint === 'string' ? error.hint : undefined
     const message = withoutFrame(error.message.replace(OCLIF_STYLES, ''))
     return { code: 'KAFKATS_INVALID_ARGUMENT', message, ...(hint !== undefined && { hint }) }
   }
-  const json = errorJsonOf(error)
+  const json = { ...errorJsonOf(error), ...(hint !== undefined && { hint }) }
   return error instanceof KafkatsError ? { ...json, message: withoutFrame(json.message) } : json
 }
 

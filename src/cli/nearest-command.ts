@@ -1,4 +1,5 @@
 import { editDistance } from '../text/edit-distance.ts'
+import { COMMAND_NAMES } from './flags/spellings.ts'
 
 /** The command that a mistyped command line most likely means, and its words after the name of that command. */
 export interface NearestCommand {
@@ -7,23 +8,15 @@ export interface NearestCommand {
   readonly rest: readonly string[]
 }
 
-/** What other tools call our commands. */
-const OTHER_NAMES: Readonly<Record<string, readonly string[]>> = {
-  read: ['consume', 'cat', 'tail'],
-  append: ['produce', 'write'],
-  bench: ['benchmark', 'perf'],
-  verify: ['check', 'fsck', 'validate'],
-  recover: ['repair'],
-}
-
 /** Undefined if no name is near. `ids` have `:` between topic and command. */
 export function nearestCommand(
   argv: readonly string[],
   ids: readonly string[],
 ): NearestCommand | undefined {
-  const meant = ids.find((id) => OTHER_NAMES[id]?.includes(argv[0] ?? ''))
+  const length = argv[0] === 'bench' ? 2 : 1
+  const meant = ids.find((id) => COMMAND_NAMES[id]?.includes(argv.slice(0, length).join(' ')))
   if (meant !== undefined) {
-    const rest = argv.slice(1)
+    const rest = argv.slice(length)
     // `bench` alone measures nothing.
     return { id: meant === 'bench' && !/^\w/.test(rest[0] ?? '') ? 'bench:write' : meant, rest }
   }

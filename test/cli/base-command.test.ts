@@ -175,7 +175,11 @@ describe('BaseCommand', () => {
   ])('wrong usage %j is status 2', async (argv, message) => {
     const { stdout, stderr, exitStatus } = await run(argv)
     expect(stdout).toBe('')
-    expect(stderr).toBe(`${message}Hint: see "kafkats probe --help"\n`)
+    const help = '"kafkats probe --help"'
+    const hint = argv.includes('--nope')
+      ? `probe takes --json; ${help} lists all flags`
+      : `see ${help}`
+    expect(stderr).toBe(`${message}Hint: ${hint}\n`)
     expect(exitStatus).toBe(2)
   })
 

@@ -2,6 +2,8 @@ import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import Append from '../../src/commands/append.ts'
+import BenchWrite from '../../src/commands/bench/write.ts'
+import Copy from '../../src/commands/copy.ts'
 import Export from '../../src/commands/export.ts'
 import Groups from '../../src/commands/groups.ts'
 import Import from '../../src/commands/import.ts'
@@ -9,12 +11,14 @@ import Info from '../../src/commands/info.ts'
 import Metadata from '../../src/commands/metadata.ts'
 import Offsets from '../../src/commands/offsets.ts'
 import Read from '../../src/commands/read.ts'
+import Reindex from '../../src/commands/reindex.ts'
+import Retain from '../../src/commands/retain.ts'
 import Serve from '../../src/commands/serve.ts'
 import Truncate from '../../src/commands/truncate.ts'
 import Verify from '../../src/commands/verify.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { runCommand } from '../support/run-command.ts'
+import { runBin, runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
 const DAMAGED = join(FIXTURES, 'damaged/flip-mid-segment/before/ledger-0')
@@ -30,7 +34,7 @@ it('damage that ends read or export names the flag that continues after it', asy
 it.each([
   [Read, '--topics', 'did you mean --topic? '],
   [Truncate, '--topic', 'name the directory of a partition'],
-  [Offsets, '--xyz', 'see "'],
+  [Offsets, '--xyz', 'offsets takes --timestamp, --topic, '],
 ])('the error for an unknown flag says what to use: %o %s', async (command, flag, hint) => {
   const { stderr, exitStatus } = await runCommand(command, [DAMAGED, flag, 'orders'])
   expect(stderr).toContain(`Hint: ${hint}`)
@@ -119,4 +123,45 @@ it('a second broker on a directory is led to --read-only', async () => {
   await using broker = await startBroker({ dir, acceptLoss: true })
   const { stderr } = await runCommand(Serve, [broker.logs.root, '--listen', '127.0.0.1:0'])
   expect(stderr).toContain('serve the directory with --read-only')
+})
+
+it.each([
+  ['--dir NEW', Read, 'give paths as arguments', 2],
+  ['NEW --grep a', Read, '--value-regex', 2],
+  ['NEW --to-offset 5', Read, '--until-offset N', 2],
+  ['NEW --format CSV', Read, '"kafkats export"', 2],
+  ['ROOT --count 2', Read, '--limit 2', 1],
+  ['ROOT --deep true', Verify, '--deep takes no value', 1],
+  ['ROOT keyed', Read, '--topic keyed', 1],
+  ['NEW hello!', Append, "--value 'hello!'", 1],
+  ['NEW --segment-bytes 5', Append, '--config segment.bytes=', 2],
+  ['NEW --dry-run', Append, 'kafkats import', 2],
+  ['FILE NEW', Import, 'the directory comes first', 1],
+  ['NEW --input csv', Import, '--format', 2],
+  ['NEW -o NEW', Copy, 'the last argument', 2],
+  ['NEW --fix', Verify, 'kafkats recover', 2],
+  ['NEW -v', Verify, '--verbose', 2],
+  ['NEW --force', Truncate, '--yes', 2],
+  ['NEW --offset 5', Truncate, '--before-offset N', 2],
+  ['NEW --yes', Reindex, 'asks no question', 2],
+  ['NEW --older-than 7d', Retain, 'retention.ms', 2],
+  ['--duration 5', BenchWrite, '--rounds N', 2],
+])('the guess %s gets a hint that names our way', async (line, command, hint, status) => {
+  const paths: Record<string, string> = {
+    ROOT: join(FIXTURES, 'broker-4.1.0'),
+    NEW: join(temporaryFolder(), 'orders-0'),
+    FILE: join(temporaryFolder(), 'orders.csv'),
+  }
+  writeFileSync(paths['FILE'] ?? '', 'key,value\n')
+  const { stderr, exitStatus } = await runCommand(
+    command,
+    line.split(' ').map((word) => paths[word] ?? word),
+  )
+  expect(stderr.split('Hint: ')[1]).toContain(hint)
+  expect(exitStatus).toBe(status)
+})
+
+it('a flag of other commands is not taken for the beginning of a longer one', async () => {
+  const { stderr } = await runBin(['dump', DAMAGED, '--key', 'a'])
+  expect(stderr).toContain('Hint: --key is a flag of append, erase, export, read; dump takes --')
 })

@@ -19,6 +19,8 @@ test.each([
   [['vreify'], 'verify', []],
   [['bench', 'wirte', '--size', '1'], 'bench:write', ['--size', '1']],
   [['dumpindex', 'x'], 'dump-index', ['x']],
+  [['bench', 'append', '--json'], 'bench:write', ['--json']],
+  [['dump-log', 'x'], 'dump', ['x']],
   [['raed'], 'read', []],
   [['consume', 'orders-0'], 'read', ['orders-0']],
   [['produce', 'orders-0'], 'append', ['orders-0']],

@@ -16,6 +16,7 @@ import {
 } from '../errors.ts'
 import { stringify } from '../../render/json.ts'
 import { addressHint } from '../address-hint.ts'
+import { argumentHint } from '../argument-hint.ts'
 import { keyFilesOf, type SourceFlags } from '../flags/remote.ts'
 import { printNote } from '../note.ts'
 import { OtherTools } from '../other-tools.ts'
@@ -44,6 +45,8 @@ export abstract class BaseCommand<T = void> extends Command {
   #worst: ExitStatus = EXIT.ok
 
   #source: OpenedSource | undefined
+
+  #args: readonly string[] = []
 
   #typed: TypedFlags | undefined
 
@@ -173,6 +176,7 @@ export abstract class BaseCommand<T = void> extends Command {
       ),
     )
     refuseStores(parsed, { args, flags }, this.sourceCount?.(parsed) ?? 0)
+    this.#args = parsed.argv.map(String)
     this.#typed = new TypedFlags(parsed)
     for (const text of this.#typed.modeNotes(this.id ?? '')) this.note(text)
     this.otherTools.noteCommandLine(this.id ?? '', parsed.flags)
@@ -198,9 +202,7 @@ export abstract class BaseCommand<T = void> extends Command {
   protected override catch(error: Error): Promise<void> {
     if (error instanceof Errors.ExitError) return Promise.reject(error)
     this.#source?.shownError(error)
-    if (!this.parsed && exitStatusFor(error) === EXIT.usage) this.#addUsageHint(error)
-    const hint = addressHint(error, { ...this.ctor.flags })
-    if (hint !== undefined) Object.assign(error, { hint })
+    this.#addHint(error)
     // The error is answered here, and oclif would warn that arguments which are wrong were not parsed.
     this.parsed = true
     if (isClosedPipe(error)) {
@@ -219,15 +221,21 @@ export abstract class BaseCommand<T = void> extends Command {
     printText('stdout', stringify(json, 2))
   }
 
-  #addUsageHint(error: Error & { hint?: string }): void {
-    const id = this.id?.replaceAll(':', this.config.topicSeparator) ?? ''
-    const help = `"${this.config.bin} ${id} --help"`
-    const flags = {
-      ...this.ctor.baseFlags,
-      ...this.ctor.flags,
-      ...(this.ctor.enableJsonFlag && { json: {} }),
+  #addHint(error: Error & { hint?: string }): void {
+    const { baseFlags, flags, enableJsonFlag } = this.ctor
+    const command = {
+      id: this.id ?? '',
+      flags: { ...baseFlags, ...flags, ...(enableJsonFlag && { json: {} }) },
     }
-    error.hint ??= usageHint(error, { id: this.id ?? '', flags, help })
+    if (!this.parsed && exitStatusFor(error) === EXIT.usage)
+      error.hint ??= usageHint(error, command, this.config.commands)
+    const line = {
+      words: this.argv,
+      args: this.#args,
+      isOfCluster: this.#typed?.has('bootstrap-server') === true,
+    }
+    const hint = addressHint(error, command.flags) ?? argumentHint(error, command, line)
+    if (hint !== undefined) error.hint = hint
   }
 
   #printError(error: unknown): void {

@@ -52,6 +52,8 @@ function offsetWords(value: string): string[] {
   return [`--${flag}=${rest}`]
 }
 
+const DESTINATIONS = '-o --output --out --to --into --dest --destination'
+
 const SPELLINGS: readonly (Alias | Hint)[] = [
   renamed('-b --broker-list --brokers --bootstrap-servers', 'bootstrap-server'),
   renamed('-t', 'topic'),
@@ -122,7 +124,7 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
     '-K TEXT splits lines into key and value, --header adds a header, and --compression names the codec',
   ),
   hint(
-    '--property --formatter --formatter-property -K -D -Z',
+    '--property --formatter --formatter-property -K -D -O',
     '--template',
     `--template '%k:%s\\n' chooses what is printed, and --value-decoder decodes values`,
   ),
@@ -196,14 +198,14 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
     '--max-records N, or -n N, takes the first N records, and --last N the last',
   ),
   hint(
-    '--since --from --start --after',
-    '--until-timestamp',
+    '--since --from --start --after --from-timestamp --start-offset',
+    'read export',
     '--timestamp TIME begins at a time, such as 2026-01-31T12:00 or "1h ago", and --offset N at an offset',
   ),
   hint(
-    '--until --to --end --before',
-    '--until-timestamp',
-    '--until-timestamp TIME ends at a time, and --until-offset N at an offset',
+    '--until --to --end --before --to-offset --end-offset --to-timestamp',
+    'read export',
+    '--until-timestamp TIME ends before a time, and --until-offset N before an offset',
   ),
   hint('--since', '--to-datetime', '--reset-offsets --to-datetime TIME moves a group to a time'),
   hint(
@@ -233,7 +235,182 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
     '--input names the format of the records, such as ndjson, and --json prints the result as JSON',
   ),
   hint('--format', '--json', '--json prints the result as JSON'),
+  hint(
+    '-Z',
+    'read',
+    'a null is ∅ in the text, null with --json, and has the length -1 in %K and %S of a template',
+  ),
+  hint(
+    '--from-offset --to-offset --until-offset',
+    'erase',
+    '--offset N-M names a range with both its ends',
+  ),
+  hint(
+    '--from --start --after --until --to --end --before --older-than',
+    'erase',
+    '--timestamp TIME and --until-timestamp TIME select by time, such as "7d ago", and --offset N-M by offset',
+  ),
+  hint(
+    '--offset --from-offset --until-offset --to --after --before',
+    'truncate',
+    '--to-offset N removes everything from offset N on, and --before-offset N everything below it',
+  ),
+  hint(
+    '--older-than --timestamp --to-timestamp',
+    'truncate',
+    '"kafkats offsets DIR --timestamp TIME" finds the offset for --before-offset or --to-offset; TIME may be "7d ago"',
+  ),
+  hint(
+    '--older-than --retention --retention-ms --retention-bytes',
+    'retain',
+    '--config retention.ms=MS removes segments by age, and --config retention.bytes=BYTES by size',
+  ),
+  hint(
+    '--older-than --until --before',
+    '--until-timestamp',
+    '--until-timestamp "7d ago" selects older records',
+  ),
+  hint('--older-than', '*', '"kafkats retain DIR --config retention.ms=MS" removes old segments'),
+  hint(
+    '--grep --search --filter --match --regex --value',
+    '--value-regex',
+    '--value-regex and --key-regex search for text, and --where compares fields of JSON',
+  ),
+  hint('--grep --search --filter', '*', '"kafkats read DIR --value-regex TEXT" searches records'),
+  hint('--segment-bytes', 'bench:open', '--segment-size SIZE sets the size of segments'),
+  hint(
+    '--segment-bytes --segment-size --roll',
+    '--config',
+    '--config segment.bytes=BYTES sets the size at which a segment rolls',
+  ),
+  hint(
+    '--fix --repair',
+    'verify dump-index info',
+    '"kafkats recover DIR" repairs a log, and "kafkats reindex DIR" rebuilds its indexes; both take --dry-run',
+  ),
+  hint('--force -f', '--yes', '--yes does the work without asking, and --dry-run shows it first'),
+  hint(
+    '--force --yes -y',
+    'reindex import',
+    'this command asks no question; --dry-run shows what it would do',
+  ),
+  hint(
+    '--dry-run',
+    'append',
+    '"kafkats import DIR FILE --dry-run" checks CSV or JSON without appending; try other input on a new directory',
+  ),
+  hint(
+    '--message -m --data -v',
+    'append',
+    '--value TEXT appends one record, and --key TEXT gives it a key',
+  ),
+  hint('--tombstone --null --delete', 'append', "--key KEY --value '' -Z appends a tombstone"),
+  hint('--file -f', 'append import', 'give the file as the last argument, after the directory'),
+  hint('--input', 'import', '--format names the format of the file, such as csv'),
+  hint(
+    '--key --value --timestamp',
+    'import',
+    '--key-column, --value-column and --timestamp-column name columns; "kafkats append --key K --value V" writes one record',
+  ),
+  hint(
+    '--duration --seconds --count --messages --num-records -n',
+    '--records',
+    '--records N or --size SIZE sets the length of a round, and --rounds N their number',
+  ),
+  hint(
+    '--duration --seconds --count --records -n',
+    '--rounds',
+    '--size SIZE sets the length of a round, and --rounds N their number',
+  ),
+  hint(
+    '--batch-size',
+    '--rounds',
+    '--records-per-batch N and --record-size SIZE set the size of a batch',
+  ),
+  hint(DESTINATIONS, '--output', '--output, or -o, names where to write'),
+  hint(DESTINATIONS, 'report', '--html FILE, or -o FILE, names the page'),
+  hint(DESTINATIONS, 'adopt', '--into ROOT names the log directory to copy into'),
+  hint(
+    DESTINATIONS,
+    'recover',
+    '--salvage DIR copies the valid batches there, and leaves the log as it is',
+  ),
+  hint(DESTINATIONS, 'stream', '--to names a socket, and "--to - > FILE" writes a file'),
+  hint(
+    DESTINATIONS,
+    'copy',
+    'the destination is the last argument: "kafkats copy SOURCE DESTINATION"',
+  ),
+  hint(DESTINATIONS, 'append import mirror', 'the directory to write to is the first argument'),
+  hint(
+    '--output --out --csv',
+    'read',
+    '"kafkats export PATH -o FILE" writes CSV, TSV, JSON or Parquet',
+  ),
+  hint('-o --output --out', '*', 'this command prints on stdout; "> FILE" saves that'),
+  hint('--host --bind', 'serve', '--listen HOST:PORT sets the address'),
+  hint(
+    '--host --port',
+    '--bootstrap-server',
+    '--bootstrap-server HOST:PORT names a running cluster',
+  ),
+  hint('--path --log-dir --data-dir', '--dir', '--dir DIR names where the benchmark writes'),
+  hint(
+    '--dir --directory --path --file --log-dir --log-dirs --data-dir',
+    '*',
+    'give paths as arguments, without a flag',
+  ),
+  hint('-v', '--verbose', '--verbose prints more, and "kafkats version" the version'),
+  hint('-v --verbose', 'dump', '--print-data-log prints the records too'),
+  hint('-v --verbose', 'read', '--json prints all fields of each record'),
+  hint('-v --verbose', '--json', '--json prints all details'),
+  hint('-v -V --version', '*', '"kafkats version" prints the version'),
+  // These rows are for values that a flag does not offer.
+  hint(
+    '--format=json --format=jsonl --format=jsonlines --format=json-lines',
+    'verify',
+    '--format ndjson is JSON with one object per line, and --json prints the result as one document',
+  ),
+  hint(
+    '--format=json --format=jsonl --format=jsonlines --format=json-lines',
+    '*',
+    '--format ndjson is JSON with one object per line',
+  ),
+  hint(
+    '--input=json --input=jsonl --input=jsonlines --input=json-lines',
+    '*',
+    '--input ndjson is JSON with one object per line',
+  ),
+  hint(
+    '--format=csv --format=tsv --format=parquet',
+    'read dump',
+    '"kafkats export" writes this format, and takes the filters of read',
+  ),
+  hint(
+    '--input=csv --input=tsv --input=parquet',
+    'append',
+    '"kafkats import DIR FILE" reads this format',
+  ),
 ]
+
+/** What people call our commands. The error for such a name suggests ours. */
+export const COMMAND_NAMES: Readonly<Record<string, readonly string[]>> = {
+  read: ['consume', 'cat', 'head', 'tail', 'get', 'grep', 'search', 'find'],
+  append: ['produce', 'write', 'put', 'send', 'create', 'init'],
+  bench: ['benchmark', 'perf'],
+  'bench:write': ['bench append', 'bench produce'],
+  'bench:read': ['bench consume', 'bench fetch'],
+  verify: ['check', 'fsck', 'validate'],
+  recover: ['repair', 'fix'],
+  restore: ['undo', 'rollback'],
+  topics: ['ls', 'list'],
+  info: ['describe', 'inspect', 'show', 'status'],
+  groups: ['lag', 'consumer-groups'],
+  dump: ['dump-log'],
+  'dump-index': ['index', 'indexes'],
+  serve: ['start', 'broker'],
+  copy: ['cp'],
+}
 
 function fits({ names, scope }: Row, name: string, { id, flags }: SpelledCommand): boolean {
   if (!names.split(' ').includes(name)) return false

@@ -1,0 +1,43 @@
+import { existsSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { shellQuoted } from '../text/shell-quoted.ts'
+import { errorToJson } from './errors.ts'
+import type { SpelledCommand } from './flags/spellings.ts'
+
+/**
+ * What to do about an argument that was meant as something else, or stands in the wrong place; undefined for another error.
+ * @param line.words the command line as it was typed
+ */
+export function argumentHint(
+  error: unknown,
+  { id, flags }: SpelledCommand,
+  line: {
+    readonly words: readonly string[]
+    readonly args: readonly string[]
+    readonly isOfCluster: boolean
+  },
+): string | undefined {
+  const { message } = errorToJson(error)
+  const { words, args } = line
+  const [first = '', second = ''] = args
+  const isWriter = id === 'append' || id === 'import'
+  if (isWriter && !line.isOfCluster && args.length === 2 && isFile(first) && !isFile(second))
+    return `the directory comes first: "kafkats ${id} ${shellQuoted(second)} ${shellQuoted(first)}"`
+  const missing = args.find((arg) => message === `${arg}: no such file or directory`)
+  if (missing === undefined) return undefined
+  const quoted = shellQuoted(missing)
+  if (id === 'append')
+    return `this argument names a file of records; --value ${quoted} appends the text itself`
+  const before = words[words.lastIndexOf(missing) - 1] ?? ''
+  if (before === '--count' && /^\d+$/.test(missing))
+    return `--count takes no number and prints how many records there are; --limit ${missing} prints the first ${missing}`
+  if (before.startsWith('--') && !before.includes('=') && /^(\d+|true|false)$/.test(missing))
+    return `${before} takes no value`
+  if ('topic' in flags && existsSync(join(first, `${missing}-0`)))
+    return `--topic ${quoted} chooses a topic`
+  return undefined
+}
+
+function isFile(path: string): boolean {
+  return existsSync(path) && statSync(path).isFile()
+}
