@@ -3,9 +3,10 @@ import { existsSync, readFileSync } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
 import { InvalidArgumentError } from '../errors.ts'
 import { packagedFile } from '../platform/packaged-files.ts'
+import { stringify } from '../render/json.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
 import { EXIT } from './base/base-command.ts'
-import { renderError } from './errors.ts'
+import { errorToJson, renderError } from './errors.ts'
 import { nearestCommand } from './nearest-command.ts'
 import { guardStandardStreams, wantsColor } from './output.ts'
 import { printText } from './terminal.ts'
@@ -69,8 +70,10 @@ export async function runCli(
     }
     process.exitCode = EXIT.usage
     const { bin, commandIDs } = await Config.load(loadOptions(options))
+    const refusal = unknownCommand(argv, bin, commandIDs)
+    if (argv.includes('--json')) printText('stdout', stringify({ error: errorToJson(refusal) }, 2))
     const color = wantsColor(process.stderr, process.env, ['', ...argv])
-    printText('stderr', renderError(unknownCommand(argv, bin, commandIDs), { color }), color)
+    printText('stderr', renderError(refusal, { color }), color)
   }
 }
 

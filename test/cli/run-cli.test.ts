@@ -60,3 +60,9 @@ test('packages outside the bundle are found', async () => {
   expect(stderr).toContain('127.0.0.1:1 does not answer')
   expect(exitStatus).toBe(1)
 })
+
+test('with --json, an error that no command has seen is JSON too', async () => {
+  const { stdout, exitStatus } = await runBin(['bench', 'write', 'orders', '--json'])
+  expect(JSON.parse(stdout)).toMatchObject({ error: { message: 'Unexpected argument: orders' } })
+  expect(exitStatus).toBe(2)
+})
