@@ -3,6 +3,8 @@ import { type JsonField, WantedString } from '../../text/json-fields.ts'
 import type { Comparison, Operand } from './condition-syntax.ts'
 
 const DATE_OR_VERSION = /^\d+(?:[-/:T_]|\.\d+[.-])/
+/** JSON writes no number like this, so the zeros of `0042` and the plus of `+4930` are part of an id. */
+const NUMERIC_ID = /^(?:\+|-?0\d)/
 const WORDS = ['true', 'false', 'null'] as const
 /** Any number of this many digits survives as a double. */
 const DOUBLE_KEEPS_DIGITS = 15
@@ -15,6 +17,8 @@ interface Value {
   readonly word: (typeof WORDS)[number] | undefined
   readonly decimal: Decimal | undefined
   readonly number: number
+  /** A string equals it only if it has the same characters. */
+  readonly isId: boolean
 }
 
 type Fold = (text: string) => string
@@ -26,6 +30,7 @@ function valueOf({ text, isQuoted }: Operand, fold: Fold): Value {
     word: isQuoted ? undefined : WORDS.find((word) => word === text.toLowerCase()),
     decimal,
     number: decimal === undefined ? Number.NaN : Number(text),
+    isId: NUMERIC_ID.test(text),
   }
 }
 
@@ -88,6 +93,7 @@ function listTest(field: JsonField, operands: readonly Operand[], fold: Fold): (
 }
 
 function equals(field: JsonField, value: Value, fold: Fold): boolean {
+  if (value.isId && field.kind === 'string') return fold(field.text()) === value.text
   return field.kind === value.word || order(field, value, fold) === 0
 }
 
