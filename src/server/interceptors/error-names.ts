@@ -29,15 +29,18 @@ const MAX_TYPOS = 3
 
 /**
  * Returns Kafka's name of an {@link InjectedError}. A code may also be text, as it is in a URL.
- * @throws InvalidArgumentError for anything else, and for NONE, which would acknowledge a request that was not handled
+ * NONE acknowledges a request that was not handled, so it must be asked for by name.
+ * @throws InvalidArgumentError for anything else, and for the code 0
  */
 export function injectedErrorOf(given: unknown): ErrorName {
   const text = typeof given === 'string' ? given : inspect(given, { depth: 0 })
   const error = Object.hasOwn(CLIENT_NAMES, text)
     ? CLIENT_NAMES[text as keyof typeof CLIENT_NAMES]
     : KAFKA_NAMES.find((name) => name === text || String(ERROR_CODES[name]) === text)
-  if (error === 'NONE') {
-    throw new InvalidArgumentError(`${text} means success, so a request cannot fail with it`)
+  if (error === 'NONE' && text !== error) {
+    throw new InvalidArgumentError(`${text} means success, so a request cannot fail with it`, {
+      hint: 'the name NONE acknowledges a request without handling it',
+    })
   }
   if (error !== undefined) return error
   const typosOf = (name: string): number => editDistance(text.toUpperCase(), name)

@@ -23,6 +23,7 @@ test.each(FAILABLE_APIS)('every version of %s carries the error, and no other', 
     const errors = errorsIn(await responseTo(broker, [api, version], 'NOT_COORDINATOR'))
     const codes = new Set(errors.map((each) => Number(each.split('=')[1])))
     expect([...codes], `version ${version}`).toEqual([ERROR_CODES.NOT_COORDINATOR])
+    expect(errorsIn(await responseTo(broker, [api, version], 'NONE'))).toEqual([])
   }
 })
 

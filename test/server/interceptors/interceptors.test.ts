@@ -104,7 +104,22 @@ describe('intercept', () => {
     }
   })
 
-  it.each(['NOT_LEADER', 'NONE', 'toString', 0, 999, undefined])('failNext refuses %s', (error) => {
+  it('acknowledges a request with NONE, and drops it', async () => {
+    const broker = await start()
+    const client = await connected(broker)
+    const none = { error: 'NONE' } as const
+    for (const fn of [
+      failNext<'Produce'>(1, 'NONE'),
+      () => none,
+      () => ({ delayMs: 1, then: none }),
+    ]) {
+      const interception = broker.intercept('Produce', fn)
+      expect([await produce(client), await endOffset(client)]).toEqual([0, 0n])
+      interception.remove()
+    }
+  })
+
+  it.each(['NOT_LEADER', 'toString', 0, 999, undefined])('failNext refuses %s', (error) => {
     expect(() => failNext(1, error as never)).toThrow(String(error))
   })
 
@@ -120,7 +135,7 @@ describe('intercept', () => {
     ['an assertion', () => expect.fail('an assertion')],
     ['a rejection', () => Promise.reject(new Error('a rejection'))],
     ['Kafka has no error OOPS', () => ({ delayMs: 1, then: { error: 'OOPS' } })],
-    ['NONE means success', () => ({ error: 'NONE' })],
+    ['0 means success', () => ({ error: 0 })],
     ["cannot return 'drop'", () => 'drop'],
     ['cannot return 1', () => 1],
     ['cannot return { errorCode: 6 }', () => ({ errorCode: 6 })],
