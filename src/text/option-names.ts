@@ -31,7 +31,7 @@ export function checkOptionNames(
     if (meant !== undefined)
       throw new InvalidArgumentError(message, { hint: `did you mean ${meant}?` })
     // What is switched off asks for nothing.
-    if (lacking !== undefined && value !== false)
+    if (lacking !== undefined && value !== false && value !== null)
       throw new InvalidArgumentError(message, { hint: refused.get(lacking) })
     process.emitWarning(`${message}, and ignores it`, { code: 'KAFKATS_UNKNOWN_OPTION' })
   }

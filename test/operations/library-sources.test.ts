@@ -3,9 +3,21 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { CorruptObjectError } from '../../src/errors.ts'
-import { exportRecords, readRecords, recover, topics, verify } from '../../src/operations/index.ts'
+import {
+  exportRecords,
+  groups,
+  info,
+  readRecords,
+  recover,
+  topics,
+  verify,
+} from '../../src/operations/index.ts'
 import Append from '../../src/commands/append.ts'
-import { OPTION_NAMES } from '../../src/operations/library/options.ts'
+import {
+  checkedPaths,
+  type FunctionName,
+  OPTION_NAMES,
+} from '../../src/operations/library/options.ts'
 import { diskFileSystem } from '../../src/storage/index.ts'
 import { nameLike } from '../../src/text/name-like.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
@@ -13,6 +25,7 @@ import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { jbodNode } from '../support/folders/unpacked.ts'
+import { processWarnings } from '../support/process-warnings.ts'
 import { commandNamed } from '../support/readers.ts'
 import { TieredSet } from '../support/remote/tiered-fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -120,12 +133,59 @@ describe('an unknown option', () => {
     ])
   })
 
+  it('that another function has is refused only where a dry run would write', () => {
+    processWarnings()
+    const all = new Set(Object.values(OPTION_NAMES).flatMap(({ known }) => known))
+    const refused = Object.keys(OPTION_NAMES).flatMap((name) =>
+      [...all].flatMap((option) => {
+        try {
+          checkedPaths(name as FunctionName, ROOT, { [option]: 1, topic: 't' })
+          return []
+        } catch {
+          return `${name} ${option}`
+        }
+      }),
+    )
+    expect(refused).toEqual(['exportRecords dryRun'])
+  })
+
+  it('that makes no difference leaves the result as it is', async () => {
+    processWarnings()
+    const root = copyFixture('broker-4.1.0')
+    const own = { topic: 'keyed', now: 1_795_230_000_000n }
+    const shared = {
+      ...own,
+      dryRun: true,
+      brokerIsStopped: true,
+      yes: true,
+      tls: true,
+      group: null,
+    }
+    for (const call of [groups, topics, info])
+      expect(await call(root, shared)).toEqual(await call(root, own))
+    const ofReaders = { ...shared, remote: temporaryFolder(), s3Endpoint: 'unused' }
+    expect(await recover(root, ofReaders)).toHaveLength(4)
+    await expect(recover(root, { ...ofReaders, from: ROOT })).rejects.toThrow('no option remote')
+  })
+
   it.each(Object.entries(OPTION_NAMES))(
     'of %s is refused if it is a flag that changes the result',
     async (name, { known, refused }) => {
       const { flags } = await commandNamed(name.replace('Records', ''))
-      const withoutEffect = ['format', 'template', 'verbose', 'quiet', 'all-groups']
-      const names = [...known, ...refused.keys(), ...withoutEffect]
+      const withoutEffect = ['format', 'template', 'verbose', 'quiet', 'now']
+      const permissions = ['yes', 'follow-links', 'broker-is-stopped']
+      const ofResets = ['all-groups', 'all-topics', 'export', 'execute', 'dry-run']
+      const ofClusters = Object.keys(flags).filter((flag) =>
+        /^(tls|sasl-|command-config|retry-)/.test(flag),
+      )
+      const names = [
+        ...known,
+        ...refused.keys(),
+        ...withoutEffect,
+        ...permissions,
+        ...ofResets,
+        ...ofClusters,
+      ]
       const options = Object.keys(flags).map((flag) => flag.replace('remote-key', 'remoteKeys'))
       expect(options.filter((flag) => nameLike(flag, names) === undefined)).toEqual([])
     },

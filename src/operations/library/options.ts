@@ -5,21 +5,19 @@ import type { TopicChoice } from '../locate/source.ts'
 const COMMON = 'signal onProgress onNote topic partition'
 const SOURCE = `${COMMON} remote remoteKeys s3Endpoint noSignRequest`
 const RECORDS = `${SOURCE} allReplicas offset untilOffset timestamp untilTimestamp key where ignoreCase latestPerKey isolation skipDamaged encoding valueDecoder keyDecoder valueSchema keySchema schemaRegistry`
-const CLUSTER_FLAGS =
-  'bootstrap-server command-config tls tls-ca sasl-user sasl-password-file sasl-mechanism retry-timeout'
-const RECORD_FLAGS = `${CLUSTER_FLAGS} last max-records max-messages merge control max-decompressed-bytes key-encoding value-encoding key-regex value-regex header tombstones producer-id transactional`
+const RECORD_FLAGS =
+  'bootstrap-server last max-records max-messages merge control max-decompressed-bytes key-encoding value-encoding key-regex value-regex header tombstones producer-id transactional'
 
 /** Names that people try on any function, and that cannot be ignored. */
 const OTHER_NAMES = {
   'bootstrap-server':
     'the functions take paths; "kafkats mirror" copies a running cluster into a directory',
-  remote: 'repairs work only on a disk',
 }
 const ISOLATION_LEVEL = { 'isolation-level': 'did you mean isolation?' }
 
 /**
- * The options of each function, and the flags of its command that it lacks. Flags that only change how a command prints are not
- * among those, because the result is right without them.
+ * The options of each function, and the flags of its command without which its result would be wrong. Programs pass one object to
+ * several functions, so a flag is not listed if it only changes what is printed, grants a permission, or qualifies a listed flag.
  */
 export const OPTION_NAMES = {
   readRecords: namesOf('read', RECORDS, `${RECORD_FLAGS} follow count decoder`, ISOLATION_LEVEL),
@@ -31,16 +29,16 @@ export const OPTION_NAMES = {
   ),
   verify: namesOf('verify', `${SOURCE} deep failOn threads`, 'min-severity'),
   info: namesOf('info', SOURCE, ''),
-  topics: namesOf('topics', `${SOURCE} onError internal fast`, CLUSTER_FLAGS),
+  topics: namesOf('topics', `${SOURCE} onError internal fast`, 'bootstrap-server'),
   groups: namesOf(
     'groups',
     `${SOURCE} onError now`,
-    `${CLUSTER_FLAGS} group reset-offsets all-topics to-earliest to-latest to-offset to-datetime by-duration to-current shift-by from-file export execute dry-run broker-is-stopped`,
+    'bootstrap-server group reset-offsets to-earliest to-latest to-offset to-datetime by-duration to-current shift-by from-file',
   ),
   recover: namesOf(
     'recover',
     `${COMMON} dryRun acceptLoss backup backupDir brokerIsStopped recoveryPoint from remoteKeys s3Endpoint noSignRequest`,
-    'salvage config now kafka-version no-backup follow-links yes',
+    'salvage config kafka-version no-backup',
   ),
 } as const
 

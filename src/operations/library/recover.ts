@@ -56,10 +56,11 @@ export async function recover(
   options: RecoverOptions = {},
 ): Promise<RepairResult | readonly (RepairResult | PartitionError)[]> {
   const paths = checkedPaths('recover', path, options)
-  const { from, s3Endpoint } = options
-  if (from === undefined && s3Endpoint) {
-    throw new InvalidArgumentError('the option s3Endpoint needs the option from', {
-      hint: 'repairs work only on a disk',
+  const { from } = options
+  // Offsets that only tiered storage has would count as lost.
+  if (from !== undefined && 'remote' in options && options.remote) {
+    throw new InvalidArgumentError('recover has no option remote', {
+      hint: 'the option from does not read tiered storage',
     })
   }
   for (const each of paths) refuseStore(each)
