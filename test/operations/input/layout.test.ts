@@ -12,6 +12,7 @@ describe('line 1 is the header', () => {
     ['csv', 'team,2025\nred,Ada\n,\ngreen,Ed\ngold,Gus\n', '{"2025":"Ada","team":"red"}'],
     ['csv', 'team,2025\n\nred,Ada\ngreen,Ed\n', '{"2025":"Ada","team":"red"}'],
     ['csv', 'word,next\nlock,door\nkey,value\na,b\n', '{"word":"lock","next":"door"}'],
+    ['csv', 'type,a,b\nmap,key,value\nlist,head,tail\n', '{"type":"map","a":"key","b":"value"}'],
     ['tsv', 'city\nAustin, TX\nDenver, CO\n', '{"city":"Austin, TX"}'],
     ['tsv', 'price\n1,50\n2,75\n', '{"price":"1,50"}'],
     ['csv', 'tags\na|b\nc|d\n', '{"tags":"a|b"}'],
@@ -42,12 +43,18 @@ test.each([
   ['Sales 2026\nteam;town\nred;Bonn\n', '{"team":"red","town":"Bonn"}'],
   ['Prices\nitem;cost\npen;$5\nink;n/a\npad;$7\n', '{"item":"pen","cost":"$5"}'],
   ['Created,2026-01-02\nkey,value\na,x\n', 'x'],
+  ['Report,Staff\nkey,value\na,x\n', 'x'],
+  ['report;staff\r\nValue;Key\r\nx;a\r\n', 'x'],
+  ['Report,Staff\n\nkey,value\na,x\n', 'x'],
+  ['Report,Staff\nAuthor,Ada\nkey,value\na,x\n', 'x'],
+  ['report,staff\nauthor,ada\nkey,value\na,1\n', '1'],
+  ['Report,Staff,Bonn\nkey,value,note\na,1,new\n', '1'],
 ])('the title of %j is skipped', async (text, first) => {
   expect((await valuesOf(text, 'csv'))[0]).toBe(first)
 })
 
 test('a later row that may be the header gets a note', async () => {
-  const text = 'Report,Staff\n\nkey,value\na,x\n'
+  const text = 'report,staff\nauthor,ada\nkey,value\na,x\n'
   expect((await readText(text, 'csv')).notes.join()).toContain('--skip-lines 2')
   expect(await valuesOf(text, 'csv', { csv: { skipLines: 2 } })).toEqual(['x'])
 })

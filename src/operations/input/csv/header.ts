@@ -12,6 +12,7 @@ const USUAL_NAME =
   /^(?:(?:\w+[_ ])?id|(?:\w+[_ ]|first|last|user|vor|nach)?name|sku|timestamp|description)$/i
 /** A comment, a label with its text, or words with a year. */
 const TITLE = /^#|: |\s(?:19|20)\d\d\b/
+const RECORD_FIELD = /^(?:key|value|timestamp|headers|topic|partition|offset|)$/i
 const YEAR = /^(?:19|20)\d\d\b(?![-./])/
 
 /**
@@ -25,7 +26,9 @@ export function findHeader(rows: readonly SampleRow[], chosen: readonly string[]
   const [first = 0] = heading
   const possible = heading.filter(
     (index) =>
-      (index === first && rows[index]?.followsBlankLine === true) || followsTitles(rows, index),
+      (index === first && rows[index]?.followsBlankLine === true) ||
+      followsTitles(rows, index) ||
+      headsRecords(rows, index),
   )
   const named = (chosen.length > 0 || first > 0 ? heading : possible).find((index) =>
     hasWanted(rows[index], chosen),
@@ -78,6 +81,19 @@ export function hasWanted(row: SampleRow | undefined, chosen: readonly string[])
 
 function hasCell(row: SampleRow | undefined, name: string): boolean {
   return row?.cells.some((cell) => cell.trim().toLowerCase() === name) === true
+}
+
+/**
+ * Whether a row such as `key,value` is the header, although the rows above it are as wide. A table of words can have that row too,
+ * so something must set it apart: its place, the data below it, or the letter case of the titles.
+ */
+function headsRecords(rows: readonly SampleRow[], index: number): boolean {
+  const [header, ...below] = rows.slice(index)
+  if (header === undefined || !hasWanted(header, []) || looksLikeData(header)) return false
+  if (below.length === 0) return false
+  if (header.followsBlankLine || namesData(header, below)) return true
+  if (!header.cells.every((cell) => RECORD_FIELD.test(cell.trim()))) return false
+  return index === 1 || rows.slice(0, index).every(({ cells }) => !/^\p{Ll}/u.test(cells[0] ?? ''))
 }
 
 /** A title is narrower than the header, or a sentence, or a label that stands apart or above evident names. */
