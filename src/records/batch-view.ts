@@ -4,6 +4,8 @@ import { LOG_OVERHEAD_BYTES, MAGIC_POSITION, OFFSET_POSITION, SIZE_POSITION } fr
 
 /** What the views of all magics share: the first fields of the header and the checksum. See {@link Batch}. */
 export abstract class BatchView {
+  /** It is an own property, so that a copy of the batch has it. The constructor assigns it, which lets `LazyBatch` defer it. */
+  declare readonly buffer: Buffer
   /**
    * The batch lies in it from {@link start} to {@link end}.
    * @internal
@@ -13,7 +15,6 @@ export abstract class BatchView {
   start = 0
   /** @internal */
   end = 0
-  #buffer: Buffer | undefined
   #words: DataView | undefined
   readonly #file: string | undefined
   readonly #position: number | undefined
@@ -25,26 +26,29 @@ export abstract class BatchView {
   constructor(buffer: Buffer, file?: string, position?: number) {
     this.source = buffer
     this.end = buffer.length
-    this.#buffer = buffer
+    this.buffer = buffer
     this.#file = file
     this.#position = position
   }
 
   /**
-   * Narrows a new view to a range of its buffer. A Buffer for that range costs more than the rest of a small batch, so it is made on first use.
+   * Narrows a new view to a range of its buffer.
    * @param words all of that buffer
    * @internal
    */
   within(words: DataView, start: number, end: number): this {
+    this.narrow(words, start, end)
+    return Object.assign(this, { buffer: this.source.subarray(start, end) })
+  }
+
+  /**
+   * {@link within} for a subclass that provides `buffer` itself.
+   * @internal
+   */
+  protected narrow(words: DataView, start: number, end: number): void {
     this.#words = words
     this.start = start
     this.end = end
-    this.#buffer = undefined
-    return this
-  }
-
-  get buffer(): Buffer {
-    return (this.#buffer ??= this.source.subarray(this.start, this.end))
   }
 
   /**

@@ -44,7 +44,7 @@ export function cutSegment(remote: RemoteSegment, endOffset: bigint): CutSegment
     read: 'headers',
   })
   try {
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       if (batch.maxTimestamp > largest.timestamp)
         largest = { timestamp: batch.maxTimestamp, offset: batch.lastOffset }
     }

@@ -37,7 +37,7 @@ export function* checkPrefix(file: OpenFile, deep: boolean): Generator<number, n
   try {
     let checkedTo = 0
     let yieldAt = YIELD_EVERY_BYTES
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       const { position } = scanner
       if (batch.sizeInBytes > MAX_BATCH_BYTES || !check.isSound(batch)) break
       checkedTo = position
@@ -77,7 +77,7 @@ export function* checkChunk(
   const check = new SoundnessCheck(file, scanner, deep)
   try {
     for (let { position } = scanner; position < to; { position } = scanner) {
-      const batch = scanner.next()
+      const batch = scanner.nextLazy()
       if (batch === undefined || batch.sizeInBytes > MAX_CHUNK_BATCH_BYTES) return
       if (!check.isSound(batch)) return
       const length = headerBytesOf(batch.buffer, 0)

@@ -193,7 +193,7 @@ function countSegment(segment: LogSegment): SegmentCount {
   let withoutKey = 0
   const scanner = segment.scanner({ read: 'whole' })
   try {
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       batch.ensureValid()
       batches++
       for (const { key } of batch.records()) {

@@ -220,7 +220,7 @@ export class Cleaner {
   *#next(scanner: BatchScanner, { logPath: file }: LogSegment): Steps<Batch | undefined> {
     const prefetched = this.#params.codecs && scanner.prefetch()
     if (prefetched !== undefined) yield prefetched
-    const batch = scanner.next()
+    const batch = scanner.nextLazy()
     if (batch !== undefined) return yield* scanner.wholeInSteps(batch)
     if (scanner.position >= scanner.end) return undefined
     // The copy would lack all that follows.

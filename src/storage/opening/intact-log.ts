@@ -57,7 +57,7 @@ function hasOnlyPlainBatches(
   left: { batches: number },
 ): boolean {
   let next = base
-  for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+  for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
     const { magic, baseOffset, lastOffset } = batch
     if (--left.batches < 0 || magic < 2 || batch.isControl || batch.isTransactional) return false
     if (baseOffset < next || lastOffset < baseOffset || lastOffset - base > BigInt(MAX_INT32))

@@ -136,7 +136,7 @@ function intactRecords(
       const { found } = findNextBatch(file, { from, end: size, bounds, budget })
       if (found === undefined) break
       scanner.seek(found)
-      const batch = scanner.next()
+      const batch = scanner.nextLazy()
       if (batch === undefined) break
       if (batch.lastOffset < least) continue
       if (!batch.isControl) records += batch.count ?? 1

@@ -308,7 +308,7 @@ function readLeaderEpochs({ fs, dir }: SegmentContext, segments: LogSegments): L
   for (const segment of segments.all) {
     const scanner = segment.scanner({ read: 'headers' })
     try {
-      for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+      for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
         const epoch = batch.partitionLeaderEpoch
         if (epoch > (epochs.latestEpoch ?? -1)) epochs.assign(epoch, batch.baseOffset)
       }

@@ -104,7 +104,7 @@ function* replaySegment(
     }
   }
   try {
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       if (isStepOver()) yield
       if (!batch.hasProducerId) continue
       if (infos.size >= MANY_PRODUCERS) {

@@ -62,7 +62,7 @@ function completeEnd(fs: FileSystem, dir: string, baseOffset: bigint): bigint | 
     let end = baseOffset
     const scanner = new BatchScanner(file, { start, read: 'headers' })
     try {
-      for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+      for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
         end = batch.lastOffset + 1n
       }
     } catch (error) {

@@ -30,7 +30,7 @@ export function traceTransactions(
     // An index could be wrong, and opening one for writing may change its file.
     const scanner = segment.scanner({ read: 'headers' })
     try {
-      for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+      for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
         const trace = batch.isTransactional ? traces.get(batch.producerId) : undefined
         if (trace === undefined || batch.baseOffset < trace.firstOffset) continue
         if (batch.baseOffset >= endOffset) return [...traces.values()]

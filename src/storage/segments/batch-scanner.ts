@@ -15,8 +15,8 @@ import {
   RECORD_BATCH_OVERHEAD,
   SIZE_POSITION,
 } from '../../records/layout.ts'
+import { LazyBatch } from '../../records/lazy-batch.ts'
 import { endOfProvenBatches } from '../../records/proven-batches.ts'
-import { RecordBatch } from '../../records/record-batch.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import {
   acquireIoBuffer,
@@ -118,6 +118,14 @@ export class BatchScanner {
 
   /** The next batch, undefined at the end. */
   next(): Batch | undefined {
+    return this.advance() ? this.#withOwnBuffer() : undefined
+  }
+
+  /**
+   * {@link next} for a caller that makes no copy of the view; see {@link LazyBatch}.
+   * @internal
+   */
+  nextLazy(): Batch | undefined {
     return this.advance() ? this.current() : undefined
   }
 
@@ -190,10 +198,21 @@ export class BatchScanner {
   }
 
   /**
-   * Right after {@link advance}: a view of the batch.
+   * Right after {@link advance}: a view of the batch, which may be a {@link LazyBatch}.
    * @internal
    */
   current(): Batch {
+    const size = this.#lastSize
+    if (!this.isRecordBatch || this.#position > this.#windowEnd) return this.#withOwnBuffer()
+    const at = this.#lastAt
+    return new LazyBatch(this.#bytes(), this.#name, this.#position - size).within(
+      this.#words,
+      at,
+      at + size,
+    )
+  }
+
+  #withOwnBuffer(): Batch {
     const size = this.#lastSize
     const position = this.#position - size
     if (size <= this.#wholeBytes && size > LARGEST_IN_WINDOW) {
@@ -201,9 +220,6 @@ export class BatchScanner {
     }
     const window = this.#bytes()
     const at = this.#lastAt
-    if (this.isRecordBatch && this.#position <= this.#windowEnd) {
-      return new RecordBatch(window, this.#name, position).within(this.#words, at, at + size)
-    }
     const headerBytes = this.#lastHeaderBytes
     // An incomplete batch keeps its own header: reading the rest of it moves the window.
     const view =

@@ -182,7 +182,7 @@ function walkedEnd(segment: LogSegment, { fetchOffset, slice }: FetchData): bigi
   const { position: start, length } = slice
   const scanner = segment.scanner({ start, end: start + length, read: 'headers' })
   try {
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       if (batch.lastOffset >= next) next = batch.lastOffset + 1n
     }
     return next

@@ -174,7 +174,7 @@ export function splitOverflowedSegment(
 function firstBaseOffset(segment: LogSegment, position: number): bigint {
   const scanner = segment.scanner({ start: position, read: 'whole' })
   try {
-    const batch = scanner.next()
+    const batch = scanner.nextLazy()
     if (batch === undefined) {
       throw new CorruptBatchError('no complete batch follows', { file: segment.logPath, position })
     }
@@ -199,7 +199,7 @@ function appendFrom(source: LogSegment, start: number, target: LogSegment): numb
     bytes = 0
   }
   try {
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       if (!target.canConvertToRelativeOffset(batch.lastOffset)) break
       if (bytes > 0 && bytes + batch.sizeInBytes >= COPY_BYTES) flush()
       batches.push(batchAt(Buffer.from(batch.buffer)))

@@ -125,7 +125,7 @@ export class LogFile {
     try {
       for (;;) {
         const { position } = scanner
-        const batch = scanner.next()
+        const batch = scanner.nextLazy()
         if (batch === undefined) return scanner.position
         if (visit(batch, position, scanner) === 'stop') return position
       }

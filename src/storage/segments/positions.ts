@@ -229,7 +229,7 @@ export class Waypoints {
     try {
       for (;;) {
         const { position } = scanner
-        const batch = scanner.next()
+        const batch = scanner.nextLazy()
         if (batch === undefined || batch.lastOffset >= offset) return
         if (pass(batch, position)) yield
       }

@@ -70,7 +70,7 @@ export function* recoverSegment(
       const header = known?.headerAt(position)
       let batch: Batch | undefined
       if (header === undefined) {
-        batch = scanner.next()
+        batch = scanner.nextLazy()
         if (batch === undefined) break
         if (scanner.position > verifiedTo) ensureValid(batch, scanner)
       } else {

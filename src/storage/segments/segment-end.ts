@@ -36,7 +36,7 @@ export function* readLargestTimestamp(
   const scanner = segment.scanner({ start, read: 'headers', ...(cut && { end: cut.position }) })
   let count = 0
   try {
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       if (batch.maxTimestamp > largest.timestamp)
         largest = { timestamp: batch.maxTimestamp, offset: batch.lastOffset }
       if (++count % HEADERS_PER_STEP === 0) yield
@@ -56,7 +56,7 @@ export function* readNextOffset(segment: WalkedSegment): Steps<bigint> {
     const first = segment.translateOffsetAsKafka(segment.offsetIndex.lastOffset)
     if (first === undefined) return next
     scanner = segment.scanner({ start: first.position, read: 'headers' })
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       next = offsetAfter(batch)
       if (++count % HEADERS_PER_STEP === 0) yield
     }
@@ -75,7 +75,7 @@ export function* endsWithWholeBatch(segment: WalkedSegment): Steps<boolean> {
   if (start === undefined) return false
   const scanner = segment.scanner({ start, read: 'headers' })
   try {
-    for (let count = 1; scanner.next() !== undefined; count++)
+    for (let count = 1; scanner.nextLazy() !== undefined; count++)
       if (count % HEADERS_PER_STEP === 0) yield
     return scanner.position === scanner.end
   } finally {

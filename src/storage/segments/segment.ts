@@ -380,7 +380,7 @@ export class LogSegment {
       read: 'headers',
     })
     try {
-      while (scanner.next() !== undefined);
+      while (scanner.nextLazy() !== undefined);
     } catch (error) {
       if (!(error instanceof CorruptBatchError)) throw error
     } finally {

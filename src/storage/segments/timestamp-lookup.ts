@@ -127,7 +127,7 @@ function* findOffsetInSteps(
   const scanner = segment.scanner({ start, read: 'headers' })
   let headers = 0
   try {
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       if (batch.maxTimestamp < timestamp || batch.lastOffset < startOffset) {
         if (++headers % READ_PER_STEP === 0) yield
         continue
@@ -174,7 +174,7 @@ function* findMaxTimestamp(
   const scanner = segment.scanner({ start, read: 'headers' })
   let headers = 0
   try {
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       if (batch.maxTimestamp !== timestamp) {
         if (++headers % READ_PER_STEP === 0) yield
         continue

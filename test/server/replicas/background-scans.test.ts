@@ -39,7 +39,7 @@ function reopened(): Log {
 
 /** The most batches that one of the steps looks at. */
 function longestStep(steps: Iterator<unknown>): number {
-  const next = vi.spyOn(BatchScanner.prototype, 'next')
+  const next = vi.spyOn(BatchScanner.prototype, 'advance')
   onTestFinished(() => next.mockRestore())
   let most = 0
   for (let isDone = false; !isDone; next.mockClear()) {
