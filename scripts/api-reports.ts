@@ -55,7 +55,6 @@ function emitDeclarations(work: string, all: readonly Entry[]): void {
     outDir: join(work, 'dist'),
     emitDeclarationOnly: true,
     noCheck: true,
-    stripInternal: true,
   })
   // A declaration file imports much less than its source, so most modules need none.
   const wanted = new Set(sources)

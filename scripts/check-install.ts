@@ -149,14 +149,16 @@ function useSources(env: NodeJS.ProcessEnv, modules: string, cwd: string): void 
   })
 }
 
-/** A TypeScript program sees the types of every entry point, and the declarations behind them are complete. */
+/** A TypeScript program sees the types of every entry point, and the declarations behind them are complete without the internal members. */
 function checkTypes(modules: string): void {
   const file = join(dirname(modules), 'types.mts')
   const program = `
-    import type { Log } from 'kafkats'
+    import type { BatchScanner, Log } from 'kafkats'
     import type { startBroker } from 'kafkats/server'
     import { verify } from 'kafkats/operations'
     export type Others = [Log, typeof startBroker]
+    // @ts-expect-error it is internal
+    export type Internal = BatchScanner['nextLazy']
     // @ts-expect-error it is a boolean
     export const ok: string = (await verify('data')).ok`
   fs.writeFileSync(file, program)

@@ -34,7 +34,7 @@ export type Instead = Readonly<Partial<Record<Remedy, string>>>
 
 interface Kind {
   readonly severity: Severity
-  /** @internal */
+  /** @deprecated Only kafkats itself should use it. */
   readonly cure?: Cure | undefined
 }
 

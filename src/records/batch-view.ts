@@ -8,12 +8,12 @@ export abstract class BatchView {
   declare readonly buffer: Buffer
   /**
    * The batch lies in it from {@link start} to {@link end}.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   readonly source: Buffer
-  /** @internal */
+  /** @deprecated Only kafkats itself should use it. */
   start = 0
-  /** @internal */
+  /** @deprecated Only kafkats itself should use it. */
   end = 0
   #words: DataView | undefined
   readonly #file: string | undefined
@@ -34,7 +34,7 @@ export abstract class BatchView {
   /**
    * Narrows a new view to a range of its buffer.
    * @param words all of that buffer
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   within(words: DataView, start: number, end: number): this {
     this.narrow(words, start, end)
@@ -53,21 +53,21 @@ export abstract class BatchView {
 
   /**
    * A field of the header. A DataView reads it several times as fast as a Buffer, but is worth making only for many batches.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   int32(at: number): number {
     const words = this.#words
     return words === undefined ? this.source.readInt32BE(at) : words.getInt32(this.start + at)
   }
 
-  /** @internal */
+  /** @deprecated Only kafkats itself should use it. */
   int64(at: number): bigint {
     return int64Of(this.int32(at), this.int32(at + 4))
   }
 
   /**
    * It is rounded beyond 2^53.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   int64Number(at: number): number {
     return this.int32(at) * 0x1_0000_0000 + (this.int32(at + 4) >>> 0)

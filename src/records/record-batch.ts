@@ -165,7 +165,7 @@ export class RecordBatch extends BatchView implements Batch {
 
   /**
    * Whether the view has all bytes of the batch and no others.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   get isExact(): boolean {
     return this.end - this.start === this.sizeInBytes
@@ -191,7 +191,7 @@ export class RecordBatch extends BatchView implements Batch {
 
   /**
    * Puts a cursor that is used again before the first record, and returns the buffer that its positions are in.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   moveCursor(cursor: RecordCursor): Buffer {
     const { count, source, start, end } = this

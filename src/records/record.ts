@@ -108,7 +108,7 @@ export class RecordCursor {
 
   /**
    * Begins again, with the records from `start` to `end`. A new cursor costs more than reading a record.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   reset(
     payload: Buffer,
@@ -334,7 +334,7 @@ export class RecordCursor {
 
   /**
    * The buffer in which {@link keyStart} and {@link valueStart} count.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   get payload(): Buffer {
     return this.#payload

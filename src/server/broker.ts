@@ -27,11 +27,11 @@ const CLOSE_GRACE_MS = 5000
 
 /** A running broker over a log directory. */
 export class Broker extends TestFunctions {
-  /** @internal */
+  /** @deprecated Only kafkats itself should use it. */
   readonly services: BrokerServices
   /**
    * Makes a cluster's broker send its next heartbeat, and respond to the waiting fetches of its followers, at once.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   readonly hurry: () => void
   readonly #logs: LogRegistry
@@ -80,7 +80,7 @@ export class Broker extends TestFunctions {
 
   /**
    * A broker whose parts were started already.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   static of(parts: BrokerParts): Broker {
     return new Broker(parts)
@@ -132,14 +132,14 @@ export class Broker extends TestFunctions {
 
   /**
    * Undoes every `intercept` and `holdMarkers`, and resolves when the held requests are served.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   removeHooks(): Promise<void> {
     this.services.transactions.releaseMarkers()
     return this.#interceptors.clear()
   }
 
-  /** @internal */
+  /** @deprecated Only kafkats itself should use it. */
   protected override testTarget(): TestTarget {
     const { services } = this
     if (services.topics.controllers !== undefined) {
@@ -200,7 +200,7 @@ export class Broker extends TestFunctions {
   /**
    * Stops without a controlled shutdown. After `crash` no request gets a response, and the files are left as a killed
    * process leaves them.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   halt(how: 'clean' | 'crash'): Promise<void> {
     return (this.#closing ??= this.#close(how))

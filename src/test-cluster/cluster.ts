@@ -294,7 +294,7 @@ export class TestCluster extends TestFunctions {
     await this.#until(() => fenced() ?? replicated(), timeoutMs)
   }
 
-  /** @internal */
+  /** @deprecated Only kafkats itself should use it. */
   protected override testTarget(): TestTarget {
     return {
       timeoutMs: this.#setup.timeoutMs,

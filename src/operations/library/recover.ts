@@ -38,7 +38,6 @@ export interface RecoverOptions
   /**
    * The other flags of the command, and its dialogue.
    * @deprecated It stays because the declarations of a release had it.
-   * @internal
    */
   readonly command?: {
     readonly options: Partial<PartitionOptions>

@@ -5,7 +5,6 @@ export interface TopicsOptions extends ReadingOptions, ListTopicsOptions {
   /**
    * Takes the number of Kafka's own topics that are not listed.
    * @deprecated It stays because the declarations of a release had it.
-   * @internal
    */
   readonly onLeftOut?: (count: number) => void
 }

@@ -8,13 +8,11 @@ export interface VerifyOptions extends ReadingOptions, VerifySourceOptions {
   /**
    * Takes the findings in place of the result. The walk waits for a promise that it returns.
    * @deprecated It stays because the declarations of a release had it.
-   * @internal
    */
   readonly takeFinding?: (finding: Finding) => Promise<void> | undefined
   /**
    * Takes the place of the checks of buckets.
    * @deprecated It stays because the declarations of a release had it.
-   * @internal
    */
   readonly buckets?: BucketChecks | undefined
 }

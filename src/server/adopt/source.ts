@@ -36,7 +36,7 @@ export const CHECKPOINTS = [
 
 /** A partition directory that is to be brought into another log directory. */
 export interface Source extends TopicPartition {
-  /** @internal */
+  /** @deprecated Only kafkats itself should use it. */
   readonly fs: FileSystem
   readonly dir: string
   /** `topic-partition` */

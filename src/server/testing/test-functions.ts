@@ -18,7 +18,7 @@ const COORDINATOR_TOPICS = { group: OFFSETS_TOPIC, transaction: TRANSACTIONS_TOP
  * quotas do not apply to them. One that times out rejects with a BrokerUnreachableError that describes the last state.
  */
 export abstract class TestFunctions {
-  /** @internal */
+  /** @deprecated Only kafkats itself should use it. */
   protected abstract testTarget(): TestTarget
 
   /** Appends records to an existing topic, and resolves when the in-sync replicas have them. */

@@ -48,7 +48,7 @@ export interface FileSystem {
   readonly openDisk?: ((path: string) => OpenDisk | undefined) | undefined
   /**
    * Present if some of its directories come from buckets or archives. A file system that wraps another one passes it on.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   readonly mounts?: Mounts | undefined
 }

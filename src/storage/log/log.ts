@@ -528,7 +528,7 @@ export class Log {
 
   /**
    * The file system that its directory is on.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   get fs(): FileSystem {
     return this.#state.context.fs
@@ -603,7 +603,7 @@ export class Log {
 
   /**
    * Removes selected records, and keeps the offsets of all others. Only for a log that nobody reads meanwhile.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   erase(erasure: Erasure): void {
     const state = this.#state

@@ -41,7 +41,7 @@ export interface LogOptions extends LossOptions, FormerLogOptions {
   /**
    * Reads the log also where Kafka skips that and is left with a wrong state: the producers and the largest timestamp after a
    * truncation, and a transaction that a snapshot has as open although it has ended.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   readonly alwaysRebuilds?: boolean | undefined
   /** The release of Kafka whose decisions are followed where releases differ; 4.1 by default. */
@@ -78,7 +78,7 @@ export interface LogOptions extends LossOptions, FormerLogOptions {
   readonly now?: (() => bigint) | undefined
   /**
    * Asked at each append, because a test may move the clocks of the writers.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   readonly clockSkew?: (() => ClockSkew | undefined) | undefined
   /** From 0 up to but excluding 1. */

@@ -394,7 +394,7 @@ export class ProducerState {
 
   /**
    * Writes the snapshot of a {@link draft} that was replayed up to an earlier offset.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   takeSnapshotOf(draft: ProducerState): void {
     const path = pathIn(this.#options.dir, snapshotFileName(draft.#mapEndOffset))

@@ -71,7 +71,7 @@ export interface LogManagerOptions extends LossOptions, FormerManagerOptions {
   readonly onSegmentLimit?: ((notice: Error) => void) | undefined
   readonly fs?: FileSystem | undefined
   readonly now?: (() => bigint) | undefined
-  /** @internal */
+  /** @deprecated Only kafkats itself should use it. */
   readonly clockSkew?: (() => ClockSkew | undefined) | undefined
   readonly lockProbe?: LockProbe | undefined
   /** No broker runs on the log directory: the caller has made sure. */
@@ -97,7 +97,7 @@ export interface LogManagerOptions extends LossOptions, FormerManagerOptions {
   readonly producerIdExpirationMs?: (() => bigint) | undefined
   /**
    * See `LogOptions`.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   readonly alwaysRebuilds?: boolean | undefined
   /** How many files of all logs may be open at once; half of what the process may open unless given. */

@@ -131,7 +131,7 @@ export class BatchScanner {
 
   /**
    * {@link next} without making a view of the batch; false at the end.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   advance(): boolean {
     const { end } = this
@@ -173,7 +173,7 @@ export class BatchScanner {
 
   /**
    * Right after {@link advance}: whether the batch has magic 2 and room for its header.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   get isRecordBatch(): boolean {
     return this.#lastMagic === MAGIC_VALUE_V2 && this.#lastSize >= RECORD_BATCH_OVERHEAD
@@ -181,7 +181,7 @@ export class BatchScanner {
 
   /**
    * Right after {@link advance}, for a batch of magic 2: whether all its bytes were read, and have its checksum.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   provesCrc(): boolean {
     if (this.#position > this.#windowEnd) return false
@@ -199,7 +199,7 @@ export class BatchScanner {
 
   /**
    * Right after {@link advance}: a view of the batch, which may be a {@link LazyBatch}.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   current(): Batch {
     const size = this.#lastSize

@@ -13,7 +13,7 @@ export interface SegmentContext extends FormerLogOptions {
   config: LogConfig
   /** Milliseconds since 1970. */
   readonly now: () => bigint
-  /** @internal */
+  /** @deprecated Only kafkats itself should use it. */
   readonly clockSkew?: (() => ClockSkew | undefined) | undefined
   /** A number from 0 up to but excluding 1. */
   readonly random: () => number

@@ -101,7 +101,7 @@ export class RootSession {
 
   /**
    * Set if the disk was too full even for the lock.
-   * @internal
+   * @deprecated Only kafkats itself should use it.
    */
   get spaceError(): Error | undefined {
     return this.#lock?.spaceError
