@@ -40,6 +40,7 @@ export class Table {
   readonly #names: readonly (string | undefined)[]
   readonly #withPathColumns: ((row: Row) => Row) | undefined
   #isAnnounced = false
+  #hasEmptyTimestamp = false
   readonly #options: TableOptions
   readonly #headerEncoding: Encoding
   /** The last text of each column that seldom changes, so that it does not become a new string for each row. */
@@ -159,11 +160,21 @@ export class Table {
 
   #timestampOf(row: Row, column: number): bigint | undefined {
     try {
-      return timestampOf(row, column, this.dates)
+      const timestamp = timestampOf(row, column, this.dates)
+      if (timestamp === undefined && !this.#hasEmptyTimestamp) this.#noteEmptyTimestamp(column)
+      return timestamp
     } catch (error) {
       this.#leaveOutGuessed('timestamp', error)
       return undefined
     }
+  }
+
+  #noteEmptyTimestamp(column: number): void {
+    this.#hasEmptyTimestamp = true
+    // `append` takes only records, and its flag --timestamp is for those that have none.
+    if (this.#options.columns === undefined) return
+    const name = quoted(this.#names[column] ?? '')
+    this.#options.onNote(`rows in which the column ${name} is empty get the time of the import`)
   }
 
   #headersOf(row: Row, column: number): Headers {

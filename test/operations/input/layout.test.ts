@@ -59,6 +59,15 @@ test('a later row that may be the header gets a note', async () => {
   expect(await valuesOf(text, 'csv', { csv: { skipLines: 2 } })).toEqual(['x'])
 })
 
+test.each([
+  ['csv', 'id,at\na,5\nb,\nc,NaT\n'],
+  ['ndjson', '{"id":"a","at":5}\n{"id":"b","at":null}\n{"id":"c","at":""}\n'],
+] as const)('empty timestamps in %s get one note', async (format, text) => {
+  const { records, notes } = await readText(text, format, { columns: { timestamp: 'at' } })
+  expect(records.map(({ timestamp }) => timestamp)).toEqual([5n, undefined, undefined])
+  expect(notes).toEqual(['rows in which the column "at" is empty get the time of the import'])
+})
+
 describe('a tombstone', () => {
   test.each(['"topic":"t"', '"offset":1', '"partition":0'])(
     'comes from a record with %s whose null was left out',
