@@ -67,6 +67,39 @@ test('large values are selected and noted like small ones', async () => {
   expect(await succeeds(Read, ...read, '--where=s = sent')).toBe('')
 })
 
+describe('a condition that may be a slip', () => {
+  const values = [
+    '{"price":9,"status":"open","tags":null,"url":"/"}',
+    '{"price":3,"cost":4,"status":"paid","paid":true,"tags":["a"],"url":"/api/"}',
+  ]
+
+  test.each([
+    ['price < cost', '', 'takes cost for a text'],
+    ['status != cost', '01', 'takes cost for a text'],
+    ['status = price', '', 'takes price for a text'],
+    ['$.price > $.cost', '', 'takes $.cost for a text'],
+    ['price = $.cots OR price = 9', '0', 'takes $.cots for a text'],
+    ["tags = 'a'", '', 'tags is a list'],
+    ['tags NOT IN (a) AND tags != b', '01', 'tags is a list'],
+    ['status ~ /^pa/', '', 'the slashes of /^pa/'],
+    ['status ~ /PA/i', '', 'give --ignore-case'],
+    ["status != 'cost'", '01', undefined],
+    ['status != paid', '0', undefined],
+    ['status = paid', '1', undefined],
+    ['tags != null AND tags[0] = a', '1', undefined],
+    ['url ~ /api/', '1', undefined],
+    ['hold? != true', '01', undefined],
+  ])('%s selects %j with the note %j', async (where, offsets, note) => {
+    const dirs = await partitionsOf(values)
+    const notes: string[] = []
+    let selected = ''
+    for await (const { offset } of readRecords(dirs, { where, onNote: (it) => notes.push(it) }))
+      selected += offset
+    expect(selected).toBe(offsets)
+    expect(notes).toEqual(note === undefined ? [] : [expect.stringContaining(note)])
+  })
+})
+
 describe('an unquoted text that breaks the grammar', () => {
   const texts = [
     'Home > Garden',

@@ -1,21 +1,27 @@
 import type { JsonField } from '../../text/json-fields.ts'
+import type { LateSuspicion, Suspicion } from './condition-suspicions.ts'
 
 export interface RecordPlace {
   readonly offset: bigint
   readonly partition: string | undefined
 }
 
-/** Places in {@link ConditionFindings.known}. One for each field follows them. */
+/** Places in {@link ConditionFindings.known}. One for each field follows them, and then two for each suspicion. */
 const UNPARSED = 0
 const PARSED = 1
 const FIELDS = 2
+
+interface PlacedSuspicion extends Suspicion {
+  readonly raisedAt: number
+  readonly clearedAt: number
+}
 
 const MAX_EXAMPLE_BYTES = 64 * 1024
 const MAX_EXAMPLE_NAMES = 8
 const MAX_NAME_LENGTH = 40
 
 /**
- * Why conditions may select less than was meant: values that are not JSON, and fields that no value has.
+ * Why conditions may not select what was meant: values that are not JSON, fields that no value has, and suspicions.
  *
  * Only the pass adds findings, because threads also see records outside the selection. A thread leaves each batch to the pass that
  * shows something new, so the notes do not depend on the number of threads.
@@ -25,31 +31,55 @@ export class ConditionFindings {
   readonly known: Uint8Array
   readonly #fields: readonly JsonField[]
   readonly #paths: readonly string[]
-  readonly #noted = new Set<'unparsed' | 'missing'>()
+  /** The suspicions that no value has cleared yet. */
+  #open: readonly PlacedSuspicion[]
+  readonly #late: readonly LateSuspicion[]
+  readonly #noted = new Set<string>()
+  #hasSelected = false
   #hasAllFields = false
   #firstUnparsed: RecordPlace | undefined
   #example = 'null'
 
-  constructor(fields: ReadonlyMap<JsonField, string>, known?: Uint8Array) {
+  constructor(
+    fields: ReadonlyMap<JsonField, string>,
+    suspicions: readonly (Suspicion | LateSuspicion)[],
+    known?: Uint8Array,
+  ) {
     this.#fields = [...fields.keys()]
     this.#paths = [...fields.values()]
-    this.known = known ?? new Uint8Array(new SharedArrayBuffer(FIELDS + fields.size))
+    let size = FIELDS + fields.size
+    this.#open = suspicions
+      .filter((it) => 'isRaised' in it)
+      .map((it) => ({ ...it, raisedAt: size++, clearedAt: size++ }))
+    this.#late = suspicions.filter((it) => 'isRaisedBy' in it)
+    this.known = known ?? new Uint8Array(new SharedArrayBuffer(size))
   }
 
   get hasUnparsed(): boolean {
     return this.known[UNPARSED] === 1
   }
 
-  hasSeen(field: JsonField): boolean {
-    return this.known[FIELDS + this.#fields.indexOf(field)] === 1
-  }
-
   hasAllFields(): boolean {
-    return (this.#hasAllFields ||= !this.known.includes(0, PARSED))
+    if (this.#hasAllFields) return true
+    const unseen = this.known.indexOf(0, PARSED)
+    return (this.#hasAllFields = unseen === -1 || unseen >= FIELDS + this.#fields.length)
   }
 
   /** Whether the value that was just read would change the findings. */
   isNew(): boolean {
+    return this.#hasNewField() || (this.#open.length > 0 && this.#changesSuspicion())
+  }
+
+  #changesSuspicion(): boolean {
+    const { known } = this
+    for (const each of this.#open) {
+      if (known[each.clearedAt] === 1) this.#open = this.#open.filter((it) => it !== each)
+      else if (each.isCleared() || (known[each.raisedAt] === 0 && each.isRaised())) return true
+    }
+    return false
+  }
+
+  #hasNewField(): boolean {
     if (this.hasAllFields()) return false
     const { known } = this
     return (
@@ -59,12 +89,17 @@ export class ConditionFindings {
   }
 
   /** Takes in the value that was just read. */
-  add(value: Buffer): void {
+  add(value: Buffer, isSelected: boolean): void {
+    this.#hasSelected ||= isSelected
     if (!this.isNew()) return
     if (value.length <= MAX_EXAMPLE_BYTES) this.#example = value.toString()
     this.known[PARSED] = 1
     for (const [index, { kind }] of this.#fields.entries()) {
       if (kind !== 'missing') this.known[FIELDS + index] = 1
+    }
+    for (const { isRaised, isCleared, raisedAt, clearedAt } of this.#open) {
+      if (isRaised()) this.known[raisedAt] = 1
+      if (isCleared()) this.known[clearedAt] = 1
     }
   }
 
@@ -82,6 +117,18 @@ export class ConditionFindings {
       this.#noted.add(kind)
       onNote(text)
     }
+    for (const { text } of this.#standingSuspicions()) {
+      if (!this.#noted.has(text)) onNote(text)
+      this.#noted.add(text)
+    }
+  }
+
+  #standingSuspicions(): (Suspicion | LateSuspicion)[] {
+    const { known } = this
+    return [
+      ...this.#open.filter((it) => known[it.raisedAt] === 1 && known[it.clearedAt] === 0),
+      ...this.#late.filter((it) => !this.#hasSelected && it.isRaisedBy(Buffer.from(this.#example))),
+    ]
   }
 
   #unparsedText(): string | undefined {

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../../errors.ts'
-import { type MatchOptions, parsePattern } from './pattern.ts'
+import { type MatchOptions, parsePattern, slashesOf } from './pattern.ts'
 
 /**
  * The grammar of `--where`. docs/finding-records.md explains it to users.
@@ -7,7 +7,7 @@ import { type MatchOptions, parsePattern } from './pattern.ts'
  *   condition   = conjunction { OR conjunction }
  *   conjunction = term { AND term }
  *   term        = { NOT } ( "(" condition ")" | comparison )
- *   comparison  = path ( operator value | IS [ NOT ] NULL | [ NOT ] IN "(" value { "," value } ")" )
+ *   comparison  = path [ "?" ] ( operator value | IS [ NOT ] NULL | [ NOT ] IN "(" value { "," value } ")" )
  *   path        = [ "$" ] { .name | [index] | ["name"] }, or "." for the whole value
  *   operator    = "=" | "!=" | "<>" | "<" | "<=" | ">" | ">=" | "~"
  *   value       = 'text' | "text" | everything up to the next AND, OR or closing parenthesis
@@ -19,6 +19,10 @@ interface Path {
   readonly names: readonly string[]
   /** The path as it was written. */
   readonly text: string
+  /** Where it ends in the text of the condition. */
+  readonly end: number
+  /** A question mark says that no record needs to have the field. */
+  readonly isOptional: boolean
 }
 
 export interface Operand {
@@ -26,11 +30,13 @@ export interface Operand {
   readonly text: string
   /** A value in quotes is always a text, never a number or `true`. */
   readonly isQuoted: boolean
+  /** Present if a value without quotes can also be read as a path. */
+  readonly asPath?: Path | undefined
 }
 
 export type Comparison = { readonly path: Path } & (
   | { readonly kind: Exclude<Operator, '~'>; readonly operand: Operand }
-  | { readonly kind: '~'; readonly pattern: RegExp }
+  | { readonly kind: '~'; readonly pattern: RegExp; readonly inSlashes?: string | undefined }
   | { readonly kind: 'in'; readonly operands: readonly Operand[] }
   | { readonly kind: 'null' }
 )
@@ -42,6 +48,8 @@ export type Expression =
 
 /** A parsed condition, which can be sent to a thread. */
 export interface Condition {
+  /** The condition as it was written; absent if kafkats made it. */
+  readonly text?: string
   readonly expression: Expression
   readonly ignoreCase: boolean
   /**
@@ -71,6 +79,7 @@ const sticky = (source: string, flags = ''): RegExp => new RegExp(source, `suy${
 const TOKENS = {
   root: sticky(String.raw`\s*(?:\$(?!${NAME})\.?|\.(?=[\s=<>!~]))`),
   pathPart: sticky(PATH_PART),
+  optional: sticky(String.raw`\?`),
   operator: sticky(String.raw`\s*(${OPERATOR})(?![=<>])\s*`),
   firstOperator: sticky(String.raw`\s*(${OPERATOR})\s*(.*)`),
   // Before an operator, "not" is the name of a field.
@@ -98,6 +107,9 @@ const ALMOST_A_NUMBER = /^[+-]?\d[\d.]*(?:[,_' ]\d[\d.,_' ]*$|;$|\s+\D)/
 /** A text without quotes that was probably meant as something else, such as a list or a second condition. */
 const DOUBTFUL_TEXT = /^[([{]|;$|\s(?:and|or|&&?|\|\|?)(?:\s|$)|^[+-]?\d+,\d[\d.,]*$/i
 
+/** A value that begins with a name. It is too short to break the limit of a path. */
+const MAY_BE_PATH = /^(?:(?:\$?\.|\$)?[\p{L}_@]|\$?\[["'][^"'\\]{0,500}["']\]).{0,500}$/u
+
 /** What to write in place of the words of SQL that this grammar does not have. */
 const SQL_HINTS: readonly (readonly [RegExp, string])[] = [
   [/\bi?like\b|\bcontains\b/i, '~ takes a regular expression, as in "status ~ ^pa"'],
@@ -116,13 +128,13 @@ export function parseCondition(text: string, options: MatchOptions = {}): Condit
     const parser = new ConditionParser(text, { ignoreCase, onNote: (note) => notes.push(note) })
     const expression = parser.parse()
     for (const note of notes) options.onNote?.(note)
-    return { expression, ignoreCase }
+    return { text: text.trim(), expression, ignoreCase }
   } catch (error) {
     if (!(error instanceof InvalidArgumentError)) throw error
     const expression = asOneComparison(text, options)
     if (expression === undefined) throw error
     const proof: Comparison = 'operand' in expression ? { ...expression, kind: '=' } : expression
-    return { expression, ignoreCase, doubt: { proof, error } }
+    return { text: text.trim(), expression, ignoreCase, doubt: { proof, error } }
   }
 }
 
@@ -201,7 +213,9 @@ class ConditionParser {
 
   #compared(path: Path, kind: Operator, operand: Operand): Comparison {
     if (kind !== '~') return { kind, path, operand }
-    return { kind, path, pattern: parsePattern(operand.text, this.#options) }
+    const { text } = operand
+    const inSlashes = slashesOf(text) === 'doubtful' ? text : undefined
+    return { kind, path, pattern: parsePattern(text, this.#options), inSlashes }
   }
 
   #list(): Operand[] {
@@ -230,7 +244,9 @@ class ConditionParser {
     }
     if (path.length === 0 && !hasRoot) throw this.#expected('the name of a field')
     if (path.length > MAX_PATH_NAMES) throw this.#invalid(`a path has over ${MAX_PATH_NAMES} names`)
-    return { names: path, text: this.#text.slice(start, this.#at).trim() }
+    const end = this.#at
+    const isOptional = this.#take(TOKENS.optional) !== undefined
+    return { names: path, text: this.#text.slice(start, end).trim(), end, isOptional }
   }
 
   #bareValue(operator: Operator): Operand {
@@ -254,7 +270,13 @@ class ConditionParser {
       throw this.#invalid(`${value} has other quotes than ' or "`, 'type straight quotes')
     }
     if (operator !== '~') this.#checkBareValue(value, operator)
-    return { text: value, isQuoted: false }
+    const end = this.#at - (written.length - written.trimEnd().length)
+    const path = MAY_BE_PATH.test(value) ? new ConditionParser(value, {}).#path() : undefined
+    return {
+      text: value,
+      isQuoted: false,
+      asPath: path?.text === value ? { ...path, end } : undefined,
+    }
   }
 
   #checkBareValue(value: string, operator: Operator): void {

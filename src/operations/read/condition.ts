@@ -2,6 +2,8 @@ import { JsonField } from '../../text/json-fields.ts'
 import { BACKSLASH, CLOSE_OBJECT, OPEN_OBJECT } from '../../text/json-scan.ts'
 import { comparisonTest, isOnlyText } from './comparison.ts'
 import { ConditionFindings, type RecordPlace } from './condition-findings.ts'
+import { termsOf } from './condition-slips.ts'
+import { suspicionsOf } from './condition-suspicions.ts'
 import type { Condition, Expression } from './condition-syntax.ts'
 
 /** From this size on, a search for a text costs less than reading the JSON. */
@@ -11,10 +13,8 @@ const TEXT_SEARCH_FROM_BYTES = 256
 export class ConditionTest {
   readonly findings: ConditionFindings
   readonly #root = new JsonField()
-  /** The fields that are compared, with their paths as they were written. */
+  /** The fields that some record should have, with their paths as they were written. */
   readonly #fields = new Map<JsonField, string>()
-  /** The fields whose absence can make a condition true. */
-  readonly #negated = new Set<JsonField>()
   readonly #holds: () => boolean
   readonly #hasTexts: (value: Buffer) => boolean
 
@@ -23,7 +23,10 @@ export class ConditionTest {
     this.#holds = allOf(conditions.map((it) => this.#compile(it.expression, it.ignoreCase)))
     const parts = conditions.filter((it) => !it.ignoreCase).map((it) => it.expression)
     this.#hasTexts = textSearch({ kind: 'and', parts })
-    this.findings = new ConditionFindings(this.#fields, known)
+    const suspicions = conditions.flatMap(({ expression, ignoreCase }) =>
+      termsOf(expression).flatMap((term) => suspicionsOf(term, this.#root, ignoreCase)),
+    )
+    this.findings = new ConditionFindings(this.#fields, suspicions, known)
   }
 
   /** False if {@link holds} would be false for the value in this range, and would find nothing new in it. */
@@ -40,15 +43,9 @@ export class ConditionTest {
       this.findings.addUnparsed(place)
       return false
     }
-    this.findings.add(value)
-    return this.#holds()
-  }
-
-  /** The path of a field that no value had, and whose absence selects records. A mistyped name would select them all. */
-  get selectingAbsence(): string | undefined {
-    return [...this.#fields].find(
-      ([field]) => this.#negated.has(field) && !this.findings.hasSeen(field),
-    )?.[1]
+    const isSelected = this.#holds()
+    this.findings.add(value, isSelected)
+    return isSelected
   }
 
   /** An object that lacks a wanted text cannot match, whether it is valid or not. */
@@ -60,18 +57,17 @@ export class ConditionTest {
     return !this.#hasTexts(value) && !value.includes(BACKSLASH)
   }
 
-  #compile(expression: Expression, ignoreCase: boolean, isNegated = false): () => boolean {
+  #compile(expression: Expression, ignoreCase: boolean): () => boolean {
     if ('path' in expression) {
       const field = this.#root.fieldAt(expression.path.names)
-      this.#fields.set(field, expression.path.text)
-      if (isNegated !== (expression.kind === 'null')) this.#negated.add(field)
+      if (!expression.path.isOptional) this.#fields.set(field, expression.path.text)
       return comparisonTest(expression, field, ignoreCase)
     }
     if (expression.kind === 'not') {
-      const test = this.#compile(expression.part, ignoreCase, !isNegated)
+      const test = this.#compile(expression.part, ignoreCase)
       return () => !test()
     }
-    const tests = expression.parts.map((part) => this.#compile(part, ignoreCase, isNegated))
+    const tests = expression.parts.map((part) => this.#compile(part, ignoreCase))
     return expression.kind === 'and' ? allOf(tests) : () => tests.some((test) => test())
   }
 }

@@ -132,11 +132,6 @@ export class RecordFilter {
     return this.#test !== undefined
   }
 
-  /** See {@link ConditionTest.selectingAbsence}. Ask after the search. */
-  get selectingAbsence(): string | undefined {
-    return this.#test?.selectingAbsence
-  }
-
   /** Tells of values that were not JSON, and of fields that no record had. Call it after the search; it repeats nothing. */
   noteFindings(onNote: (text: string) => void): void {
     this.#test?.findings.note(onNote)

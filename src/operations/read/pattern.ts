@@ -32,6 +32,7 @@ const FOREIGN_ESCAPE = /^\\[AEGHKNPQRXZaehpz<]$/
 
 /** Compiles a regular expression in JavaScript's syntax, with the classes of POSIX. Throws InvalidArgumentError. */
 export function parsePattern(text: string, { ignoreCase, onNote }: MatchOptions = {}): RegExp {
+  if (slashesOf(text) === 'wrong') onNote?.(slashesText(text))
   const source = text.replace(ESCAPE_OR_BRACKETS, (part) => withRanges(part, text))
   const flags = ignoreCase === true ? 'i' : ''
   const strict = compiled(source, `${flags}u`)
@@ -47,6 +48,18 @@ export function parsePattern(text: string, { ignoreCase, onNote }: MatchOptions 
     onNote?.(`in "${text}", JavaScript takes ${foreign} for a plain ${foreign.slice(1)}`)
   }
   return lenient
+}
+
+/** Whether a pattern is written as in a program. `/api/` may be part of a URL, but nothing precedes the `^` of `/^pa/`. */
+export function slashesOf(text: string): 'wrong' | 'doubtful' | undefined {
+  const [, inner] = /^\/(.+)\/[gimsu]{0,5}$/s.exec(text) ?? []
+  if (inner === undefined) return undefined
+  return /^\^|(?<!\\)\$$/.test(inner) ? 'wrong' : 'doubtful'
+}
+
+export function slashesText(text: string): string {
+  const flag = /i\w*$/.test(text) ? ', and give --ignore-case' : ''
+  return `the slashes of ${text} are searched for too; write a regular expression without them${flag}`
 }
 
 function compiled(source: string, flags: string): RegExp | SyntaxError {

@@ -39,19 +39,14 @@ export function requireSelection({
 /** Searches a partition as `read` does, and also below its log start offset. Offsets alone need no search. */
 export async function findMatches(
   source: RecordSource,
-  { offsets, ...content }: EraseSelection,
+  selection: EraseSelection,
   onNote: (text: string) => void,
 ): Promise<Matches> {
-  const { filter, startTimestamp, endTimestamp } = content
-  const named = OffsetSet.of(offsets)
+  const { offsets, filter, startTimestamp, endTimestamp } = selection
   if ((filter ?? startTimestamp ?? endTimestamp) === undefined) {
-    return { offsets: named, damage: [], isUnparsed: false }
+    return { offsets: OffsetSet.of(offsets), damage: [], isUnparsed: false }
   }
-  const selections = rangesIn(source, named).map((range) => ({
-    ...content,
-    ...range,
-    includesDeleted: true,
-  }))
+  const selections = selectionsIn(source, selection)
   const found = new OffsetSet()
   const damage: KafkatsError[] = []
   for await (const { records } of batchesOf(source, selections, { damage, onNote })) {
@@ -66,6 +61,35 @@ export async function findMatches(
     selections.map((each) => ({ ...each, filter: others })),
   )
   return { offsets: found, damage, isUnparsed: await hasNoJson(tried) }
+}
+
+/** Whether any source has a selected record. It passes over damage, which {@link findMatches} reports if it matters. */
+export async function hasMatch(
+  sources: readonly RecordSource[],
+  selection: EraseSelection,
+): Promise<boolean> {
+  for (const source of sources) {
+    for await (const { records } of batchesOf(source, selectionsIn(source, selection))) {
+      try {
+        const [first] = records()
+        if (first !== undefined) return true
+      } catch (error) {
+        if (!isDamage(error)) throw error
+      }
+    }
+  }
+  return false
+}
+
+function selectionsIn(
+  source: RecordSource,
+  { offsets, ...content }: EraseSelection,
+): SourceSelection[] {
+  return rangesIn(source, OffsetSet.of(offsets)).map((range) => ({
+    ...content,
+    ...range,
+    includesDeleted: true,
+  }))
 }
 
 function rangesIn({ folder }: RecordSource, offsets: OffsetSet): SourceSelection[] {

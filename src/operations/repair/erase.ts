@@ -25,6 +25,7 @@ import {
   requireSelection,
   revivedKeys,
 } from './erase-search.ts'
+import { refuseSlips } from './erase-slips.ts'
 import { type OffsetRange, OffsetSet } from './offset-set.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import { topicSettings } from '../locate/topic-settings.ts'
@@ -78,7 +79,7 @@ interface Reading {
 /**
  * Finds the selected records of all partitions, and changes nothing.
  *
- * Throws InvalidArgumentError for an empty selection, the metadata log and a tiered partition.
+ * Throws InvalidArgumentError for an empty selection, a slip in a condition, the metadata log and a tiered partition.
  */
 export async function prepareErasures(
   targets: readonly PartitionPath[],
@@ -112,13 +113,7 @@ export async function prepareErasures(
   }
   // The results themselves say that no value is JSON.
   if (!isAllUnparsed) filter?.noteFindings(onNote)
-  const absent = hasMatches ? filter?.selectingAbsence : undefined
-  if (absent !== undefined) {
-    throw new InvalidArgumentError(
-      `--where selects records that lack the field ${absent}, but all of them lack it, so nothing was changed`,
-      { hint: 'correct the name, or select the records without this field in the condition' },
-    )
-  }
+  await refuseSlips(sources, selection, hasMatches)
   return erasures
 }
 

@@ -27,6 +27,7 @@ const FILTERS: readonly Partial<FilterOptions>[] = [
   { producerId: 9n },
   { transactional: true },
   { conditions: [parseCondition('id > 3')] },
+  { conditions: [parseCondition('id > qty OR $ = 1')] },
   { conditions: [parseCondition('qty < 0 OR nowhere = 1')] },
 ]
 

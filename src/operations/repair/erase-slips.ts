@@ -1,0 +1,132 @@
+import { InvalidArgumentError } from '../../errors.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
+import {
+  type BareWord,
+  bareWordsOf,
+  bareWordText,
+  equalityOf,
+  isEquality,
+  selectsAbsence,
+  type Term,
+  termsOf,
+} from '../read/condition-slips.ts'
+import type { Condition, Expression } from '../read/condition-syntax.ts'
+import { NO_FILTER, RecordFilter } from '../read/filter.ts'
+import type { RecordSource } from '../read/record-source.ts'
+import { type EraseSelection, hasMatch } from './erase-search.ts'
+
+/** What the records show to be a probable mistake in one condition. */
+interface Slips {
+  readonly condition: Condition
+  /** The terms that select records without their field, which no record has. */
+  readonly absent: readonly Term[]
+  /** The words that name a field, and are never the value of the field that they are compared with. */
+  readonly words: readonly BareWord[]
+}
+
+/**
+ * Throws InvalidArgumentError for conditions such as `stauts != paid` and `shipped < ordered`, which would erase what nobody meant.
+ * All records of all sources can prove a name or a word right, even those that the other filters leave out.
+ *
+ * @param hasMatches whether the selection has any record
+ */
+export async function refuseSlips(
+  sources: readonly RecordSource[],
+  selection: EraseSelection,
+  hasMatches: boolean,
+): Promise<void> {
+  const all: Slips[] = []
+  for (const condition of selection.filter?.options.conditions ?? [])
+    all.push(await slipsOf(condition, sources, hasMatches))
+  const onPurpose = all.map((slips) => `--where ${shellQuoted(spelledOnPurpose(slips))}`).join(' ')
+  const paths = new Set(all.flatMap(({ absent }) => absent.map((it) => it.comparison.path.text)))
+  if (paths.size > 0 && (await hasMatch(sources, selectedByAbsence(selection, all)))) {
+    throw new InvalidArgumentError(
+      `--where selects records that lack the field ${[...paths].join(' or ')}, but all of them lack it, so nothing was changed`,
+      { hint: `correct the name, or if no record needs to have it, give ${onPurpose}` },
+    )
+  }
+  const [word] = all.flatMap(({ words }) => words)
+  if (word !== undefined) {
+    throw new InvalidArgumentError(`${bareWordText(word)}, so nothing was changed`, {
+      hint: `if the text is meant, give ${onPurpose}`,
+    })
+  }
+}
+
+async function slipsOf(
+  condition: Condition,
+  sources: readonly RecordSource[],
+  hasMatches: boolean,
+): Promise<Slips> {
+  const occurs = (expression: Expression): Promise<boolean> => {
+    const conditions = [{ expression, ignoreCase: condition.ignoreCase }]
+    return hasMatch(sources, {
+      offsets: [],
+      filter: new RecordFilter({ ...NO_FILTER, conditions }),
+    })
+  }
+  const absent: Term[] = []
+  const words: BareWord[] = []
+  for (const term of termsOf(condition.expression)) {
+    const { comparison } = term
+    const { names, isOptional } = comparison.path
+    if (hasMatches && !isOptional && selectsAbsence(term) && !(await occurs(presence([names]))))
+      absent.push(term)
+    // The second run of a right erasure finds nothing, and the first may have removed each record that had the word.
+    if (isEquality(term) || (!hasMatches && !sparesItsValue(term))) continue
+    const bare = bareWordsOf(comparison)
+    if (bare.length === 0 || (await occurs(equalityOf(comparison)))) continue
+    for (const word of bare) if (await occurs(presence(word.paths))) words.push(word)
+  }
+  return { condition, absent, words }
+}
+
+/** Whether the condition selects no record whose field equals the value of this term. */
+function sparesItsValue({ comparison: { kind }, isNegated, isRequired }: Term): boolean {
+  return isRequired && isNegated !== (kind === '!=' || kind === '<' || kind === '>')
+}
+
+/** The expression that is true if a value has one of these fields, even as null. */
+function presence(paths: BareWord['paths']): Expression {
+  const parts = paths.flatMap((names): Expression[] => {
+    const path = { names, text: '', end: 0, isOptional: true }
+    return [
+      { kind: 'not', part: { kind: 'null', path } },
+      { kind: '=', path, operand: { text: 'null', isQuoted: false } },
+    ]
+  })
+  return { kind: 'or', parts }
+}
+
+/** The selected records that would not be selected if the terms on absent fields were false. */
+function selectedByAbsence(selection: EraseSelection, all: readonly Slips[]): EraseSelection {
+  const options = selection.filter?.options ?? NO_FILTER
+  const parts = all.map(({ condition, absent }) => withFalseTerms(condition.expression, absent))
+  const otherwiseSpared: Condition = {
+    expression: { kind: 'not', part: { kind: 'and', parts } },
+    ignoreCase: options.conditions.some(({ ignoreCase }) => ignoreCase),
+  }
+  const conditions = [...options.conditions, otherwiseSpared]
+  return { ...selection, filter: new RecordFilter({ ...options, conditions }) }
+}
+
+/** Each of these terms is true of every record, so its opposite is false. */
+function withFalseTerms(expression: Expression, terms: readonly Term[]): Expression {
+  if ('parts' in expression)
+    return { ...expression, parts: expression.parts.map((part) => withFalseTerms(part, terms)) }
+  if ('part' in expression) return { ...expression, part: withFalseTerms(expression.part, terms) }
+  const isAmong = terms.some(({ comparison }) => comparison === expression)
+  return isAmong ? { kind: 'not', part: expression } : expression
+}
+
+/** The text of the condition with a question mark after each absent field, and with each word in quotes. */
+function spelledOnPurpose({ condition: { text = '' }, absent, words }: Slips): string {
+  const edits = [
+    ...absent.map(({ comparison: { path } }) => ({ ...path, meant: `${path.text}?` })),
+    ...words.map((word) => ({ ...word, meant: JSON.stringify(word.text) })),
+  ]
+  return edits
+    .sort((a, b) => b.end - a.end)
+    .reduce((all, it) => all.slice(0, it.end - it.text.length) + it.meant + all.slice(it.end), text)
+}

@@ -1,0 +1,83 @@
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import Append from '../../../src/commands/append.ts'
+import Erase from '../../../src/commands/erase.ts'
+import Read from '../../../src/commands/read.ts'
+import { folderState } from '../../support/folders/state.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { runCommand } from '../../support/run-command.ts'
+import { succeeds } from '../../support/succeeds.ts'
+
+const PARTITIONS = [
+  ['a|{"n":1}', 'b|{"n":2,"status":"open","shipped":"2026-01-03","stay":{"to":"5","from":"4"}}'],
+  ['c|{"n":3,"status":"paid","paid":9,"shipped":"2026-01-04","ordered":"2026-01-05","gone":null}'],
+]
+
+async function topic(): Promise<string[]> {
+  const root = temporaryFolder()
+  for (const [index, lines] of PARTITIONS.entries())
+    await runCommand(Append, [join(root, `t-${index}`), '-K', '|'], { stdin: lines.join('\n') })
+  return PARTITIONS.map((_, index) => join(root, `t-${index}`))
+}
+
+const keysOf = (dirs: string[]): Promise<string> => succeeds(Read, ...dirs, '--template=%k')
+
+it.each([
+  ['stauts != paid', 'stauts? != "paid"', ''],
+  ['stauts <> open', 'stauts? <> open', ''],
+  ['stay.too != null', 'stay.too? != null', ''],
+  ['["a b"] IS NULL', '["a b"]? IS NULL', ''],
+  ['n = 1 OR stauts NOT IN (open)', 'n = 1 OR stauts? NOT IN (open)', ''],
+  ['n = 1 and hold != true', 'n = 1 and hold? != true', 'bc'],
+  ['NOT (x ~ a OR y > 1)', 'NOT (x? ~ a OR y? > 1)', ''],
+  ['x != 1 OR x IS NULL', 'x? != 1 OR x? IS NULL', ''],
+  ['shipped < ordered', 'shipped < "ordered"', 'a'],
+  ['shipped > ordered', 'shipped > "ordered"', 'abc'],
+  [' ( shipped <= ordered ) AND n = 2', '( shipped <= "ordered" ) AND n = 2', 'ac'],
+  ['NOT shipped = ordered', 'NOT shipped = "ordered"', ''],
+  ['shipped NOT IN (x, ordered )', 'shipped NOT IN (x, "ordered" )', ''],
+  ['stay.to < stay.from', 'stay.to < "stay.from"', 'ac'],
+  ['stay.to < from', 'stay.to < "from"', 'ac'],
+  ['$.shipped > $.orderd', '$.shipped > "$.orderd"', 'a'],
+])('refuses %s, and takes %s from its hint', async (slip, meant, left) => {
+  const dirs = await topic()
+  const before = dirs.map((dir) => folderState(dir))
+  for (const flag of ['--yes', '--dry-run']) {
+    const run = await runCommand(Erase, [...dirs, '--where', slip, flag])
+    expect(run.exitStatus).toBe(2)
+    expect(run.stderr).toContain(`--where '${meant}'`)
+  }
+  expect(dirs.map((dir) => folderState(dir))).toEqual(before)
+  await succeeds(Erase, ...dirs, '--where', meant)
+  expect(await keysOf(dirs)).toBe(left)
+})
+
+it.each([
+  [['status != paid'], 'c'],
+  [['status != PAID', '-i'], 'c'],
+  [['status != sent'], ''],
+  [['status != paid', '--key=a'], 'bc'],
+  [['status != paid', '--offset=1'], 'ac'],
+  [['status >= paid'], 'ab'],
+  [['status NOT IN (open, shipped)'], 'b'],
+  [['status = shipped'], 'abc'],
+  [['gone != null'], 'c'],
+  [['n = 1 OR nowhere = 1'], 'bc'],
+  [['n = 1 OR NOT nowhere != 1'], 'bc'],
+  [['n = 1 OR (n = 7 AND nowhere != 1)'], 'bc'],
+  [['n = 1 OR nowhere != 1', '--where=n < 2'], 'bc'],
+  [['nowhere != 1', '--header=absent'], 'abc'],
+])('erases by %j, also a second time', async (flags, left) => {
+  const dirs = await topic()
+  for (let run = 0; run < 2; run++) {
+    await succeeds(Erase, ...dirs, '--where', ...flags)
+    expect(await keysOf(dirs)).toBe(left)
+  }
+})
+
+it('repeats an erasure that has removed each record with its word', async () => {
+  const dir = join(temporaryFolder(), 't-0')
+  await runCommand(Append, [dir], { stdin: '{"status":"open","paid":0}\n{"status":"paid"}' })
+  await succeeds(Erase, dir, '--where=status >= paid')
+  expect(await succeeds(Erase, dir, '--where=status >= paid')).toContain('No record')
+})
