@@ -13,6 +13,7 @@ describe('line 1 is the header', () => {
     ['csv', 'team,2025\n\nred,Ada\ngreen,Ed\n', '{"2025":"Ada","team":"red"}'],
     ['csv', 'word,next\nlock,door\nkey,value\na,b\n', '{"word":"lock","next":"door"}'],
     ['csv', 'type,a,b\nmap,key,value\nlist,head,tail\n', '{"type":"map","a":"key","b":"value"}'],
+    ['csv', 'a,b,c\n,key,value\n,,5\n', '{"a":null,"b":"key","c":"value"}'],
     ['tsv', 'city\nAustin, TX\nDenver, CO\n', '{"city":"Austin, TX"}'],
     ['tsv', 'price\n1,50\n2,75\n', '{"price":"1,50"}'],
     ['csv', 'tags\na|b\nc|d\n', '{"tags":"a|b"}'],

@@ -31,6 +31,8 @@ test('a table of text has the rows that csv-parse finds', async () => {
   })
   await fc.assert(
     fc.asyncProperty(table, form, async (rows, how) => {
+      // A row of nothing but the fields of a record may be the header below a title.
+      fc.pre(!rows.some((row) => [...new Set(row)].sort().join() === 'key,value'))
       const text = stringify(rows, { ...how, quoted_match: /[\r\n]/ })
       const expected = parse<Record<string, string | null>>(text, {
         delimiter: how.delimiter,

@@ -12,7 +12,7 @@ const USUAL_NAME =
   /^(?:(?:\w+[_ ])?id|(?:\w+[_ ]|first|last|user|vor|nach)?name|sku|timestamp|description)$/i
 /** A comment, a label with its text, or words with a year. */
 const TITLE = /^#|: |\s(?:19|20)\d\d\b/
-const RECORD_FIELD = /^(?:key|value|timestamp|headers|topic|partition|offset|)$/i
+const RECORD_FIELD = /^(?:key|value|timestamp|headers|topic|partition|offset)$/i
 const YEAR = /^(?:19|20)\d\d\b(?![-./])/
 
 /**
@@ -91,9 +91,12 @@ function headsRecords(rows: readonly SampleRow[], index: number): boolean {
   const [header, ...below] = rows.slice(index)
   if (header === undefined || !hasWanted(header, []) || looksLikeData(header)) return false
   if (below.length === 0) return false
-  if (header.followsBlankLine || namesData(header, below)) return true
-  if (!header.cells.every((cell) => RECORD_FIELD.test(cell.trim()))) return false
-  return index === 1 || rows.slice(0, index).every(({ cells }) => !/^\p{Ll}/u.test(cells[0] ?? ''))
+  const above = rows.slice(0, index)
+  const hasCapitals = above.every(({ cells }) => /^[#\p{Lu}]/u.test(cells[0] ?? ''))
+  const beginsData = namesData(header, below) && !namesData(header, above.slice(1))
+  return header.cells.every((cell) => RECORD_FIELD.test(cell.trim()))
+    ? index === 1 || hasCapitals || beginsData
+    : hasCapitals && (header.followsBlankLine || beginsData)
 }
 
 /** A title is narrower than the header, or a sentence, or a label that stands apart or above evident names. */
