@@ -108,8 +108,9 @@ export function interveneNext(times: number, intervention: Intervention): Interc
   return (request) => (hasEffect(intervention, request) && left-- > 0 ? intervention : 'pass')
 }
 
-function hasEffect(intervention: Intervention, request: InterceptedRequest): boolean {
-  if (typeof intervention === 'string' || request.api !== 'Metadata') return true
+/** @param request undefined if a test's own interceptor calls this one without passing it on */
+function hasEffect(intervention: Intervention, request: InterceptedRequest | undefined): boolean {
+  if (typeof intervention === 'string' || request?.api !== 'Metadata') return true
   if ('delayMs' in intervention) return hasEffect(intervention.then ?? 'pass', request)
   const body = request.body as RequestOf<'Metadata'>
   return metadataErrorLevel(body, request.apiVersion, intervention.error) !== undefined

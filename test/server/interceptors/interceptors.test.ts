@@ -104,6 +104,11 @@ describe('intercept', () => {
     }
   })
 
+  it('lets a program without types call failNext without the request', () => {
+    const once = failNext(1, 'CORRUPT_MESSAGE') as () => unknown
+    expect([once(), once()]).toEqual([{ error: 'CORRUPT_MESSAGE' }, 'pass'])
+  })
+
   it('acknowledges a request with NONE, and drops it', async () => {
     const broker = await start()
     const client = await connected(broker)
