@@ -37,8 +37,11 @@ export type Survival = 'all' | 'none' | 'prefix' | 'subset'
 export interface PowerLoss {
   /** Of bytes and sizes of files. */
   readonly data: Survival
-  /** Of the names in directories: files made, renamed, removed. */
-  readonly names: Survival
+  /**
+   * Of the names in directories: files made, renamed, removed. With `removals`, the disk keeps no order: files are removed, but
+   * no new name of a file or directory arrives.
+   */
+  readonly names: Survival | 'removals'
   readonly seed: number
 }
 
@@ -59,6 +62,8 @@ const EMPTY: Content = { data: Buffer.alloc(0), size: 0 }
 
 /** A file apart from its names. */
 class Inode {
+  static #count = 0
+  readonly number = ++Inode.#count
   /** What the running system sees. */
   content: Content
   /** What is certain to be on the disk. */
@@ -108,6 +113,7 @@ function read({ data, size }: Content, position = 0, length = size): Buffer {
 
 interface NameChange {
   readonly dir: string
+  readonly isRemoval: boolean
   readonly apply: (names: Map<string, Inode>) => void
 }
 
@@ -125,13 +131,15 @@ export function seededRandom(seed: number): () => number {
 /**
  * A disk in memory that knows what is durable: of a file what was there at its last sync, of a directory the names that were
  * there at its last sync. Any single operation can be made to fail, and at any moment {@link powerLoss} returns the
- * disk as it might be found after the power went. Directories themselves are durable at once.
+ * disk as it might be found after the power went. Directories themselves are durable at once, except for `removals`.
  */
 export class FaultFileSystem implements FileSystem {
   readonly #names = new Map<string, Inode>()
   #durableNames = new Map<string, Inode>()
   #pendingNames: NameChange[] = []
   readonly #directories = new Set<string>(['/'])
+  /** Directories whose parent was not synced since they were made. */
+  #pendingDirectories: string[] = []
   readonly #open = new Set<FaultFile>()
   #operations = 0
   #failing: ((operation: FaultOperation, n: number, path: string) => boolean) | undefined
@@ -171,12 +179,19 @@ export class FaultFileSystem implements FileSystem {
     const random = seededRandom(loss.seed)
     const after = new FaultFileSystem()
     after.now = this.now
-    for (const dir of this.#directories) after.#directories.add(dir)
+    const lost = loss.names === 'removals' ? this.#pendingDirectories : []
+    const isLost = (path: string): boolean => lost.some((dir) => `${path}/`.startsWith(`${dir}/`))
+    for (const dir of this.#directories) if (!isLost(dir)) after.#directories.add(dir)
     const names = new Map(this.#durableNames)
-    const kept = survivingCount(this.#pendingNames.length, loss.names, random)
-    for (const { apply } of this.#pendingNames.slice(0, kept)) apply(names)
+    const pending = this.#pendingNames
+    const arrived =
+      loss.names === 'removals'
+        ? pending.filter(({ isRemoval }) => isRemoval)
+        : pending.slice(0, survivingCount(pending.length, loss.names, random))
+    for (const { apply } of arrived) apply(names)
     const copies = new Map<Inode, Inode>()
     for (const [path, inode] of names) {
+      if (isLost(path)) continue
       let copy = copies.get(inode)
       if (copy === undefined) {
         copy = new Inode(inode.mtimeMs, surviving(inode, loss.data, random))
@@ -214,9 +229,9 @@ export class FaultFileSystem implements FileSystem {
     throw refused(action, path, this.#directories.has(path) ? 'EISDIR' : 'ENOENT')
   }
 
-  #changeNames(dir: string, apply: NameChange['apply']): void {
+  #changeNames(dir: string, apply: NameChange['apply'], isRemoval = false): void {
     apply(this.#names)
-    this.#pendingNames.push({ dir, apply })
+    this.#pendingNames.push({ dir, apply, isRemoval })
   }
 
   open(path: string, mode: OpenMode): OpenFile {
@@ -250,6 +265,7 @@ export class FaultFileSystem implements FileSystem {
       isDirectory,
       isFile: !isDirectory,
       isSymbolicLink: false,
+      inode: inode?.number,
     }
   }
 
@@ -275,7 +291,10 @@ export class FaultFileSystem implements FileSystem {
   makeDirectory(dir: string): void {
     if (this.#directories.has(dir)) return
     this.begin('make-directory', dir)
-    for (let path = dir; path !== '/'; path = dirname(path)) this.#directories.add(path)
+    for (let path = dir; !this.#directories.has(path); path = dirname(path)) {
+      this.#directories.add(path)
+      this.#pendingDirectories.push(path)
+    }
   }
 
   rename(from: string, to: string): void {
@@ -290,7 +309,7 @@ export class FaultFileSystem implements FileSystem {
   remove(path: string): void {
     if (!this.#names.has(path)) return
     this.begin('remove', path)
-    this.#changeNames(dirname(path), (names) => names.delete(path))
+    this.#changeNames(dirname(path), (names) => names.delete(path), true)
   }
 
   removeDirectory(dir: string): void {
@@ -298,6 +317,10 @@ export class FaultFileSystem implements FileSystem {
     this.begin('remove-directory', dir)
     if (this.list(dir).length > 0) throw refused('remove', dir, 'ENOTEMPTY')
     this.#directories.delete(dir)
+    // Its files cannot come back once its own removal is durable.
+    this.#pendingNames = this.#pendingNames.map((change) =>
+      change.dir === dir ? { ...change, dir: dirname(dir) } : change,
+    )
   }
 
   link(from: string, to: string): void {
@@ -329,6 +352,7 @@ export class FaultFileSystem implements FileSystem {
       if (change.dir === dir) change.apply(this.#durableNames)
     }
     this.#pendingNames = this.#pendingNames.filter((change) => change.dir !== dir)
+    this.#pendingDirectories = this.#pendingDirectories.filter((path) => dirname(path) !== dir)
   }
 }
 
