@@ -295,6 +295,13 @@ describe('refuses', () => {
     await expectUntouched(a, [b, '--accept-loss'], 1, text)
   })
 
+  test('a history that is the same before the damage, and differs after it', async () => {
+    const { a, b } = pair({}, { divergesAt: 31 })
+    const { offset } = batchOf(a, 31)
+    flip(batchOf(a, 30))
+    await expectUntouched(a, [b], 1, `has diverged, with another batch at offset ${offset}`)
+  })
+
   test('the partition itself as its source', async () => {
     const { a } = pair()
     await expectUntouched(a, [dirname(a)], 2, 'no other copy')
