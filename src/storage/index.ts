@@ -65,7 +65,13 @@ export type {
   Mounts,
   RemotePart,
 } from './files/file-system.ts'
-export { isFolder, readWhole, replaceFile, restoreModified } from './files/file-operations.ts'
+export {
+  isFolder,
+  readWhole,
+  makeDurableDirectory,
+  replaceFile,
+  restoreModified,
+} from './files/file-operations.ts'
 export { leaveToFolderOwner } from './files/permissions.ts'
 export { acquireIoBuffer, alignedMemory, PAGE_BYTES, releaseIoBuffer } from './files/io-buffer.ts'
 export { DescriptorPool } from './files/descriptor-pool.ts'
@@ -238,6 +244,8 @@ export {
 export {
   BACKUP_FOLDER_PREFIX,
   BACKUP_MANIFEST_NAME,
+  BACKUP_UNFINISHED_NAME,
+  markUnfinished,
   type BackupEntry,
   BackupFileSystem,
   backupFolderIn,

@@ -22,6 +22,7 @@ import {
   Log,
   LOG_SUFFIX,
   offsetOfFileName,
+  makeDurableDirectory,
   OverlayFileSystem,
   parseFileName,
   PARTITION_METADATA_NAME,
@@ -444,7 +445,7 @@ function replaceDerived(
 function keepRootFile(fs: FileSystem, path: string, options: RepairOptions): void {
   const { backupDir, now } = options
   const folder = backupDir ?? dirname(path)
-  if (backupDir !== undefined) fs.makeDirectory(backupDir)
+  if (backupDir !== undefined) makeDurableDirectory(fs, backupDir)
   const suffix = basename(backupFolderIn(fs, folder, now))
   const kept = join(folder, `${basename(path)}.${suffix}`)
   replaceFile(fs, kept, fs.readFile(path, MAX_DERIVED_BYTES))

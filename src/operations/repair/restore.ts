@@ -3,30 +3,44 @@ import { InvalidInputError, KafkatsError } from '../../errors.ts'
 import {
   BACKUP_FOLDER_PREFIX,
   BACKUP_MANIFEST_NAME,
+  BACKUP_UNFINISHED_NAME,
   type BackupEntry,
   type BackupManifest,
   dataRootOf,
+  DELETED_SUFFIX,
   ensureNoBroker,
   type FileSystem,
   type CheckpointedOffsets,
   checkpointedName,
   LOG_SUFFIX,
+  markUnfinished,
   offsetOfFileName,
+  osErrorCode,
   OverlayFileSystem,
   PartitionLock,
   readRootState,
+  RECOVERY_POINT_CHECKPOINT_NAME,
   ROOT_CHECKPOINTS,
   RootSession,
 } from '../../storage/index.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 import { RecordReader } from '../read/record-reader.ts'
 import { refuseLinkOutOfRoot } from '../locate/links.ts'
-import { type ChangedFile, changedFile, type RepairResult, type RepairTarget } from './result.ts'
+import { isUnfinished, settleRenames } from './interrupted.ts'
+import {
+  type ChangedFile,
+  changedFile,
+  type RepairFinding,
+  type RepairResult,
+  type RepairTarget,
+} from './result.ts'
 import { endOfBatches, type RepairOptions } from './run.ts'
 import { updateCheckpoint } from './writer-pass.ts'
 import { writtenSince } from './written-since.ts'
 
 const MAX_MANIFEST_BYTES = 64 * 1024 * 1024
 const COPY_BYTES = 1024 * 1024
+const CANNOT_CREATE = ['EACCES', 'EPERM', 'EROFS', 'ENOSPC', 'EDQUOT']
 
 /** A file of the partition, and what the backup keeps of it. */
 interface KeptFile {
@@ -63,8 +77,9 @@ export function restoreBackup(path: string, options: RepairOptions): RepairResul
   }
   refuseIfWritten(fs, { dir, backupDir }, manifest)
   const before = offsetsOf(fs, dir)
+  const wasInterrupted = isUnfinished(fs, backupDir)
   const overlay = new OverlayFileSystem(fs)
-  restoreCheckpoints(overlay, dir, root, manifest)
+  restoreCheckpoints(overlay, dir, root, manifest, wasInterrupted)
   const filesChanged = [
     ...overlay.changes().map((change) => changedFile(target, change)),
     ...files.map((file) => changeOf(fs, target, file)),
@@ -75,13 +90,18 @@ export function restoreBackup(path: string, options: RepairOptions): RepairResul
     try {
       refuseIfWritten(fs, { dir, backupDir }, manifest)
       inRoot(fs, root, options, () => {
+        if (wasInterrupted) settleRenames(fs, dir, manifest)
+        else markIfWritable(fs, backupDir)
+        separateFromBackup(fs, dir, backupDir, files)
         for (const file of files) restoreFile(fs, dir, backupDir, file)
         fs.syncDirectory(dir)
-        restoreCheckpoints(fs, dir, root, manifest)
+        restoreCheckpoints(fs, dir, root, manifest, wasInterrupted)
       })
       removeBackup(fs, backupDir, manifest)
     } finally {
-      lock.release()
+      // The interrupted command may have left indexes half written. Its lock makes the next opening rebuild them.
+      if (wasInterrupted && lock.tookOver) lock.abandon()
+      else lock.release()
     }
   }
   const after = dryRun ? foretold(fs, dir, { backupDir, files, root: overlay }) : offsetsOf(fs, dir)
@@ -94,8 +114,24 @@ export function restoreBackup(path: string, options: RepairOptions): RepairResul
     bytesRemoved: 0,
     filesChanged,
     backup: null,
-    findings: [],
+    findings: wasInterrupted ? [interruptionNote(shown, manifest)] : [],
     ...(dryRun && { dryRun: true }),
+  }
+}
+
+function interruptionNote(shown: string, { command }: BackupManifest): RepairFinding {
+  return {
+    file: shown,
+    message: `"${command}" or its undoing was interrupted, so a broker may recover the log when it starts; "kafkats recover ${shellQuoted(shown)} --dry-run" shows what that would do`,
+  }
+}
+
+/** The files of a backup that is read-only, or on a full disk, can be put back too. */
+function markIfWritable(fs: FileSystem, backupDir: string): void {
+  try {
+    markUnfinished(fs, backupDir)
+  } catch (error) {
+    if (!CANNOT_CREATE.includes(osErrorCode(error) ?? '')) throw error
   }
 }
 
@@ -311,18 +347,53 @@ function changeOf(
   return { file: join(shown, name), change, sizeBefore: size, sizeAfter: sizeBefore }
 }
 
+/**
+ * Writing to a hard link of a file in the backup would change the backup too. Such a link is left by a command that failed before it
+ * replaced the file, and by one that renamed it, as recovery does with a `.swap` file.
+ */
+function separateFromBackup(
+  fs: FileSystem,
+  dir: string,
+  backupDir: string,
+  files: readonly KeptFile[],
+): void {
+  const inodes = new Set(fs.list(backupDir).map((name) => fs.stat(join(backupDir, name))?.inode))
+  for (const { name, pieces } of files) {
+    const path = join(dir, name)
+    const { inode } = fs.stat(path) ?? {}
+    if (inode === undefined || !inodes.has(inode)) continue
+    if (pieces[0]?.from === 0) fs.remove(path)
+    else replaceByCopy(fs, path)
+  }
+}
+
+function replaceByCopy(fs: FileSystem, path: string): void {
+  // The next opening removes a file with this suffix.
+  const draft = path + DELETED_SUFFIX
+  fs.remove(draft)
+  const copy = fs.open(draft, 'create-new')
+  try {
+    copyInto(fs, path, copy, 0)
+    copy.sync()
+  } finally {
+    copy.close()
+  }
+  fs.rename(draft, path)
+}
+
 function restoreFile(fs: FileSystem, dir: string, backupDir: string, file: KeptFile): void {
   const path = join(dir, file.name)
   if (file.sizeBefore === null) {
     fs.remove(path)
     return
   }
-  // A command that failed before it replaced the file has left it as a hard link of its backup.
-  const { inode } = fs.stat(path) ?? {}
-  if (inode !== undefined && inode === fs.stat(join(backupDir, file.name))?.inode) fs.remove(path)
   const target = fs.open(path, 'create')
   try {
-    target.truncate(file.pieces[0]?.from ?? 0)
+    const start = file.pieces[0]?.from ?? 0
+    const isRewritten = file.name.endsWith(LOG_SUFFIX) && target.size() > start
+    target.truncate(start)
+    // After a power loss, a mixture of both versions of a segment would look like newer records.
+    if (isRewritten) target.sync()
     for (const { kept, from, bytes } of file.pieces) {
       if (kept === null) target.truncate(from + bytes)
       else copyInto(fs, join(backupDir, kept), target, from)
@@ -376,18 +447,27 @@ function restoreCheckpoints(
   dir: string,
   root: string | undefined,
   { checkpoints = {} }: BackupManifest,
+  wasInterrupted: boolean,
 ): void {
   if (root === undefined) return
-  for (const [file, offset] of Object.entries(checkpoints)) {
-    updateCheckpoint(fs, join(root, file), checkpointedName(basename(dir)), () =>
-      offset === null ? undefined : BigInt(offset),
+  for (const [file, text] of Object.entries(checkpoints)) {
+    const offset = text === null ? undefined : BigInt(text)
+    // An interrupted recovery has lowered the recovery point, because the indexes above it may be incomplete.
+    const mayRise = !wasInterrupted || file !== RECOVERY_POINT_CHECKPOINT_NAME
+    updateCheckpoint(fs, join(root, file), checkpointedName(basename(dir)), (now) =>
+      mayRise || (offset ?? 0n) <= (now ?? 0n) ? offset : now,
     )
   }
 }
 
 function removeBackup(fs: FileSystem, backupDir: string, { files }: BackupManifest): void {
-  for (const { kept } of files) if (kept !== null) fs.remove(join(backupDir, kept))
-  fs.remove(join(backupDir, BACKUP_MANIFEST_NAME))
+  // The manifest goes first, so that a backup which has one is complete.
+  for (const name of [
+    BACKUP_MANIFEST_NAME,
+    BACKUP_UNFINISHED_NAME,
+    ...files.flatMap(({ kept }) => kept ?? []),
+  ])
+    fs.remove(join(backupDir, name))
   if (fs.list(backupDir).length === 0) fs.removeDirectory(backupDir)
   fs.syncDirectory(dirname(backupDir))
 }

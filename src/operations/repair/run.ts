@@ -280,6 +280,7 @@ function act(
   })
   try {
     keeping.keepAhead(changes, why)
+    keeping.begin()
   } catch (error) {
     if (!(error instanceof StorageIoError)) throw error
     throw new StorageIoError(
@@ -297,8 +298,8 @@ function act(
     requireUnchanged()
     work.act(keeping, changes)
   } catch (error) {
-    if (error instanceof PartitionLockedError) keeping.discard()
-    else keeping.finish()
+    // Work that locks the partition twice may be refused after it has changed segments.
+    if (error instanceof PartitionLockedError && !keeping.hasReplacedLog) keeping.discard()
     throw error
   }
   return keeping.finish() === undefined ? undefined : backupShown(target, options, backupDir)

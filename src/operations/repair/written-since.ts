@@ -1,5 +1,11 @@
 import { join } from 'node:path'
-import { type BackupManifest, type FileSystem, LOG_SUFFIX } from '../../storage/index.ts'
+import {
+  type BackupManifest,
+  type FileSystem,
+  LOG_SUFFIX,
+  offsetOfFileName,
+} from '../../storage/index.ts'
+import { isUnfinished, writtenSinceInterruption } from './interrupted.ts'
 import { endOfBatches } from './run.ts'
 
 /**
@@ -16,9 +22,18 @@ export function writtenSince(
   const sizeOf = (name: string): number | undefined => fs.stat(join(dir, name))?.size
   const newest = logs.at(-1)
   const { after, sizesAfter = {}, files, command } = manifest
+  const overlapping = overlappingSegment(fs, dir, manifest, logs)
+  if (overlapping !== undefined) return overlapping
+  if (manifest.sizesAfter !== undefined && isUnfinished(fs, backupDir))
+    return writtenSinceInterruption(fs, place, manifest)
   if (after !== undefined) {
     const size = newest === undefined ? undefined : sizeOf(newest)
     if (newest !== after?.file || size !== after?.size) return newest ?? ''
+    const shortened = files.find(
+      ({ file, from }) => file.endsWith(LOG_SUFFIX) && (sizeOf(file) ?? 0) < from,
+    )
+    // The backup has only the end of this segment, and its beginning is gone.
+    if (shortened !== undefined) return shortened.file
     // A command that failed may have left a segment as it was, or under another name.
     return files.find(({ file, sizeBefore }) => {
       const expected = [sizesAfter[file], sizeBefore, undefined]
@@ -41,6 +56,23 @@ export function writtenSince(
     } else if ((size ?? 0) !== sizeAfter) return name
     // The log ended in a segment that was cut, so a later segment is new.
     else if (sizeAfter > 0 && !pieces.some(({ file }) => file === newest)) return newest
+  }
+  return undefined
+}
+
+/** A segment that has taken over offsets of one that the command left, because compaction has merged them or an erasure has renamed it. */
+function overlappingSegment(
+  fs: FileSystem,
+  dir: string,
+  { sizesAfter = {} }: BackupManifest,
+  logs: readonly string[],
+): string | undefined {
+  for (const [file, size] of Object.entries(sizesAfter)) {
+    if (size === null || logs.includes(file)) continue
+    const earlier = logs.findLast((name) => name < file)
+    if (earlier === undefined || earlier in sizesAfter) continue
+    const end = endOfBatches(fs, join(dir, earlier)) ?? 0n
+    if (end > (offsetOfFileName(file) ?? 0n)) return earlier
   }
   return undefined
 }

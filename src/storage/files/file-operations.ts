@@ -1,5 +1,5 @@
 /** What the engine does with any {@link FileSystem} in more than one call. */
-import { dirname } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import { StorageIoError } from '../../errors.ts'
 import { renamesOpenFiles } from '../../platform/system.ts'
 import { nextTurn } from '../../platform/timers.ts'
@@ -64,6 +64,19 @@ export async function replaceFileAside(
     await old?.closeAside?.()
   }
   return true
+}
+
+/** Creates a directory and those above it that are missing, so that all their names outlive a power loss. */
+export function makeDurableDirectory(fileSystem: FileSystem, dir: string): void {
+  const parents: string[] = []
+  for (
+    let path = resolve(dir);
+    path !== dirname(path) && !fileSystem.exists(path);
+    path = dirname(path)
+  )
+    parents.push(dirname(path))
+  fileSystem.makeDirectory(dir)
+  for (const parent of parents) fileSystem.syncDirectory(parent)
 }
 
 /** For reading; undefined if that fails. */

@@ -4,6 +4,7 @@ import { LOG_START_OFFSET_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoi
 import { LOG_SUFFIX, TMP_SUFFIX } from '../files/names.ts'
 import { osErrorCode } from '../files/io-errors.ts'
 import type { FileSystem, OpenFile, OpenMode } from '../files/file-system.ts'
+import { makeDurableDirectory, replaceFile } from '../files/file-operations.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../files/forwarding.ts'
 import { isZeroBytes } from '../files/zeros.ts'
 import type { FileChange } from '../files/overlay-file-system.ts'
@@ -58,6 +59,8 @@ export interface BackupEntry {
 
 export const BACKUP_MANIFEST_NAME = 'manifest.json'
 export const BACKUP_FOLDER_PREFIX = 'kafkats-cut-'
+/** This empty file is in a backup while the command or its undoing changes the partition, and stays if that is interrupted. */
+export const BACKUP_UNFINISHED_NAME = 'unfinished'
 
 const COPY_BYTES = 1024 * 1024
 /** Smaller files are kept whole, so that they can be read by themselves. */
@@ -86,7 +89,7 @@ interface Kept {
 /**
  * A file system that keeps what is taken away from a partition directory: bytes that are cut off or overwritten, files that
  * are removed or replaced. What is known beforehand is kept by {@link keepAhead}, so that a full disk is noticed
- * before anything was changed; everything else the moment before it happens. {@link finish} writes the manifest.
+ * before anything was changed; everything else the moment before it happens. {@link begin} or else {@link finish} writes the manifest.
  *
  * The writer's lock and `.tmp` files are not data and not kept, and neither are files that were created through it.
  */
@@ -101,6 +104,8 @@ export class BackupFileSystem extends ForwardingFileSystem {
   readonly #sizesAfter = new Map<string, number | null>()
   #isComplete = false
   #folderIsThere = false
+  #hasBegun = false
+  #hasReplacedLog = false
 
   constructor(below: FileSystem, options: BackupOptions) {
     super(below)
@@ -137,6 +142,28 @@ export class BackupFileSystem extends ForwardingFileSystem {
     this.#isComplete = true
   }
 
+  /**
+   * Writes the manifest after {@link keepAhead} and before the first change, so that an interrupted command can be undone.
+   * If that fails, no files remain.
+   */
+  begin(): void {
+    if (!this.#isNeeded()) return
+    try {
+      this.#makeFolder()
+      markUnfinished(this.below, this.#options.backupDir)
+      this.#writeManifest()
+    } catch (error) {
+      this.discard()
+      throw error
+    }
+    this.#hasBegun = true
+  }
+
+  /** Whether a segment was removed or replaced through this file system. */
+  get hasReplacedLog(): boolean {
+    return this.#hasReplacedLog
+  }
+
   /** Removes the backup directory again, for when nothing was changed after all. */
   discard(): void {
     if (!this.#folderIsThere) return
@@ -153,9 +180,22 @@ export class BackupFileSystem extends ForwardingFileSystem {
    */
   finish(): string | undefined {
     if (!this.#isComplete) this.#dropUnchanged()
+    if (!this.#isNeeded()) {
+      this.discard()
+      return undefined
+    }
+    const { backupDir } = this.#options
+    if (this.#hasBegun) {
+      this.below.remove(join(backupDir, BACKUP_UNFINISHED_NAME))
+      this.below.syncDirectory(backupDir)
+    } else this.#writeManifest()
+    return backupDir
+  }
+
+  #isNeeded(): boolean {
     const kept = [...this.#kept.values()]
     const { checkpoints } = this.#options
-    const isNeeded = kept.some(
+    const keepsBytes = kept.some(
       ({ file, entries }) =>
         entries.some((entry) => entry.kept !== null) ||
         (file.endsWith(LOG_SUFFIX) && entries.some(({ bytes }) => bytes > 0)),
@@ -164,15 +204,14 @@ export class BackupFileSystem extends ForwardingFileSystem {
       ({ file, sizeBefore }) =>
         file.endsWith(LOG_SUFFIX) && (this.#sizesAfter.get(file) ?? 0) > (sizeBefore ?? 0),
     )
-    if (
-      !isNeeded &&
-      !addsBatches &&
-      checkpoints?.[LOG_START_OFFSET_CHECKPOINT_NAME] === undefined
-    ) {
-      this.discard()
-      return undefined
-    }
-    const { backupDir, command, now } = this.#options
+    return (
+      keepsBytes || addsBatches || checkpoints?.[LOG_START_OFFSET_CHECKPOINT_NAME] !== undefined
+    )
+  }
+
+  #writeManifest(): void {
+    const kept = [...this.#kept.values()]
+    const { backupDir, command, now, checkpoints } = this.#options
     const manifest: BackupManifest = {
       version: 1,
       command,
@@ -190,11 +229,8 @@ export class BackupFileSystem extends ForwardingFileSystem {
       checkpoints,
     }
     this.#makeFolder()
-    this.#writeNew(join(backupDir, BACKUP_MANIFEST_NAME), (file) => {
-      file.write(Buffer.from(`${JSON.stringify(manifest, null, 2)}\n`), 0)
-    })
-    this.below.syncDirectory(backupDir)
-    return backupDir
+    const text = `${JSON.stringify(manifest, null, 2)}\n`
+    replaceFile(this.below, join(backupDir, BACKUP_MANIFEST_NAME), Buffer.from(text))
   }
 
   /** The last segment after all changes, some of which may be still to come. */
@@ -252,9 +288,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
 
   #makeFolder(): void {
     if (this.#folderIsThere) return
-    const { backupDir } = this.#options
-    this.below.makeDirectory(backupDir)
-    this.below.syncDirectory(dirname(resolve(backupDir)))
+    makeDurableDirectory(this.below, this.#options.backupDir)
     this.#folderIsThere = true
   }
 
@@ -363,6 +397,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
 
   #beforeRemoval(path: string): void {
     const name = this.#nameOf(path)
+    if (name?.endsWith(LOG_SUFFIX) === true) this.#hasReplacedLog = true
     if (name === undefined || this.#isComplete) return
     if (this.below.stat(path)?.isFile !== true) return
     this.#keep(path, name, 0, WHY_LATE, true)
@@ -406,6 +441,12 @@ export class BackupFileSystem extends ForwardingFileSystem {
     this.below.copy(from, to)
     this.#origins.set(resolve(to), undefined)
   }
+}
+
+/** Creates {@link BACKUP_UNFINISHED_NAME} in a backup, durably. */
+export function markUnfinished(fs: FileSystem, backupDir: string): void {
+  fs.open(join(backupDir, BACKUP_UNFINISHED_NAME), 'create').close()
+  fs.syncDirectory(backupDir)
 }
 
 const WHY_LATE = 'changed or removed by the command'
