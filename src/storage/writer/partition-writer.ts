@@ -162,10 +162,12 @@ export class PartitionWriter {
     const root = this.#root
     root?.keepMarkerAway()
     try {
+      const hasFailed = !log.isOpen
       log.close()
       if (this.#created !== undefined) removeEmptyLog(this.#fs, log.dir, this.#created)
-      else this.#restoreFolder()
-      root?.bringMarkerBack()
+      else if (!hasFailed) this.#restoreFolder()
+      // A failed append may have left bytes that only recovery can judge.
+      if (!hasFailed || !this.#fs.exists(log.dir)) root?.bringMarkerBack()
     } finally {
       this.#endRoot()
     }

@@ -39,6 +39,7 @@ describe('the clean marker', () => {
 
   test.each<[string, (writer: PartitionWriter) => void]>([
     ['closed', (writer) => expect(() => writer.close({ flush: false })).toThrow()],
+    ['discarded', (writer) => writer.discard()],
   ])('stays away if the log is %s after a failed sync', (_, end) => {
     const fs = closedDisk()
     const config = { 'flush.messages': '1' }
