@@ -58,6 +58,7 @@ interface Surroundings {
  * it, the names of segments and snapshots, and `leader-epoch-checkpoint`. Ask in the order of the log. Close it.
  */
 export class HeaderCheck {
+  readonly #fs: FileSystem
   readonly #around: Surroundings
   readonly #later: LaterBatches
   readonly #epochAt: ReadonlyMap<bigint, number>
@@ -69,6 +70,7 @@ export class HeaderCheck {
   #begun = 0
 
   private constructor(fs: FileSystem, around: Surroundings) {
+    this.#fs = fs
     this.#around = around
     this.#later = new LaterBatches(fs, around.logs)
     this.#epochAt = new Map(around.epochs.map(({ epoch, startOffset }) => [startOffset, epoch]))
@@ -97,7 +99,7 @@ export class HeaderCheck {
   ): OffsetProblem | undefined {
     const { baseOffset, lastOffset } = claim
     const { segment, end } = place
-    const { bases } = this.#around
+    const { bases, logs } = this.#around
     const log = this.#logOf(segment)
     if (log < 0) return undefined // retention has just removed it
     const next = bases[log + 1]
@@ -115,6 +117,8 @@ export class HeaderCheck {
       return problem('not-rising', `do not follow ${first - 1n}`)
     }
     if (!isInSegment) {
+      // The cleaner of a running broker has merged the segments since they were listed.
+      if (!this.#fs.exists(logs[log + 1] ?? '')) return undefined
       return problem('next-segment', `reach into the next segment, which begins at ${next}`)
     }
     if (this.#later.anyBeginsUpTo(lastOffset, log, end)) {

@@ -1,12 +1,14 @@
-import { copyFileSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import Read from '../../../src/commands/read.ts'
 import Recover from '../../../src/commands/recover.ts'
-import { snapshotFileName } from '../../../src/storage/index.ts'
+import { StorageIoError } from '../../../src/errors.ts'
+import { PartitionWalk, readOnlyContext } from '../../../src/operations/scan/partition-walk.ts'
+import { diskFileSystem, snapshotFileName } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
-import { alter, flip, nth, storedBatches } from '../../support/folders/written-replicas.ts'
+import { alter, flip, logsOf, nth, storedBatches } from '../../support/folders/written-replicas.ts'
 import { rowsIn } from '../../support/repair-model/reads.ts'
 import { SmallLog } from '../../support/repair-model/small-log.ts'
 import { runCommand } from '../../support/run-command.ts'
@@ -93,4 +95,20 @@ it('an epoch that a broker has forgotten with the deleted records is not false',
   expect(faultsOfLog(dir)).toEqual([])
   flip(nth(storedBatches(dir), 1), 14)
   expect(faultsOfLog(dir)).toEqual(['L14-epoch-decreased'])
+})
+
+it('segments that the cleaner merges during a walk do not overlap', () => {
+  const dir = copyFixture('broker-4.1.0/orders-none-0')
+  const walk = new PartitionWalk(readOnlyContext(diskFileSystem, dir), {
+    read: 'whole',
+    startOffset: 0n,
+  })
+  const kinds = new Set([walk.next()?.kind])
+  const [, kept = '', merged = ''] = logsOf(dir)
+  appendFileSync(kept, readFileSync(merged))
+  rmSync(merged)
+  expect(() => {
+    for (const { kind } of walk) kinds.add(kind)
+  }).toThrow(StorageIoError)
+  expect([...kinds]).toEqual(['batch'])
 })
