@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import Recover from '../../src/commands/recover.ts'
@@ -19,4 +19,11 @@ it('a dry run of recover tells the indexes of a restarted broker from damaged on
   expect(healthy.exitStatus).toBe(0)
   writeFileSync(join(root, '__transaction_state-0/00000000000000000000.index'), Buffer.alloc(8, 1))
   expect((await runCommand(Recover, [root, '--dry-run'])).exitStatus).toBe(3)
+})
+
+it('a log of an old message format needs no leader-epoch-checkpoint', async () => {
+  const dir = copyFixture('legacy/v1-none-0')
+  await runCommand(Recover, [dir])
+  rmSync(join(dir, 'leader-epoch-checkpoint'))
+  expect((await runCommand(Recover, [dir, '--dry-run'])).exitStatus).toBe(0)
 })

@@ -21,7 +21,7 @@ import { runCommand } from '../support/run-command.ts'
 
 const MAX_STEPS = EXHAUSTIVE ? 4 : 3
 
-/** The read-only commands that look at a partition. @param out a directory for what they write */
+/** The read-only commands that look at a partition, and a truncation that must change nothing either. @param out a directory for what they write */
 function commandLines({ dir, root, now }: SmallLog, out: string): string[][] {
   return [
     ['adopt', dir, '--into', join(out, 'adopted')],
@@ -44,6 +44,7 @@ function commandLines({ dir, root, now }: SmallLog, out: string): string[][] {
     ['stream', dir, '--to=-'],
     ['topics', root],
     ['transactions', dir],
+    ['truncate', dir, '--to-offset=99', `--now=${now}`],
     ['verify', root, '--deep', '--fail-on=warning'],
   ]
 }
@@ -136,7 +137,7 @@ describe.each([
     seen.set(digest, Math.min(fewest, steps.length))
     if (fewest === Infinity) {
       await check(log, steps.join(', '))
-      expect(digestOf(log), 'the files after reading').toBe(digest)
+      expect.soft(digestOf(log), `${steps.join(', ')}: the files afterwards`).toBe(digest)
     }
     if (steps.length < Math.min(fewest, maxSteps))
       for (const step of Object.keys(STEPS)) await visit(log, [...steps, step])

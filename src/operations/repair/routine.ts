@@ -25,15 +25,15 @@ import {
 export function isRoutine(change: FileChange, context: RoutineContext): boolean {
   const { path, sizeBefore, sizeAfter } = change
   const name = basename(path)
-  if (sizeBefore === undefined) return false
+  // A log of an old message format has no leader epochs, and gets an empty file for them.
+  if (sizeBefore === undefined) return name === LEADER_EPOCH_CHECKPOINT_NAME && sizeAfter === 0
   if (name.endsWith(DELETED_SUFFIX)) return sizeAfter === undefined
   if (name === LEADER_EPOCH_CHECKPOINT_NAME) {
     return sizeAfter !== undefined && losesUnusedEpochs(path, context)
   }
   if (!name.endsWith(SNAPSHOT_SUFFIX)) return false
-  return sizeAfter === undefined
-    ? isStraySnapshot(path, context)
-    : losesExpiredProducers(path, context)
+  if (isStraySnapshot(path, context)) return true
+  return sizeAfter !== undefined && losesExpiredProducers(path, context)
 }
 
 function losesUnusedEpochs(path: string, { before, after, logEndOffset }: RoutineContext): boolean {
