@@ -31,7 +31,7 @@ export function suspicionsOf(
   const path = comparison.path.text
   const all: (Suspicion | LateSuspicion)[] = [
     {
-      text: `${path} is a list or an object, and --where does not look inside it; name one part, as in ${path}[0], or search the whole value with --value-regex`,
+      text: `${path} is a list or an object, and --where does not look inside it; name one part, as in ${path}[0] or ${path}.id, or search the whole value with --value-regex`,
       isRaised: () => field.kind === 'nested',
       isCleared: () => field.kind !== 'nested' && field.kind !== 'missing' && field.kind !== 'null',
     },
