@@ -33,8 +33,9 @@ const OF_PARTITIONS: Readonly<Partial<Record<FindingCode, (names: string) => str
     `the offsets of ${names} that are only in remote storage were not checked`,
 }
 
-/** Each of these sums up a whole log directory, so the first cannot stand for the others. */
-const OF_LOG_DIRECTORY: ReadonlySet<FindingCode> = new Set([
+/** Each of these is about a whole directory, so the first cannot stand for the others. */
+const OF_DIRECTORY: ReadonlySet<FindingCode> = new Set([
+  'N11-not-checked',
   'K28-expired',
   'K30-other-directory',
 ] as const)
@@ -59,7 +60,7 @@ export function notesText(notes: readonly Finding[], options: NotesOptions): str
   )
   const texts = [...new Set(told.map(({ code }) => code))].flatMap((code) => {
     const ofKind = told.filter((note) => note.code === code)
-    return OF_LOG_DIRECTORY.has(code)
+    return OF_DIRECTORY.has(code)
       ? ofKind.map((note) => kindText([note], options))
       : kindText(ofKind, options)
   })
@@ -82,15 +83,18 @@ function routineText(count: number, followsOthers: boolean): string {
 export function caveatsText(findings: readonly Finding[], width: number): string {
   const texts = [...new Set(findings.map(({ code }) => code))].flatMap((code) => {
     const notes = findings.filter((note) => note.code === code)
-    return OF_LOG_DIRECTORY.has(code)
-      ? notes.map(({ message }) => message)
-      : (partitionsText(code, notes) ?? [])
+    return OF_DIRECTORY.has(code) ? notes.map(messageOf) : (partitionsText(code, notes) ?? [])
   })
   return texts.map((text) => `${wrap(sentence(text), width)}\n\n`).join('')
 }
 
 function partitionsText(code: FindingCode, notes: readonly Finding[]): string | undefined {
   return OF_PARTITIONS[code]?.(namesText(notes.map(({ file }) => basename(file))))
+}
+
+/** Hints are left to `--verbose`, except for the command that checks what the verdict leaves out. */
+function messageOf({ code, message, hint }: Finding): string {
+  return code === 'N11-not-checked' && hint !== undefined ? `${message}; ${hint}` : message
 }
 
 function countOf(notes: readonly Finding[]): number {
@@ -106,7 +110,7 @@ function kindText(notes: readonly Finding[], { base }: NotesOptions): string {
   const path = shortPath(file, base)
   const place = path === '' || message.split(/[\s:;,]+/).includes(path) ? '' : `${path}: `
   const more = countOf(notes) - 1
-  return `${place}${message}${more === 0 ? '' : ` (and ${formatCount(more)} more of this kind)`}`
+  return `${place}${messageOf(first)}${more === 0 ? '' : ` (and ${formatCount(more)} more of this kind)`}`
 }
 
 /** A file as it is reached from `base`. It is empty for `base` itself, and unchanged if it lies elsewhere. */

@@ -1,4 +1,12 @@
-import { appendFileSync, chmodSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  appendFileSync,
+  chmodSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import Verify from '../../src/commands/verify.ts'
@@ -48,6 +56,16 @@ describe('notes', () => {
     for (const suffix of ['log', 'index', 'timeindex'])
       rmSync(join(dir, `00000000000000000450.${suffix}`))
     expect(await printed(dir)).toMatch(/^Note: 0+900\.log: 450 offsets are missing/)
+  })
+
+  it.each(['info', 'error'])('name each unchecked directory at severity %s', async (least) => {
+    const dir = copyFixture('broker-4.1.0/keyed-0')
+    const names = ['one', 'two']
+    for (const name of names)
+      cpSync(join(root, 'keyed-1'), join(dir, name, 'keyed-1'), { recursive: true })
+    const { stdout } = await runCommand(Verify, [dir, '--min-severity', least])
+    for (const name of names)
+      expect(stdout).toContain(`directory ${name} was not checked; "kafkats verify `)
   })
 
   it('of one kind are told once, with their number', async () => {
