@@ -81,6 +81,19 @@ describe('segments', () => {
     }
   })
 
+  it('prints one line for each segment in a wide terminal', async () => {
+    const dir = join(FIXTURES, 'broker-4.1.0/orders-gzip-0')
+    const { stdout } = await runCommand(Segments, [dir], { columns: 140 })
+    expect(stdout).toMatchInlineSnapshot(`
+      "first  last  records  batches     bytes  first time           last time            codec       index entries
+      ─────  ────  ───────  ───────  ────────  ───────────────────  ───────────────────  ──────────  ──────────────────
+          0   849      850       34  62.3 KiB  2026-01-01 00:00:00  2026-01-01 00:03:32  gzip 1.93x  offset 33, time 33
+        850  1724      875       35  63.7 KiB  2026-01-01 00:03:32  2026-01-01 00:07:11  gzip 1.94x  offset 34, time 34
+       1725  1999      275       11  20.0 KiB  2026-01-01 00:07:11  2026-01-01 00:08:19  gzip 1.95x  offset 10, time 10
+      "
+    `)
+  })
+
   it('prints a list of partitions for a log directory', async () => {
     const { stdout } = await runCommand(Segments, [join(FIXTURES, 'legacy'), '--json'])
     const partitions = parseJsonExact(stdout) as { partition: string; segments: Row[] }[]

@@ -4,7 +4,7 @@ import { formatBytes, formatCount, formatTime, renderTable } from '../table.ts'
 const DIGITS_TO_SECOND = 19
 
 /** One line for each segment if that fits `width`, and otherwise two, which fit 80 columns. */
-export function segmentsText(segments: readonly SegmentStats[], width = 80): string {
+export function segmentsText(segments: readonly SegmentStats[], width: number): string {
   const wide = wideTable(segments)
   const fits = wide.split('\n').every((line) => line.length <= width)
   return `${fits ? wide : narrowTable(segments)}\n`
