@@ -78,7 +78,7 @@ function* checkBatches(log: Log): Generator<Step, void, void> {
   for (const segment of log.segments) {
     const scanner = segment.scanner({ read: 'headers' })
     try {
-      for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+      for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
         const computed = scanner.computeCrc(batch)
         if (computed !== batch.crc) throw crcMismatch(batch.crc, computed, batch.place)
         step.bytes = batch.sizeInBytes

@@ -58,7 +58,7 @@ export function searchTask(criteria: SearchCriteria): ChunkTask {
     })
     try {
       for (let { position } = scanner; position < range.to; { position } = scanner) {
-        const batch = scanner.next()
+        const batch = scanner.nextLazy()
         if (batch === undefined || batch.sizeInBytes > MAX_CHUNK_BATCH_BYTES) break
         if (scanner.computeCrc(batch) !== batch.crc) break
         const isQuiet = isWithoutSelected(batch, () => scanner.whole(batch), search)

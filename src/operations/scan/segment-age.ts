@@ -13,7 +13,7 @@ export function newestRecord(segment: LogSegment): NewestRecord | undefined {
   let newest: NewestRecord | undefined
   const scanner = segment.scanner({ read: 'headers' })
   try {
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       const { maxTimestamp: timestamp, lastOffset: offset } = batch
       if (timestamp >= 0n && timestamp > (newest?.timestamp ?? -1n)) newest = { offset, timestamp }
     }
