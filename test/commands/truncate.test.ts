@@ -96,7 +96,7 @@ describe('--to-offset', () => {
     expect(run.exitStatus).toBe(0)
   })
 
-  it('lowers the start and the cleaner point that the log directory remembers', async () => {
+  it('lowers the start that the log directory remembers', async () => {
     const root = copyRoot('trimmed-0')
     expect(checkpoint(root, 'log-start-offset').get('trimmed-0')).toBe(137n)
     const dir = join(root, 'trimmed-0')
