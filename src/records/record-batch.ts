@@ -62,6 +62,11 @@ export function decrementSequence(sequence: number, decrement: number): number {
   return sequence < decrement ? MAX_INT32 - (decrement - sequence) + 1 : sequence - decrement
 }
 
+/** This function is not a private method, because V8 would then mark each new view, which slows a scan of small batches. */
+function flagsOf({ source, start }: BatchView): number {
+  return source[start + LOW_ATTRIBUTES_POSITION] ?? 0
+}
+
 /** A view of one v2 batch. See {@link Batch}. */
 export class RecordBatch extends BatchView implements Batch {
   protected get minBytes(): number {
@@ -94,13 +99,8 @@ export class RecordBatch extends BatchView implements Batch {
     return this.source.readInt16BE(this.start + ATTRIBUTES_POSITION)
   }
 
-  /** This is a method because Node 20 calls into its runtime for each use of a private getter. */
-  #flags(): number {
-    return this.source[this.start + LOW_ATTRIBUTES_POSITION] ?? 0
-  }
-
   get compressionId(): number {
-    return this.#flags() & COMPRESSION_MASK
+    return flagsOf(this) & COMPRESSION_MASK
   }
 
   get compressionType(): CompressionType {
@@ -109,19 +109,19 @@ export class RecordBatch extends BatchView implements Batch {
   }
 
   get timestampType(): TimestampType {
-    return (this.#flags() & TIMESTAMP_TYPE_MASK) === 0 ? 'CreateTime' : 'LogAppendTime'
+    return (flagsOf(this) & TIMESTAMP_TYPE_MASK) === 0 ? 'CreateTime' : 'LogAppendTime'
   }
 
   get isTransactional(): boolean {
-    return (this.#flags() & TRANSACTIONAL_MASK) !== 0
+    return (flagsOf(this) & TRANSACTIONAL_MASK) !== 0
   }
 
   get isControl(): boolean {
-    return (this.#flags() & CONTROL_MASK) !== 0
+    return (flagsOf(this) & CONTROL_MASK) !== 0
   }
 
   get hasDeleteHorizon(): boolean {
-    return (this.#flags() & DELETE_HORIZON_MASK) !== 0
+    return (flagsOf(this) & DELETE_HORIZON_MASK) !== 0
   }
 
   get deleteHorizonMs(): bigint | undefined {
