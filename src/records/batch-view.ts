@@ -16,6 +16,7 @@ export abstract class BatchView {
   /** @deprecated Only kafkats itself should use it. */
   end = 0
   #words: DataView | undefined
+  #wordsStart = 0
   readonly #file: string | undefined
   readonly #position: number | undefined
 
@@ -46,9 +47,19 @@ export abstract class BatchView {
    * @internal
    */
   protected narrow(words: DataView, start: number, end: number): void {
-    this.#words = words
+    this.readingHeaderFrom(words, start)
     this.start = start
     this.end = end
+  }
+
+  /**
+   * Lets {@link int32} use a DataView in which the batch begins at `start`.
+   * @internal
+   */
+  readingHeaderFrom(words: DataView, start: number): this {
+    this.#words = words
+    this.#wordsStart = start
+    return this
   }
 
   /**
@@ -57,7 +68,7 @@ export abstract class BatchView {
    */
   int32(at: number): number {
     const words = this.#words
-    return words === undefined ? this.source.readInt32BE(at) : words.getInt32(this.start + at)
+    return words === undefined ? this.source.readInt32BE(at) : words.getInt32(this.#wordsStart + at)
   }
 
   /** @deprecated Only kafkats itself should use it. */
@@ -84,7 +95,10 @@ export abstract class BatchView {
   }
 
   get magic(): number {
-    return this.#words?.getInt8(this.start + MAGIC_POSITION) ?? this.source.readInt8(MAGIC_POSITION)
+    return (
+      this.#words?.getInt8(this.#wordsStart + MAGIC_POSITION) ??
+      this.source.readInt8(MAGIC_POSITION)
+    )
   }
 
   get sizeInBytes(): number {

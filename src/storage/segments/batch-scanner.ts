@@ -17,6 +17,7 @@ import {
 } from '../../records/layout.ts'
 import { LazyBatch } from '../../records/lazy-batch.ts'
 import { endOfProvenBatches } from '../../records/proven-batches.ts'
+import { RecordBatch } from '../../records/record-batch.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import {
   acquireIoBuffer,
@@ -220,6 +221,10 @@ export class BatchScanner {
     }
     const window = this.#bytes()
     const at = this.#lastAt
+    if (this.isRecordBatch && this.#position <= this.#windowEnd) {
+      const batch = new RecordBatch(window.subarray(at, at + size), this.#name, position)
+      return batch.readingHeaderFrom(this.#words, at)
+    }
     const headerBytes = this.#lastHeaderBytes
     // An incomplete batch keeps its own header: reading the rest of it moves the window.
     const view =
