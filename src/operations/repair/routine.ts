@@ -25,6 +25,7 @@ import {
 export function isRoutine(change: FileChange, context: RoutineContext): boolean {
   const { path, sizeBefore, sizeAfter } = change
   const name = basename(path)
+  if (name.endsWith(SNAPSHOT_SUFFIX) && isStraySnapshot(path, context)) return true
   // A log of an old message format has no leader epochs, and gets an empty file for them.
   if (sizeBefore === undefined) return name === LEADER_EPOCH_CHECKPOINT_NAME && sizeAfter === 0
   if (name.endsWith(DELETED_SUFFIX)) return sizeAfter === undefined
@@ -32,7 +33,6 @@ export function isRoutine(change: FileChange, context: RoutineContext): boolean 
     return sizeAfter !== undefined && losesUnusedEpochs(path, context)
   }
   if (!name.endsWith(SNAPSHOT_SUFFIX)) return false
-  if (isStraySnapshot(path, context)) return true
   return sizeAfter !== undefined && losesExpiredProducers(path, context)
 }
 
