@@ -41,7 +41,7 @@ export async function openAppendInput(
     return { input, groups: textRecords(input, 'ndjson', { ...reading, columns: undefined }) }
   if (!isStdin(file) && tools.has('-P -b') && !tools.has('-l input'))
     tools.noteOnce(
-      'each line of the file becomes a record; --input whole makes it one record, as kcat does without -l',
+      'each line of the file becomes a record; --input whole makes it one record, as kcat does without -l, and takes --key in place of -K',
     )
   const lines = lineRecords(input, {
     ...reading,

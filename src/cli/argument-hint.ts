@@ -23,6 +23,8 @@ export function argumentHint(
   const isWriter = id === 'append' || id === 'import'
   if (isWriter && !line.isOfCluster && args.length === 2 && isFile(first) && !isFile(second))
     return `the directory comes first: "kafkats ${id} ${shellQuoted(second)} ${shellQuoted(first)}"`
+  if (isWriter && line.isOfCluster && isFile(first) && isFile(second))
+    return `${id} takes one file; run it once for each`
   const missing = args.find((arg) => message === `${arg}: no such file or directory`)
   if (missing === undefined) return undefined
   const quoted = shellQuoted(missing)

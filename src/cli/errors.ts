@@ -121,6 +121,7 @@ function withoutFrame(message: string): string {
     .replace(/^Parsing (--\S+) *\n\t/, '$1: ')
     .replace(/\n+Note: --[^]*allows? multiple values[^]*$/, '')
     .replace(/^The following errors? occurred:\n */, '')
+    .replaceAll(/(--[\w-]+)=.*( cannot also be provided)/g, '$1$2')
     .replace(/^Missing required flag (\S+)/, '--$1 is missing')
     .replaceAll(/\n +Missing required flag (\S+)/g, '; --$1 is missing')
     .replace(/^Missing \d+ required args?:\n([^]*)$/, (_, list: string) => missingArguments(list))

@@ -59,7 +59,7 @@ export async function runCli(
   if (argv.length === 2 && /^(--version|-v) --verbose$/.test(argv.join(' ')))
     return runCli(['version', '--verbose'], options)
   try {
-    await run(argv, loadOptions({ ...options, argv }))
+    await run(withRecordTexts(argv), loadOptions({ ...options, argv }))
     // The status of serve may be that of the program which it ran.
     if (argv[0] !== 'serve') endBySignal()
   } catch (error) {
@@ -75,6 +75,16 @@ export async function runCli(
     const color = wantsColor(process.stderr, process.env, ['', ...argv])
     printText('stderr', renderError(refusal, { color }), color)
   }
+}
+
+/** oclif takes `-h` anywhere for the help. As a key or a value, the record would be lost with status 0. */
+function withRecordTexts(argv: readonly string[]): string[] {
+  const isText = (at: number): boolean =>
+    argv[0] === 'append' && /^(--key|-k|--value) (-h|--help)$/.test(`${argv[at - 1]} ${argv[at]}`)
+  return argv.flatMap((word, at) => {
+    if (isText(at)) return []
+    return isText(at + 1) ? `${word}=${argv[at + 1]}` : word
+  })
 }
 
 /** The error for a command line that names no command, with the nearest one and the arguments as they were given. */

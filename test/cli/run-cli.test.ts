@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { checksumImplementation } from '../../src/bytes/checksum.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runBin } from '../support/run-command.ts'
 
 const pjson = JSON.parse(
@@ -65,4 +66,28 @@ test('with --json, an error that no command has seen is JSON too', async () => {
   const { stdout, exitStatus } = await runBin(['bench', 'write', 'orders', '--json'])
   expect(JSON.parse(stdout)).toMatchObject({ error: { message: 'Unexpected argument: orders' } })
   expect(exitStatus).toBe(2)
+})
+
+test('a key or a value that looks like a request for help is appended', async () => {
+  const dir = join(temporaryFolder(), 't-0')
+  await runBin(['append', dir, '--key', '-h', '--value', '--help'])
+  expect((await runBin(['read', dir, '--template', '%k %s'])).stdout).toBe('-h --help')
+})
+
+test('flags that exclude each other are named without a value that nobody gave', async () => {
+  const { stderr } = await runBin(['bench', 'write', '--size', '1MiB', '--records', '17'])
+  expect(stderr).toContain('--size cannot also be provided when using --records')
+})
+
+test('two files for a cluster get a hint', async () => {
+  const { stderr } = await runBin([
+    'append',
+    '-b',
+    '127.0.0.1:1',
+    '-t',
+    't',
+    'README.md',
+    'LICENSE',
+  ])
+  expect(stderr).toContain('append takes one file')
 })
