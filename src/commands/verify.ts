@@ -3,7 +3,12 @@ import { EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { type Progress, walkToEnd } from '../operations/operation.ts'
-import { verifiedRoot, type VerifyResult, verifySource } from '../operations/verify/source.ts'
+import {
+  knowsTopics,
+  verifiedRoot,
+  type VerifyResult,
+  verifySource,
+} from '../operations/verify/source.ts'
 import { findingsText } from '../render/findings-text.ts'
 import { stringify } from '../render/json.ts'
 import { Output } from '../cli/output.ts'
@@ -121,10 +126,20 @@ matter, such as records that retention is about to delete. The exit status is 3 
     const { color, width } = this
     if (!lines && !quiet) {
       const base = paths.length === 1 ? paths[0] : undefined
+      const root = verifiedRoot(source)
+      const hasGaps = findings.some(({ code }) => code === 'N2-offset-gap')
       this.print(
         findingsText(
           { ...result, findings },
-          { color, width, least, verbose, base, root: verifiedRoot(source) },
+          {
+            color,
+            width,
+            least,
+            verbose,
+            base,
+            root,
+            knowsTopics: root === undefined && hasGaps && knowsTopics(source),
+          },
         ),
       )
     }

@@ -45,6 +45,8 @@ export function findingsText(
     readonly base?: string | undefined
     /** A whole log directory was checked: say whether a broker starts on it, which needs the metadata log too. */
     readonly root?: { readonly hasMetadata: boolean; readonly nodeCount?: number } | undefined
+    /** For partitions that were named by themselves: their metadata log was at hand. */
+    readonly knowsTopics?: boolean | undefined
   } = {},
 ): string {
   const { color = false, width = 80, least = 'info', verbose = false, base } = options
@@ -60,7 +62,7 @@ export function findingsText(
   let text = ''
   for (const [file, findings] of worstFirst(byFile))
     text += `${fileText(file, findings, color, width)}\n`
-  const hasMetadata = options.root?.hasMetadata ?? false
+  const hasMetadata = options.root?.hasMetadata ?? options.knowsTopics ?? false
   text +=
     least === 'info'
       ? notesText(listed.filter(isShort), { color, width, base, hasMetadata })

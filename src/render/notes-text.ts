@@ -45,7 +45,7 @@ interface NotesOptions {
   readonly width: number
   /** Files below this path are named from there. */
   readonly base?: string | undefined
-  /** A whole log directory was checked, and no metadata log is missing from it. */
+  /** No metadata log was missing for what was checked. */
   readonly hasMetadata: boolean
 }
 

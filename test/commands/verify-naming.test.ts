@@ -1,6 +1,7 @@
 import { cpSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import Truncate from '../../src/commands/truncate.ts'
 import Verify from '../../src/commands/verify.ts'
 import { verify } from '../../src/operations/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
@@ -106,3 +107,30 @@ it.each(['kafka-logs', 'old disk/var/kafka', 'keyed-0/saved', 'broker-1'])(
     expect((await runLine(/"kafkats (.*)"/.exec(hint)?.[1] ?? '')).exitStatus).toBe(3)
   },
 )
+
+it('the gaps of a compacted partition need no action if its metadata is beside it', async () => {
+  const textOf = async (dir: string) => (await runCommand(Verify, [dir])).stdout
+  expect(await textOf(join(BROKER, 'compacted-0'))).not.toContain('lost segment')
+  expect(await textOf(copyFixture('broker-4.1.0/compacted-0'))).toContain('lost segment')
+})
+
+it('segments that are named one by one lead to the check that finds a lost one', async () => {
+  const logs = logsOf(join(FIXTURES, 'damaged/missing-middle-log/before/ledger-0'))
+  const { exitStatus, stderr } = await runCommand(Verify, logs)
+  expect(exitStatus).toBe(0)
+  expect((await runLine(/"kafkats (.*)"/.exec(stderr)?.[1] ?? '')).exitStatus).toBe(3)
+})
+
+it('the backup of a repair is not taken for a damaged partition', async () => {
+  const cut = await runCommand(Truncate, [
+    copyFixture('broker-4.1.0/payments-0'),
+    '--to-epoch=2',
+    '--json',
+  ])
+  const { backup } = JSON.parse(cut.stdout) as { backup: string }
+  const { exitStatus, stderr } = await runCommand(Verify, [backup, '--fail-on=warning'])
+  expect(exitStatus).toBe(0)
+  expect((await runLine(/"kafkats (.*)"/.exec(stderr)?.[1] ?? '')).exitStatus).toBe(0)
+  flip(nth(storedBatches(backup), 1))
+  expect((await runCommand(Verify, [backup])).exitStatus).toBe(3)
+})

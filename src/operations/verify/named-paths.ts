@@ -1,14 +1,19 @@
 import { realpathSync } from 'node:fs'
-import { basename, dirname, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { groupBy } from '../../collections/group-by.ts'
+import { NotAPartitionError } from '../../errors.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import {
+  BACKUP_FOLDER_PREFIX,
+  BACKUP_MANIFEST_NAME,
+  LOG_SUFFIX,
   dataRootOf,
   type FileSystem,
   isDataRoot,
   LEADER_EPOCH_CHECKPOINT_NAME,
   parsePartitionFolder,
 } from '../../storage/index.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /**
  * The paths to check, so that the verdict does not depend on how they were named. All entries of a log directory or a partition
@@ -27,7 +32,36 @@ export function pathsToVerify(fs: FileSystem, paths: readonly string[]): readonl
     return path === entries[0] ? dirname(path) : []
   })
   const same = groupBy([...joined.entries()], ([at, path]) => realLogDirectory(fs, path) ?? at)
-  return [...same.values()].flatMap(([first]) => first?.[1] ?? [])
+  return [...same.values()]
+    .flatMap(([first]) => first?.[1] ?? [])
+    .flatMap((path) => logsOfBackup(fs, path) ?? path)
+}
+
+/** What the verdict on the result of {@link pathsToVerify} does not cover, one sentence each. */
+export function pathNotes(fs: FileSystem, checked: readonly string[]): readonly string[] {
+  const logs = groupBy(
+    checked.filter((path) => path.endsWith(LOG_SUFFIX)),
+    dirname,
+  )
+  return [...logs].flatMap(([dir, { length }]) => {
+    if (logsOfBackup(fs, dir) !== undefined)
+      return `${dir} is the backup of a repair, so only its .log files are checked; "kafkats restore ${shellQuoted(dir)} --dry-run" checks whether it can be put back`
+    if (length < 2 || !fs.exists(join(dir, LEADER_EPOCH_CHECKPOINT_NAME))) return []
+    return `each .log file is checked by itself; "kafkats verify ${shellQuoted(dir)}" also looks for lost segments`
+  })
+}
+
+/** A repair's backup has only some files of a partition, which contradict each other. Undefined for any other path. */
+function logsOfBackup(fs: FileSystem, dir: string): readonly string[] | undefined {
+  if (!basename(resolve(dir)).startsWith(BACKUP_FOLDER_PREFIX)) return undefined
+  const names = ifReadable(() => fs.list(dir)) ?? []
+  if (!names.includes(BACKUP_MANIFEST_NAME)) return undefined
+  const logs = names.filter((name) => name.endsWith(LOG_SUFFIX))
+  if (logs.length > 0) return logs.map((name) => join(dir, name))
+  throw new NotAPartitionError(`${dir} is the backup of a repair, and holds no whole .log file`, {
+    file: dir,
+    hint: `"kafkats restore ${shellQuoted(dir)} --dry-run" checks whether it can be put back`,
+  })
 }
 
 function areAllEntries(fs: FileSystem, dir: string, paths: readonly string[]): boolean {

@@ -296,7 +296,7 @@ class PartitionVerification {
     this.#reporter.report(
       'N2-offset-gap',
       { file, position: first.position, offset: first.baseOffset },
-      `${offsets} offsets are missing at ${count} ${count === 1 ? 'place' : 'places'}, the first before offset ${first.baseOffset}; compaction leaves such gaps, and so does a lost segment`,
+      `${offsets} ${offsets === 1n ? 'offset is' : 'offsets are'} missing at ${count} ${count === 1 ? 'place' : 'places'}, the first before offset ${first.baseOffset}; compaction leaves such gaps, and so does a lost segment`,
     )
   }
 

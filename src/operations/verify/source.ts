@@ -1,15 +1,17 @@
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { groupBy } from '../../collections/group-by.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { isDataRoot } from '../../storage/index.ts'
 import { type Finding, isAtLeast } from '../finding.ts'
 import { isOfZooKeeper } from '../loading/data-root.ts'
-import type { Source } from '../locate/source.ts'
+import { partitionsAt, type Source } from '../locate/source.ts'
 import type { OpenedSource } from '../mount/open-source.ts'
 import { type OperationOptions, walkToEnd } from '../operation.ts'
 import { THREADS_FROM_BYTES } from '../parallel/chunks.ts'
 import type { BucketChecks } from './bucket.ts'
-import { pathsToVerify } from './named-paths.ts'
+import { pathNotes, pathsToVerify } from './named-paths.ts'
 import { bytesToVerify } from './plan.ts'
 import { replicaHints } from './replica-hints.ts'
 import { verify, type VerifyTotals } from './run.ts'
@@ -66,6 +68,7 @@ export async function verifySource(
   const totalBytes = bytesToVerify(fs, paths)
   const isLarge = totalBytes >= THREADS_FROM_BYTES[deep ? 'deep' : 'plain']
   const { threads = isLarge ? availableParallelism() : 1 } = options
+  for (const text of pathNotes(fs, source.paths)) source.note(text)
   const nodes = verifiedNodes(source)
   if (nodes !== undefined && source.clusters.length === 0) source.note(CHECKED_APART)
   const common = { deep, onFinding, nodes, layouts: source.layouts }
@@ -80,9 +83,8 @@ export async function verifySource(
 }
 
 function sourceToVerify(source: Source): Source {
-  if (source.paths.length < 2) return source
   const paths = pathsToVerify(source.fs, source.paths)
-  return paths.length === source.paths.length ? source : source.withPaths(paths)
+  return isDeepStrictEqual(paths, source.paths) ? source : source.withPaths(paths)
 }
 
 /** Undefined unless whole log directories of a broker are checked, and not only copied partitions, on which none starts. */
@@ -98,4 +100,15 @@ export function verifiedRoot(
     ({ shown }) => fs.exists(join(shown, METADATA_FOLDER)) || isOfZooKeeper(fs, shown),
   )
   return { hasMetadata, nodeCount: verifiedNodes(source)?.length ?? 1 }
+}
+
+/** Whether the metadata log knows the topic of each named partition. A lost segment is then an error, and not only a gap. */
+export function knowsTopics(opened: Source): boolean {
+  const partitions = sourceToVerify(opened).chosen.flatMap(partitionsAt)
+  // Each named partition would read the metadata log again.
+  return [...groupBy(partitions, ({ root }) => root).values()].every((beside) =>
+    beside.every(
+      ({ name, topic }) => name === METADATA_FOLDER || beside[0]?.node?.topic(topic) !== undefined,
+    ),
+  )
 }
