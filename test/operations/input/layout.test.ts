@@ -12,6 +12,7 @@ describe('line 1 is the header', () => {
     ['csv', 'team,2025\nred,Ada\n,\ngreen,Ed\ngold,Gus\n', '{"2025":"Ada","team":"red"}'],
     ['csv', 'team,2025\n\nred,Ada\ngreen,Ed\n', '{"2025":"Ada","team":"red"}'],
     ['csv', 'word,next\nlock,door\nkey,value\na,b\n', '{"word":"lock","next":"door"}'],
+    ['csv', 'Word,Next\nLock,Door\nKey,Value\nCat,Dog\n', '{"Word":"Lock","Next":"Door"}'],
     ['csv', 'type,a,b\nmap,key,value\nlist,head,tail\n', '{"type":"map","a":"key","b":"value"}'],
     ['csv', 'a,b,c\n,key,value\n,,5\n', '{"a":null,"b":"key","c":"value"}'],
     ['tsv', 'city\nAustin, TX\nDenver, CO\n', '{"city":"Austin, TX"}'],

@@ -92,7 +92,8 @@ function headsRecords(rows: readonly SampleRow[], index: number): boolean {
   if (header === undefined || !hasWanted(header, []) || looksLikeData(header)) return false
   if (below.length === 0) return false
   const above = rows.slice(0, index)
-  const hasCapitals = above.every(({ cells }) => /^[#\p{Lu}]/u.test(cells[0] ?? ''))
+  const isCapital = ({ cells }: SampleRow): boolean => /^[#\p{Lu}]/u.test(cells[0] ?? '')
+  const hasCapitals = above.every(isCapital) && ![header, ...below].every(isCapital)
   const beginsData = namesData(header, below) && !namesData(header, above.slice(1))
   return header.cells.every((cell) => RECORD_FIELD.test(cell.trim()))
     ? index === 1 || hasCapitals || beginsData
