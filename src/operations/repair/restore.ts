@@ -188,7 +188,7 @@ export class RestoreRefusedError extends KafkatsError {
   constructor(message: string, file: string) {
     super('KAFKATS_POLICY_VIOLATION', message, {
       file,
-      hint: 'nothing was changed; docs/repair.md describes how to take single files out of the backup by hand',
+      hint: 'nothing was changed; restore the backups of later repairs first, or see docs/repair.md on how to take single files out of the backup by hand',
     })
   }
 }
