@@ -88,7 +88,7 @@ describe('a condition that may be a slip', () => {
     ['status = paid', '1', undefined],
     ['tags != null AND tags[0] = a', '1', undefined],
     ['url ~ /api/', '1', undefined],
-    ['hold? != true', '01', undefined],
+    ['?hold != true', '01', undefined],
   ])('%s selects %j with the note %j', async (where, offsets, note) => {
     const dirs = await partitionsOf(values)
     const notes: string[] = []

@@ -7,7 +7,7 @@ import { type MatchOptions, parsePattern, slashesOf } from './pattern.ts'
  *   condition   = conjunction { OR conjunction }
  *   conjunction = term { AND term }
  *   term        = { NOT } ( "(" condition ")" | comparison )
- *   comparison  = path [ "?" ] ( operator value | IS [ NOT ] NULL | [ NOT ] IN "(" value { "," value } ")" )
+ *   comparison  = [ "?" ] path ( operator value | IS [ NOT ] NULL | [ NOT ] IN "(" value { "," value } ")" )
  *   path        = [ "$" ] { .name | [index] | ["name"] }, or "." for the whole value
  *   operator    = "=" | "!=" | "<>" | "<" | "<=" | ">" | ">=" | "~"
  *   value       = 'text' | "text" | everything up to the next AND, OR or closing parenthesis
@@ -21,7 +21,7 @@ interface Path {
   readonly text: string
   /** Where it ends in the text of the condition. */
   readonly end: number
-  /** A question mark says that no record needs to have the field. */
+  /** A question mark before it says that no record needs to have the field. After it, that could be a name such as `Paid?`. */
   readonly isOptional: boolean
 }
 
@@ -79,7 +79,7 @@ const sticky = (source: string, flags = ''): RegExp => new RegExp(source, `suy${
 const TOKENS = {
   root: sticky(String.raw`\s*(?:\$(?!${NAME})\.?|\.(?=[\s=<>!~]))`),
   pathPart: sticky(PATH_PART),
-  optional: sticky(String.raw`\?`),
+  optional: sticky(String.raw`\s*\?`),
   operator: sticky(String.raw`\s*(${OPERATOR})(?![=<>])\s*`),
   firstOperator: sticky(String.raw`\s*(${OPERATOR})\s*(.*)`),
   // Before an operator, "not" is the name of a field.
@@ -234,6 +234,7 @@ class ConditionParser {
   }
 
   #path(): Path {
+    const isOptional = this.#take(TOKENS.optional) !== undefined
     const start = this.#at
     const hasRoot = this.#take(TOKENS.root) !== undefined
     if (!hasRoot) this.#take(TOKENS.blanks)
@@ -245,7 +246,6 @@ class ConditionParser {
     if (path.length === 0 && !hasRoot) throw this.#expected('the name of a field')
     if (path.length > MAX_PATH_NAMES) throw this.#invalid(`a path has over ${MAX_PATH_NAMES} names`)
     const end = this.#at
-    const isOptional = this.#take(TOKENS.optional) !== undefined
     return { names: path, text: this.#text.slice(start, end).trim(), end, isOptional }
   }
 
@@ -272,11 +272,9 @@ class ConditionParser {
     if (operator !== '~') this.#checkBareValue(value, operator)
     const end = this.#at - (written.length - written.trimEnd().length)
     const path = MAY_BE_PATH.test(value) ? new ConditionParser(value, {}).#path() : undefined
-    return {
-      text: value,
-      isQuoted: false,
-      asPath: path?.text === value ? { ...path, end } : undefined,
-    }
+    // A name may have blanks, as the columns of a spreadsheet do.
+    const names = path?.text === value ? path.names : [value]
+    return { text: value, isQuoted: false, asPath: path && { ...path, names, text: value, end } }
   }
 
   #checkBareValue(value: string, operator: Operator): void {

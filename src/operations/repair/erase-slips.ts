@@ -120,10 +120,10 @@ function withFalseTerms(expression: Expression, terms: readonly Term[]): Express
   return isAmong ? { kind: 'not', part: expression } : expression
 }
 
-/** The text of the condition with a question mark after each absent field, and with each word in quotes. */
+/** The text of the condition with a question mark before each absent field, and with each word in quotes. */
 function spelledOnPurpose({ condition: { text = '' }, absent, words }: Slips): string {
   const edits = [
-    ...absent.map(({ comparison: { path } }) => ({ ...path, meant: `${path.text}?` })),
+    ...absent.map(({ comparison: { path } }) => ({ ...path, meant: `?${path.text}` })),
     ...words.map((word) => ({ ...word, meant: JSON.stringify(word.text) })),
   ]
   return edits

@@ -23,14 +23,14 @@ async function topic(): Promise<string[]> {
 const keysOf = (dirs: string[]): Promise<string> => succeeds(Read, ...dirs, '--template=%k')
 
 it.each([
-  ['stauts != paid', 'stauts? != "paid"', ''],
-  ['stauts <> open', 'stauts? <> open', ''],
-  ['stay.too != null', 'stay.too? != null', ''],
-  ['["a b"] IS NULL', '["a b"]? IS NULL', ''],
-  ['n = 1 OR stauts NOT IN (open)', 'n = 1 OR stauts? NOT IN (open)', ''],
-  ['n = 1 and hold != true', 'n = 1 and hold? != true', 'bc'],
-  ['NOT (x ~ a OR y > 1)', 'NOT (x? ~ a OR y? > 1)', ''],
-  ['x != 1 OR x IS NULL', 'x? != 1 OR x? IS NULL', ''],
+  ['stauts != paid', '?stauts != "paid"', ''],
+  ['stauts <> open', '?stauts <> open', ''],
+  ['stay.too != null', '?stay.too != null', ''],
+  ['["a b"] IS NULL', '?["a b"] IS NULL', ''],
+  ['n = 1 OR stauts NOT IN (open)', 'n = 1 OR ?stauts NOT IN (open)', ''],
+  ['n = 1 and hold != true', 'n = 1 and ?hold != true', 'bc'],
+  ['NOT (x ~ a OR y > 1)', 'NOT (?x ~ a OR ?y > 1)', ''],
+  ['x != 1 OR x IS NULL', '?x != 1 OR ?x IS NULL', ''],
   ['shipped < ordered', 'shipped < "ordered"', 'a'],
   ['shipped > ordered', 'shipped > "ordered"', 'abc'],
   [' ( shipped <= ordered ) AND n = 2', '( shipped <= "ordered" ) AND n = 2', 'ac'],
@@ -81,3 +81,16 @@ it('repeats an erasure that has removed each record with its word', async () => 
   await succeeds(Erase, dir, '--where=status >= paid')
   expect(await succeeds(Erase, dir, '--where=status >= paid')).toContain('No record')
 })
+
+it.each(['Paid? != yes', 'shipped < order date'])(
+  'refuses %s on the columns of a spreadsheet',
+  async (slip) => {
+    const dir = join(temporaryFolder(), 't-0')
+    await runCommand(Append, [dir], {
+      stdin: '{"Paid?":"yes","shipped":"2026-01-03","order date":"2026-01-02"}',
+    })
+    const before = folderState(dir)
+    expect((await runCommand(Erase, [dir, '--where', slip])).exitStatus).toBe(2)
+    expect(folderState(dir)).toEqual(before)
+  },
+)
