@@ -73,8 +73,9 @@ export function errorToJson(error: unknown): ErrorJson {
     const message = withoutFrame(error.message.replace(OCLIF_STYLES, ''))
     return { code: 'KAFKATS_INVALID_ARGUMENT', message, ...(hint !== undefined && { hint }) }
   }
-  const json = { ...errorJsonOf(error), ...(hint !== undefined && { hint }) }
-  return error instanceof KafkatsError ? { ...json, message: withoutFrame(json.message) } : json
+  const json = errorJsonOf(error)
+  if (error instanceof KafkatsError) return { ...json, message: withoutFrame(json.message) }
+  return { ...json, ...(hint !== undefined && { hint }) }
 }
 
 /** The error in human-readable form: the fact and its place, Kafka's name for it, and on a separate line what to do. */
