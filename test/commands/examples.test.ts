@@ -70,9 +70,7 @@ test.each(files)('the examples of %s run', async (file) => {
     const command = (await runnable(line)) + (/^(help|completion)/.test(file) ? ' | cat' : '')
     const page = exampleFolder(command)
     const output = await page.run(command)
-    // The settings of the indexes are not known, so there is something to do.
-    const status = command === 'kafkats recover data/orders-0 --dry-run' ? 3 : 0
-    expect([command, page.exitStatus, output]).toEqual([command, status, output])
+    expect([command, page.exitStatus, output]).toEqual([command, 0, output])
     expect(output, command).not.toBe('')
   }
 })
