@@ -67,9 +67,9 @@ it('names a share group', async () => {
   for (const state of [0, 1].map((n) => join(root, `__share_group_state-${n}`))) {
     let stdin = ''
     for await (const { key, value } of readRecords(state, { encoding: 'hex' })) {
-      if (!key?.startsWith('0000')) continue
+      if (typeof key !== 'string' || typeof value !== 'string' || !key.startsWith('0000')) continue
       // In a snapshot, the start offset follows the version and three epochs.
-      const bytes = Buffer.from(value ?? '', 'hex')
+      const bytes = Buffer.from(value, 'hex')
       bytes.writeBigInt64BE(50n, 14)
       stdin += `${key}:${bytes.toString('hex')}\n`
     }
