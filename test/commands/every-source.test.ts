@@ -147,17 +147,17 @@ const KINDS: Readonly<Record<string, Kind>> = {
   S3: {
     named: { paths: ['s3://data'], s3Endpoint },
     dirs: whole.dirs,
-    refusals: { ...ONE_PARTITION, 'recover()': 'repairs work only on a disk' },
+    refusals: { ...ONE_PARTITION, ...ON_DISK },
   },
   'a topic in S3': {
     named: { paths: ['s3://data'], s3Endpoint, topic: 'trimmed' },
     dirs: [join(data, 'trimmed-0')],
-    refusals: { ...ALL_TOPICS, 'recover()': 'repairs work only on a disk' },
+    refusals: { ...ALL_TOPICS, ...ON_DISK },
   },
   'tiered storage': {
     named: { paths: [tiered.path('broker-1')], remote: tiered.bucket },
     dirs: partitionsIn(untiered),
-    refusals: { ...ONE_PARTITION, 'recover()': 'repairs work only on a disk' },
+    refusals: ONE_PARTITION,
   },
   'a running cluster': {
     named: {

@@ -241,7 +241,7 @@ export const READERS: Readonly<Record<string, Reader>> = {
       await run(Report, named, '--html', file, '--samples=1')
       const page = readFileSync(file, 'utf8')
       expectWholeUrls(page)
-      return Number(/>records(?:<[^>]+>)+([\d,]+)/.exec(page)?.[1]?.replaceAll(',', ''))
+      return Number(/>valid records(?:<[^>]+>)+([\d,]+)/.exec(page)?.[1]?.replaceAll(',', ''))
     },
     shareOf: (dir) => field(Verify, 'records').answer({ paths: [dir] }),
   },
