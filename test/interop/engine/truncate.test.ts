@@ -127,6 +127,14 @@ async function compare(
     expect(folderBytes(ours), 'a refusal changes nothing').toEqual(before)
     return
   }
+  if (done.filesChanged.length === 0) {
+    expect(folderBytes(ours), 'with nothing to remove, nothing changes').toEqual(before)
+    // The cleanup that Kafka did when it opened its copy is left to the next start.
+    for (const dir of [ours, theirs]) {
+      await oracle.ask({ cmd: 'open', dir, config, cleanShutdown: true, now: RECOVERY_NOW })
+      await oracle.ask({ cmd: 'close' })
+    }
+  }
   expect(folderBytes(ours)).toEqual(folderBytes(theirs))
   expect({ ...foretold, dryRun: 0, backup: 0 }).toEqual({ ...done, dryRun: 0, backup: 0 })
   if (done.bytesRemoved > 0) {
