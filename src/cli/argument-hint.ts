@@ -1,5 +1,6 @@
-import { existsSync, statSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { isFileOnDisk } from '../operations/mount/store-paths.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
 import { errorToJson } from './errors.ts'
 import type { SpelledCommand } from './flags/spellings.ts'
@@ -21,9 +22,15 @@ export function argumentHint(
   const { words, args } = line
   const [first = '', second = ''] = args
   const isWriter = id === 'append' || id === 'import'
-  if (isWriter && !line.isOfCluster && args.length === 2 && isFile(first) && !isFile(second))
+  if (
+    isWriter &&
+    !line.isOfCluster &&
+    args.length === 2 &&
+    isFileOnDisk(first) &&
+    !isFileOnDisk(second)
+  )
     return `the directory comes first: "kafkats ${id} ${shellQuoted(second)} ${shellQuoted(first)}"`
-  if (isWriter && line.isOfCluster && isFile(first) && isFile(second))
+  if (isWriter && line.isOfCluster && isFileOnDisk(first) && isFileOnDisk(second))
     return `${id} takes one file; run it once for each`
   const missing = args.find((arg) => message === `${arg}: no such file or directory`)
   if (missing === undefined) return undefined
@@ -38,8 +45,4 @@ export function argumentHint(
   if ('topic' in flags && existsSync(join(first, `${missing}-0`)))
     return `--topic ${quoted} chooses a topic`
   return undefined
-}
-
-function isFile(path: string): boolean {
-  return existsSync(path) && statSync(path).isFile()
 }

@@ -60,11 +60,14 @@ export class VolumeError extends NotAPartitionError {
   }
 }
 
+/** Whether a directory has a segment, even one that is being replaced or deleted. */
+export function holdsLog(fs: FileSystem, dir: string): boolean {
+  return fs.list(dir).some((name) => parseFileName(name)?.kind === 'log')
+}
+
 /** The paths at or below a directory that have logs, and can be named. */
 export function logsAtOrBelow(fs: FileSystem, dir: string): readonly string[] {
-  const hasLogs =
-    isDataRoot(fs, dir) || fs.list(dir).some((name) => parseFileName(name)?.kind === 'log')
-  return hasLogs ? [dir] : logDirectoriesBelow(fs, dir, dir)
+  return isDataRoot(fs, dir) || holdsLog(fs, dir) ? [dir] : logDirectoriesBelow(fs, dir, dir)
 }
 
 /** The paths, from `shown` on, of the directories that have a broker's files or a directory with segments. Only links to a log directory are followed. */

@@ -1,13 +1,8 @@
 import { basename, join, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../errors.ts'
-import {
-  type FileSystem,
-  isDataRoot,
-  parseFileName,
-  parsePartitionFolder,
-} from '../../storage/index.ts'
+import { type FileSystem, isDataRoot, parsePartitionFolder } from '../../storage/index.ts'
 import { refuseNewStranger } from './foreign-folder.ts'
-import { refuseVolume } from './below.ts'
+import { holdsLog, refuseVolume } from './below.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 
 /**
@@ -42,7 +37,5 @@ export function requireDataRoot(dir: string, fs: FileSystem): void {
 }
 
 function holdsSegments(fs: FileSystem, dir: string): boolean {
-  return (
-    ifReadable(() => fs.list(dir))?.some((name) => parseFileName(name)?.kind === 'log') === true
-  )
+  return ifReadable(() => holdsLog(fs, dir)) === true
 }

@@ -32,7 +32,7 @@ export function isInStore(path: string): boolean {
   return parseS3Url(path) !== undefined || archiveCandidates(path).some(isFileOnDisk)
 }
 
-function isFileOnDisk(path: string): boolean {
+export function isFileOnDisk(path: string): boolean {
   try {
     return statSync(path).isFile()
   } catch {

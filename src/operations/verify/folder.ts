@@ -15,6 +15,7 @@ import {
   txnIndexFileName,
 } from '../../storage/index.ts'
 import type { FindingReporter } from '../finding.ts'
+import { holdsLog } from '../locate/below.ts'
 import { believedHeaders } from '../scan/believed-headers.ts'
 import { reportUnchecked } from './unchecked.ts'
 
@@ -140,10 +141,6 @@ export function listPartition(
     .sort(byOffset)
     .map((baseOffset) => segmentFiles(dir, baseOffset, present, swaps))
   return { segments, snapshots: snapshots.sort(byOffset), isPartition, isTooDeep, macOsFiles }
-}
-
-function holdsLog(fileSystem: FileSystem, dir: string): boolean {
-  return fileSystem.list(dir).some((name) => parseFileName(name)?.kind === 'log')
 }
 
 /** False also for the empty log that a broker creates in a directory without one. */
