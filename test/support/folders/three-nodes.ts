@@ -1,7 +1,7 @@
 import { join } from 'node:path'
-import { unpacked } from './unpacked.ts'
+import { unpackedFixture } from './unpacked.ts'
 
 /** Unpacks `fixtures/three-nodes`, and returns the directory that holds `node-1` to `node-3`. */
 export function threeNodes(): string {
-  return join(unpacked('three-nodes/disks'), 'disks')
+  return join(unpackedFixture('three-nodes/disks'), 'disks')
 }
