@@ -224,8 +224,11 @@ function filePath(fs: FileSystem, { absolute, shown }: Found): FilePath {
   return { kind: 'file', path: absolute, shown, name, partition }
 }
 
-/** @param ofRoot shared by all partitions of a log directory, so that its metadata log is read once */
-function partitionPath(
+/**
+ * The partition at a path, whose directory need not exist.
+ * @param ofRoot shared by all partitions of a log directory, so that its metadata log is read once
+ */
+export function partitionPath(
   fs: FileSystem,
   dir: string,
   shown: string,
@@ -256,7 +259,7 @@ function namesIn(fs: FileSystem, dir: string): readonly string[] | StorageIoErro
     return fs.list(dir)
   } catch (error) {
     if (error instanceof StorageIoError && isPermissionDenied(error)) return error
-    if (osErrorCode(error) !== 'ENOENT') throw error
+    if (osErrorCode(error) !== 'ENOENT' && isFolder(fs, dir)) throw error
     return []
   }
 }

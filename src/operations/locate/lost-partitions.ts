@@ -1,0 +1,99 @@
+import { join } from 'node:path'
+import { highest } from '../../collections/highest.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import type { FileSystem } from '../../storage/index.ts'
+import type { ClusterPaths } from './cluster-paths.ts'
+import { groupByNode, type NodePaths } from './nodes.ts'
+import {
+  currentPartitions,
+  type PartitionPath,
+  partitionPath,
+  type ResolvedPath,
+  rootStateOf,
+} from './resolve-path.ts'
+
+/** A replica that had records, and whose directory is gone or has no segment. */
+export interface LostPartition {
+  /** Where the directory belongs. */
+  readonly path: PartitionPath
+  /** No lost record lies below it. The log may have begun later, because Kafka checkpoints no log start at which a segment begins. */
+  readonly firstOffset: bigint
+  /** The last offset that the checkpoints prove. After a crash the log may have been longer. */
+  readonly lastOffset: bigint
+  readonly topicId: string
+  /** The other brokers that have a replica. */
+  readonly otherReplicas: readonly number[]
+  /** Whether a clean election can make it leader. The metadata log of a crashed node cannot tell whether the ISR has shrunk since. */
+  readonly election: 'eligible' | 'ineligible' | 'unknown'
+}
+
+/** The lost replicas of all topics in the log directories of a `Source`. In a cluster, other nodes may have their records. */
+export function lostPartitions(source: {
+  readonly fs: FileSystem
+  readonly named: readonly ResolvedPath[]
+  readonly clusters: readonly ClusterPaths[]
+}): LostPartition[] {
+  const { fs, named, clusters } = source
+  const clustered = new Set(clusters.flatMap(({ roots }) => roots.map(({ dir }) => dir)))
+  const alone = named
+    .filter((found) => found.kind === 'data-root')
+    .filter(({ dir }) => !clustered.has(dir))
+  return [
+    ...groupByNode(alone, fs).flatMap((node) => lostPartitionsOf(node)),
+    ...clusters.flatMap(({ nodes, layout }) =>
+      nodes.flatMap((node) => lostPartitionsOf(node, layout)),
+    ),
+  ]
+}
+
+/**
+ * The replicas that a node has lost: the metadata log places them in its named log directories, whose checkpoints prove that they
+ * had records. Checkpoints alone prove nothing, because they outlast a partition that was deleted or moved.
+ *
+ * @param cluster has the newest metadata, if other nodes are named too
+ */
+export function lostPartitionsOf(
+  { roots, node }: NodePaths,
+  cluster?: NodeLayout,
+): LostPartition[] {
+  const emptied = roots.flatMap(currentPartitions).filter(({ hasLog }) => !hasLog)
+  const gone = node.absentPartitions().flatMap(({ name, whereabouts }) => {
+    if (whereabouts.kind !== 'missing' || whereabouts.isReplaced) return []
+    const paths = roots
+      .filter(({ dir }) => dir === (whereabouts.directory ?? dir))
+      .map(({ dir, shown }) => partitionPath(node.fs, join(dir, name), join(shown, name), node))
+    return paths.find((path) => !path.hasLog && checkpointedEnd(path) > 0n) ?? []
+  })
+  return [...gone, ...emptied].flatMap((path) => lossAt(path, node, cluster) ?? [])
+}
+
+function lossAt(
+  path: PartitionPath,
+  node: NodeLayout,
+  cluster: NodeLayout | undefined,
+): LostPartition | undefined {
+  const { nodeId = -1 } = node
+  const { logStartOffset: firstOffset = 0n, cleanShutdown = false } = rootStateOf(path) ?? {}
+  const lastOffset = checkpointedEnd(path) - 1n
+  const topic = (cluster ?? node).topic(path.topic)
+  const state = topic?.partitions.get(path.partition)
+  if (lastOffset < firstOffset || topic === undefined || state?.replicas.includes(nodeId) !== true)
+    return undefined
+  // The checkpoints are those of an earlier topic of the same name.
+  if (topic.topicId !== node.topic(path.topic)?.topicId) return undefined
+  const eligible = [...state.isr, ...state.eligibleLeaderReplicas]
+  const isCurrent = cluster !== undefined || cleanShutdown || eligible.length === 1
+  return {
+    path,
+    firstOffset,
+    lastOffset,
+    topicId: topic.topicId,
+    otherReplicas: state.replicas.filter((id) => id !== nodeId),
+    election: !eligible.includes(nodeId) ? 'ineligible' : isCurrent ? 'eligible' : 'unknown',
+  }
+}
+
+function checkpointedEnd(path: PartitionPath): bigint {
+  const { recoveryPoint, highWatermark } = rootStateOf(path) ?? {}
+  return highest(0n, recoveryPoint, highWatermark)
+}
