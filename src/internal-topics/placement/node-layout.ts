@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import {
+  type ConfigProperties,
   type FileSystem,
   isCheckpointedFolder,
   isFolder,
@@ -15,6 +16,7 @@ import { METADATA_FOLDER } from '../metadata/log.ts'
 import type { PartitionState } from '../metadata/partition-state.ts'
 import { type ReadableMetadata, readReadableMetadata } from '../metadata/read-metadata-image.ts'
 import type { MetadataState, TopicState } from '../metadata/state.ts'
+import { cleanedTopics, type Compaction, compactionOf } from './compaction.ts'
 import { directoriesNear, ifReadable, type LogDirectory, logDirectoryAt } from './directories.ts'
 
 /** Where a partition is that the metadata log has, and that the named log directories do not have. */
@@ -94,6 +96,11 @@ export class NodeLayout {
     () => new Map(Array.from(this.#state()?.topics.values() ?? [], (each) => [each.name, each])),
   )
 
+  readonly #cleaned = once(() => {
+    const roots = [...this.#paths, ...this.nearbyDirectories]
+    return new Set(roots.flatMap((root) => [...cleanedTopics(this.fs, root)]))
+  })
+
   /** The log directory that holds the metadata log: a named one, or one of the same node nearby. */
   get metadataDir(): string | undefined {
     return this.#metadataDir()
@@ -121,6 +128,21 @@ export class NodeLayout {
   configsOf(topic: string): ConfigValues | undefined {
     if (this.topic(topic) === undefined) return undefined
     return this.#state()?.topicConfigs.get(topic) ?? new Map()
+  }
+
+  /** Undefined if the topic is not compacted, or if nothing says so. */
+  compactionOf(topic: string, given?: ConfigProperties): Compaction | undefined {
+    return compactionOf(topic, {
+      given,
+      configs: this.configsOf(topic),
+      clusterConfigs: this.clusterConfigs,
+      wasCleaned: this.wasCleaned(topic),
+    })
+  }
+
+  /** A cleaner's checkpoint has a partition of the topic. Its gaps remain even if the topic is not compacted any more. */
+  wasCleaned(topic: string): boolean {
+    return this.#cleaned().has(topic)
   }
 
   /** The names of all topics of the cluster; none without a metadata log. */
