@@ -56,8 +56,8 @@ export class ClusterPaths {
       return [...this.#byTopic.keys()].flatMap((each) => this.replicas(each)).sort(byTopicAndNumber)
     let found = this.#ranked.get(topic)
     if (found === undefined) {
-      const id = topic === METADATA_TOPIC ? undefined : this.layout.topic(topic)?.topicId
-      found = rankReplicas(this.#byTopic.get(topic) ?? [], id)
+      const known = topic === METADATA_TOPIC ? undefined : this.layout.topic(topic)
+      found = rankReplicas(this.#byTopic.get(topic) ?? [], known)
       this.#ranked.set(topic, found)
     }
     return found

@@ -1,6 +1,8 @@
 import { groupBy } from '../../collections/group-by.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { topicIdIn, type TopicPartition } from '../../storage/index.ts'
+import type { TopicState } from '../../internal-topics/metadata/state.ts'
+import { type IsrMembership, isrMembership } from './isr.ts'
 import { extentOf, type ReplicaExtent } from './replica-extent.ts'
 import type { PartitionPath } from './resolve-path.ts'
 
@@ -15,6 +17,8 @@ export interface Replica extends PlacedPartition, ReplicaExtent {
   readonly topicId: string | undefined
   /** It is left from another topic of the same name, and is never chosen. */
   readonly isOfOtherTopic: boolean
+  /** Whether it is in the ISR. That is unknown without metadata, and if the metadata is older than a replica. */
+  readonly isr: IsrMembership
 }
 
 export interface PartitionReplicas extends TopicPartition {
@@ -26,7 +30,7 @@ export interface PartitionReplicas extends TopicPartition {
   readonly best: Replica | undefined
 }
 
-type Found = Omit<Replica, 'isOfOtherTopic'>
+type Found = Omit<Replica, 'isOfOtherTopic' | 'isr'>
 
 /** What is compared, in order. The greater value wins. */
 type Criteria<T> = readonly ((each: T) => number | bigint | boolean)[]
@@ -49,11 +53,11 @@ const REPLICA_CRITERIA: Criteria<Replica> = [
 
 /**
  * Ranks the replicas of each partition of one topic.
- * @param knownId the id that the metadata log gives the topic
+ * @param known the topic of that name in the metadata log
  */
 export function rankReplicas(
   placed: readonly PlacedPartition[],
-  knownId: string | undefined,
+  known: TopicState | undefined,
 ): readonly PartitionReplicas[] {
   const found = placed
     .toSorted((a, b) => (a.path.dir < b.path.dir ? -1 : 1))
@@ -61,10 +65,17 @@ export function rankReplicas(
       ...{ path, brokerId, topicId: topicIdIn(path.fs, path.dir) },
       ...extentOf(path),
     }))
-  const id = currentTopicId(found, knownId)
+  const id = currentTopicId(found, known?.topicId)
   const all = found.map((each) => ({ ...each, isOfOtherTopic: (each.topicId ?? id) !== id }))
-  return [...groupBy(ranked(all, REPLICA_CRITERIA), ({ path }) => path.name).values()]
-    .flatMap((replicas) => {
+  const states = (id ?? known?.topicId) === known?.topicId ? known?.partitions : undefined
+  return [...groupBy(all, ({ path }) => path.partition)]
+    .flatMap(([number, own]) => {
+      const current = own.filter((each) => !each.isOfOtherTopic)
+      const isrOf = isrMembership(states?.get(number), current)
+      const replicas = ranked(
+        own.map((each) => ({ ...each, isr: isrOf(each.brokerId) })),
+        REPLICA_CRITERIA,
+      )
       const [first] = replicas
       if (first === undefined) return []
       const { name, topic, partition } = first.path
