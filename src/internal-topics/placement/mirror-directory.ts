@@ -16,6 +16,19 @@ export const MIRROR_NAME = 'kafkats-mirror.json'
 /** The name of a replaced topic's log directory until it is complete. */
 export const UNFINISHED_TOPIC = 'unfinished'
 
+const MAX_FILE_BYTES = 256 * 1024 * 1024
+
+/** The unchecked fields of one of a mirror's JSON files; undefined if it is missing or cannot be read. */
+export function readMirrorFile(fs: FileSystem, path: string): Record<string, unknown> | undefined {
+  const text = ifReadable(() => fs.readFile(path, MAX_FILE_BYTES).toString())
+  try {
+    return (JSON.parse(text ?? 'null') as Record<string, unknown> | null) ?? undefined
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined
+    throw error
+  }
+}
+
 /** A log directory and its partition directories, with their paths as the user would write them. */
 interface NamedRoot {
   readonly dir: string

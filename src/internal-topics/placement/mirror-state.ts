@@ -1,0 +1,151 @@
+import { basename, dirname, join, resolve } from 'node:path'
+import { groupBy } from '../../collections/group-by.ts'
+import { type FileSystem, REPLACED_TOPICS_FOLDER } from '../../storage/index.ts'
+import { ifReadable } from './directories.ts'
+import { MIRROR_NAME, readMirrorFile } from './mirror-directory.ts'
+import { namesText } from './notes.ts'
+
+export const MIRROR_STATE_NAME = 'kafkats-mirror-state.json'
+
+/** What a mirror lacks of one topic. Times are milliseconds since 1970. */
+export interface MirroredTopicState {
+  readonly topic: string
+  /**
+   * How far the last run got. `behind`: not to the end. `refused`: the cluster does not show the topic. `held`: a restore
+   * needs the copy as it is. `deleted`: the cluster no longer has it. `left-out`: `--topic` did not choose it.
+   */
+  readonly records: 'complete' | 'behind' | 'refused' | 'held' | 'deleted' | 'left-out'
+  /** When the copy last reached the end of all partitions; null if no run has recorded that. */
+  readonly lastCompleteTimestamp: number | null
+  /** `outdated`: only an earlier run could read them. `unread`: no run could. `unknown`: no run has recorded it. */
+  readonly configs: 'read' | 'outdated' | 'unread' | 'unknown'
+  /** The cluster may have removed tombstones before they were copied; null if some run has not recorded that. */
+  readonly mayLackTombstones: boolean | null
+  /** When a mirror with `--keep` last found that records were deleted before they were copied. */
+  readonly lastGapTimestamp: number | null
+}
+
+/** What a mirror lacks. Null is unknown, as in the mirror of an earlier release. */
+export interface MirrorState {
+  /** Whether the last run has reached the end of all chosen topics, and could list the groups. */
+  readonly isComplete: boolean | null
+  /** When that was last so, in milliseconds since 1970. */
+  readonly lastCompleteTimestamp: number | null
+  /** The groups whose offsets the last run could not read; null if it could not list the groups. */
+  readonly unreadGroups: readonly string[] | null
+  /** Nothing is known of a topic that is not listed. */
+  readonly topics: readonly MirroredTopicState[]
+}
+
+export const UNKNOWN_STATE: MirrorState = {
+  isComplete: null,
+  lastCompleteTimestamp: null,
+  unreadGroups: null,
+  topics: [],
+}
+
+/** Undefined unless the log directory is a mirror, or a topic that one has set aside. A damaged file tells nothing. */
+export function readMirrorState(fs: FileSystem, root: string): MirrorState | undefined {
+  const isMirror = ifReadable(() => fs.exists(join(root, MIRROR_NAME))) === true
+  if (!isMirror && !isReplacedTopic(root)) return undefined
+  const found = readMirrorFile(fs, join(root, MIRROR_STATE_NAME))
+  return isState(found) ? found : UNKNOWN_STATE
+}
+
+function isReplacedTopic(root: string): boolean {
+  return basename(dirname(dirname(resolve(root)))) === REPLACED_TOPICS_FOLDER
+}
+
+function isState(found: Partial<MirrorState> | undefined): found is MirrorState {
+  const isTime = (ms: unknown): boolean =>
+    ms === null || (typeof ms === 'number' && !Number.isNaN(new Date(ms).getTime()))
+  const isTopic = (each: Partial<MirroredTopicState> | null): boolean =>
+    typeof each?.topic === 'string' &&
+    [each.lastCompleteTimestamp, each.lastGapTimestamp].every(isTime)
+  return (
+    typeof found?.isComplete === 'boolean' &&
+    isTime(found.lastCompleteTimestamp) &&
+    (found.unreadGroups === null || Array.isArray(found.unreadGroups)) &&
+    Array.isArray(found.topics) &&
+    found.topics.every(isTopic)
+  )
+}
+
+export interface LackOptions {
+  /** All by default. */
+  readonly topics?: readonly string[] | undefined
+  /** False leaves out the sentences on groups. */
+  readonly groups?: boolean | undefined
+}
+
+/** One sentence for each kind of thing that a mirror lacks or may lack; none if it is whole. */
+export function lackNotes(state: MirrorState, options: LackOptions = {}): string[] {
+  if (state.isComplete === null) {
+    return [
+      'the mirror has not recorded when it was last complete, or whether it lacks configs, groups or tombstones',
+    ]
+  }
+  const chosen = options.topics && new Set(options.topics)
+  const topics = state.topics.filter(({ topic }) => chosen?.has(topic) ?? true)
+  const note = (
+    applies: (topic: MirroredTopicState) => boolean,
+    text: (names: string) => string,
+  ): string[] => (topics.some(applies) ? [text(namesOf(topics.filter(applies)))] : [])
+  return [
+    ...[...groupBy(topics, ({ records }) => REASONS[records])].flatMap(([reason, own]) =>
+      reason === undefined ? [] : incompleteText(own, reason),
+    ),
+    ...note(
+      ({ lastGapTimestamp }) => lastGapTimestamp !== null,
+      (names) => `the cluster has deleted records of ${names} before the mirror copied them`,
+    ),
+    ...note(
+      ({ configs }) => configs === 'unread',
+      (names) => `the mirror could not read the configs of ${names}, so they are unknown`,
+    ),
+    ...note(
+      ({ configs }) => configs === 'outdated',
+      (names) => `the mirror could no longer read the configs of ${names}, and has earlier ones`,
+    ),
+    ...note(
+      ({ configs }) => configs === 'unknown',
+      (names) => `the mirror has not recorded whether it could read the configs of ${names}`,
+    ),
+    ...note(({ mayLackTombstones }) => mayLackTombstones === true, tombstonesText),
+    ...note(
+      ({ mayLackTombstones }) => mayLackTombstones === null,
+      (names) => `the mirror has not always recorded whether it missed tombstones of ${names}`,
+    ),
+    ...(options.groups === false ? [] : groupNotes(state.unreadGroups)),
+  ]
+}
+
+const REASONS: Partial<Record<MirroredTopicState['records'], string>> = {
+  behind: 'the last run has not reached the end',
+  refused: 'the cluster has refused the last run',
+  held: 'the last run has waited for a restore',
+  'left-out': 'the last run has chosen other topics',
+}
+
+function incompleteText(topics: readonly MirroredTopicState[], reason: string): string {
+  const ms = topics.reduce((min, each) => Math.min(min, each.lastCompleteTimestamp ?? -1), Infinity)
+  const last = ms < 0 ? '' : `; it was last complete at ${new Date(ms).toISOString()}`
+  return `the mirror of ${namesOf(topics)} may be incomplete, because ${reason}${last}`
+}
+
+export function tombstonesText(names: string): string {
+  return `the mirror may have missed tombstones of ${names}, so a restore may bring deleted keys back`
+}
+
+export function groupNotes(unread: MirrorState['unreadGroups']): string[] {
+  if (unread?.length === 0) return []
+  const which =
+    unread === null
+      ? 'all groups'
+      : `the ${unread.length === 1 ? 'group' : 'groups'} ${namesText(unread)}`
+  return [`the mirror could not read the offsets of ${which}, so they may be old or missing`]
+}
+
+function namesOf(topics: readonly MirroredTopicState[]): string {
+  return namesText(topics.map(({ topic }) => topic))
+}
