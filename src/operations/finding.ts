@@ -173,6 +173,7 @@ export const FINDING_KINDS = {
   'N9-folder-too-deep': error(),
   'N10-macos-files': fatal(),
   'N11-not-checked': info(),
+  'N12-earlier-start': info(),
   'P1-not-loaded': fatal(),
   'P2-recovery-removes': error(FROM_REPLICA),
   'P3-hidden-records': error({
@@ -185,6 +186,8 @@ export const FINDING_KINDS = {
     by: 'reindex',
   }),
   'P6-cut-in-batch': warning('the records are lost unless another replica has them'),
+  'P7-lost-start': error({ hint: REFILL_HINT, by: 'replica' }),
+  'P8-committed-beyond-end': warning({ hint: REFILL_HINT, by: 'replica' }),
   'K1-recovery-point': warning('a broker lowers it to the log end'),
   'K2-log-start': error(
     `a broker would delete the whole log: before it starts, ${WITHOUT_LOG_START}`,

@@ -58,15 +58,6 @@ export function compactionOf(topic: string, facts: CleanupFacts): Compaction | u
   return known && { policy: 'compact', ...known[1] }
 }
 
-/** Whether compaction may have left gaps between the segments of a topic. An unexpected gap is damage. */
-export type Gaps = 'expected' | 'unexpected' | 'unknown'
-
-export function gapsOf(topic: string, facts: CleanupFacts): Gaps {
-  // The cleaner has left its gaps even if the topic is not compacted any more.
-  if (facts.wasCleaned || compactionOf(topic, facts) !== undefined) return 'expected'
-  return facts.configs === undefined ? 'unknown' : 'unexpected'
-}
-
 /** The topics in the `cleaner-offset-checkpoint` of a log directory. The intact lines of a damaged file count too. */
 export function cleanedTopics(fs: FileSystem, root: string): ReadonlySet<string> {
   const path = join(root, CLEANER_OFFSET_CHECKPOINT_NAME)

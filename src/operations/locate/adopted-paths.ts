@@ -1,4 +1,4 @@
-import { CorruptBatchError, type KafkatsError, NotAPartitionError } from '../../errors.ts'
+import { type KafkatsError, NotAPartitionError } from '../../errors.ts'
 import {
   DELETE_FOLDER_SUFFIX,
   type FileSystem,
@@ -8,6 +8,8 @@ import {
 import type { DataRootPath } from './resolve-path.ts'
 import type { Source } from './source.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
+import { lossError } from './absence.ts'
+import { MissingOffsets } from './missing-offsets.ts'
 import { intactBatches } from './intact-batches.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import type { Replica } from './replicas.ts'
@@ -55,12 +57,12 @@ function replacementsOfDamaged(source: Source, acceptLoss: boolean): ReadonlyMap
   const instead = new Map<string, string>()
   for (const { topic, best, replicas } of source.replicas()) {
     if (topic === METADATA_TOPIC || replicas.length === 1 || best?.path.hasLog !== true) continue
-    const error = firstDamageOf(best, source)
+    const error = firstDamageOf(best)
     if (error === undefined) continue
     const { shown } = best.path
     const twin = replicas
       .slice(1)
-      .find((each) => holdsAllOf(each, best) && firstDamageOf(each, source) === undefined)
+      .find((each) => holdsAllOf(each, best) && firstDamageOf(each) === undefined)
     if (twin !== undefined) {
       instead.set(shown, twin.path.shown)
       source.note(`${shown} is damaged, so ${twin.path.shown} is adopted in its place`)
@@ -81,10 +83,11 @@ function holdsAllOf(other: Replica, best: Replica): boolean {
   )
 }
 
-function firstDamageOf(replica: Replica, { clusters }: Source): KafkatsError | undefined {
-  const { path } = replica
-  const lost = clusters.find(({ layout }) => layout === path.node)?.findLostSegment(replica)
-  if (lost !== undefined) return new CorruptBatchError(lost, { file: path.dir })
+function firstDamageOf({ path }: Replica): KafkatsError | undefined {
+  const lost = new MissingOffsets(path)
+    .within()
+    .find(({ fate, where }) => fate === 'lost' && where === 'between')
+  if (lost !== undefined) return lossError(path, lost)
   const errors: KafkatsError[] = []
   const batches = intactBatches(path, errors)
   while (errors.length === 0 && batches.next().done !== true);

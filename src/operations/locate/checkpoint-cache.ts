@@ -36,3 +36,7 @@ export function cachedCheckpoint(
   PARSED.set(node, byPath.set(path, { bytes, offsets }))
   return offsets
 }
+
+/** {@link cachedCheckpoint} as it was last read, for a first look at each of thousands of partitions. */
+export const lastReadCheckpoint: typeof cachedCheckpoint = (fs, path, node) =>
+  (node && PARSED.get(node)?.get(path)?.offsets) ?? cachedCheckpoint(fs, path, node)

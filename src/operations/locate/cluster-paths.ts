@@ -5,19 +5,10 @@ import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
 import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
-import { cleanedTopics, type Gaps, gapsOf } from '../../internal-topics/placement/compaction.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import type { FileSystem } from '../../storage/index.ts'
-import { offsetsAre } from '../finding.ts'
 import { groupByNode, type NodePaths } from './nodes.ts'
-import { findSegmentGap } from './replica-extent.ts'
-import {
-  type PartitionReplicas,
-  type PlacedPartition,
-  ranked,
-  rankReplicas,
-  type Replica,
-} from './replicas.ts'
+import { type PartitionReplicas, type PlacedPartition, ranked, rankReplicas } from './replicas.ts'
 import { currentPartitions, type DataRootPath, type PartitionPath } from './resolve-path.ts'
 
 /** The log directories of several nodes of one cluster. The replicas of a topic are ranked when they are first asked for. */
@@ -28,7 +19,6 @@ export class ClusterPaths {
   readonly layout: ClusterLayout
   readonly #byTopic: ReadonlyMap<string, readonly PlacedPartition[]>
   readonly #ranked = new Map<string, readonly PartitionReplicas[]>()
-  #cleaned: ReadonlySet<string> | undefined
 
   constructor(roots: readonly DataRootPath[], fs: FileSystem) {
     this.roots = roots
@@ -66,23 +56,6 @@ export class ClusterPaths {
   /** The best of each of {@link replicas}. */
   best(topic?: string): readonly PartitionPath[] {
     return this.replicas(topic).flatMap(({ best }) => best?.path ?? [])
-  }
-
-  gapsOf(topic: string): Gaps {
-    const { fs, clusterConfigs } = this.layout
-    this.#cleaned ??= new Set(this.roots.flatMap(({ dir }) => [...cleanedTopics(fs, dir)]))
-    const configs = this.layout.configsOf(topic)
-    return gapsOf(topic, { configs, clusterConfigs, wasCleaned: this.#cleaned.has(topic) })
-  }
-
-  /** Says which offsets a replica has lost with a segment, which a reader of its batches would not notice. */
-  findLostSegment({ path, logStartOffset }: Replica): string | undefined {
-    if (this.gapsOf(path.topic) !== 'unexpected') return undefined
-    const gap = ifReadable(() => findSegmentGap(path, logStartOffset))
-    return (
-      gap &&
-      `${offsetsAre(gap.firstOffset, gap.lastOffset, 'in no segment')} of ${path.shown}, and the topic is not compacted`
-    )
   }
 
   /** The replicas of the partition whose best replica is at a path, or has a file there. */

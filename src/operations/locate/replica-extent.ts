@@ -83,23 +83,6 @@ function readExtent(partition: PartitionPath): ReplicaExtent {
   }
 }
 
-/** The first offsets from the log start on that lie between two segments. It reads the end of each, and passes over damaged ends. */
-export function findSegmentGap(
-  { fs, dir }: PartitionPath,
-  logStartOffset: bigint,
-): { readonly firstOffset: bigint; readonly lastOffset: bigint } | undefined {
-  const context = readOnlyContext(fs, dir)
-  const bases = segmentBases(context.fs, dir)
-  for (const [at, base] of bases.entries()) {
-    const nextBase = bases[at + 1]
-    if (nextBase === undefined) break
-    const { last, end } = tailOf(context, [base])
-    const firstOffset = highest(base, last?.nextOffset, logStartOffset)
-    if (end === 'clean' && firstOffset < nextBase) return { firstOffset, lastOffset: nextBase - 1n }
-  }
-  return undefined
-}
-
 /**
  * No later batch contradicts a false base offset of the last one. Only a follower that copies a compacted log has a real gap there,
  * and it is behind anyway, so a gap counts only if the checkpoints or a later segment reach as far.

@@ -3,8 +3,6 @@ import { groupBy } from '../../collections/group-by.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { tieringOf } from '../../internal-topics/placement/tiering.ts'
-import type { ClusterPaths } from './cluster-paths.ts'
 import type { PartitionReplicas, Replica } from './replicas.ts'
 import type { PartitionPath } from './resolve-path.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
@@ -89,22 +87,6 @@ function unnamedNote(all: readonly PartitionReplicas[], node: ClusterLayout): st
 
 function noteOn(replicas: readonly Replica[], text: (names: string) => string): string[] {
   return replicas.length === 0 ? [] : [text(namesText(replicas.map(({ path }) => path.shown)))]
-}
-
-/** Says that the chosen replica has lost a segment which another one may have. */
-export function lostSegmentNotes(found: PartitionReplicas, cluster: ClusterPaths): string[] {
-  const { best, replicas } = found
-  if (best === undefined) return []
-  const { fs, dir } = best.path
-  const areAlike = replicas.every(
-    ({ bytes, logEndOffset }) => bytes === best.bytes && logEndOffset === best.logEndOffset,
-  )
-  // The search would fetch the end of every segment in tiered storage.
-  const mayBeRemote = fs.mounts !== undefined && tieringOf(cluster.layout, dir) !== undefined
-  const lost = areAlike || mayBeRemote ? undefined : cluster.findLostSegment(best)
-  if (lost === undefined) return []
-  const hint = otherReplicasHint(found, fs.mounts === undefined)
-  return [hint === undefined ? lost : `${lost}; ${hint}`]
 }
 
 /** How the other replicas help if the chosen one is damaged; undefined if there are none. */

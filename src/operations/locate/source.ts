@@ -20,7 +20,7 @@ import {
 } from './resolve-path.ts'
 import { ClusterPaths } from './cluster-paths.ts'
 import { groupByCluster, resolvePaths } from './clusters.ts'
-import { choiceNotes, lostSegmentNotes, otherReplicasHint, repeatNotes } from './replica-notes.ts'
+import { choiceNotes, otherReplicasHint, repeatNotes } from './replica-notes.ts'
 import type { PartitionReplicas } from './replicas.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 
@@ -186,8 +186,6 @@ export class Source implements TopicChoice {
         : withLogs(found).map((partition) => ({ partition, segment: undefined })),
     )
     this.#requireAmong(logs.map(({ partition }) => partition))
-    for (const cluster of this.allReplicas ? [] : this.clusters)
-      this.#noteOnce(this.#replicasIn(cluster).flatMap((each) => lostSegmentNotes(each, cluster)))
     return logs
   }
 

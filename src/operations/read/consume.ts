@@ -30,7 +30,7 @@ export interface ConsumeOptions {
 
 /**
  * Reads a pass to its end. Throws the first damage, and the error of an incomplete end unless a writer is at work; with
- * `skipDamaged` neither.
+ * `skipDamaged` neither. Lost offsets are noted as damage, and never end the pass.
  *
  * @returns `end` if more may come with `follow`, `done` after the last record of the selection, `stopped` if `take` or the signal
  * ended it
@@ -71,6 +71,13 @@ export async function consume(
         break
       case 'note':
         await onNote(event.text, false)
+        break
+      case 'lost': {
+        const { message, hint } = event.error
+        await onNote(hint === undefined ? message : `${message}; ${hint}`, true)
+        break
+      }
+      case 'gap':
         break
       case 'damage':
         if (!skipDamaged) throw event.error

@@ -65,7 +65,9 @@ export type ReadEvent =
   | SelectedBatch
   | Exclude<WalkEvent, { kind: 'batch' | 'damage' }>
   | { readonly kind: 'damage'; readonly error: KafkatsError }
-  /** What happened to a log that is followed. */
+  /** Offsets of the selection are proven to be lost. Reading continues. */
+  | { readonly kind: 'lost'; readonly error: KafkatsError }
+  /** What happened to a log that is followed, or what may be missing from it. */
   | { readonly kind: 'note'; readonly text: string }
 
 /** A walk over selected records, on the disk or in a cluster. */
@@ -93,6 +95,8 @@ export class RecordPass {
   readonly #range: RecordRange
   readonly #search: LogSearch | undefined
   #isDone = false
+  /** The batch that was read last has reached the end of the selected time. */
+  isPastEndTime = false
 
   constructor(params: {
     readonly walker: PartitionWalk
@@ -148,6 +152,8 @@ export class RecordPass {
         this.#isDone = true
         return undefined
       }
+      const { endTimestamp } = this.#selection
+      if (endTimestamp !== undefined) this.isPastEndTime = batch.maxTimestamp >= endTimestamp
       if (!mayHoldSelected(batch, this.#selection)) continue
       if (this.#transactions?.isAborted(batch) === true) continue
       return {

@@ -110,6 +110,7 @@ export class RecordReader {
       follow: options.follow === true,
       corrects: options.corrects === true && options.follow !== true,
       passes: options.passes,
+      reportsGaps: true,
     })
   }
 

@@ -5,6 +5,7 @@ import { rootStateOf, type PartitionPath } from '../locate/resolve-path.ts'
 import type { Source } from '../locate/source.ts'
 import type { PartitionName, ReadEvent, Selection, SourcePass } from './record-pass.ts'
 import { FollowedFolder, type OpenedPass } from './followed-folder.ts'
+import { LossWatch, type ReplicaHint } from './loss-watch.ts'
 import { RecordReader } from './record-reader.ts'
 import { reopeningPass } from './reopening-pass.ts'
 import type { SearchThreads } from './search-threads.ts'
@@ -58,7 +59,10 @@ export function derivedSource(
 
 /** The records of each chosen partition or segment. @param threads for searches in them */
 export function sourcesOf(source: Source, threads?: SearchThreads): RecordSource[] {
-  return source.logs().map(({ partition, segment }) => folderSource(partition, segment, threads))
+  const replicaHint: ReplicaHint = (error) => source.replicaHint(error)
+  return source
+    .logs()
+    .map(({ partition, segment }) => folderSource(partition, segment, threads, replicaHint))
 }
 
 /** @param segment base offset of the one segment to read */
@@ -66,6 +70,7 @@ export function folderSource(
   partition: PartitionPath,
   segment?: bigint,
   threads?: SearchThreads,
+  replicaHint?: ReplicaHint,
 ): RecordSource {
   const { fs, dir, root } = partition
   return {
@@ -73,7 +78,7 @@ export function folderSource(
     topic: partition.topic,
     partition: partition.partition,
     open: (selection) => {
-      const folder = { partition, segment, threads }
+      const folder = { partition, segment, threads, replicaHint }
       if (fs.mounts !== undefined)
         return reopeningPass((offset) => openFolder(folder, selection, offset))
       if (selection.follow !== true) return openFolder(folder, selection).pass
@@ -95,13 +100,14 @@ interface SourceFolder {
   readonly partition: PartitionPath
   readonly segment: bigint | undefined
   readonly threads: SearchThreads | undefined
+  readonly replicaHint: ReplicaHint | undefined
 }
 
 /**
  * @param continueAt where a reader that follows the directory continues, moved into the log; by default the selection's start
  */
 function openFolder(
-  { partition, segment, threads }: SourceFolder,
+  { partition, segment, threads, replicaHint }: SourceFolder,
   { startAt, wantsEarlier, includesDeleted, ...selection }: SourceSelection,
   continueAt?: bigint,
 ): OpenedPass {
@@ -117,10 +123,13 @@ function openFolder(
   const remote = segment === undefined ? remoteOffsetsOf(partition.node, partition.dir) : undefined
   if (remote !== undefined && continueAt === undefined)
     refuseRemoteStart(partition, remote, startAt)
-  const startOffset = startAt === 'latest' ? reader.logEndOffset : startAt
+  // A segment that is named by itself lacks nothing.
+  const losses = segment === undefined ? new LossWatch(partition, reader, replicaHint) : undefined
+  const asked = startAt === 'latest' ? reader.logEndOffset : startAt
+  const startOffset = typeof asked === 'bigint' ? (losses?.startFor(asked) ?? asked) : undefined
   const pass = reader.read(
     continueAt === undefined
-      ? { ...selection, startOffset: startOffset === 'earliest' ? undefined : startOffset }
+      ? { ...selection, startOffset }
       : {
           ...selection,
           last: undefined,
@@ -138,13 +147,16 @@ function openFolder(
     const text = `reading stops at offset ${undecidedOffset}, the last stable offset of the segments in ${partition.shown}`
     notes.push({ kind: 'note', text })
   }
+  const watched =
+    continueAt === undefined ? { startAt, wantsEarlier } : { startAt: pass.startOffset }
+  const next = losses?.watch(pass, { ...selection, ...watched }) ?? (() => pass.next())
   return {
     startOffset: pass.startOffset,
     pass: {
       get isDone() {
         return pass.isDone
       },
-      next: () => notes.pop() ?? letIn(pass.next()),
+      next: () => notes.pop() ?? letIn(next()),
       refresh: () => pass.refresh(rootStateOf(partition)?.highWatermark),
       close: () => pass.close(),
     },

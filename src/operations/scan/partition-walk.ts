@@ -65,6 +65,8 @@ export type WalkEvent =
     }
   /** Batches that {@link PartitionWalkOptions.passes} let the walk pass; 0 bytes while that is not known yet. */
   | { readonly kind: 'passed'; readonly bytes: number }
+  /** The offsets between the last batch of a segment and the next segment, with {@link PartitionWalkOptions.reportsGaps}. */
+  | { readonly kind: 'gap'; readonly from: bigint; readonly to: bigint }
   /** The last segment ends inside a batch, or in zeros: what a writer leaves that died, or is still writing. */
   | { readonly kind: 'tail'; readonly error: CorruptBatchError }
 
@@ -92,6 +94,7 @@ export interface PartitionWalkOptions {
    * After damage return the batch if only its size or its base offset was false, and one value fits. The log must not be followed.
    */
   readonly corrects?: boolean | undefined
+  readonly reportsGaps?: boolean | undefined
   /** The walk may be resumed after its end, and then sees what was appended. */
   readonly follow?: boolean
 }
@@ -435,6 +438,9 @@ export class PartitionWalk {
     const next = this.#bases[this.#index + 1]
     const { toSegment } = this.#options
     if (next === undefined || (toSegment !== undefined && next >= toSegment)) return false
+    const isGap = this.#knownTo === this.#position && this.#minOffset < next
+    if (isGap && this.#options.reportsGaps === true)
+      this.#waiting.push({ kind: 'gap', from: this.#minOffset, to: next })
     this.#closeSegment()
     this.#enter(this.#index + 1)
     this.#position = 0

@@ -88,7 +88,7 @@ export function earlyEndOf(segment: LogSegment, isLast: boolean): EarlyEnd | und
   return end?.kind === 'damage' && indexed > 0 ? from(0) : end
 }
 
-function lastIndexedPosition(segment: LogSegment): number {
+export function lastIndexedPosition(segment: LogSegment): number {
   try {
     return segment.translateOffset(segment.offsetIndex.lastOffset)?.position ?? 0
   } catch (error) {

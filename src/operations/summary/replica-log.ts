@@ -1,9 +1,10 @@
 import { highest } from '../../collections/highest.ts'
-import type { Gaps } from '../../internal-topics/placement/compaction.ts'
 import type { Batch } from '../../records/batch.ts'
 import { NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { type EpochEntry, offsetOfFileName, segmentBases, SwapView } from '../../storage/index.ts'
+import { type Absence as MissingRange, reasonOf } from '../locate/absence.ts'
+import { MissingOffsets } from '../locate/missing-offsets.ts'
 import type { Replica } from '../locate/replicas.ts'
 import { HeaderCheck, knownEpochs } from '../scan/header-check.ts'
 import { type BatchPlace, type DamagedBytes, ReplicaCursor } from './replica-cursor.ts'
@@ -33,7 +34,9 @@ export class ReplicaLog extends ReplicaCursor {
   unreadableOffsets = 0n
   /** The leader epoch of the batch, or at the end of the last one. A damaged epoch is corrected. */
   epoch = NO_PARTITION_LEADER_EPOCH
-  readonly #gaps: Gaps
+  readonly #missing: MissingOffsets
+  /** It is reported with the first batch. */
+  #lostStart: MissingRange | undefined
   readonly #lastEpoch: number
   readonly #lastSegment: bigint
   readonly #epochs: readonly EpochEntry[]
@@ -44,11 +47,14 @@ export class ReplicaLog extends ReplicaCursor {
   /** The offset after the previous batch. */
   #nextOffset: bigint
   #gap: DamagedOffsets | undefined
+  #isJudgedByReplica = false
+  /** The offset after those that are lost at the log end. */
+  #lostTo = 0n
   #segment = { file: '', baseOffset: 0n }
   #records: Iterator<LogRecord, void> | undefined
   #record: LogRecord | void = undefined
 
-  constructor({ path: partition, lastEpoch }: Replica, gaps: Gaps) {
+  constructor({ path: partition, lastEpoch }: Replica) {
     const passed: { damage?: DamagedBytes | undefined } = {}
     super(partition.fs, partition, (damage) => (passed.damage ??= damage))
     const { dir } = partition
@@ -56,9 +62,11 @@ export class ReplicaLog extends ReplicaCursor {
     const bases = segmentBases(fs, dir)
     const [firstSegment = 0n] = bases
     this.#passed = passed
-    this.#gaps = gaps
+    this.#missing = new MissingOffsets(partition)
+    const start = this.#missing.atStart()
+    this.#lostStart = start?.fate === 'lost' ? start : undefined
     this.#lastEpoch = lastEpoch
-    this.startOffset = highest(firstSegment, this.logStartOffset)
+    this.startOffset = this.#lostStart?.from ?? highest(firstSegment, this.logStartOffset)
     this.#nextOffset = this.startOffset
     this.#lastSegment = bases.at(-1) ?? 0n
     this.#epochs = knownEpochs(fs, dir)
@@ -83,9 +91,22 @@ export class ReplicaLog extends ReplicaCursor {
     this.#passed.damage = undefined
     if (damage !== undefined) {
       this.#reportGap(damage.message, { file: damage.file, position: damage.position })
-    } else if (this.#gaps === 'unexpected' && this.#isSegmentMissing) {
-      this.#reportGap('no segment has them, and the topic is not compacted')
-    }
+    } else this.#reportLoss(this.#lostStart ?? this.#judgeGap(false))
+    this.#lostStart = undefined
+    this.#isJudgedByReplica = false
+    if (this.batch === undefined && this.#gap === undefined) this.#checkEnd()
+  }
+
+  #checkEnd(): void {
+    const end = this.#missing.atEnd(highest(this.#nextOffset, this.#lastSegment))
+    if (end?.fate !== 'lost') return
+    this.#lostTo = end.to
+    this.#report({
+      firstOffset: end.from,
+      lastOffset: end.to - 1n,
+      place: null,
+      message: reasonOf(end),
+    })
   }
 
   /** No checksum covers the leader epoch, and a flipped bit in it must not pass for a divergence. */
@@ -103,9 +124,13 @@ export class ReplicaLog extends ReplicaCursor {
     return this.batch?.baseOffset ?? this.#lastSegment
   }
 
-  get #isSegmentMissing(): boolean {
-    const segment = this.batch === undefined ? this.#lastSegment : this.#segment.baseOffset
-    return segment > this.#nextOffset
+  #judgeGap(isInReplica: boolean): MissingRange | undefined {
+    const to = this.batch === undefined ? this.#lastSegment : this.#segment.baseOffset
+    return this.#missing.between({ from: this.#nextOffset, to }, isInReplica)
+  }
+
+  #reportLoss(range: MissingRange | undefined): void {
+    if (range?.fate === 'lost') this.#reportGap(reasonOf(range))
   }
 
   #reportGap(message: string, place: BatchPlace | null = null): void {
@@ -151,12 +176,13 @@ export class ReplicaLog extends ReplicaCursor {
     if (offset < this.startOffset) return 'removed'
     const isInGap = offset < this.#gapEnd
     if (!isInGap && this.batch === undefined)
-      return this.#gap?.lastOffset === null ? 'damaged' : 'behind'
+      return this.#gap?.lastOffset === null || offset < this.#lostTo ? 'damaged' : 'behind'
+    if (isInGap && this.#gap === undefined && !this.#isJudgedByReplica) {
+      this.#isJudgedByReplica = true
+      this.#reportLoss(this.#judgeGap(true))
+    }
     if (isInGap && this.#gap !== undefined) return 'damaged'
-    if (this.#gaps === 'expected') return 'removed'
-    if (!isInGap || !this.#isSegmentMissing) return 'incomplete'
-    this.#reportGap('no segment has them, and nothing says that the topic is compacted')
-    return 'damaged'
+    return this.#missing.isCompacted ? 'removed' : 'incomplete'
   }
 
   /** Whether the offset is among the {@link unreadableOffsets}. */

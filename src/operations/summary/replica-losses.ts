@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Gaps } from '../../internal-topics/placement/compaction.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { Replica as RankedReplica } from '../locate/replicas.ts'
 import {
@@ -68,11 +67,10 @@ interface Held extends OffsetRange {
  */
 export function* replicaLosses(
   ranked: readonly RankedReplica[],
-  gaps: Gaps,
 ): Generator<number, ReplicaLosses, void> {
   const replicas: Replica[] = []
   try {
-    for (const each of ranked) replicas.push(new Replica(each, gaps))
+    for (const each of ranked) replicas.push(new Replica(each))
   } catch (error) {
     for (const { log } of replicas) log.close()
     throw error
@@ -203,8 +201,8 @@ class Replica {
   /** How many of its unreadable offsets another replica has, and the last of them. */
   #elsewhere = { count: 0n, lastOffset: -1n }
 
-  constructor(found: RankedReplica, gaps: Gaps) {
-    this.log = new ReplicaLog(found, gaps)
+  constructor(found: RankedReplica) {
+    this.log = new ReplicaLog(found)
     this.#shown = found.path.shown
   }
 

@@ -184,7 +184,7 @@ function* statesOf(
 ): Generator<number, PartitionStates, void> {
   const { best } = found
   const compared = found.replicas.filter(isCompared)
-  const losses = yield* replicaLosses(compared, cluster.gapsOf(found.topic))
+  const losses = yield* replicaLosses(compared)
   const { assigned, missing, unnamed } = placementOf(found, cluster)
   const present = found.replicas.map((replica): ReplicaState => {
     const {

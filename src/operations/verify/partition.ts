@@ -10,6 +10,7 @@ import {
 } from '../../storage/index.ts'
 import type { LoadState } from '../loading/trial.ts'
 import { type FindingReporter, type Instead, reportDenied, reportUnreadable } from '../finding.ts'
+import type { OffsetSpan } from '../locate/missing-offsets.ts'
 import type { BatchesAhead } from '../parallel/chunks.ts'
 import { EpochCheck } from './epochs.ts'
 import { listPartition, snapshotPath, type PartitionFiles } from './folder.ts'
@@ -40,12 +41,6 @@ export interface PartitionInRoot extends LoadState {
   readonly mayLackTimeIndexes: boolean
 }
 
-export interface OffsetGap {
-  readonly first: bigint
-  /** Included. */
-  readonly last: bigint
-}
-
 /** What a partition amounts to, as plain data. */
 export interface PartitionReport {
   /** Name of the directory. */
@@ -67,8 +62,10 @@ export interface PartitionReport {
   /** See {@link PartitionFiles}, like the next. */
   readonly isTooDeep: boolean
   readonly macOsFiles: number
-  /** The first offsets between two intact segments that neither has. */
-  readonly gap: OffsetGap | undefined
+  /** The offsets between two intact segments that neither has. */
+  readonly gaps: readonly OffsetSpan[]
+  /** Bytes that are no intact batch follow the last one. */
+  readonly isEndDamaged: boolean
   /** Bytes after the last whole batch of the last segment. */
   readonly tailBytes: number
   readonly hasSnapshotAtEnd: boolean
@@ -175,15 +172,14 @@ class PartitionVerification {
     }
     let logEndOffset = segments[0]?.baseOffset ?? 0n
     let isUnreadable = false
-    let gap: OffsetGap | undefined
+    const gaps: OffsetSpan[] = []
     const lacksTimeIndexes =
       root?.mayLackTimeIndexes === true && segments.every(({ hasTimeIndex }) => !hasTimeIndex)
     for (const [i, files] of segments.entries()) {
       if (onlySegment !== undefined && files.baseOffset !== onlySegment) continue
       const nextBaseOffset = segments[i + 1]?.baseOffset
-      if (this.#expected !== undefined && !this.#hasDamage && this.#expected < files.baseOffset) {
-        gap ??= { first: this.#expected, last: files.baseOffset - 1n }
-      }
+      if (!this.#hasDamage && logEndOffset < files.baseOffset)
+        gaps.push({ from: logEndOffset, to: files.baseOffset })
       this.#gaps = { count: 0, offsets: 0n, first: undefined }
       const walk = verifySegment(
         this.#fileSystem,
@@ -262,7 +258,8 @@ class PartitionVerification {
       isEndKnown: !isUnreadable,
       isTooDeep: this.#files.isTooDeep,
       macOsFiles: this.#files.macOsFiles,
-      gap,
+      gaps,
+      isEndDamaged: this.#hasDamage || sums.tailBytes > 0,
       tailBytes: sums.tailBytes,
       hasSnapshotAtEnd: this.#files.snapshots.includes(logEndOffset),
       isBeforeProducers: isBefore,

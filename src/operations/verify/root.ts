@@ -20,17 +20,10 @@ import {
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   topicIdIn,
 } from '../../storage/index.ts'
-import {
-  type FindingCode,
-  type FindingReporter,
-  offsetsAre,
-  RECOVER,
-  reportDenied,
-} from '../finding.ts'
+import { type FindingCode, type FindingReporter, RECOVER, reportDenied } from '../finding.ts'
 import type { PartitionInRoot, PartitionReport } from './partition.ts'
 import { reportUnchecked } from './unchecked.ts'
 import { BEFORE_0_11, zooKeeperReleases } from './writer-era.ts'
-import { hadRecordsAfterEnd } from '../loading/closed-end.ts'
 import { missingTopicIdHint } from '../loading/remedy.ts'
 import { metaProblem } from '../loading/data-root.ts'
 import { identityHint, rootsOfNode } from '../loading/log-directories.ts'
@@ -49,7 +42,6 @@ import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { remoteOffsetsOf, tieringOf } from '../../internal-topics/placement/tiering.ts'
 import { remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
 import { expiryText, expiryTimeOf } from '../loading/expiry.ts'
-import { gapsOf } from '../../internal-topics/placement/compaction.ts'
 
 /** The directories of a log directory that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */
 const OWN_FOLDERS = ['remote-log-index-cache', CLEAN_SHUTDOWN_NAME, REPLACED_TOPICS_FOLDER]
@@ -216,11 +208,14 @@ export class RootFiles implements PlacedRoot {
     return names
   }
 
-  /**
-   * Checks the checkpoints against one partition; they have no entries for one that was deleted or set aside.
-   * @param cluster gives the configs of a topic that the node's own metadata lacks
-   */
-  check(report: PartitionReport, cluster?: NodeLayout): void {
+  /** Whose metadata gives the configs of a topic: the node's own, or that of its cluster if the node has not learned of the topic. */
+  layoutFor(partition: string, cluster: NodeLayout | undefined): NodeLayout {
+    const { topic = '' } = parsePartitionFolder(partition) ?? {}
+    return cluster === undefined || this.#node.topic(topic) !== undefined ? this.#node : cluster
+  }
+
+  /** Checks the checkpoints against one partition; they have no entries for one that was deleted or set aside. */
+  check(report: PartitionReport): void {
     const { partition, logEndOffset, firstBaseOffset = 0n, activeBaseOffset = 0n } = report
     if (report.topicId !== undefined) this.replicas.push(join(this.dir, partition))
     const aside = setAside(partition)
@@ -236,7 +231,6 @@ export class RootFiles implements PlacedRoot {
     // All that it lacks is in the directory below.
     if (report.isTooDeep) return
     this.#checkRemote(report)
-    this.#checkGap(report, cluster)
     this.#checkAge(report)
     this.#checkTopicId(report)
     if (!report.isEndKnown) return
@@ -269,27 +263,6 @@ export class RootFiles implements PlacedRoot {
       const message = `high watermark ${highWatermark} is not within ${start} to ${logEndOffset}`
       say('K4-high-watermark', REPLICATION_OFFSET_CHECKPOINT_NAME, highWatermark, message)
     }
-    // One of them alone may be a damaged line. Both are the log end of a log that was closed, and no log ends below what was flushed.
-    const first = recoveryPoint ?? highWatermark ?? 0n
-    const second = highWatermark ?? recoveryPoint ?? 0n
-    const closedAt = first < second ? first : second
-    if (closedAt > logEndOffset) {
-      const dir = join(this.dir, partition)
-      const place = { file: dir, offset: logEndOffset }
-      const was = this.wasClosed ? 'was closed at' : 'had reached'
-      const closed = `the log ${was} offset ${closedAt} and ends at ${logEndOffset}`
-      const offsets = `offsets ${logEndOffset} to ${closedAt - 1n}`
-      if (hadRecordsAfterEnd(this.#fileSystem, { ...report, dir, closedAt, activeBaseOffset })) {
-        this.#reporter.report(
-          'P4-lost-end',
-          place,
-          `${closed}: ${offsetsAre(logEndOffset, closedAt - 1n, 'lost')}`,
-        )
-      } else {
-        const message = `${closed}, as after a truncation inside a batch: a follower fetches ${offsets} again`
-        this.#reporter.report('P6-cut-in-batch', place, message)
-      }
-    }
     const cleaned = this.#cleaned.get(name)
     if (cleaned !== undefined && (cleaned < start || cleaned > activeBaseOffset)) {
       const message = `the cleaner checkpoint is ${cleaned}, which is not within ${start} to ${activeBaseOffset}`
@@ -311,26 +284,6 @@ export class RootFiles implements PlacedRoot {
       'K29-remote-not-checked',
       { file: dir, offset: remote.logStartOffset },
       `${remoteOffsetsText(partition, remote)}; those records were not checked`,
-    )
-  }
-
-  /** Only compaction takes offsets from the middle of a log. */
-  #checkGap({ partition, gap }: PartitionReport, cluster = this.#node): void {
-    const { topic = '' } = parsePartitionFolder(partition) ?? {}
-    if (gap === undefined) return
-    const layout = this.#node.topic(topic) === undefined ? cluster : this.#node
-    const gaps = gapsOf(topic, {
-      configs: layout.configsOf(topic),
-      clusterConfigs: layout.clusterConfigs,
-      wasCleaned: this.#cleaned.has(checkpointName(partition)),
-    })
-    if (gaps !== 'unexpected') return
-    const { first, last } = gap
-    const offsets = first === last ? `offset ${first}` : `offsets ${first} to ${last}`
-    this.#reporter.report(
-      'N8-segment-missing',
-      { file: join(this.dir, partition), offset: first },
-      `no segment has ${offsets}, and the topic is not compacted`,
     )
   }
 

@@ -23,6 +23,7 @@ import {
 } from '../finding.ts'
 import type { VerifyAhead } from './ahead.ts'
 import { checkLog } from './log.ts'
+import { reportLosses } from './losses.ts'
 import { verifyPartition, type PartitionReport } from './partition.ts'
 import {
   type FilePath,
@@ -184,7 +185,7 @@ class VerifyRun {
       }
       if (report === undefined) continue
       macOsFiles += report.macOsFiles
-      root.check(report, this.#options.layouts?.get(resolve(dir)))
+      root.check(report)
       if (parsePartitionFolder(name)?.suffix === undefined) this.#count(report)
     }
     if (root.isBrokers) checkClusterFiles(this.#options.fileSystem, root, this.#reporter)
@@ -219,7 +220,7 @@ class VerifyRun {
     }
     this.#count(report)
     reportMacOsFiles(this.#reporter, shown, report.macOsFiles)
-    root?.check(report, this.#options.layouts?.get(resolve(root.dir)))
+    root?.check(report)
     this.#checkMetadata(partition, root, this.#reporter)
     this.#reporter.flush()
   }
@@ -241,6 +242,9 @@ class VerifyRun {
     if (report === undefined) return undefined
     this.#doneBytes += report.logBytes
     this.#compareTopicId(dir, report)
+    const { fileSystem: fs, layouts } = this.#options
+    const node = root?.layoutFor(report.partition, layouts?.get(resolve(root.dir)))
+    reportLosses({ fs, dir, node }, report, this.#reporter)
     return report
   }
 

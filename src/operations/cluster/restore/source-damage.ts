@@ -1,8 +1,9 @@
 import { highest } from '../../../collections/highest.ts'
 import { logFileName } from '../../../storage/index.ts'
+import { absenceText } from '../../locate/absence.ts'
+import { FormerLog } from '../../locate/former-log.ts'
 import type { NodePaths } from '../../locate/nodes.ts'
 import { currentPartitions, type PartitionPath, rootStateOf } from '../../locate/resolve-path.ts'
-import { FormerLog } from '../../repair/refill/former-log.ts'
 import { holesOf, isDamage } from '../../repair/refill/holes.ts'
 import { Replica } from '../../repair/refill/replica.ts'
 import { Survey } from '../../repair/refill/survey.ts'
@@ -15,10 +16,13 @@ export function damageIn(path: PartitionPath, onNote: (text: string) => void): R
   // The checkpoints are read before the log, to which a broker may be appending.
   const former = new FormerLog(log)
   const holes = holesOf({ log, former, survey: new Survey(log), options: { fs, config: {} } })
-  // The leader epochs in a bucket are as old as its segments, so they do not show what retention has removed since.
-  const remoteStart = fs.mounts?.remotePartOf(path.dir) && log.bases[0]
-  return holes.filter(isDamage).flatMap(({ segment, position, end, from, to, where, isTail }) => {
-    const firstOffset = highest(from, former.logStartOffset, remoteStart)
+  return holes.flatMap((hole) => {
+    const { segment, position, end, from, to, where, isTail, absence } = hole
+    if (!isDamage(hole) || (absence?.fate === 'unknown' && absence.evidence === 'high-watermark')) {
+      if (absence?.fate === 'unknown') onNote(absenceText(absence, partition))
+      return []
+    }
+    const firstOffset = highest(from, former.logStartOffset)
     if (to <= firstOffset && where !== 'log-end') return []
     if (to <= firstOffset && isTail && former.root?.cleanShutdown !== true) {
       onNote(`${partition} ends in an incomplete batch at offset ${from}, which is left out`)

@@ -2,9 +2,9 @@ import { highest } from '../../../collections/highest.ts'
 import { MAX_INT64 } from '../../../bytes/limits.ts'
 import type { OffsetRange } from '../offset-set.ts'
 import { Filling, type Run } from './filling.ts'
-import { FormerLog } from './former-log.ts'
+import { FormerLog } from '../../locate/former-log.ts'
 import { epochProblem, historyProblem } from './history.ts'
-import { type Examined, type Hole, holesOf, isDamage } from './holes.ts'
+import { erasedBases, type Examined, type Hole, holesOf, isDamage } from './holes.ts'
 import { Remains } from './remains.ts'
 import type { PlacedBatch, Replica } from './replica.ts'
 import { Survey } from './survey.ts'
@@ -114,7 +114,7 @@ export class HoleFiller {
     const [own, its] = [this.#examined.former, new FormerLog(other)]
     const { removal } = hole
     const hasRemoved = (): boolean => filling.lacksRecords && this.#isIntact(other, hole)
-    if (removal === 'erase') return its.erasedBases.length > 0 || hasRemoved()
+    if (removal === 'erase') return erasedBases(other).length > 0 || hasRemoved()
     if (own.cleanedTo !== undefined && its.root !== undefined)
       return own.cleanedTo === its.cleanedTo
     return removal === 'possible-compaction' || filling.isIndexed || hasRemoved()

@@ -1,12 +1,13 @@
-/** Tells what a log has lost from what retention, compaction or `erase` has removed, and from what it never had. */
-import { basename } from 'node:path'
+/** Lists the places of a log that a repair may have to fill. */
+import { join } from 'node:path'
 import { highest } from '../../../collections/highest.ts'
-import { MAX_INT64 } from '../../../bytes/limits.ts'
-import { parsePartitionFolder } from '../../../storage/index.ts'
-import { targetCompaction } from '../compacted.ts'
+import { ifReadable } from '../../../internal-topics/placement/directories.ts'
+import { BACKUP_FOLDER_PREFIX, LOG_SUFFIX } from '../../../storage/index.ts'
+import type { Absence } from '../../locate/absence.ts'
+import { type FormerLog, offsetsOf } from '../../locate/former-log.ts'
+import { MissingOffsets } from '../../locate/missing-offsets.ts'
+import { readManifest } from '../restore.ts'
 import type { RepairOptions } from '../run.ts'
-import { hasRemoteOffsets } from '../tiered.ts'
-import type { FormerLog } from './former-log.ts'
 import type { Replica } from './replica.ts'
 import type { Gap, Survey } from './survey.ts'
 
@@ -16,6 +17,8 @@ export interface Hole extends Readonly<Gap> {
   readonly removal: 'erase' | 'compaction' | 'possible-compaction' | undefined
   /** Batches are missing beyond the damaged bytes, unless those hold all its offsets. */
   readonly isLoss: boolean
+  /** The verdict on its offsets, unless it lies inside a segment. */
+  readonly absence: Absence | undefined
 }
 
 /** A log, and all that was found out about it. */
@@ -31,78 +34,58 @@ export function isDamage({ isLoss, position, end }: Hole): boolean {
   return isLoss || end > position
 }
 
+const REMOVALS = { certain: 'compaction', possible: 'possible-compaction' } as const
+
 export function holesOf(examined: Examined): Hole[] {
-  const { former, survey } = examined
-  const gaps = [...gapAtStart(examined), ...survey.gaps]
-    .map((gap) => (gap.where === 'log-end' ? { ...gap, to: provenEnd(examined, gap) } : gap))
-    .filter(
-      ({ position, end, from, to }) => end > position || to > highest(from, former.logStartOffset),
-    )
-  if (gaps.length === 0) return []
-  const compactionAt = compactions(examined)
-  return gaps.map((gap) => {
-    const compaction = compactionAt(gap)
-    const isErased = former.erasedBases.some((base) => base >= gap.segment && base < gap.to)
-    // Unlike the cleaner, `erase` leaves no gap between segments.
-    const isLoss = gap.where !== 'inside' && (compaction === undefined || isProven(examined, gap))
-    return { ...gap, removal: isErased ? 'erase' : compaction, isLoss }
+  const { log, former, survey, options } = examined
+  const { lastRewritten = -1n } = survey
+  const missing = new MissingOffsets(log, { config: options.config, lastRewritten })
+  const erased = erasedBases(log)
+  const start = missing.atStart()
+  const absenceAt = (gap: Gap): Absence | undefined => {
+    if (gap.where === 'log-end') return missing.atEnd(gap.from, gap.end > gap.position)
+    if (gap.where === 'inside') return undefined
+    return gap.to === log.bases[0] ? start : missing.between(gap)
+  }
+  return [...gapAtStart(examined, start), ...survey.gaps].flatMap((gap): Hole[] => {
+    const { segment, position, end, from, where } = gap
+    const absence = absenceAt(gap)
+    const to = where === 'log-end' ? (absence?.to ?? from) : gap.to
+    if (end <= position && to <= highest(from, former.logStartOffset)) return []
+    const isActive = where === 'log-end' && from >= (former.cleanedTo ?? 0n)
+    const compaction = isActive ? undefined : missing.compactionAt({ from, to })
+    const isErased = erased.some((base) => base >= segment && base < to)
+    // Filling offsets whose fate is unknown does harm only where compaction may have removed them.
+    const isSpared =
+      absence?.where === 'between' && absence.fate !== 'lost' && compaction !== undefined
+    const removal = isErased ? 'erase' : compaction && REMOVALS[compaction]
+    return [{ ...gap, to, removal, isLoss: where !== 'inside' && !isSpared, absence }]
   })
 }
 
-/** Retention removes the indexes of a segment, and its leader epochs. If they are still there, the log began earlier. */
-function gapAtStart({ log, former, survey, options }: Examined): Gap[] {
-  const [to = MAX_INT64] = log.bases
+/** The gap before the first segment, or in place of all. It begins with the lost segment that held the log start offset. */
+function gapAtStart({ log, former, survey }: Examined, start: Absence | undefined): Gap[] {
   const { logStartOffset, lostBases } = former
-  const indexed = lostBases.findLast((base) => base <= logStartOffset) ?? lostBases[0] ?? to
-  const listed = highest(logStartOffset, log.epochs[0]?.startOffset ?? to)
-  const isListed = listed < indexed && listed < to && !hasRemoteOffsets(log, options)
-  const from = isListed ? listed : indexed
-  if (from >= to) return []
-  const where = log.bases.length === 0 ? 'log-end' : 'segment-end'
+  const isEmpty = log.bases.length === 0
+  const [listed, indexed] = [log.epochs[0]?.startOffset, lostBases[0]]
+  const first = isEmpty ? (listed ?? indexed) : start?.from
+  if (first === undefined) return []
+  const kept = highest(first, logStartOffset)
+  const from = lostBases.findLast((base) => base <= kept) ?? kept
   const bytes = { segment: from, position: 0, end: 0, isTail: false }
-  return [{ ...bytes, from, to, where, before: undefined, after: survey.first }]
+  const range = { from, to: start?.to ?? from, where: isEmpty ? 'log-end' : 'segment-end' } as const
+  return [{ ...bytes, ...range, before: undefined, after: survey.first }]
 }
 
-/** A follower that is behind has nothing that names a later offset. */
-function provenEnd({ log, former }: Examined, { segment, position, end, from }: Gap): bigint {
-  const { recoveryPoint, highWatermark, cleanShutdown = false } = former.root ?? {}
-  const lostBase = former.lostBases.findLast((base) => base >= from)
-  const snapshot = former.snapshots.at(-1)
-  const isDamaged = end > position || lostBase !== undefined
-  const [flushed = 0n, committed = flushed] = [recoveryPoint ?? highWatermark, highWatermark]
-  // One checkpoint alone may be a wrong line, so it counts only if the log shows damage too.
-  const byBoth = flushed < committed ? flushed : committed
-  const byOne = cleanShutdown ? flushed : highest(flushed, committed)
-  const closedAt = highest(from, snapshot, isDamaged ? byOne : byBoth)
-  const wasClosedHere = closedAt === from && snapshot === from && (from > segment || cleanShutdown)
-  if (wasClosedHere && !isDamaged) return from
-  const indexed = former.segment(lostBase ?? segment).endOffset
-  return highest(closedAt, indexed, isDamaged ? log.epochs.at(-1)?.startOffset : from)
-}
-
-/** Whether files show that a segment was cut or lost here. The cleaner and `erase` remove or rebuild all of these. */
-function isProven({ log, former }: Examined, { segment, from, to, where }: Gap): boolean {
-  if (where === 'log-end' || !log.bases.includes(segment)) return true
-  const isLost = former.lostBases.some((base) => base >= from && base < to)
-  return isLost || former.segment(segment).endOffset > from
-}
-
-function compactions(examined: Examined): (gap: Gap) => Hole['removal'] {
-  const { log, former, survey, options } = examined
-  const { topic = '' } = parsePartitionFolder(basename(log.dir)) ?? {}
-  const isCompacted = targetCompaction(log, options) !== undefined
-  const isPolicyKnown =
-    'cleanup.policy' in options.config || log.node?.configsOf(topic) !== undefined
-  const { lastRewritten = -1n } = survey
-  const hasEmptied = survey.gaps.some(
-    (gap) => gap.end === 0 && gap.where === 'segment-end' && !isProven(examined, gap),
+/** The base offsets of the segments that `erase` has rewritten, as far as its backups are here. */
+export function erasedBases({ fs, dir }: Replica): readonly bigint[] {
+  const files = fs
+    .list(dir)
+    .filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
+    .map((name) => ifReadable(() => readManifest(fs, join(dir, name))))
+    .flatMap((backup) => (backup?.command === 'erase' ? backup.files : []))
+  return offsetsOf(
+    files.map(({ file }) => file),
+    LOG_SUFFIX,
   )
-  const mayBeCompacted = isCompacted || (!isPolicyKnown && (lastRewritten >= 0n || hasEmptied))
-  return ({ from, to, where }) => {
-    // The cleaner has left its gaps even if the topic is not compacted any more.
-    if (from < (former.cleanedTo ?? 0n)) return 'compaction'
-    if (!mayBeCompacted || where === 'log-end') return undefined
-    if (lastRewritten >= to) return 'compaction'
-    return former.cleanedTo === undefined ? 'possible-compaction' : undefined
-  }
 }

@@ -1,0 +1,78 @@
+import { CorruptBatchError, type KafkatsError } from '../../errors.ts'
+import { offsetsAre } from '../finding.ts'
+import { hintFor, REFILL_HINT } from '../hints.ts'
+
+/** Offsets that no segment of a log has, as `MissingOffsets` judges them. */
+export interface Absence {
+  readonly from: bigint
+  /** The offset after the last one. */
+  readonly to: bigint
+  readonly where: 'start' | 'between' | 'end'
+  /** `removed` is on purpose. `unknown` is neither proven nor explained. */
+  readonly fate: 'lost' | 'removed' | 'unknown'
+  readonly evidence: keyof typeof REASONS
+}
+
+const REASONS = {
+  'log-start': 'they are below the log start offset, or in remote storage',
+  compaction: 'the log is compacted there',
+  index: 'an index names them, and no segment has them',
+  epochs: 'the leader epochs begin before the first segment, and retention would have moved them',
+  'epochs-alone':
+    'the leader epochs begin before the first segment, as they also do with tiered storage',
+  policy: 'no segment has them, and the topic is not compacted',
+  snapshot: 'a producer snapshot shows that a segment began there, above the cleaner checkpoint',
+  replica: 'no segment has them, and nothing says that the topic is compacted',
+  gap: 'no segment has them, and nothing shows whether compaction has removed them',
+  closed: 'the log had reached them when it was closed or flushed',
+  'cut-in-batch': 'the log was closed after them, as it also is after a truncation inside a batch',
+  'high-watermark': 'the checkpointed high watermark says that they were committed',
+  directory: "its log is gone, and the log directory's checkpoints show that it had them",
+} as const
+
+/** Such as `offsets 5 to 9 are lost from orders-0: …`. */
+export function absenceText({ from, to, fate, evidence }: Absence, name?: string): string {
+  const what = fate === 'unknown' ? 'possibly lost' : fate
+  return `${offsetsAre(from, to - 1n, what)}${name === undefined ? '' : ` from ${name}`}: ${reasonOf({ evidence })}`
+}
+
+export function reasonOf({ evidence }: Pick<Absence, 'evidence'>): string {
+  return REASONS[evidence]
+}
+
+/** The part of an absence that a command has to report, if it was asked for the offsets from `from` on and below `to`. */
+export function reportedPart(
+  absence: Absence | undefined,
+  { from = 0n, to }: { readonly from?: bigint | undefined; readonly to?: bigint | undefined } = {},
+): Absence[] {
+  if (absence === undefined || absence.fate === 'removed') return []
+  const first = from > absence.from ? from : absence.from
+  const end = to !== undefined && to < absence.to ? to : absence.to
+  return first < end ? [{ ...absence, from: first, to: end }] : []
+}
+
+/** A partition directory as the user wrote it. Nothing in a bucket or an archive can be repaired. */
+interface Shown {
+  readonly shown: string
+  readonly fs: { readonly mounts?: unknown }
+}
+
+export function lossError({ shown, fs }: Shown, absence: Absence): KafkatsError {
+  const hint = fs.mounts === undefined ? hintFor(shown, REFILL_HINT) : undefined
+  return new CorruptBatchError(absenceText(absence, shown), {
+    file: shown,
+    hint,
+    kafkaError: undefined,
+  })
+}
+
+/** Returns an error for each proven loss, and notes what is unknown. */
+export function lossErrors(
+  partition: Shown,
+  absences: readonly Absence[],
+  onNote: (text: string) => void,
+): KafkatsError[] {
+  for (const each of absences)
+    if (each.fate === 'unknown') onNote(absenceText(each, partition.shown))
+  return absences.filter(({ fate }) => fate === 'lost').map((each) => lossError(partition, each))
+}

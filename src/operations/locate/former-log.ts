@@ -1,0 +1,173 @@
+import { basename, join } from 'node:path'
+import { countWhile } from '../../collections/count-while.ts'
+import { highest } from '../../collections/highest.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import {
+  checkpointedName,
+  CLEANER_OFFSET_CHECKPOINT_NAME,
+  DELETED_SUFFIX,
+  type EpochEntry,
+  type FileSystem,
+  LOG_SUFFIX,
+  logFileName,
+  OFFSET_INDEX_SUFFIX,
+  OffsetIndex,
+  offsetIndexFileName,
+  offsetOfFileName,
+  type OffsetPosition,
+  readRootState,
+  type RootState,
+  SNAPSHOT_SUFFIX,
+  SwapView,
+  TimeIndex,
+  timeIndexFileName,
+  type TimestampOffset,
+} from '../../storage/index.ts'
+import { knownEpochs } from '../scan/header-check.ts'
+import { cachedCheckpoint } from './checkpoint-cache.ts'
+
+/** A partition directory. */
+export interface LogPlace {
+  readonly fs: FileSystem
+  readonly dir: string
+  /** By default that of the log directory around it. */
+  readonly node?: NodeLayout | undefined
+}
+
+/** What the indexes of a segment say of its log. */
+export interface FormerSegment {
+  readonly entries: readonly OffsetPosition[]
+  /** The last entry of the time index. */
+  readonly newest: TimestampOffset | undefined
+  /** The offset after the last one that they name; the base offset if they name none. */
+  readonly endOffset: bigint
+}
+
+interface Index<E> {
+  readonly entries: number
+  entry(n: number): E
+  close(): void
+}
+
+type EntryReader = <E extends { readonly offset: bigint }>(
+  index: Index<E>,
+  keyOf: (entry: E) => number | bigint,
+) => E[]
+
+/** What the files beside a log say that it held before it was damaged. Only their names and the checkpoints are read at once. */
+export class FormerLog {
+  /** It shows the segments of a finished compaction under their final names. */
+  readonly fs: FileSystem
+  readonly dir: string
+  readonly root: RootState | undefined
+  /** Offsets below it were deleted on purpose. */
+  readonly logStartOffset: bigint
+  /** The cleaner's checkpoint. */
+  readonly cleanedTo: bigint | undefined
+  /** The base offsets of the segments that are there, rising. */
+  readonly bases: readonly bigint[]
+  /** The base offsets of segments that have an offset index and no log, rising. */
+  readonly lostBases: readonly bigint[]
+  /** Offsets at which a segment began or the log was closed, rising. */
+  readonly snapshots: readonly bigint[]
+  #epochs: readonly EpochEntry[] | undefined
+  #largestBytes: number | undefined
+  #last: { readonly base: bigint; readonly segment: FormerSegment } | undefined
+
+  constructor({ fs, dir, node }: LogPlace, readCheckpoint = cachedCheckpoint) {
+    this.root = readRootState(fs, dir, (_, path) => readCheckpoint(fs, path, node))
+    const cleaned =
+      this.root && readCheckpoint(fs, join(this.root.root, CLEANER_OFFSET_CHECKPOINT_NAME), node)
+    this.cleanedTo = cleaned?.get(checkpointedName(basename(dir)))
+    this.fs = SwapView.over(fs, dir)
+    this.dir = dir
+    const names = this.fs.list(dir)
+    this.bases = offsetsOf(names, LOG_SUFFIX)
+    const deleted = offsetsOf(names, DELETED_SUFFIX)
+    const known = new Set([...this.bases, ...deleted])
+    const [firstBase = 0n] = this.bases
+    // Retention renames a segment's files first, and a crash may come before any other file tells of it.
+    const retainedFrom = deleted.some((base) => base < firstBase) ? firstBase : 0n
+    this.logStartOffset = highest(retainedFrom, this.root?.logStartOffset)
+    this.lostBases = offsetsOf(names, OFFSET_INDEX_SUFFIX).filter((base) => !known.has(base))
+    this.snapshots = offsetsOf(names, SNAPSHOT_SUFFIX)
+  }
+
+  get epochs(): readonly EpochEntry[] {
+    return (this.#epochs ??= knownEpochs(this.fs, this.dir))
+  }
+
+  /** The size of the largest segment. */
+  get largestBytes(): number {
+    return (this.#largestBytes ??= this.bases.reduce(
+      (most, base) => Math.max(most, this.fs.stat(join(this.dir, logFileName(base)))?.size ?? 0),
+      0,
+    ))
+  }
+
+  segment(base: bigint): FormerSegment {
+    if (this.#last?.base !== base) this.#last = { base, segment: this.#read(base, risingEntries) }
+    return this.#last.segment
+  }
+
+  /** The `endOffset` of {@link segment} if it is above an offset. Otherwise only the last entries are read. */
+  indexedBeyond(base: bigint, offset: bigint): bigint | undefined {
+    if (this.#read(base, lastEntry).endOffset <= offset) return undefined
+    const { endOffset } = this.segment(base)
+    return endOffset > offset ? endOffset : undefined
+  }
+
+  #read(base: bigint, entriesOf: EntryReader): FormerSegment {
+    const { fs, dir } = this
+    const options = { baseOffset: base, writable: false }
+    const entries = withIndex(
+      () => OffsetIndex.open(fs, join(dir, offsetIndexFileName(base)), options),
+      (index: Index<OffsetPosition>) => entriesOf(index, ({ position }) => position),
+    )
+    const newest = withIndex(
+      () => TimeIndex.open(fs, join(dir, timeIndexFileName(base)), options),
+      (index: Index<TimestampOffset>) => entriesOf(index, ({ timestamp }) => timestamp),
+    ).at(-1)
+    const endOffset = highest(base - 1n, entries.at(-1)?.offset, newest?.offset) + 1n
+    return { entries, newest, endOffset }
+  }
+}
+
+/** The offsets in the names that have a suffix, rising. */
+export function offsetsOf(names: readonly string[], suffix: string): bigint[] {
+  return names
+    .flatMap((name) => (name.endsWith(suffix) ? (offsetOfFileName(name) ?? []) : []))
+    .sort((a, b) => (a < b ? -1 : 1))
+}
+
+/** An index that cannot be read proves nothing, and gives no entries. */
+function withIndex<E>(open: () => Index<E>, read: (index: Index<E>) => E[]): E[] {
+  const index = ifReadable(open)
+  try {
+    return (index && ifReadable(() => read(index))) ?? []
+  } finally {
+    index?.close()
+  }
+}
+
+/** The entries of an index up to its preallocated zeros; none if they are out of order. */
+const risingEntries: EntryReader = (index, keyOf) => {
+  const entries: ReturnType<typeof index.entry>[] = []
+  for (let n = 0; n < index.entries; n++) {
+    const [entry, last] = [index.entry(n), entries.at(-1)]
+    if (keyOf(entry) <= 0) break
+    if (last !== undefined && (keyOf(entry) <= keyOf(last) || entry.offset < last.offset)) return []
+    entries.push(entry)
+  }
+  return entries
+}
+
+/** The search doubles its step from the start, so that it reads no more of the preallocated zeros than there are entries. */
+const lastEntry: EntryReader = (index, keyOf) => {
+  const isUsed = (n: number): boolean => n < index.entries && keyOf(index.entry(n)) > 0
+  let bound = 1
+  while (isUsed(bound)) bound *= 2
+  const count = countWhile(bound, isUsed)
+  return count === 0 ? [] : [index.entry(count - 1)]
+}

@@ -1,0 +1,89 @@
+import { highest } from '../../collections/highest.ts'
+import type { KafkatsError } from '../../errors.ts'
+import { type Absence, absenceText, lossError, reportedPart } from '../locate/absence.ts'
+import { MissingOffsets } from '../locate/missing-offsets.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
+import type { ReadEvent, RecordPass } from './record-pass.ts'
+import type { RecordReader } from './record-reader.ts'
+import type { SourceSelection } from './record-source.ts'
+
+/** Gives the hint for damage in a replica that was chosen among several. */
+export type ReplicaHint = (error: KafkatsError) => string | undefined
+
+/** Puts the offsets that a selection asks for, and that no segment has, among the events of a pass over a whole partition. */
+export class LossWatch {
+  readonly #partition: PartitionPath
+  readonly #reader: RecordReader
+  readonly #missing: MissingOffsets
+  readonly #replicaHint: ReplicaHint | undefined
+
+  constructor(partition: PartitionPath, reader: RecordReader, replicaHint?: ReplicaHint) {
+    this.#partition = partition
+    this.#reader = reader
+    this.#missing = new MissingOffsets(partition)
+    this.#replicaHint = replicaHint
+  }
+
+  /** Where reading begins for an offset. One that is lost before or after all segments is not out of range. */
+  startFor(offset: bigint): bigint {
+    const nearest = this.#reader.nearest(offset)
+    if (nearest === offset) return offset
+    const absence = offset < nearest ? this.#missing.atStart() : this.#missing.atEnd(nearest)
+    return absence?.fate === 'lost' && offset >= absence.from && offset < absence.to
+      ? nearest
+      : offset
+  }
+
+  /** Returns what takes the place of the pass's `next`. */
+  watch(pass: RecordPass, selection: SourceSelection): () => ReadEvent | undefined {
+    const { startAt, wantsEarlier = false, endOffset: to, follow = false } = selection
+    const from = typeof startAt === 'bigint' ? startAt : pass.startOffset
+    const waiting: (ReadEvent | undefined)[] = []
+    const report = (absences: readonly Absence[]): void => {
+      for (const absence of absences) waiting.push(this.#eventOf(absence, pass.isPastEndTime))
+    }
+    report(this.#before(pass.startOffset, selection).flatMap((each) => reportedPart(each, { to })))
+    let isEndJudged = (startAt === 'latest' && !wantsEarlier) || selection.last === 0
+    return () => {
+      while (waiting.length === 0) {
+        const event = pass.next()
+        if (event?.kind === 'gap') report(reportedPart(this.#missing.between(event), { from, to }))
+        else if (isEndJudged || (event !== undefined && event.kind !== 'tail')) return event
+        else {
+          isEndJudged = true
+          const { logEndOffset } = this.#reader
+          const rest = { from: highest(from, pass.undecidedOffset), to }
+          // The marker of the transaction at which reading stops may be lost.
+          if (!follow && pass.undecidedOffset !== undefined) report(this.#missing.within(rest))
+          else if (to === undefined || to > logEndOffset)
+            report(reportedPart(this.#missing.atEnd(logEndOffset), rest))
+          waiting.push(event)
+        }
+      }
+      return waiting.shift()
+    }
+  }
+
+  /** What is missing below the offset at which the pass begins, and would have been selected. */
+  #before(start: bigint, selection: SourceSelection): Absence[] {
+    const { startAt, wantsEarlier, startTimestamp, last } = selection
+    if (wantsEarlier === true) return this.#missing.within({ to: start })
+    if (startAt === 'latest' || last === 0) return []
+    const from = typeof startAt === 'bigint' ? startAt : undefined
+    if (start === this.#reader.logStartOffset)
+      return reportedPart(this.#missing.atStart(), { from })
+    if (from !== undefined || startTimestamp === undefined) return []
+    // The first record of that time may have been in a gap right before the one that was found.
+    return reportedPart(this.#missing.before(start))
+  }
+
+  /** @param isLater the selected time has ended before it, but timestamps need not rise */
+  #eventOf(absence: Absence, isLater: boolean): ReadEvent {
+    const partition = this.#partition
+    if (absence.fate !== 'lost' || isLater)
+      return { kind: 'note', text: absenceText(absence, partition.shown) }
+    const error = lossError(partition, absence)
+    const hint = this.#replicaHint?.(error) ?? error.hint
+    return { kind: 'lost', error: Object.assign(error, { hint }) }
+  }
+}

@@ -1,0 +1,47 @@
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { type FindingCode, type FindingReporter } from '../finding.ts'
+import { type Absence, absenceText, reportedPart } from '../locate/absence.ts'
+import type { LogPlace } from '../locate/former-log.ts'
+import { MissingOffsets } from '../locate/missing-offsets.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { parsePartitionFolder } from '../../storage/index.ts'
+import type { PartitionReport } from './partition.ts'
+
+const LOSSES: Readonly<Record<Absence['where'], FindingCode>> = {
+  start: 'P7-lost-start',
+  between: 'N8-segment-missing',
+  end: 'P4-lost-end',
+}
+
+/** The walk has reported the other doubts already, as a gap or as a fault of an index. */
+const DOUBTS: Readonly<Partial<Record<Absence['evidence'], FindingCode>>> = {
+  'epochs-alone': 'N12-earlier-start',
+  'cut-in-batch': 'P6-cut-in-batch',
+  'high-watermark': 'P8-committed-beyond-end',
+}
+
+/** Reports the offsets that no segment of a checked partition has. */
+export function reportLosses(
+  log: LogPlace,
+  report: PartitionReport,
+  reporter: FindingReporter,
+): void {
+  const { partition, gaps, logEndOffset, isEndKnown, isEndDamaged, isTooDeep } = report
+  const { suffix } = parsePartitionFolder(partition) ?? {}
+  if (isTooDeep || suffix === '-delete' || suffix === '-stray') return
+  // A broker may have deleted the partition since it was walked.
+  const absences = ifReadable(() => {
+    const missing = new MissingOffsets(log)
+    return [
+      // The start of the metadata log is checked against its snapshots.
+      partition === METADATA_FOLDER ? undefined : missing.atStart(),
+      ...gaps.map((gap) => missing.between(gap)),
+      isEndKnown ? missing.atEnd(logEndOffset, isEndDamaged) : undefined,
+    ]
+  })
+  for (const absence of absences?.flatMap((each) => reportedPart(each)) ?? []) {
+    const code = absence.fate === 'lost' ? LOSSES[absence.where] : DOUBTS[absence.evidence]
+    if (code !== undefined)
+      reporter.report(code, { file: log.dir, offset: absence.from }, absenceText(absence))
+  }
+}
