@@ -2,8 +2,8 @@ import { basename, join, resolve } from 'node:path'
 import { countWhile } from '../../collections/count-while.ts'
 import { highest } from '../../collections/highest.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { compactionOf } from '../../internal-topics/placement/compaction.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import {
   type ConfigProperties,
@@ -189,12 +189,11 @@ export class MissingOffsets {
   }
 
   #readPolicy(): 'compact' | 'delete' | 'unknown' {
-    const { node } = this.#log
+    const { fs, node = new NodeLayout([], { fs }) } = this.#log
     const { config: given = {} } = this.#options
-    const configs = node?.configsOf(this.#topic)
-    const facts = { given, configs, clusterConfigs: node?.clusterConfigs, wasCleaned: false }
-    if (compactionOf(this.#topic, facts) !== undefined) return 'compact'
-    return 'cleanup.policy' in given || configs !== undefined ? 'delete' : 'unknown'
+    const topic = this.#topic
+    if (node.compactionOf(topic, given) !== undefined || node.wasCleaned(topic)) return 'compact'
+    return 'cleanup.policy' in given || node.configsOf(topic) !== undefined ? 'delete' : 'unknown'
   }
 
   /** The segments in a bucket are judged where they are joined. */

@@ -3,9 +3,8 @@ import type { KafkatsError } from '../../errors.ts'
 import { type Absence, absenceText, lossError, reportedPart } from '../locate/absence.ts'
 import { MissingOffsets } from '../locate/missing-offsets.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
-import type { ReadEvent, RecordPass } from './record-pass.ts'
+import type { ReadEvent, RecordPass, SourceSelection } from './record-pass.ts'
 import type { RecordReader } from './record-reader.ts'
-import type { SourceSelection } from './record-source.ts'
 
 /** Gives the hint for damage in a replica that was chosen among several. */
 export type ReplicaHint = (error: KafkatsError) => string | undefined

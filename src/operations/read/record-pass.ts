@@ -34,6 +34,15 @@ export interface Selection extends TimeRange {
   readonly filter?: RecordFilter | undefined
 }
 
+/** What is to be read of a partition; `startAt` in place of an offset that may not be known yet. */
+export interface SourceSelection extends Omit<Selection, 'startOffset'> {
+  readonly startAt?: bigint | 'earliest' | 'latest' | undefined
+  /** A search from the log start has found `startAt`, and would have taken earlier records too. */
+  readonly wantsEarlier?: boolean | undefined
+  /** In a directory, the records below the log start offset are read too, as far as they are still there. */
+  readonly includesDeleted?: boolean | undefined
+}
+
 /** Names a partition. */
 export interface PartitionName {
   /** `topic-partition`, or the name of the directory. */

@@ -3,7 +3,7 @@ import { OffsetOutOfRangeError } from '../../errors.ts'
 import { hasLiveWriter, LOG_SUFFIX, offsetOfFileName } from '../../storage/index.ts'
 import { rootStateOf, type PartitionPath } from '../locate/resolve-path.ts'
 import type { Source } from '../locate/source.ts'
-import type { PartitionName, ReadEvent, Selection, SourcePass } from './record-pass.ts'
+import type { PartitionName, ReadEvent, SourcePass, SourceSelection } from './record-pass.ts'
 import { FollowedFolder, type OpenedPass } from './followed-folder.ts'
 import { LossWatch, type ReplicaHint } from './loss-watch.ts'
 import { RecordReader } from './record-reader.ts'
@@ -12,14 +12,7 @@ import type { SearchThreads } from './search-threads.ts'
 import { remoteOffsetsOf, type Tiering } from '../../internal-topics/placement/tiering.ts'
 import { REMOTE_HINT, remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
 
-/** What is to be read of a partition; `startAt` in place of an offset that may not be known yet. */
-export interface SourceSelection extends Omit<Selection, 'startOffset'> {
-  readonly startAt?: bigint | 'earliest' | 'latest' | undefined
-  /** A search from the log start has found `startAt`, and would have taken earlier records too. */
-  readonly wantsEarlier?: boolean | undefined
-  /** In a directory, the records below the log start offset are read too, as far as they are still there. */
-  readonly includesDeleted?: boolean | undefined
-}
+export type { SourceSelection }
 
 /** A partition whose records can be read, in a directory or on a cluster. */
 export interface RecordSource extends PartitionName {

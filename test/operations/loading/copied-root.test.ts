@@ -37,7 +37,7 @@ it('a partition of which the files are missing has lost its records, as one chec
   }
   const errors = verified([root]).findings.filter(({ severity }) => severity === 'error')
   expect(errors.map(({ message }) => message)).toEqual([
-    'the log had reached offset 400 and ends at 0: offsets 0 to 399 are lost',
+    'offsets 0 to 399 are lost: the log had reached them when it was closed or flushed',
   ])
   expect((await start()).join()).toContain('t-zstd-0 ends at offset 0, but its checkpoint says')
 })
@@ -48,7 +48,7 @@ it('offsets that are missing between two segments are a lost segment, unless the
   }
   const errors = verified([root]).findings.filter(({ severity }) => severity === 'error')
   expect(errors.map(({ code, message }) => `${code}: ${message}`)).toEqual([
-    'N8-segment-missing: no segment has offsets 142 to 282, and the topic is not compacted',
+    'N8-segment-missing: offsets 142 to 282 are lost: no segment has them, and the topic is not compacted',
   ])
 })
 

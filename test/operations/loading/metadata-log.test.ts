@@ -257,7 +257,7 @@ it('records that no broker can have lost after a crash are an error', () => {
     rmSync(join(root, 't-gzip-0', name))
   }
   expect(found(root)).toContainEqual(
-    'error P4-lost-end: the log had reached offset 400 and ends at 354: offsets 354 to 399 are lost',
+    'error P4-lost-end: offsets 354 to 399 are lost: the log had reached them when it was closed or flushed',
   )
 })
 
