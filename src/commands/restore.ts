@@ -86,6 +86,7 @@ undo several repairs, restore the newest backup first.`
     const options = this.optionsOf({ ...flags, 'no-backup': true })
     const result = restoreBackup(args.backup, options)
     this.print(repairText(result, this.layoutOf(flags)))
+    if (result.isStillDamaged) this.setExitStatus(EXIT.corrupt)
     return result
   }
 

@@ -35,6 +35,7 @@ import {
   type RepairTarget,
 } from './result.ts'
 import { endOfBatches, type RepairOptions } from './run.ts'
+import { undoGaps } from './undo-gaps.ts'
 import { updateCheckpoint } from './writer-pass.ts'
 import { writtenSince } from './written-since.ts'
 
@@ -84,6 +85,12 @@ export function restoreBackup(path: string, options: RepairOptions): RepairResul
     ...overlay.changes().map((change) => changedFile(target, change)),
     ...files.map((file) => changeOf(fs, target, file)),
   ]
+  const gaps = undoGaps(
+    fs,
+    { ...target, backupDir },
+    manifest,
+    readRootState(overlay, dir)?.logStartOffset,
+  )
   if (!dryRun) {
     options.beforeChange?.()
     const lock = PartitionLock.acquire(fs, dir)
@@ -114,7 +121,8 @@ export function restoreBackup(path: string, options: RepairOptions): RepairResul
     bytesRemoved: 0,
     filesChanged,
     backup: null,
-    findings: wasInterrupted ? [interruptionNote(shown, manifest)] : [],
+    ...gaps,
+    findings: [...(wasInterrupted ? [interruptionNote(shown, manifest)] : []), ...gaps.findings],
     ...(dryRun && { dryRun: true }),
   }
 }
@@ -235,11 +243,13 @@ export function readManifest(fs: FileSystem, path: string): BackupManifest {
 
 function isManifest(manifest: Partial<BackupManifest> | null): manifest is BackupManifest {
   if (typeof manifest !== 'object' || manifest === null) return false
-  const { version, partition, after = null, files, checkpoints = {} } = manifest
+  const { version, partition, after = null, following = [], files, checkpoints = {} } = manifest
   const isAfterKnown = after === null || (isName(after.file) && isSize(after.size))
   if (version !== 1 || typeof partition !== 'string' || !isAfterKnown) return false
   return (
     isCheckpointedOffsets(checkpoints) &&
+    Array.isArray(following) &&
+    following.every(isName) &&
     Array.isArray(files) &&
     files.every(
       (entry: Partial<BackupEntry> | null) =>

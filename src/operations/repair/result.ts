@@ -79,7 +79,7 @@ export interface RepairResult {
   /** The directory that keeps what was removed; null if nothing was removed, or nothing was to be kept. */
   readonly backup: string | null
   readonly findings: readonly RepairFinding[]
-  /** The log is damaged, and only files beside it were rebuilt; a finding says what repairs it. */
+  /** The log is damaged afterwards; a finding says what repairs it. */
   readonly isStillDamaged?: true
   /** Nothing was touched: this is what would be. */
   readonly dryRun?: true

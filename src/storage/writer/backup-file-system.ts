@@ -33,6 +33,8 @@ export interface BackupManifest {
    * differs, a later command has changed it. Absent in the backups of the first two releases.
    */
   readonly sizesAfter?: Readonly<Record<string, number | null>>
+  /** The unchanged segments that come right after a changed one. Absent in the backups of the first four releases. */
+  readonly following?: readonly string[]
   readonly files: readonly BackupEntry[]
   readonly checkpoints?: CheckpointedOffsets | undefined
 }
@@ -223,6 +225,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
           .filter(({ file }) => file.endsWith(LOG_SUFFIX))
           .map(({ file }) => [file, this.#sizeAfter(file)]),
       ),
+      following: this.#followingLogs(),
       files: [...kept.flatMap(({ entries }) => entries), ...this.#created].sort((a, b) =>
         a.file === b.file ? a.from - b.from : a.file < b.file ? -1 : 1,
       ),
@@ -242,6 +245,14 @@ export class BackupFileSystem extends ForwardingFileSystem {
       .at(-1)
     if (file === undefined) return null
     return { file, size: this.#sizeAfter(file) ?? 0 }
+  }
+
+  #followingLogs(): string[] {
+    const changed = new Set([...this.#kept.keys(), ...this.#created.map(({ file }) => file)])
+    return [...new Set([...this.below.list(this.#dir), ...changed])]
+      .filter((name) => name.endsWith(LOG_SUFFIX))
+      .sort()
+      .filter((name, i, all) => !changed.has(name) && changed.has(all[i - 1] ?? ''))
   }
 
   /** Null for a file that is gone after all changes. */
