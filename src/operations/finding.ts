@@ -1,6 +1,6 @@
 import { StorageIoError } from '../errors.ts'
 import { errorCodeOf } from '../platform/system-errors.ts'
-import { EXPIRY_HINT, FROM_REPLICA_HINT, hintFor, REFILL_HINT } from './hints.ts'
+import { EXPIRY_HINT, REBUILD_HINT, FROM_REPLICA_HINT, hintFor, REFILL_HINT } from './hints.ts'
 import {
   isPermissionDenied,
   LOG_START_OFFSET_CHECKPOINT_NAME,
@@ -231,6 +231,8 @@ export const FINDING_KINDS = {
   'K28-expired': info(EXPIRY_HINT),
   'K29-remote-not-checked': info(REMOTE_HINT),
   'K30-other-directory': info('name all log directories of the node, to check them together'),
+  'K40-replica-lost': error(REBUILD_HINT),
+  'K41-maybe-in-sync': warning(REBUILD_HINT),
   'R1-remote-gap': error(),
   'R2-damaged-object': error(),
   'R3-unused-objects': info(

@@ -9,6 +9,10 @@ export const FROM_ANY_REPLICA = '--from REPLICA'
 /** What to do where a whole segment is lost. */
 export const REFILL_HINT = '"kafkats recover --from REPLICA" repairs it from a replica or a backup'
 
+/** What to do where a partition directory is lost. */
+export const REBUILD_HINT =
+  'before the broker starts, rebuild it with "kafkats recover --from REPLICA"'
+
 /** What to do where records are lost. */
 export const FROM_REPLICA_HINT = `${REFILL_HINT}; without one, copy all that can be read with "kafkats recover --salvage DIR"`
 

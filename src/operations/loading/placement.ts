@@ -1,4 +1,4 @@
-import { basename, dirname, join } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { rightFolderName } from '../../internal-topics/folder-name.ts'
 import {
   type FileSystem,
@@ -7,9 +7,11 @@ import {
   PARTITION_METADATA_NAME,
 } from '../../storage/index.ts'
 import type { FindingReporter } from '../finding.ts'
+import { type LostPartition, lostPartitionsOf } from '../locate/lost-partitions.ts'
+import { resolvePath } from '../locate/resolve-path.ts'
 import { type LoadedMetadata, loadedNode, type MetadataLogs, topicsOf } from './metadata-log.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
-import type { AbsentPartition } from '../../internal-topics/placement/node-layout.ts'
+import type { AbsentPartition, NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { absenceNotes } from '../../internal-topics/placement/notes.ts'
 
 /** A log directory, as far as its metadata decides which partitions it has. */
@@ -86,12 +88,14 @@ export function strayHint(
  * Reports partitions that the metadata log places on a node, and that its named log directories lack.
  *
  * @param roots all log directories of one broker that were named
+ * @param clusters the cluster of each log directory that has one, by its absolute path
  */
 export function checkPlacement(
   fs: FileSystem,
   roots: readonly PlacedRoot[],
   logs: MetadataLogs,
   reporter: FindingReporter,
+  clusters?: ReadonlyMap<string, NodeLayout>,
 ): void {
   const [first] = roots
   const node = loadedNode(
@@ -101,10 +105,19 @@ export function checkPlacement(
   )
   if (first === undefined || node.nodeId === undefined || node.metadataDir === undefined) return
   if (logs(node.metadataDir)?.failure !== undefined) return
+  const named = roots
+    .map(({ dir }) => resolvePath(dir, fs))
+    .filter((found) => found.kind === 'data-root')
+  const electable = lostPartitionsOf(
+    { roots: named, node },
+    clusters?.get(resolve(first.dir)),
+  ).filter(({ election, otherReplicas }) => election !== 'ineligible' && otherReplicas.length > 0)
+  for (const lost of electable) reportElectable(lost, reporter)
+  const reported = new Set(electable.map(({ path }) => path.name))
   const elsewhere: AbsentPartition[] = []
   for (const absent of node.absentPartitions()) {
     const { name, whereabouts, hasOtherReplicas } = absent
-    if (whereabouts.kind === 'other-brokers') continue
+    if (whereabouts.kind === 'other-brokers' || reported.has(name)) continue
     const lastHolder = roots.find((root) => root.endOf(name) !== undefined)
     if (whereabouts.kind === 'other-directory') {
       if (lastHolder === undefined || whereabouts.path !== undefined) elsewhere.push(absent)
@@ -123,6 +136,25 @@ export function checkPlacement(
   for (const text of absenceNotes(elsewhere)) {
     reporter.report('K30-other-directory', { file: first.dir }, `${text}, which was not checked`)
   }
+}
+
+/** The controller does not know that the log is gone, and followers truncate to the end of their leader. */
+function reportElectable(
+  { path, lastOffset, election }: LostPartition,
+  reporter: FindingReporter,
+): void {
+  const lost = `this replica of ${path.name} has lost all records below offset ${lastOffset + 1n}`
+  const danger =
+    'if the broker starts, it can become leader of an empty log, and the other replicas then delete their records too'
+  const place = { file: path.shown }
+  if (election === 'eligible')
+    reporter.report('K40-replica-lost', place, `${lost}, and counts as in sync: ${danger}`)
+  else
+    reporter.report(
+      'K41-maybe-in-sync',
+      place,
+      `${lost}, and may still count as in sync: ${danger}`,
+    )
 }
 
 function reportMissing(

@@ -81,11 +81,15 @@ function firstBatchesOf({ fs, dir, name }: PartitionPath): readonly string[] {
  * {@link resolvePath} of each path. A directory above log directories stands for them if they all are of one cluster, and
  * the paths have several of its nodes. Throws NotAPartitionError.
  */
-export function resolvePaths(paths: readonly string[], fs: FileSystem): readonly ResolvedPath[] {
+export function resolvePaths(
+  paths: readonly string[],
+  fs: FileSystem,
+  resolveOne = resolvePath,
+): readonly ResolvedPath[] {
   const volumes = new Map<VolumeError, readonly ResolvedPath[]>()
   const all = paths.flatMap((path) => {
     try {
-      return resolvePath(path, fs)
+      return resolveOne(path, fs)
     } catch (error) {
       if (!(error instanceof VolumeError)) throw error
       const below = ifReadable(() => error.below.map((each) => resolvePath(each, fs)))

@@ -1,7 +1,7 @@
-import { join } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import { highest } from '../../collections/highest.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import type { FileSystem } from '../../storage/index.ts'
+import { type FileSystem, isLivePartitionFolder } from '../../storage/index.ts'
 import type { ClusterPaths } from './cluster-paths.ts'
 import { groupByNode, type NodePaths } from './nodes.ts'
 import {
@@ -60,11 +60,18 @@ export function lostPartitionsOf(
   const gone = node.absentPartitions().flatMap(({ name, whereabouts }) => {
     if (whereabouts.kind !== 'missing' || whereabouts.isReplaced) return []
     const paths = roots
-      .filter(({ dir }) => dir === (whereabouts.directory ?? dir))
+      .filter(({ dir }) => dir === resolve(whereabouts.directory ?? dir))
       .map(({ dir, shown }) => partitionPath(node.fs, join(dir, name), join(shown, name), node))
     return paths.find((path) => !path.hasLog && checkpointedEnd(path) > 0n) ?? []
   })
   return [...gone, ...emptied].flatMap((path) => lossAt(path, node, cluster) ?? [])
+}
+
+/** The partition at a path that does not exist, if the checkpoints beside it say that it had records. */
+export function findGonePartition(path: string, fs: FileSystem): PartitionPath | undefined {
+  if (!isLivePartitionFolder(basename(path)) || fs.exists(path)) return undefined
+  const found = partitionPath(fs, resolve(path), path)
+  return checkpointedEnd(found) > 0n ? found : undefined
 }
 
 function lossAt(
@@ -93,7 +100,8 @@ function lossAt(
   }
 }
 
-function checkpointedEnd(path: PartitionPath): bigint {
+/** The offset that the checkpoints of its log directory prove a log to have reached. */
+export function checkpointedEnd(path: PartitionPath): bigint {
   const { recoveryPoint, highWatermark } = rootStateOf(path) ?? {}
   return highest(0n, recoveryPoint, highWatermark)
 }

@@ -8,6 +8,7 @@ import {
   mirrorNotes,
   replacedTopicNotes,
 } from '../../internal-topics/placement/mirror-directory.ts'
+import { findGonePartition, lostPartitions } from './lost-partitions.ts'
 import { groupByNode, needDataRoot, nodeOf, type NodePaths } from './nodes.ts'
 import {
   currentPartitions,
@@ -15,6 +16,7 @@ import {
   needLog,
   type PartitionPath,
   type ResolvedPath,
+  resolvePath,
   segmentOf,
   shownOn,
 } from './resolve-path.ts'
@@ -35,6 +37,8 @@ export interface TopicChoice {
 export interface SourceOptions extends TopicChoice {
   /** `logs` and `partitions` give every replica in the log directories of a cluster, and not only the best. */
   readonly allReplicas?: boolean | undefined
+  /** The topic or a path may name a partition whose directory is lost, for a caller that reports or rebuilds it. */
+  readonly takesLost?: boolean | undefined
   /** Takes each sentence on what reading does without. */
   readonly onNote?: ((text: string) => void) | undefined
 }
@@ -65,6 +69,7 @@ export class Source implements TopicChoice {
   /** The flags with which another command reaches the same buckets. */
   readonly remoteFlags: readonly string[] = []
   readonly #onNote: SourceOptions['onNote']
+  readonly #takesLost: boolean
   #named: readonly ResolvedPath[] | undefined
   #node: NodePaths | undefined
   #clusters: readonly ClusterPaths[] | undefined
@@ -76,12 +81,18 @@ export class Source implements TopicChoice {
     this.topic = options.topic
     this.partition = options.partition
     this.allReplicas = options.allReplicas === true
+    this.#takesLost = options.takesLost === true
     this.#onNote = options.onNote
   }
 
   /** What each path is, whatever topic is chosen. The log directories of a cluster take the place of their parent. */
   get named(): readonly ResolvedPath[] {
-    return (this.#named ??= resolvePaths(this.paths, this.fs))
+    return (this.#named ??= resolvePaths(
+      this.paths,
+      this.fs,
+      (path, fs) =>
+        (this.#takesLost ? findGonePartition(path, fs) : undefined) ?? resolvePath(path, fs),
+    ))
   }
 
   /** The same without other topics: their paths are left out, and a log directory has only the chosen partitions. */
@@ -285,9 +296,9 @@ export class Source implements TopicChoice {
   }
 
   /** Notes which partitions the metadata log has and the named log directories lack, and what a mirror has set aside. */
-  noteAbsent(): void {
+  noteAbsent(except: readonly PartitionPath[] = []): void {
     const roots = this.named.filter((found) => found.kind === 'data-root')
-    const here = new Set(roots.flatMap(currentPartitions).map(({ name }) => name))
+    const here = new Set([...roots.flatMap(currentPartitions), ...except].map(({ name }) => name))
     const alone = roots.filter((root) => this.clusterOf(root) === undefined)
     const absent = groupByNode(alone, this.fs)
       .map(({ node }) => node)
@@ -357,6 +368,12 @@ export class Source implements TopicChoice {
   }
 
   #requireAmong(found: readonly TopicPartition[]): void {
+    if (
+      this.#takesLost &&
+      this.topic !== undefined &&
+      lostPartitions(this).some(({ path }) => isChosen(this, path))
+    )
+      return
     requireChosen(this, found, this.paths.join(', '))
   }
 }

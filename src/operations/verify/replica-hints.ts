@@ -20,12 +20,16 @@ export function replicaHints(source: Source): (finding: Finding) => Finding {
 
 function flagsByDirectory(source: Source): Map<string, string> {
   const flags = new Map<string, string>()
-  for (const { replicas } of source.replicas()) {
-    for (const { path } of replicas) {
-      const others = replicas
-        .filter((other) => other.path !== path && other.path.hasLog && !other.isOfOtherTopic)
-        .map((other) => `--from ${shellQuoted(other.path.shown)}`)
-      if (others.length > 0) flags.set(resolve(path.shown), others.join(' '))
+  for (const cluster of source.clusters) {
+    for (const { name, replicas } of cluster.replicas(source.topic)) {
+      const usable = replicas.filter(({ path, isOfOtherTopic }) => path.hasLog && !isOfOtherTopic)
+      // A log directory that has lost the partition has no replica of it.
+      for (const root of cluster.roots) {
+        const others = usable
+          .filter(({ path }) => dirname(path.dir) !== root.dir)
+          .map(({ path }) => `--from ${shellQuoted(path.shown)}`)
+        if (others.length > 0) flags.set(resolve(source.shown(root.shown), name), others.join(' '))
+      }
     }
   }
   return flags

@@ -441,7 +441,13 @@ class VerifyRun {
     }
     const brokers = disks.filter((root) => root.isBrokers)
     for (const roots of isOneBroker ? [brokers] : brokers.map((root) => [root])) {
-      checkPlacement(this.#options.fileSystem, roots, this.#logs, this.#reporter)
+      checkPlacement(
+        this.#options.fileSystem,
+        roots,
+        this.#logs,
+        this.#reporter,
+        this.#options.layouts,
+      )
     }
   }
 }

@@ -84,7 +84,8 @@ export async function verifySource(
 
 function sourceToVerify(source: Source): Source {
   const paths = pathsToVerify(source.fs, source.paths)
-  return isDeepStrictEqual(paths, source.paths) ? source : source.withPaths(paths)
+  const whole = isDeepStrictEqual(paths, source.paths) ? source : source.withPaths(paths)
+  return whole.topic === undefined ? whole : whole.with({ takesLost: true })
 }
 
 /** Undefined unless whole log directories of a broker are checked, and not only copied partitions, on which none starts. */

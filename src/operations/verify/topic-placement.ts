@@ -30,7 +30,7 @@ export function checkTopicPlacement(source: Source, onFinding: (finding: Finding
     const dirs = node.flatMap(({ partitions }) => partitions.map(({ shown }) => shown))
     const disks = node.map(({ files }) => files)
     checkTwins(dirs, reporter)
-    checkPlacement(fs, disks, logs, reporter)
+    checkPlacement(fs, disks, logs, reporter, source.layouts)
   }
   reporter.flush()
 }

@@ -124,6 +124,7 @@ describe('what is known beforehand', () => {
     expect(restored(dir, backup)).toEqual(before)
     expect(JSON.parse(readFileSync(join(backup, 'manifest.json'), 'utf8'))).toEqual({
       version: 1,
+      following: [],
       after: { file: '00000000000000000000.log', size: 99_990 },
       sizesAfter: { '00000000000000000000.log': 99_990 },
       command: 'test',

@@ -1,0 +1,53 @@
+import { mkdirSync, rmSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import { expect, test } from 'vitest'
+import Diff from '../../../src/commands/diff.ts'
+import { verify } from '../../../src/operations/index.ts'
+import { threeNodes } from '../../support/folders/three-nodes.ts'
+import { runCommand } from '../../support/run-command.ts'
+
+function disksWithout(...names: string[]): string {
+  const disks = threeNodes()
+  for (const name of names) rmSync(join(disks, name), { recursive: true })
+  return disks
+}
+
+async function problemsOf(disks: string, node: string, topic?: string): Promise<string[]> {
+  const { findings } = await verify(join(disks, node), { topic })
+  return findings
+    .filter(({ severity }) => severity !== 'info')
+    .map(({ code, file }) => `${code} ${relative(disks, file)}`)
+}
+
+test('an in-sync replica without its directory is an error, however it is named', async () => {
+  const disks = disksWithout('node-1/quiet-0')
+  const lost = 'K40-replica-lost node-1/quiet-0'
+  for (const node of ['', 'node-1'])
+    for (const topic of [undefined, 'quiet'])
+      expect(await problemsOf(disks, node, topic)).toEqual([lost])
+  expect(await problemsOf(disks, '', 'late')).toEqual([])
+  mkdirSync(join(disks, 'node-1/quiet-0'))
+  expect(await problemsOf(disks, 'node-1')).toContain(lost)
+})
+
+test('a replica that is out of sync, had no records or was deleted is none', async () => {
+  const disks = disksWithout(
+    'node-3/quiet-0',
+    'node-3/gone-0',
+    'node-3/reborn-0',
+    'node-1/__consumer_offsets-0',
+  )
+  expect(await problemsOf(disks, '')).toEqual([])
+  expect(await problemsOf(disks, 'node-3', 'quiet')).toEqual(['K41-maybe-in-sync node-3/quiet-0'])
+})
+
+test('replicas do not agree if one or all of them are lost', async () => {
+  const disks = threeNodes()
+  const nodes = ['node-1', 'node-2'].map((name) => join(disks, name))
+  for (const node of nodes) {
+    rmSync(join(node, 'late-0'), { recursive: true })
+    const { exitStatus, output } = await runCommand(Diff, [...nodes, '--cluster'])
+    expect(output).toMatch(/late-0 +1 +missing/)
+    expect(exitStatus).toBe(4)
+  }
+})
