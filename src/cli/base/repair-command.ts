@@ -5,7 +5,11 @@ import { KafkatsError } from '../../errors.ts'
 import { RepairRefusedError } from '../../operations/loading/refusal.ts'
 import type { PartitionPath } from '../../operations/locate/resolve-path.ts'
 import { Source, type TopicChoice } from '../../operations/locate/source.ts'
-import { topicSettings } from '../../operations/locate/topic-settings.ts'
+import {
+  type TopicSettings,
+  topicSettings,
+  withheldText,
+} from '../../operations/locate/topic-settings.ts'
 import {
   hasWork,
   type RepairResult,
@@ -130,11 +134,11 @@ export abstract class PartitionRepairCommand<R extends RepairResult> extends Rep
   ): Promise<R> {
     const target = repairTarget(path)
     const given = this.optionsOf(flags)
-    const config = { ...topicSettings(given.fs)(target.dir), ...given.config }
-    const options = { ...given, config }
+    const known = topicSettings(given.fs)(target.dir, given.config)
+    const options = { ...given, config: known.applied }
     const layout = this.layoutOf(flags)
     refuse?.(target, options)
-    if (settings !== undefined) this.#printSettings(settings(target, options), config)
+    if (settings !== undefined) this.#printSettings(() => settings(target, options), known)
     if (!options.dryRun && options.acceptLoss !== true) {
       const plan = repair(target, { ...options, dryRun: true })
       const shown = text(plan, { ...layout, isQuestion: true })
@@ -148,9 +152,19 @@ export abstract class PartitionRepairCommand<R extends RepairResult> extends Rep
     return result
   }
 
-  /** Prints the settings that decide, before anything is done; those that are not `known` are marked. */
-  #printSettings(settings: RepairOptions['config'], known: RepairOptions['config']): void {
-    this.print(wrap(settingsText(settings, known), this.width))
+  /** Prints the settings that decide, before anything is done, and notes the defaults that would decide otherwise. */
+  #printSettings(decide: () => RepairOptions['config'], known: TopicSettings): void {
+    let settings: RepairOptions['config'] | undefined
+    try {
+      settings = decide()
+      this.print(wrap(settingsText(settings, known.configs), this.width))
+    } finally {
+      // If the known settings do not suffice, any default may be the one that the user looks for.
+      for (const each of known.withheld) {
+        if (settings === undefined || (settings[each.name] ?? each.value) !== each.value)
+          this.note(withheldText(each))
+      }
+    }
   }
 }
 

@@ -1,21 +1,14 @@
 import { join } from 'node:path'
 import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
-  type ConfigProperties,
   type FileSystem,
   MAX_CHECKPOINT_BYTES,
 } from '../../storage/index.ts'
-import type { ConfigValues } from '../metadata/image.ts'
 import { ifReadable } from './directories.ts'
+import { type ConfigLayers, TopicConfigs } from './topic-configs.ts'
 
 /** What is known about the cleanup policy of a topic. */
-export interface CleanupFacts {
-  /** The configs that the user gave. */
-  readonly given?: ConfigProperties | undefined
-  /** Those of the topic in the metadata log; undefined if that does not have the topic. */
-  readonly configs?: ConfigValues | undefined
-  /** The dynamic configs of all brokers. */
-  readonly clusterConfigs?: ConfigValues | undefined
+export interface CleanupFacts extends ConfigLayers {
   /** The cleaner's checkpoint has a partition of the topic. */
   readonly wasCleaned: boolean
 }
@@ -23,9 +16,9 @@ export interface CleanupFacts {
 export interface Compaction {
   /** The value of `cleanup.policy`, which may have `delete` too. */
   readonly policy: string
-  /** How it is known if no config says so, as it follows "because". */
+  /** How it is known if no config of the topic or the cluster says so, as it follows "because". */
   readonly reason?: string
-  /** Other topics have such names too. That is enough to spare the topic, but not to let the cleaner remove records. */
+  /** Only the name or a single broker suggests it. That is enough to spare the topic, but not to let the cleaner remove records. */
   readonly isGuess?: true
 }
 
@@ -46,13 +39,21 @@ const KNOWN_TOPICS: readonly (readonly [RegExp, Omit<Compaction, 'policy'>])[] =
 
 /** The one place that decides whether a topic is compacted. Undefined if it is not, or if nothing says so. */
 export function compactionOf(topic: string, facts: CleanupFacts): Compaction | undefined {
-  const { given, configs, clusterConfigs, wasCleaned } = facts
-  const policy =
-    given?.['cleanup.policy'] ??
-    configs?.get('cleanup.policy') ??
-    clusterConfigs?.get('log.cleanup.policy')
+  const common = commonCompaction(topic, facts)
+  const { value: policy, origin } = new TopicConfigs(facts).get('cleanup.policy')
+  // The other replicas do not share the default of one broker, so it may spare records but never gives any up.
+  if (origin !== 'broker' || !/compact/i.test(policy)) return common
+  if (common === undefined) return { policy, reason: "that is its broker's default", isGuess: true }
+  return /delete/i.test(policy) ? common : { ...common, policy }
+}
+
+function commonCompaction(topic: string, facts: CleanupFacts): Compaction | undefined {
+  const { configs, wasCleaned } = facts
+  const policy = new TopicConfigs({ ...facts, brokerConfigs: undefined }).get(
+    'cleanup.policy',
+  ).value
   if (policy !== undefined) return /compact/i.test(policy) ? { policy } : undefined
-  // The default of a broker is in its server.properties, which no log directory has.
+  // A broker may have a default in its server.properties, which no log directory has.
   if (wasCleaned) return { policy: 'compact', reason: 'the log cleaner has worked on it' }
   const known = configs === undefined ? KNOWN_TOPICS.find(([name]) => name.test(topic)) : undefined
   return known && { policy: 'compact', ...known[1] }

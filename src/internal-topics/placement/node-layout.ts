@@ -18,6 +18,7 @@ import { type ReadableMetadata, readReadableMetadata } from '../metadata/read-me
 import type { MetadataState, TopicState } from '../metadata/state.ts'
 import { cleanedTopics, type Compaction, compactionOf } from './compaction.ts'
 import { directoriesNear, ifReadable, type LogDirectory, logDirectoryAt } from './directories.ts'
+import { type ConfigLayers, TopicConfigs } from './topic-configs.ts'
 
 /** Where a partition is that the metadata log has, and that the named log directories do not have. */
 export type Whereabouts =
@@ -130,12 +131,16 @@ export class NodeLayout {
     return this.#state()?.topicConfigs.get(topic) ?? new Map()
   }
 
+  /** The configs that hold for a topic on this node, with their origins. Of a topic that is not in the metadata log, only `given` is known. */
+  effectiveConfigsOf(topic: string, given?: ConfigProperties): TopicConfigs {
+    return new TopicConfigs({ given, ...(this.topic(topic) && this.#layersOf(topic)) })
+  }
+
   /** Undefined if the topic is not compacted, or if nothing says so. */
   compactionOf(topic: string, given?: ConfigProperties): Compaction | undefined {
     return compactionOf(topic, {
       given,
-      configs: this.configsOf(topic),
-      clusterConfigs: this.clusterConfigs,
+      ...this.#layersOf(topic),
       wasCleaned: this.wasCleaned(topic),
     })
   }
@@ -208,6 +213,15 @@ export class NodeLayout {
     if (registered.every((id) => this.#namedWith(id) !== undefined)) return false
     // The only log directory of a node has a new id when its meta.properties was written again.
     return registered.length > 1 || ![...this.#here().keys()].some(isCheckpointedFolder)
+  }
+
+  #layersOf(topic: string): ConfigLayers {
+    const byBroker = this.#state()?.brokerConfigs
+    return {
+      configs: this.configsOf(topic),
+      brokerConfigs: this.nodeId === undefined ? undefined : byBroker?.get(String(this.nodeId)),
+      clusterConfigs: byBroker?.get(''),
+    }
   }
 
   #isStray(dir: string, name: string): boolean {

@@ -17,6 +17,7 @@ import {
 } from '../../storage/index.ts'
 import { refuseNewStranger } from '../locate/foreign-folder.ts'
 import { topicSettings } from '../locate/topic-settings.ts'
+import { defaultNotes } from './default-notes.ts'
 import { DEFAULT_BATCH_BYTES, type AppendOutcome } from './sink.ts'
 import { hasRemoteOffsets } from '../repair/tiered.ts'
 import { nodeAround } from '../locate/resolve-path.ts'
@@ -105,11 +106,13 @@ export class FolderAppender {
    * drops an epoch that has no records yet. Without one they get that of the last batch, else 0.
    *
    * @param rootSession of the log directory, if several of its partitions are written at once
+   * @param isFirst false if another partition has already noted the defaults of the topic
    */
   static open(
     dir: string,
     options: FolderAppendOptions,
     rootSession?: RootSession,
+    isFirst = true,
   ): FolderAppender {
     refuseNewStranger(diskFileSystem, dir)
     const epochOnDisk = LeaderEpochs.read(
@@ -117,8 +120,9 @@ export class FolderAppender {
       join(dir, LEADER_EPOCH_CHECKPOINT_NAME),
     ).latestEpoch
     const node = nodeAround(diskFileSystem, dir)
+    const settings = topicSettings(diskFileSystem)(dir, options.config)
     const writer = PartitionWriter.open(dir, {
-      config: parseLogConfig({ ...topicSettings(diskFileSystem)(dir), ...options.config }),
+      config: parseLogConfig(settings.applied),
       isTiered: hasRemoteOffsets({ dir, node }, { fs: diskFileSystem, config: options.config }),
       fs: options.fs ?? diskFileSystem,
       now: options.now,
@@ -131,6 +135,7 @@ export class FolderAppender {
       rootSession,
     })
     const { log } = writer
+    if (isFirst) for (const text of defaultNotes(settings)) options.onNote(text)
     for (const { message, file } of log.loadFindings) {
       options.onNote(`${basename(file)}: ${message}`)
     }

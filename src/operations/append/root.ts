@@ -178,7 +178,13 @@ class RootSink implements RecordSink {
   }
 
   #open(name: string): FolderAppender {
-    const folder = FolderAppender.open(join(this.#root, name), this.#options, this.#session)
+    const isFirst = this.#folders.size === 0
+    const folder = FolderAppender.open(
+      join(this.#root, name),
+      this.#options,
+      this.#session,
+      isFirst,
+    )
     this.#folders.set(name, folder)
     return folder
   }

@@ -94,11 +94,12 @@ function copyFolders(sources: readonly PartitionName[], destination: string): st
   )
 }
 
-/** Whether the metadata log, or else the topic's name, says that a source is compacted. */
+/** Whether its node, or else the topic's name, says that a source is compacted. */
 export function isCompacted({ topic, folder }: RecordSource): boolean {
   const node = folder?.node
-  const facts = { configs: node?.configsOf(topic), clusterConfigs: node?.clusterConfigs }
-  return compactionOf(topic, { ...facts, wasCleaned: false }) !== undefined
+  return (
+    (node ? node.compactionOf(topic) : compactionOf(topic, { wasCleaned: false })) !== undefined
+  )
 }
 
 /**

@@ -37,7 +37,7 @@ export function commitOffsets(
 ): void {
   const settingsOf = topicSettings(diskFileSystem)
   const appends = Array.from(byHome, ([home, offsets]): Append => {
-    const config = settingsOf(home.dir)
+    const config = settingsOf(home.dir).applied
     const { maxMessageBytes, segmentBytes } = parseLogConfig(config)
     const maxBytes = Math.min(maxMessageBytes, segmentBytes)
     const batches = [...groupBy(offsets, ({ groupId }) => groupId)].flatMap(([groupId, own]) => {

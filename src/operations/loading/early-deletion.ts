@@ -5,13 +5,13 @@ import {
   type FileSystem,
   isFolder,
   type Log,
-  parseLogConfig,
   parsePartitionFolder,
   timeIndexFileName,
 } from '../../storage/index.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
-import { type TopicSettings, topicSettings } from '../locate/topic-settings.ts'
+import { type SettingsLookup, type TopicSettings, topicSettings } from '../locate/topic-settings.ts'
 import { newestRecord, timestampText } from '../scan/segment-age.ts'
+import { retentionByTime } from './expiry.ts'
 import { fingerprint } from './fingerprint.ts'
 
 /** Records that a broker deletes before their time, because it goes by a time index that is wrong. */
@@ -33,10 +33,11 @@ export function earlyDeletion(
   log: Log,
   now = BigInt(Date.now()),
 ): EarlyDeletion | undefined {
-  const settings = settingsOf(fs, dir)
+  const { configs } = settingsOf(fs, dir)
   const isInternal = parsePartitionFolder(basename(resolve(dir)))?.topic.startsWith('__') === true
-  const config = parseLogConfig(settings)
-  if (!config.delete || (isInternal && settings['cleanup.policy'] === undefined)) return undefined
+  const config = retentionByTime(configs)
+  if (config === undefined || (isInternal && configs.get('cleanup.policy').origin !== 'topic'))
+    return undefined
   const { segments, sizeInBytes, logStartOffset, logEndOffset } = log
   const highWatermark = logEndOffset
   const doomed = deletableByTime(
@@ -47,7 +48,7 @@ export function earlyDeletion(
     const newest = newestRecord(segment)
     if (newest === undefined || now - newest.timestamp > config.retentionMs) continue
     const next = segments[doomed.length]?.baseOffset ?? logEndOffset
-    const limit = `retention.ms=${config.retentionMs}${settings['retention.ms'] === undefined ? ", Kafka's default" : ''}`
+    const limit = `retention.ms=${config.retentionMs}${configs.get('retention.ms').origin === 'unknown' ? ", Kafka's default" : ''}`
     return {
       file: join(dir, timeIndexFileName(segment.baseOffset)),
       firstOffset: segment.baseOffset,
@@ -59,9 +60,12 @@ export function earlyDeletion(
 }
 
 /** What was read last from each disk: after a crash, thousands of partitions are tried against the same metadata log. */
-const READ = new WeakMap<FileSystem, { readonly state: string; readonly settings: TopicSettings }>()
+const READ = new WeakMap<
+  FileSystem,
+  { readonly state: string; readonly settings: SettingsLookup }
+>()
 
-function settingsOf(fs: FileSystem, dir: string): ReturnType<TopicSettings> {
+function settingsOf(fs: FileSystem, dir: string): TopicSettings {
   const metadata = resolve(dir, '..', METADATA_FOLDER)
   let state: string
   try {

@@ -1,28 +1,29 @@
-import { KafkatsError } from '../../errors.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { parseLogConfig } from '../../storage/index.ts'
+import type { TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'
+import { type LogConfig, parseLogConfig } from '../../storage/index.ts'
 
 /** Partitions that the first retention check of a broker empties, as it does in an old backup. */
 
 /**
  * The time before which a broker deletes the records of a topic. Undefined if it deletes none for their age, or if the metadata
- * log does not have the topic. What `server.properties` sets is not known, so Kafka's default stands in for it.
+ * log does not have the topic.
  */
 export function expiryTimeOf(node: NodeLayout, topic: string, now: bigint): bigint | undefined {
-  const own = node.configsOf(topic)
-  if (own === undefined || topic.startsWith('__')) return undefined
-  const configs = ['cleanup.policy', 'retention.ms'].flatMap((name) => {
-    const value = own.get(name) ?? node.clusterConfigs.get(`log.${name}`)
+  if (node.topic(topic) === undefined || topic.startsWith('__')) return undefined
+  const config = retentionByTime(node.effectiveConfigsOf(topic))
+  return config && now - config.retentionMs
+}
+
+/** Undefined if a broker deletes no records for their age. Kafka's default stands in for a config that is unknown. */
+export function retentionByTime(configs: TopicConfigs): LogConfig | undefined {
+  const known = ['cleanup.policy', 'retention.ms'].flatMap((name) => {
+    const { value } = configs.get(name)
     return value === undefined ? [] : [[name, value] as const]
   })
-  try {
-    const { delete: deletes, retentionMs } = parseLogConfig(Object.fromEntries(configs))
-    return deletes && retentionMs >= 0n ? now - retentionMs : undefined
-  } catch (error) {
-    if (error instanceof KafkatsError) return undefined
-    throw error
-  }
+  const config = ifReadable(() => parseLogConfig(Object.fromEntries(known)))
+  return config?.delete === true && config.retentionMs >= 0n ? config : undefined
 }
 
 export function expiryText(partitions: readonly string[]): string {

@@ -1,41 +1,94 @@
 import { basename, resolve } from 'node:path'
-import { KafkatsError } from '../../errors.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import {
+  defaultText,
+  type KnownConfig,
+  TopicConfigs,
+} from '../../internal-topics/placement/topic-configs.ts'
 import {
   type ConfigProperties,
   dataRootOf,
   type FileSystem,
+  type LogConfig,
   parseLogConfig,
   parsePartitionFolder,
 } from '../../storage/index.ts'
-import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
-/** The settings that a partition's topic was given, by Kafka's names. */
-export type TopicSettings = (dir: string) => ConfigProperties
+/** What commands make of the effective configs of a topic. */
+export interface TopicSettings {
+  readonly configs: TopicConfigs
+  /** The given configs and those of the topic, without any defaults. */
+  readonly own: ConfigProperties
+  /** What a command that writes goes by: `own`, and the defaults of the broker and the cluster that are not withheld. */
+  readonly applied: ConfigProperties
+  /** The defaults with which a command could remove or refuse more than without them. The user must give these. */
+  readonly withheld: readonly KnownConfig[]
+}
+
+export type SettingsLookup = (dir: string, given?: ConfigProperties) => TopicSettings
 
 /**
- * Looks up what the metadata log of a partition's node says of its topic, and reads each metadata log once. There is nothing
- * to find for a directory outside of a log directory, and if the metadata log is missing or damaged. Settings that decide nothing in a log
- * are left out.
+ * Looks up the settings of a partition directory, and reads each metadata log once. Only `given` is known for a directory outside
+ * of a log directory, and if the metadata log is missing or damaged.
  */
-export function topicSettings(fs: FileSystem): TopicSettings {
+export function topicSettings(fs: FileSystem): SettingsLookup {
   const nodes = new Map<string, NodeLayout>()
-  return (dir) => {
+  return (dir, given) => {
     const root = dataRootOf(fs, dir)
     const topic = parsePartitionFolder(basename(resolve(dir)))?.topic
-    if (root === undefined || topic === undefined) return {}
+    if (root === undefined || topic === undefined) return settingsFrom(new TopicConfigs({ given }))
     const node = nodes.get(root) ?? new NodeLayout([root], { fs })
     nodes.set(root, node)
-    return Object.fromEntries([...(node.configsOf(topic) ?? [])].filter(isTaken))
+    return settingsFrom(node.effectiveConfigsOf(topic, given))
   }
 }
 
-/** A newer Kafka has settings that are not known here. */
-function isTaken([name, value]: readonly [string, string]): boolean {
-  try {
-    parseLogConfig({ [name]: value })
-    return true
-  } catch (error) {
-    if (error instanceof KafkatsError) return false
-    throw error
+export function settingsFrom(configs: TopicConfigs): TopicSettings {
+  const set = [...configs.from('topic').filter(isUnderstood), ...configs.from('given')]
+  const own = Object.fromEntries(set.map(({ name, value }) => [name, value]))
+  const applied = { ...own }
+  const withheld: KnownConfig[] = []
+  for (const each of configs.from('broker', 'cluster').filter(isUnderstood)) {
+    const { name, value } = each
+    const before = parsed(applied)
+    const after = parsed({ ...applied, [name]: value })
+    if (before && after && !CLEANUP.includes(name) && !isStricter(after, before))
+      applied[name] = value
+    else withheld.push(each)
   }
+  return { configs, own, applied, withheld }
+}
+
+/** Any value of these allows `retain` or `compact` to remove records. */
+const CLEANUP = ['cleanup.policy', 'retention.ms', 'retention.bytes']
+
+function isStricter(after: LogConfig, before: LogConfig): boolean {
+  const largestBatch = (config: LogConfig): number =>
+    Math.min(config.maxMessageBytes, config.segmentBytes)
+  return (
+    largestBatch(after) < largestBatch(before) ||
+    // A batch that fits only while it is compressed would be refused.
+    (after.compressionType === 'none' && before.compressionType !== 'none') ||
+    // The rebuilt index of an older segment might not fit.
+    after.segmentIndexBytes < before.segmentIndexBytes ||
+    after.deleteRetentionMs < before.deleteRetentionMs ||
+    after.messageTimestampBeforeMaxMs < before.messageTimestampBeforeMaxMs ||
+    after.messageTimestampAfterMaxMs < before.messageTimestampAfterMaxMs
+  )
+}
+
+export function withheldText(config: KnownConfig): string {
+  const flag = `--config ${shellQuoted(`${config.name}=${config.value}`)}`
+  return `${defaultText(config)} is applied only if you give ${flag}`
+}
+
+/** A newer Kafka has configs that are not known here. */
+function isUnderstood({ name, value }: KnownConfig): boolean {
+  return parsed({ [name]: value }) !== undefined
+}
+
+function parsed(config: ConfigProperties): LogConfig | undefined {
+  return ifReadable(() => parseLogConfig(config))
 }

@@ -1,10 +1,6 @@
 import { basename } from 'node:path'
-import {
-  cleanedTopics,
-  type Compaction,
-  compactionOf,
-} from '../../internal-topics/placement/compaction.ts'
-import { dataRootOf, parsePartitionFolder } from '../../storage/index.ts'
+import { type Compaction, compactionOf } from '../../internal-topics/placement/compaction.ts'
+import { parsePartitionFolder } from '../../storage/index.ts'
 import { nodeAround } from '../locate/resolve-path.ts'
 import type { RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
@@ -16,11 +12,6 @@ export function targetCompaction(
 ): Compaction | undefined {
   const { dir, node = nodeAround(fs, dir) } = target
   const { topic = '' } = parsePartitionFolder(basename(dir)) ?? {}
-  const roots = [dataRootOf(fs, dir) ?? [], node?.nearbyDirectories ?? []].flat()
-  return compactionOf(topic, {
-    given: config,
-    configs: node?.configsOf(topic),
-    clusterConfigs: node?.clusterConfigs,
-    wasCleaned: roots.some((root) => cleanedTopics(fs, root).has(topic)),
-  })
+  if (node === undefined) return compactionOf(topic, { given: config, wasCleaned: false })
+  return node.compactionOf(topic, config)
 }

@@ -40,7 +40,7 @@ export function repairEach<O extends RepairOptions>(
   source.noteAbsent()
   const carrying = isList(paths, targets) ? carryingDryRun(options) : options
   const work = (target: RepairTarget): RepairResult | Promise<RepairResult> => {
-    const config = { ...settingsOf(target.dir), ...options.config }
+    const config = settingsOf(target.dir, options.config).applied
     return around((acceptLoss) => repair(target, { ...carrying, config, acceptLoss }))
   }
   return eachPartition(paths, targets, work, observers)

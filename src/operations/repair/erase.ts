@@ -100,7 +100,7 @@ export async function prepareErasures(
   let isAllUnparsed = true
   let hasMatches = false
   for (const target of targets) {
-    const options = { ...given, config: { ...settingsOf(target.dir), ...given.config } }
+    const options = { ...given, config: settingsOf(target.dir, given.config).applied }
     refuseErasure(target, options)
     const searched = sources[logs.indexOf(target)]
     const prepared = await prepare(target, searched, selection, options, onNote)

@@ -78,7 +78,7 @@ export function retainPartition(target: RepairTarget, options: RepairOptions): R
   const settings = retentionSettings(target, options)
   const reason = protectionOf(target, options)?.reason
   const spared =
-    reason === undefined
+    reason === undefined || parseLogConfig(settings).delete
       ? []
       : [
           {

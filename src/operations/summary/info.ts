@@ -237,7 +237,7 @@ function partitionInfo(partition: PartitionPath, words: string, now: bigint): Pa
           ...offsetsOf(log),
           leaderEpoch: log.leaderEpochs.latestEpoch ?? null,
           newestTimestamp: newestTimestamp(log),
-          settings: topicSettings(fs)(dir),
+          settings: topicSettings(fs)(dir).own,
         })
         problems.push(...log.loadFindings.map(({ message }) => message))
         if (lastStableOffset < highWatermark) {

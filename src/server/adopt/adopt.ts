@@ -30,6 +30,11 @@ import { shellQuoted } from '../../text/shell-quoted.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { ensureWholeNode } from '../start/whole-node.ts'
 import { compactionOf } from '../../internal-topics/placement/compaction.ts'
+import {
+  type ConfigLayers,
+  TopicConfigs,
+  uncopiedDefaultNotes,
+} from '../../internal-topics/placement/topic-configs.ts'
 import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { StagedCopies } from './staged-copies.ts'
 
@@ -236,6 +241,13 @@ function planTopics(
     if (of === undefined) byTopic.set(source.topic, [source])
     else of.push(source)
   }
+  const former = Array.from(
+    byTopic,
+    ([topic, of]) =>
+      new TopicConfigs({ ...layersOf(topic, imageWith(topic, of)), given: options.config }),
+  )
+  for (const text of uncopiedDefaultNotes(former))
+    options.onNote?.(`${text}; --config sets a config for all of them`)
   const taken = new Set(image?.topicsById.keys())
   return Array.from(byTopic, ([topic, of]) => {
     const existing = image?.topics.get(topic)
@@ -244,7 +256,7 @@ function planTopics(
         hint: 'groups and transactions can be adopted only into a new log directory; name the partitions of the other topics instead',
       })
     }
-    const known = of.find(({ from }) => from.image?.topics.has(topic) === true)?.from.image
+    const known = imageWith(topic, of)
     const found = of.find(({ topicId }) => topicId !== undefined)?.topicId
     const isFree = found !== undefined && !taken.has(found)
     const topicId = existing?.topicId ?? (isFree ? found : randomUuid())
@@ -276,6 +288,20 @@ function partitionsBefore(topic: string, sources: readonly Source[]): number {
   return Math.max(...roots.map(({ image }) => image?.topics.get(topic)?.partitions.length ?? 0))
 }
 
+/** The metadata of a source that has the topic. */
+function imageWith(topic: string, sources: readonly Source[]): MetadataImage | undefined {
+  return sources.find(({ from }) => from.image?.topics.has(topic) === true)?.from.image
+}
+
+/** An adoption asks the image and not the node, because it also takes the readable part of a damaged metadata log. */
+function layersOf(topic: string, image: MetadataImage | undefined): ConfigLayers {
+  return {
+    configs: image && (image.topicConfigs.get(topic) ?? new Map()),
+    brokerConfigs: image?.nodeConfigs,
+    clusterConfigs: image?.clusterConfigs,
+  }
+}
+
 const TIERING = /^(remote|local\.retention)\./
 
 /** @param image the metadata of a source, if it has the topic */
@@ -287,8 +313,7 @@ function configOf(
 ): Record<string, string> {
   const known = image?.topicConfigs.get(topic)
   const compaction = compactionOf(topic, {
-    configs: image && (known ?? new Map()),
-    clusterConfigs: image?.clusterConfigs,
+    ...layersOf(topic, image),
     wasCleaned: sources.some(({ from }) => from.cleaned.has(topic)),
   })
   if (compaction?.isGuess === true && given['cleanup.policy'] === undefined) {

@@ -1,5 +1,6 @@
 import { editDistance } from '../../text/edit-distance.ts'
 import { InvalidConfigError } from '../../errors.ts'
+import { TOPIC_SYNONYMS, topicDefaultsIn } from '../../internal-topics/placement/topic-configs.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import {
   BROKER_SETTINGS,
@@ -7,41 +8,6 @@ import {
   defaultOf,
   isBrokerSetting,
 } from './broker-settings.ts'
-
-/** Which setting of the broker is the default of which setting of topics. Kafka: server/config/ServerTopicConfigSynonyms.java */
-export const TOPIC_SYNONYMS: Readonly<Record<string, string>> = {
-  'log.cleanup.policy': 'cleanup.policy',
-  'log.segment.bytes': 'segment.bytes',
-  'log.roll.ms': 'segment.ms',
-  'log.roll.jitter.ms': 'segment.jitter.ms',
-  'log.index.size.max.bytes': 'segment.index.bytes',
-  'log.index.interval.bytes': 'index.interval.bytes',
-  'log.flush.interval.messages': 'flush.messages',
-  'log.flush.interval.ms': 'flush.ms',
-  'log.retention.bytes': 'retention.bytes',
-  'log.retention.ms': 'retention.ms',
-  'message.max.bytes': 'max.message.bytes',
-  'log.segment.delete.delay.ms': 'file.delete.delay.ms',
-  'log.cleaner.delete.retention.ms': 'delete.retention.ms',
-  'log.cleaner.min.compaction.lag.ms': 'min.compaction.lag.ms',
-  'log.cleaner.max.compaction.lag.ms': 'max.compaction.lag.ms',
-  'log.cleaner.min.cleanable.ratio': 'min.cleanable.dirty.ratio',
-  'compression.type': 'compression.type',
-  'compression.gzip.level': 'compression.gzip.level',
-  'compression.lz4.level': 'compression.lz4.level',
-  'compression.zstd.level': 'compression.zstd.level',
-  'log.preallocate': 'preallocate',
-  'min.insync.replicas': 'min.insync.replicas',
-  'unclean.leader.election.enable': 'unclean.leader.election.enable',
-  'log.local.retention.ms': 'local.retention.ms',
-  'log.local.retention.bytes': 'local.retention.bytes',
-  'log.remote.copy.lag.ms': 'remote.copy.lag.ms',
-  'log.remote.copy.lag.bytes': 'remote.copy.lag.bytes',
-  'max.decompressed.message.bytes': 'max.decompressed.message.bytes',
-  'log.message.timestamp.type': 'message.timestamp.type',
-  'log.message.timestamp.before.max.ms': 'message.timestamp.before.max.ms',
-  'log.message.timestamp.after.max.ms': 'message.timestamp.after.max.ms',
-}
 
 /** In other units than the topic's setting, the finer first; used if the exact one is not set. */
 const OTHER_UNITS: Readonly<Record<string, readonly [to: string, factor: bigint]>> = {
@@ -217,13 +183,4 @@ function inExactUnits(given: ReadonlyMap<string, string>): ReadonlyMap<string, s
 function inUnits(name: string, value: string): bigint {
   if (/^\s*-?\d+\s*$/.test(value)) return BigInt(value.trim())
   throw new InvalidConfigError(`${name} is ${JSON.stringify(value)}, not an integer`)
-}
-
-function topicDefaultsIn(values: ReadonlyMap<string, string>): ConfigProperties {
-  const defaults: Record<string, string> = {}
-  for (const [name, topicName] of Object.entries(TOPIC_SYNONYMS)) {
-    const value = values.get(name)
-    if (value !== undefined) defaults[topicName] = value
-  }
-  return defaults
 }

@@ -1,8 +1,9 @@
 import { groupBy } from '../../../collections/group-by.ts'
 import { InvalidArgumentError } from '../../../errors.ts'
 import { byTopicAndNumber, isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
-import { cleanedTopics, compactionOf } from '../../../internal-topics/placement/compaction.ts'
+import { compactionOf } from '../../../internal-topics/placement/compaction.ts'
 import { namesText, REMOTE_HINT, remoteNotes } from '../../../internal-topics/placement/notes.ts'
+import { uncopiedDefaultNotes } from '../../../internal-topics/placement/topic-configs.ts'
 import { type ConfigProperties, isValidTopicName, topicIdIn } from '../../../storage/index.ts'
 import type { NodePaths } from '../../locate/nodes.ts'
 import type { PartitionPath } from '../../locate/resolve-path.ts'
@@ -49,7 +50,6 @@ export function sourceTopics(
   around: NodePaths | undefined,
   selection: TopicSelection,
 ): SourceTopic[] {
-  const cleaned = new Set(around?.roots.flatMap(({ dir }) => [...cleanedTopics(source.fs, dir)]))
   const byName = groupBy(chosenPartitions(source, selection), ({ topic }) => topic)
   const topics = Array.from(byName, ([name, partitions]): SourceTopic => {
     const id = onlyTopicId(partitions)
@@ -57,12 +57,10 @@ export function sourceTopics(
     const isReplaced = current !== undefined && (id ?? current.topicId) !== current.topicId
     const state = isReplaced ? undefined : current
     const configs = state && around?.node.configsOf(name)
-    const wasCleaned = !isReplaced && cleaned.has(name)
-    const compaction = compactionOf(name, {
-      configs,
-      clusterConfigs: state && around?.node.clusterConfigs,
-      wasCleaned,
-    })
+    const compaction =
+      state === undefined
+        ? compactionOf(name, { wasCleaned: !isReplaced && around?.node.wasCleaned(name) === true })
+        : around?.node.compactionOf(name)
     if (compaction?.isGuess === true) {
       source.note(
         `${name} was probably compacted, because ${compaction.reason}; it keeps all records until you set cleanup.policy=compact for it`,
@@ -87,6 +85,8 @@ export function sourceTopics(
   })
   checkNames(topics, selection)
   source.noteAbsent()
+  const former = topics.flatMap(({ name }) => around?.node.effectiveConfigsOf(name) ?? [])
+  for (const text of uncopiedDefaultNotes(former)) source.note(text)
   const outcome = `are left out, and cannot be added afterwards. ${REMOTE_HINT}`
   for (const text of remoteNotes(
     topics.flatMap(({ partitions }) => partitions),

@@ -1,0 +1,115 @@
+import type { ConfigProperties } from '../../storage/index.ts'
+import type { ConfigValues } from '../metadata/image.ts'
+
+/** Which setting of the broker is the default of which setting of topics. Kafka: server/config/ServerTopicConfigSynonyms.java */
+export const TOPIC_SYNONYMS: Readonly<Record<string, string>> = {
+  'log.cleanup.policy': 'cleanup.policy',
+  'log.segment.bytes': 'segment.bytes',
+  'log.roll.ms': 'segment.ms',
+  'log.roll.jitter.ms': 'segment.jitter.ms',
+  'log.index.size.max.bytes': 'segment.index.bytes',
+  'log.index.interval.bytes': 'index.interval.bytes',
+  'log.flush.interval.messages': 'flush.messages',
+  'log.flush.interval.ms': 'flush.ms',
+  'log.retention.bytes': 'retention.bytes',
+  'log.retention.ms': 'retention.ms',
+  'message.max.bytes': 'max.message.bytes',
+  'log.segment.delete.delay.ms': 'file.delete.delay.ms',
+  'log.cleaner.delete.retention.ms': 'delete.retention.ms',
+  'log.cleaner.min.compaction.lag.ms': 'min.compaction.lag.ms',
+  'log.cleaner.max.compaction.lag.ms': 'max.compaction.lag.ms',
+  'log.cleaner.min.cleanable.ratio': 'min.cleanable.dirty.ratio',
+  'compression.type': 'compression.type',
+  'compression.gzip.level': 'compression.gzip.level',
+  'compression.lz4.level': 'compression.lz4.level',
+  'compression.zstd.level': 'compression.zstd.level',
+  'log.preallocate': 'preallocate',
+  'min.insync.replicas': 'min.insync.replicas',
+  'unclean.leader.election.enable': 'unclean.leader.election.enable',
+  'log.local.retention.ms': 'local.retention.ms',
+  'log.local.retention.bytes': 'local.retention.bytes',
+  'log.remote.copy.lag.ms': 'remote.copy.lag.ms',
+  'log.remote.copy.lag.bytes': 'remote.copy.lag.bytes',
+  'max.decompressed.message.bytes': 'max.decompressed.message.bytes',
+  'log.message.timestamp.type': 'message.timestamp.type',
+  'log.message.timestamp.before.max.ms': 'message.timestamp.before.max.ms',
+  'log.message.timestamp.after.max.ms': 'message.timestamp.after.max.ms',
+}
+
+/** Where the configs of a topic are set, with the strongest first. */
+export interface ConfigLayers {
+  /** The configs that the user gave. */
+  readonly given?: ConfigProperties | undefined
+  /** Those of the topic in the metadata log; undefined if that does not have the topic. */
+  readonly configs?: ConfigValues | undefined
+  /** The dynamic configs of the broker that has the log. */
+  readonly brokerConfigs?: ConfigValues | undefined
+  /** The dynamic configs of all brokers. */
+  readonly clusterConfigs?: ConfigValues | undefined
+}
+
+export interface KnownConfig {
+  /** The name that the config has for a topic. */
+  readonly name: string
+  readonly value: string
+  readonly origin: 'given' | 'topic' | 'broker' | 'cluster'
+}
+
+/** A broker takes an unknown config from its `server.properties`, which no log directory has, or else from Kafka's defaults. */
+export type EffectiveConfig =
+  KnownConfig | { readonly value: undefined; readonly origin: 'unknown' }
+
+/** The one place that decides which value of a config holds for a topic. Kafka: server/DynamicBrokerConfig.scala */
+export class TopicConfigs {
+  readonly #known = new Map<string, KnownConfig>()
+
+  constructor({ given = {}, configs, brokerConfigs, clusterConfigs }: ConfigLayers) {
+    const layers = [
+      ['cluster', topicDefaultsIn(clusterConfigs)],
+      ['broker', topicDefaultsIn(brokerConfigs)],
+      ['topic', Object.fromEntries(configs ?? [])],
+      ['given', given],
+    ] as const
+    for (const [origin, values] of layers) {
+      for (const [name, value] of Object.entries(values))
+        this.#known.set(name, { name, value, origin })
+    }
+  }
+
+  get(name: string): EffectiveConfig {
+    return this.#known.get(name) ?? { value: undefined, origin: 'unknown' }
+  }
+
+  /** The effective configs that have one of these origins. */
+  from(...origins: readonly KnownConfig['origin'][]): readonly KnownConfig[] {
+    return [...this.#known.values()].filter(({ origin }) => origins.includes(origin))
+  }
+}
+
+/** The defaults for topics among the configs of a broker, by the names that they have for a topic. */
+export function topicDefaultsIn(values: ConfigValues | undefined): ConfigProperties {
+  const defaults: Record<string, string> = {}
+  for (const [name, topicName] of Object.entries(TOPIC_SYNONYMS)) {
+    const value = values?.get(name)
+    if (value !== undefined) defaults[topicName] = value
+  }
+  return defaults
+}
+
+export function defaultText({ name, value, origin }: KnownConfig): string {
+  return `the ${origin}'s default ${name}=${value}`
+}
+
+/** The defaults whose absence lets the cleaner remove more, or makes a broker refuse or stamp records differently. */
+const MISSED_IN_A_COPY =
+  /^(min\.compaction\.lag\.ms|delete\.retention\.ms|max\.message\.bytes|message\.timestamp\..*)$/
+
+/** Names the defaults that topics lose when they are copied to another cluster with only their own configs. */
+export function uncopiedDefaultNotes(topics: readonly TopicConfigs[]): readonly string[] {
+  const texts = topics
+    .flatMap((each) => each.from('broker', 'cluster'))
+    .filter(({ name }) => MISSED_IN_A_COPY.test(name))
+    .map(defaultText)
+  if (texts.length === 0) return []
+  return [`only the topics' own configs are copied, and not ${[...new Set(texts)].join(' or ')}`]
+}
