@@ -89,6 +89,7 @@ const EXPECTED: Readonly<Record<string, readonly string[]>> = {
     `warning I1-orphan-index ${MIDDLE}.txnindex`,
     `info N2-offset-gap ${LAST}.log`,
     `info S2-stray-snapshot ${MIDDLE}.snapshot`,
+    'error N8-segment-missing ledger-0',
   ],
   'no-epochs': ['warning E3-checkpoint-missing leader-epoch-checkpoint'],
   'no-indexes': [FIRST, MIDDLE, LAST].flatMap((base = '') => [
