@@ -1,8 +1,10 @@
+import { Retries } from '../concurrency/retries.ts'
 import { ERROR_CODES, errorName } from '../error-codes.ts'
+import { BrokerRefusedError } from '../errors.ts'
 import type { CreatableTopicConfigs } from '../protocol/messages/create-topics-response.ts'
 import type { ConfigProperties } from '../storage/index.ts'
 import { TOPIC_CONFIG, TOPIC_RESOURCE, topicConfigsRequest } from './catalog.ts'
-import { type Cluster, metadataRequest } from './cluster.ts'
+import { type Cluster, isRetriable, metadataRequest } from './cluster.ts'
 import {
   CREATE_TOPICS,
   DESCRIBE_CONFIGS,
@@ -31,6 +33,9 @@ export interface CreatedTopic extends TopicConfigs {
   readonly replicationFactor: number | null
 }
 
+/** The values to set, and null for those to remove. */
+export type ConfigChanges = Readonly<Record<string, string | null>>
+
 interface AdminOptions {
   /** The cluster checks the request, and changes nothing. */
   readonly validateOnly?: boolean
@@ -39,6 +44,8 @@ interface AdminOptions {
 const CLUSTER_DEFAULT = -1
 const SET = 0
 const DELETE = 1
+/** A change that no leader shows counts as ignored after the time for retries, but within these bounds. */
+const ARRIVAL_MS = { min: 1000, max: 10_000 }
 
 /**
  * Creates a topic, and waits until a broker describes it. Throws BrokerRefusedError with the cluster's reason.
@@ -67,11 +74,11 @@ export async function createTopic(
   return created
 }
 
-/** Sets configs of a topic, and removes those whose value is null. Throws BrokerRefusedError with the cluster's reason. */
+/** Throws BrokerRefusedError with the cluster's reason. */
 export async function alterTopicConfigs(
   cluster: Cluster,
   topic: string,
-  changes: Readonly<Record<string, string | null>>,
+  changes: ConfigChanges,
   { validateOnly = false }: AdminOptions = {},
 ): Promise<void> {
   const configs = Object.entries(changes).map(([name, value]) => ({
@@ -94,43 +101,87 @@ export async function alterTopicConfigs(
   })
 }
 
-/** Asks any broker, or the given one. Throws BrokerRefusedError. */
-export function describeTopicConfigs(
+/** False for a Kafka before 2.3, and for a service that sets configs only when it creates a topic. */
+export function canAlterConfigs(cluster: Cluster): Promise<boolean> {
+  return cluster.retrying(async () => {
+    const { controllerId = -1 } = await cluster.sendToAny(METADATA, metadataRequest([]))
+    return (await cluster.reach(controllerId, INCREMENTAL_ALTER_CONFIGS)) >= 0
+  })
+}
+
+/** Asks any broker. Throws BrokerRefusedError. */
+export function describeTopicConfigs(cluster: Cluster, topic: string): Promise<TopicConfigs> {
+  return cluster.retrying(() => describeOnce(cluster, topic))
+}
+
+/** Undefined if the cluster refuses for good, so that they are unknown. Throws an error that another attempt might not meet. */
+export function configsIfDescribed(
+  cluster: Cluster,
+  topic: string,
+): Promise<TopicConfigs | undefined> {
+  return describeTopicConfigs(cluster, topic).catch((error: unknown) => {
+    if (error instanceof BrokerRefusedError && !isRetriable(error)) return undefined
+    throw error
+  })
+}
+
+/**
+ * Waits until the leaders of a topic have changed configs, which they learn after the controller has answered. A change arrives as a
+ * whole, so one new value shows it, even if the cluster has clamped or ignored the others.
+ * @returns what the leaders describe in the end
+ */
+export async function awaitTopicConfigs(
+  cluster: Cluster,
+  topic: string,
+  before: TopicConfigs,
+  changes: ConfigChanges,
+): Promise<TopicConfigs> {
+  const hasArrived = ({ own, effective }: TopicConfigs): boolean =>
+    Object.keys(changes).some((name) => own[name] !== before.own[name]) ||
+    Object.entries(changes).every(([name, value]) =>
+      value === null ? own[name] === undefined : isSameConfig(value, effective[name]),
+    )
+  const { min, max } = ARRIVAL_MS
+  const retries = new Retries(Math.max(min, Math.min(max, cluster.settings.retryTimeoutMs)))
+  do {
+    const arrived = await cluster.retrying(async () => {
+      const { partitions } = await cluster.currentLeadersOf(topic)
+      const leaders = [...new Set(partitions.map(({ leader }) => leader))]
+      const all = await Promise.all(leaders.map((leader) => describeOnce(cluster, topic, leader)))
+      const late = leaders[all.findIndex((each) => !hasArrived(each))]
+      if (late === undefined || !all.some(hasArrived)) return all.find(hasArrived)
+      throw refusal('REQUEST_TIMED_OUT', `broker ${late} does not have the new configs of ${topic}`)
+    })
+    if (arrived !== undefined) return arrived
+  } while (await retries.pause())
+  return before
+}
+
+/** A broker describes numbers, lists and booleans in its own spelling. */
+export function isSameConfig(given: string, described: string | undefined): boolean {
+  const plain = (text: string): string =>
+    text.replace(/\s/g, '').toLowerCase().split(',').sort().join()
+  return (
+    described !== undefined &&
+    (plain(given) === plain(described) || parseFloat(described) === Number(given))
+  )
+}
+
+async function describeOnce(
   cluster: Cluster,
   topic: string,
   broker?: number,
 ): Promise<TopicConfigs> {
   const request = topicConfigsRequest([topic])
-  return cluster.retrying(async () => {
-    const { results } = await (broker === undefined
-      ? cluster.sendToAny(DESCRIBE_CONFIGS, request)
-      : cluster.send(broker, DESCRIBE_CONFIGS, request))
-    ensureAccepted(
-      results[0],
-      `${cluster.bootstrap} does not describe the configs of ${topic}`,
-      'DESCRIBE_CONFIGS',
-    )
-    return configsIn(results[0]?.configs ?? [])
-  })
-}
-
-/** Waits until the leaders of a topic have changed configs, which they learn after the controller has answered. */
-export async function awaitTopicConfigs(
-  cluster: Cluster,
-  name: string,
-  hasArrived: (own: ConfigProperties) => boolean,
-): Promise<void> {
-  await cluster.retrying(async () => {
-    const { partitions } = await cluster.currentLeadersOf(name)
-    for (const leader of new Set(partitions.map((each) => each.leader))) {
-      const { own } = await describeTopicConfigs(cluster, name, leader)
-      if (hasArrived(own)) continue
-      throw refusal(
-        'REQUEST_TIMED_OUT',
-        `broker ${leader} does not have the new configs of ${name}`,
-      )
-    }
-  })
+  const { results } = await (broker === undefined
+    ? cluster.sendToAny(DESCRIBE_CONFIGS, request)
+    : cluster.send(broker, DESCRIBE_CONFIGS, request))
+  ensureAccepted(
+    results[0],
+    `${cluster.bootstrap} does not describe the configs of ${topic}`,
+    'DESCRIBE_CONFIGS',
+  )
+  return configsIn(results[0]?.configs ?? [])
 }
 
 function configsIn(all: readonly CreatableTopicConfigs[]): TopicConfigs {

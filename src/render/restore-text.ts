@@ -1,4 +1,5 @@
 import { groupBy } from '../collections/group-by.ts'
+import { namesText } from '../internal-topics/placement/notes.ts'
 import type {
   ClusterRestore,
   RestoreDamage,
@@ -6,7 +7,7 @@ import type {
   RestoredTopic,
 } from '../operations/cluster/restore/result.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
-import { formatCount, plural } from './format.ts'
+import { formatCount, formatTime, plural } from './format.ts'
 import { renderTable } from './table.ts'
 import { wrap } from './wrap.ts'
 
@@ -16,7 +17,10 @@ interface Layout {
 }
 
 /** The topics and groups that a restore into a cluster is going to write. */
-export function restorePlanText({ topics, offsets }: ClusterRestore, layout: Layout): string {
+export function restorePlanText(
+  { topics, offsets, mirror }: ClusterRestore,
+  layout: Layout,
+): string {
   const topicTable = renderTable({
     head: ['topic', 'state', 'partitions', 'replicas', 'records', 'to send'],
     align: ['left', 'left', 'right', 'right', 'right', 'right'],
@@ -46,7 +50,12 @@ export function restorePlanText({ topics, offsets }: ClusterRestore, layout: Lay
     ),
     ...layout,
   })
-  const parts = [topicTable, configs.join('\n'), offsets.length > 0 ? groupTable : '']
+  // A topic that the cluster has deleted is older than the last run.
+  const times = mirror?.topics.map((each) => each.lastCompleteTimestamp ?? -1) ?? []
+  const [oldest = -1] = times.sort((a, b) => a - b)
+  const age =
+    oldest < 0 ? '' : `The backup was last complete at ${formatTime(BigInt(Math.floor(oldest)))}.`
+  const parts = [age, topicTable, configs.join('\n'), offsets.length > 0 ? groupTable : '']
   return `${parts.filter((part) => part !== '').join('\n\n')}\n\n`
 }
 
@@ -86,15 +95,23 @@ export function restoredText(
       ),
     )
   const advice = 'Retention is off, because it would delete old records at once. To turn it on:'
+  const unknown = topics.filter(
+    (each) =>
+      !each.hasSourceConfigs && each.config['retention.ms'] === '-1' && retentionFlags(each) === '',
+  )
+  const warning = `Retention is off for ${namesText(unknown.map(({ topic }) => topic))}, whose configs in the source are unknown. Check cleanup.policy before you set a limit.`
   return [
     wrap(sentences.join(' '), width),
+    ...(unknown.length > 0 ? ['', wrap(warning, width)] : []),
     ...(commands.length > 0 ? ['', wrap(advice, width), ...commands] : []),
   ].join('\n')
 }
 
-function retentionFlags({ retention }: RestoredTopic): string {
+function retentionFlags({ retention, hasSourceConfigs }: RestoredTopic): string {
   const added = pairsOf(retention)
-  const deleted = Object.keys(retention).filter((name) => retention[name] === null)
+  const deleted = Object.keys(retention).filter(
+    (name) => hasSourceConfigs && retention[name] === null,
+  )
   return [
     ...(added.length > 0 ? ['--add-config', shellQuoted(added.join())] : []),
     ...(deleted.length > 0 ? ['--delete-config', deleted.join()] : []),

@@ -10,6 +10,7 @@ import type { Broker } from '../../src/server/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { addressOf } from '../support/mirrored.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
+import { forbid, rewriteConfigs } from '../support/server/managed.ts'
 import { served } from '../support/server/served.ts'
 
 const WRITTEN = '2020-01-01T00:00:00Z'
@@ -151,3 +152,30 @@ test('import renames the topic of a pipe that is too long to hold, up to an inva
     expect(run.stderr).toContain(`line ${count + 1}`)
   }
 })
+
+test.each([{}, { orders: {} }])(
+  '--config fits a managed cluster with the topics %j',
+  async (topics) => {
+    const broker = await served({ topics })
+    const configs = ['segment.ms=5000', 'retention.ms=-1', 'flush.ms=7'].flatMap((each) => [
+      '--config',
+      each,
+    ])
+    const argv = [
+      await directoryOf({ 'orders-0': 'a:1' }),
+      ...to(broker),
+      ...configs,
+      '--retry-timeout',
+      '0',
+    ]
+    const failing = forbid(broker, /./, 'REQUEST_TIMED_OUT')
+    expect((await runCommand(Copy, argv)).exitStatus).toBe(1)
+    failing.remove()
+    forbid(broker, /^segment/)
+    rewriteConfigs({ 'flush.ms=7': '100' })
+    const { exitStatus, stderr } = await runCommand(Copy, argv)
+    expect(stderr).toMatch(/segment.ms=5000 has no effect.*flush.ms=7, but the topic has 100/s)
+    expect([exitStatus, await valuesIn(broker)]).toEqual([0, '1'])
+    expect(configsIn(broker)).toEqual({ 'retention.ms': '-1', 'flush.ms': '100' })
+  },
+)

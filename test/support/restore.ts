@@ -1,7 +1,7 @@
 import { appendFileSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
-import { onTestFinished } from 'vitest'
+import { onTestFinished, vi } from 'vitest'
 import { withCluster } from '../../src/client/cluster.ts'
 import { commitGroupOffsets } from '../../src/client/group-coordinator.ts'
 import { describeTopicConfigs } from '../../src/client/topic-admin.ts'
@@ -86,8 +86,29 @@ export function clusterAt(bootstrap: string) {
 }
 
 export async function newTarget(options: Partial<BrokerOptions> = {}) {
-  const broker = await served(options)
+  const brokerConfig = { 'offsets.topic.num.partitions': '2', ...options.brokerConfig }
+  const broker = await served({ ...options, brokerConfig })
   return { broker, ...clusterAt(broker.bootstrapServers.join()) }
+}
+
+/** From now on restores run as on another machine, without the journals of earlier ones. */
+export function newStateDirectory(dir = temporaryFolder()) {
+  vi.stubEnv('XDG_STATE_HOME', dir)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  return dir
+}
+
+/** A log directory with three recent records in the topic `t`. The group `g` has read the first. */
+export async function smallBackup(config: Record<string, string> = {}, partitions = 1) {
+  const dir = temporaryFolder()
+  const source = await newTarget({ dir, topics: { t: { config, partitions } } })
+  await source.broker.seed(
+    't',
+    ['a', 'b', 'c'].map((value) => ({ key: 'k', value, partition: 0 })),
+  )
+  await source.commit('g', 1n)
+  await source.broker.close()
+  return dir
 }
 
 /** Writes the batches of a partition directory `t-0` one by one. */

@@ -5,6 +5,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { afterAll, afterEach } from 'vitest'
 import { endFile, endTest } from './cleanup.ts'
 import './equal-buffers.ts'
+import { temporaryFolder } from './folders/temporary.ts'
 import { EXHAUSTIVE } from './part.ts'
 
 /** Variables that change what a command prints or how it ends. A test sets those that it is about. */
@@ -19,6 +20,9 @@ const TERMINAL_VARIABLES = [
   'TERM',
 ]
 for (const name of TERMINAL_VARIABLES) Reflect.deleteProperty(process.env, name)
+
+// A restore keeps its journal there.
+process.env['XDG_STATE_HOME'] = temporaryFolder()
 
 /** One seed for everything that is drawn: test/support/before-all.ts. */
 const seed = process.env['SEED']

@@ -16,6 +16,12 @@ const choiceFlags = {
     helpGroup: 'TOPIC',
     ...REPEATABLE,
   }),
+  'exclude-topic': Flags.string({
+    summary: 'Leave out this topic, or those that a regular expression matches; repeatable.',
+    helpValue: 'NAME',
+    helpGroup: 'TOPIC',
+    ...REPEATABLE,
+  }),
   rename: Flags.string({
     summary: 'Give a topic another name in the cluster; repeatable.',
     helpValue: 'OLD=NEW',
@@ -52,6 +58,10 @@ const choiceFlags = {
     summary: 'Do not read the restored records back.',
     helpGroup: 'SAFETY',
   }),
+  redeliver: Flags.boolean({
+    summary: 'Fill an emptied topic again, although groups have read an earlier restore of it.',
+    helpGroup: 'SAFETY',
+  }),
   yes: Flags.boolean({
     char: 'y',
     summary: 'Write to the cluster without asking.',
@@ -85,6 +95,8 @@ function withCluster<F extends Interfaces.FlagInput>(flags: F): F {
 export function planOptionsOf(flags: ClusterRestoreFlags): PlanOptions {
   return {
     topics: flags.topic,
+    excluded: flags['exclude-topic'] ?? [],
+    redelivers: flags.redeliver === true,
     renames: renamesOf(flags.rename ?? []),
     replicationFactor: flags['replication-factor'],
     untilTimestamp: flags['until-timestamp'],

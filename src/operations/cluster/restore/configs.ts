@@ -1,152 +1,196 @@
-import { MAX_INT32, MAX_INT64 } from '../../../bytes/limits.ts'
-import type { TopicConfigs } from '../../../client/topic-admin.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
+import { type AcceptedConfigs, without, withValuesOf } from '../accepted-configs.ts'
+import type { ReplacedConfig } from './journal.ts'
+import { leftConfigs } from './left-configs.ts'
 import type { RestoredTopic } from './result.ts'
+import type { SourceTopic } from './source-topics.ts'
+import type { TargetTopic } from './target-topic.ts'
+import {
+  hasPolicy,
+  MARKER,
+  obstacleIn,
+  POLICY,
+  RETENTION,
+  risksIn,
+  SIZE_LIMITS,
+  temporaryConfigs,
+} from './temporary-configs.ts'
 import type { TopicNeeds } from './topic-needs.ts'
+import type { TopicNote } from './topic-notes.ts'
 
-const NO_LIMIT = String(MAX_INT64)
-/**
- * This lag keeps the cleaner away. Nobody else sets it, so it also tells the next run that a restore was interrupted and has left
- * its temporary configs behind. A restore keeps no other state.
- */
-const UNFINISHED = { name: 'min.compaction.lag.ms', value: String(MAX_INT64 - 1n) } as const
-const RETENTION = ['retention.ms', 'retention.bytes']
-const SIZE_LIMITS = ['max.message.bytes', 'segment.bytes', 'internal.segment.bytes']
-/** The default of `max.message.bytes` before Kafka 2.5, which may not tell the configs of a new topic. */
-const OLD_MAX_MESSAGE_BYTES = 1_000_012
-const CLOCK_SKEW_MS = 600_000n
+const MIN_ISR = 'min.insync.replicas'
 
 export interface ConfigFacts {
-  readonly ofSource: ConfigProperties
-  /** Those of the topic in the cluster, or of a new topic there. Its own configs go before those of the source. */
-  readonly ofTarget: TopicConfigs
+  readonly source: SourceTopic
+  /** Its own configs go before those of the source. */
+  readonly target: TargetTopic
   /** What the user has given goes before both. */
   readonly given: ConfigProperties
   readonly needs: TopicNeeds
-  readonly exists: boolean
   readonly hasRecordsToSend: boolean
-  readonly now: bigint
+  /** The cluster has some of the records already. */
+  readonly hasBegun: boolean
 }
 
 /** The own configs of a topic while its records are sent, and afterwards. */
-export interface ConfigPlan extends Pick<RestoredTopic, 'retention'> {
+export interface ConfigPlan {
   readonly during: ConfigProperties
   readonly after: ConfigProperties
-  /** The user has set a limit of retention for records that are to be sent. */
-  readonly mayExpire: boolean
-  /** The largest batch that the topic takes meanwhile. */
-  readonly maxBatchBytes: number
+  /** The configs of `during` that are not the topic's own. Those that turn retention off are in `after` too. */
+  readonly replaced: Readonly<Record<string, ReplacedConfig>>
+  readonly notes: readonly TopicNote[]
 }
 
-/** A config that may keep records from arriving unchanged, its value during the restore, and whether another value is in the way. */
-type Temporary = readonly [name: string, value: string, isInTheWay: (value: string) => boolean]
-
-export function planConfigs(facts: ConfigFacts): ConfigPlan {
-  const { ofSource, given, exists, hasRecordsToSend } = facts
-  const { own, effective } = facts.ofTarget
-  const candidates = temporaryConfigs(facts)
-  const isUnfinished = own[UNFINISHED.name] === UNFINISHED.value
-  const leftBehind = isUnfinished
-    ? [
-        UNFINISHED.name,
-        ...candidates.filter(([name, value]) => own[name] === value).map(([name]) => name),
-      ]
-    : []
-  const turnedOff = RETENTION.filter((name) => own[name] === '-1')
-  const wanted = { ...ofSource, ...without(own, [...leftBehind, ...turnedOff]), ...given }
-  const values = { ...effective, ...wanted }
-  const policy = values['cleanup.policy'] ?? 'delete'
-
-  const temporary = Object.fromEntries(
-    candidates
-      .filter(
-        ([name, value, isInTheWay]) =>
-          leftBehind.includes(name) ||
-          ((values[name] ?? value) !== value && isInTheWay(values[name] ?? value)),
-      )
-      .map(([name, value]) => [name, value]),
-  )
-  const off = Object.fromEntries(
-    RETENTION.filter(
-      (name) => turnedOff.includes(name) || (hasRecordsToSend && values[name] !== '-1'),
-    ).map((name) => [name, '-1']),
-  )
-  const staysOff = policy.includes('delete') ? without(off, Object.keys(given)) : {}
-  const retention = Object.fromEntries(
-    Object.keys(staysOff)
-      .filter((name) => wanted[name] !== '-1')
-      .map((name) => [name, wanted[name] ?? null]),
-  )
+/**
+ * Asks the cluster which configs it takes, and changes nothing. Throws BrokerRefusedError if it refuses the topic, the given
+ * configs, or one without which the records cannot arrive.
+ */
+export async function planConfigs(facts: ConfigFacts): Promise<ConfigPlan> {
+  const { source, target, given, needs, hasRecordsToSend } = facts
+  const { own } = target.configs
+  const left = leftConfigs(target, needs)
+  const leftNames = [...left.replaced.keys()]
+  const isUnknown = (name: string): boolean =>
+    left.replaced.has(name) && left.replaced.get(name)?.was === undefined
   // Once a restore has finished, the configs are the operator's.
-  const isFinished = exists && !hasRecordsToSend && !isUnfinished
-  const after = isFinished ? { ...own, ...given } : { ...wanted, ...staysOff }
-  const open = { ...after, ...off, ...temporary }
-  const isMarked =
-    hasRecordsToSend &&
-    (policy.includes('compact') || Object.keys(configChanges(after, open)).length > 0)
-  const during = isMarked ? { ...open, [UNFINISHED.name]: UNFINISHED.value } : after
-  const limits = SIZE_LIMITS.map((name) =>
-    Number(during[name] ?? effective[name] ?? OLD_MAX_MESSAGE_BYTES),
-  )
-  const mayExpire =
-    hasRecordsToSend &&
-    policy.includes('delete') &&
-    RETENTION.some((name) => (given[name] ?? '-1') !== '-1')
-  return { during, after, retention, mayExpire, maxBatchBytes: Math.min(...limits) }
+  const isFinished = target.existed && !hasRecordsToSend && !left.isUnfinished
+  const held = withValuesOf({ ...own, ...given }, own, isFinished ? [] : leftNames)
+  const notes: TopicNote[] = []
+  const { configs: base, refused } = isFinished
+    ? { configs: held, refused: new Map() }
+    : await withSourceConfigs(held, facts, notes)
+  const earlier = [...left.replaced].flatMap(([name, { was }]) => {
+    const value = left.guessed.includes(name) ? source.configs[name] : was
+    return typeof value === 'string' ? [[name, value] as const] : []
+  })
+  const wanted = { ...without(base, leftNames), ...Object.fromEntries(earlier), ...given }
+  const deletes = hasPolicy({ ...target.configs.effective, ...wanted }, 'delete')
+  const staysOff = deletes ? RETENTION.filter((name) => given[name] === undefined) : []
+
+  const suspended = hasRecordsToSend ? await withSuspended(base, staysOff, facts) : undefined
+  const during = suspended?.configs ?? base
+  const after = isFinished ? base : withValuesOf(wanted, during, staysOff)
+  await target.validate(during)
+  if (!left.isUnfinished && Object.keys(given).length > 0) await target.validate(after)
+
+  // The brokers' default may be far shorter than what the source had, and so it is no advice in place of that.
+  const lacksLimit = (name: string): boolean =>
+    refused.has(name) || refused.has(POLICY) || (!target.existed && source.configState === 'unread')
+  const replaced = Object.entries(during)
+    .filter(([name, value]) => value !== wanted[name])
+    .map(([name, value]) => {
+      const isOpen = isUnknown(name) || (staysOff.includes(name) && lacksLimit(name))
+      return [name, { value, was: wanted[name] ?? (isOpen ? undefined : null) }] as const
+    })
+
+  const lost = left.guessed.filter((name) => given[name] === undefined)
+  if (lost.length > 0 && (left.isUnfinished || (facts.hasBegun && hasRecordsToSend))) {
+    notes.push({
+      text: (topics) =>
+        `an earlier restore has set ${lost.join(', ')} for ${topics}, and its journal is not here. The source's values count; if the topic had its own before, set them again`,
+    })
+  }
+  if (suspended !== undefined) {
+    notes.push(
+      ...riskNotes(
+        { ...target.configs.effective, ...during },
+        facts,
+        (name) => suspended.refused.get(name)?.message,
+      ),
+    )
+    if (deletes && RETENTION.some((name) => during[name] === '-1' && after[name] !== '-1'))
+      notes.push({
+        text: (topics) =>
+          `--config turns retention on for ${topics}, which may delete the restored records at once`,
+      })
+  }
+  return { during, after, replaced: Object.fromEntries(replaced), notes }
 }
 
-function temporaryConfigs({ needs, now }: ConfigFacts): Temporary[] {
-  const always = (): boolean => true
-  // It is rounded so that a source which has grown a little gives the same value in the next run.
-  const batchBytes = String(
-    Math.min(2 ** Math.max(20, Math.ceil(Math.log2(needs.batchBytes))), MAX_INT32),
-  )
-  return [
-    ['message.timestamp.type', 'CreateTime', always],
-    ['message.timestamp.before.max.ms', NO_LIMIT, always],
-    ['message.timestamp.difference.max.ms', NO_LIMIT, always],
-    [
-      'message.timestamp.after.max.ms',
-      NO_LIMIT,
-      (ms) => Number(needs.maxTimestamp - now + CLOCK_SKEW_MS) > Number(ms),
-    ],
-    ['max.compaction.lag.ms', NO_LIMIT, always],
-    [
-      'compression.type',
-      'producer',
-      (type) => [...needs.codecs].some((codec) => codec !== type.replace('uncompressed', 'none')),
-    ],
-    ...SIZE_LIMITS.map((name): Temporary => [
-      name,
-      batchBytes,
-      (limit) => Number(limit) < needs.batchBytes,
-    ]),
-    // A topic that was made compacted later may have records without a key, which it would not take now.
-    ...(needs.hasNullKeys
-      ? [['cleanup.policy', 'delete', (policy) => policy.includes('compact')] satisfies Temporary]
-      : []),
-  ]
-}
-
-/** What has to be set, and with null removed. */
-export function configChanges(
-  from: ConfigProperties,
-  to: ConfigProperties,
-): Record<string, string | null> {
+/** The configs that turn retention on again, as far as they are known. */
+export function retentionAdvice({ after, replaced }: ConfigPlan): RestoredTopic['retention'] {
   return Object.fromEntries(
-    Object.keys({ ...from, ...to })
-      .filter((name) => from[name] !== to[name])
-      .map((name) => [name, to[name] ?? null]),
+    RETENTION.flatMap((name) => {
+      const { was } = replaced[name] ?? {}
+      return after[name] === '-1' && was !== undefined ? [[name, was]] : []
+    }),
   )
 }
 
-/** Whether a broker describes the planned configs. A change arrives as a whole, and each that matters has one of these numbers. */
-export function hasArrived(planned: ConfigProperties, described: ConfigProperties): boolean {
-  return [UNFINISHED.name, ...RETENTION].every((name) =>
-    Object.is(Number(planned[name]), Number(described[name])),
-  )
+/**
+ * What it risks to send the records under these configs. Throws BrokerRefusedError if they cannot arrive.
+ * @param reasonFor why the cluster does not have the value that the restore asked for
+ */
+export function riskNotes(
+  values: ConfigProperties,
+  { target, needs }: Pick<ConfigFacts, 'target' | 'needs'>,
+  reasonFor: (name: string) => string | undefined,
+): TopicNote[] {
+  const [name, effect] = obstacleIn(values, needs) ?? []
+  if (name !== undefined)
+    throw target.cannotSuspend(name, `${name}=${values[name]} ${effect}`, reasonFor(name))
+  return Array.from(risksIn(values, needs), ([each, text]) => ({ text, reason: reasonFor(each) }))
 }
 
-function without(configs: ConfigProperties, names: readonly string[]): ConfigProperties {
-  return Object.fromEntries(Object.entries(configs).filter(([name]) => !names.includes(name)))
+/** Adds the configs of the source that this cluster takes, and a note on each other one. */
+async function withSourceConfigs(
+  held: ConfigProperties,
+  { source, target }: ConfigFacts,
+  notes: TopicNote[],
+): Promise<AcceptedConfigs> {
+  const { replicationFactor = Infinity } = target
+  const all = { ...source.configs }
+  // The source had Kafka's default, and that of these brokers would remove records.
+  if (target.isCompacted) all[POLICY] ??= 'delete'
+  if (Number(all[MIN_ISR]) > replicationFactor && held[MIN_ISR] === undefined) {
+    notes.push({
+      text: (topics) =>
+        `${MIN_ISR}=${source.configs[MIN_ISR]} is lowered to ${replicationFactor} for ${topics}`,
+      reason: 'there are no more replicas',
+    })
+    all[MIN_ISR] = String(replicationFactor)
+  }
+  const accepted = await target.accepted(held, { ...all, ...held })
+  for (const [name, { message }] of accepted.refused)
+    notes.push({
+      text: (topics) => `${name}=${all[name]} is left out for ${topics}`,
+      reason: `otherwise ${message}`,
+    })
+  return accepted
+}
+
+/** Turns off what is in the way of the records, as far as the cluster allows it. */
+async function withSuspended(
+  base: ConfigProperties,
+  staysOff: readonly string[],
+  { target, needs }: ConfigFacts,
+): Promise<AcceptedConfigs> {
+  const values = { ...target.configs.effective, ...base }
+  const changes = Object.fromEntries([
+    ...RETENTION.filter((name) => values[name] !== '-1').map((name) => [name, '-1'] as const),
+    ...temporaryConfigs(needs)
+      .filter(([name, value, isInTheWay]) => isInTheWay(values[name] ?? value))
+      .map(([name, value]) => [name, value] as const),
+  ])
+  const isMarked =
+    hasPolicy(values, 'compact') || Object.keys(without(changes, staysOff)).length > 0
+  // Where configs cannot be put back, only those are set without which records would be lost.
+  const dispensable = [
+    'max.compaction.lag.ms',
+    'compression.type',
+    ...RETENTION.filter((name) => !staysOff.includes(name) && changes[POLICY] === undefined),
+  ]
+  const { configs, refused } = await target.accepted(base, {
+    ...base,
+    ...without(changes, target.canAlter ? [] : dispensable),
+    ...(isMarked && target.canAlter && { [MARKER.name]: MARKER.value }),
+  })
+  // The rounded size may be above a cap that the exact one is not.
+  const exact = SIZE_LIMITS.filter((name) => refused.has(name)).map(
+    (name) => [name, String(needs.batchBytes)] as const,
+  )
+  return {
+    ...(await target.accepted(configs, { ...configs, ...Object.fromEntries(exact) })),
+    refused,
+  }
 }

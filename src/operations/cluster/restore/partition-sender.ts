@@ -24,7 +24,11 @@ const NO_PRODUCER = {
 
 export interface SenderOptions {
   readonly producer: Producer | undefined
+  /** Larger batches are split. */
   readonly maxBatchBytes: number
+  /** False if the cluster takes no compressed batches. */
+  readonly compresses: boolean
+  readonly onAppended: (records: number) => void
   /** The offset that the first record must get. */
   readonly firstOffset: bigint
 }
@@ -32,7 +36,7 @@ export interface SenderOptions {
 /** Sends the records of a source to one partition in their codec, and fails as soon as a batch gets other offsets than planned. */
 export class PartitionSender {
   readonly #partition: PartitionProducer
-  readonly #producer: Producer | undefined
+  readonly #options: SenderOptions
   readonly #builtBytes: number
   #nextOffset: bigint
   #sequence = 0
@@ -41,14 +45,16 @@ export class PartitionSender {
 
   constructor(partition: PartitionProducer, options: SenderOptions) {
     this.#partition = partition
-    this.#producer = options.producer
+    this.#options = options
     this.#builtBytes = Math.min(BUILT_BATCH_BYTES, uncompressedLimit(options.maxBatchBytes))
     this.#nextOffset = options.firstOffset
   }
 
   add({ batch, whole, records }: SourceBatch): void {
-    if (whole !== undefined && !this.#isWorthJoining(whole)) return this.#sendWhole(whole)
-    const { compressionType } = batch
+    const { compresses, maxBatchBytes } = this.#options
+    const compressionType = compresses ? batch.compressionType : 'none'
+    const fits = whole?.compressionType === compressionType && whole.sizeInBytes <= maxBatchBytes
+    if (fits && !this.#isWorthJoining(whole)) return this.#sendWhole(whole)
     if (compressionType !== this.#codec) this.flush()
     this.#codec = compressionType
     for (const record of records()) {
@@ -92,8 +98,9 @@ export class PartitionSender {
   }
 
   #producerFields(): Producer & { readonly baseSequence: number } {
-    if (this.#producer === undefined) return NO_PRODUCER
-    const { producerId, producerEpoch } = this.#producer
+    const { producer } = this.#options
+    if (producer === undefined) return NO_PRODUCER
+    const { producerId, producerEpoch } = producer
     return { producerId, producerEpoch, baseSequence: this.#sequence }
   }
 
@@ -103,6 +110,7 @@ export class PartitionSender {
     this.#sequence = incrementSequence(this.#sequence, count)
     this.#partition.send(bytes, (baseOffset) => {
       if (baseOffset !== planned) throw new TargetChangedError(this.#partition.name, planned)
+      this.#options.onAppended(count)
     })
   }
 }

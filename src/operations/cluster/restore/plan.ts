@@ -3,11 +3,11 @@ import { nameOf } from '../../../client/list-offsets.ts'
 import { groupBy } from '../../../collections/group-by.ts'
 import { mapInChunks } from '../../../concurrency/map-in-chunks.ts'
 import { METADATA_FOLDER } from '../../../internal-topics/metadata/log.ts'
-import { isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
+import { lackNotes } from '../../../internal-topics/placement/mirror-state.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import type { Source } from '../../locate/source.ts'
 import type { OperationOptions } from '../../operation.ts'
-import { readTopics } from '../summary/partitions.ts'
+import { retentionAdvice } from './configs.ts'
 import {
   damageOf,
   decideOffsets,
@@ -18,10 +18,19 @@ import {
   translateOffsets,
 } from './group-offsets.ts'
 import { readProgress } from './progress.ts'
+import { refuseRedelivery } from './repeated.ts'
 import type { ClusterRestore, RestoredTopic } from './result.ts'
 import { lostPartitions } from './source-damage.ts'
-import { namesRoots, nodeAroundSource, sourceTopics, type TopicSelection } from './source-topics.ts'
+import {
+  mirrorStateOf,
+  namesRoots,
+  nodeAroundSource,
+  sourceTopics,
+  topicFilter,
+  type TopicSelection,
+} from './source-topics.ts'
 import { refuseUnfit, targetNotes } from './target-checks.ts'
+import { readTargetCluster } from './target-cluster.ts'
 import { TargetTopic } from './target-topic.ts'
 import { planTopic, type TopicPlan } from './topic-plan.ts'
 
@@ -32,6 +41,8 @@ export interface PlanOptions extends TopicSelection {
   /** These configs go before those of the source, for all topics. */
   readonly config: ConfigProperties
   readonly restoresGroups: boolean
+  /** Groups may get records again that they have read after an earlier restore. */
+  readonly redelivers: boolean
 }
 
 export interface RestorePlan {
@@ -48,16 +59,19 @@ export async function planRestore(
 ): Promise<RestorePlan> {
   const onNote = (text: string): void => source.note(text)
   const around = nodeAroundSource(source)
-  const chosen = sourceTopics(source, around, options)
-  const { topics: listed, brokers } = await readTopics(cluster)
-  const byName = new Map(listed.map((topic) => [topic.name, topic]))
-  const pairs = await mapInChunks(chosen, async (topic) => {
-    const facts = { existing: byName.get(topic.targetName), brokerCount: brokers.length }
-    return [
-      topic,
-      await TargetTopic.find(cluster, topic, { ...options, ...facts, onNote }),
-    ] as const
-  })
+  const isWanted = topicFilter(source, around, options)
+  const chosen = sourceTopics(source, around, options, isWanted)
+  const mirror = mirrorStateOf(source, around)
+  const lacks =
+    mirror &&
+    lackNotes(mirror, { topics: chosen.map(({ name }) => name), groups: options.restoresGroups })
+  for (const text of lacks ?? []) onNote(text)
+  const shared = await readTargetCluster(cluster)
+  const pairs = await mapInChunks(
+    chosen,
+    async (topic) =>
+      [topic, await TargetTopic.find(shared, topic, { ...options, onNote })] as const,
+  )
 
   const groups =
     options.restoresGroups && around !== undefined ? sourceOffsets(around, onNote) : undefined
@@ -79,9 +93,9 @@ export async function planRestore(
   }
   const offsets = offsetsByTopic.flat()
   refuseUnfit(topics, options.untilTimestamp !== undefined)
+  const decided = await decideOffsets(cluster, offsets)
+  if (!options.redelivers) await refuseRedelivery(cluster, topics, decided)
   for (const text of targetNotes(topics)) onNote(text)
-  const isWanted = (topic: string): boolean =>
-    options.topics?.includes(topic) ?? !isKafkasOwn(topic)
   const named = namesRoots(source) ? around : undefined
   if (named !== undefined && groups !== undefined) {
     noteAbsentOffsets(
@@ -105,13 +119,17 @@ export async function planRestore(
       executed: false,
       compared: false,
       topics: topics.map(summaryOf),
-      offsets: await decideOffsets(cluster, offsets),
+      offsets: decided,
       damage,
+      mirror:
+        mirror === undefined
+          ? null
+          : { ...mirror, topics: mirror.topics.filter(({ topic }) => isWanted(topic)) },
     },
   }
 }
 
-function summaryOf({ source, target, partitions, configs }: TopicPlan): RestoredTopic {
+export function summaryOf({ source, target, partitions, configs }: TopicPlan): RestoredTopic {
   return {
     topic: target.name,
     sourceTopic: source.name,
@@ -119,7 +137,8 @@ function summaryOf({ source, target, partitions, configs }: TopicPlan): Restored
     partitionCount: target.partitionCount,
     replicationFactor: target.replicationFactor ?? null,
     config: configs.after,
-    retention: configs.retention,
+    hasSourceConfigs: source.configState === 'known',
+    retention: retentionAdvice(configs),
     partitions: partitions.map(({ partition, records, recordsBefore, baseOffset }) => ({
       partition,
       records,

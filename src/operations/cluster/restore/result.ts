@@ -1,3 +1,4 @@
+import type { MirrorState } from '../../../internal-topics/placement/mirror-state.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 
 /** A place in the source that cannot be read. */
@@ -30,7 +31,9 @@ export interface RestoredTopic {
   readonly replicationFactor: number | null
   /** The topic's own configs after the restore. */
   readonly config: ConfigProperties
-  /** The configs that turn retention on again. Null stands for the brokers' default. */
+  /** If it is false, the brokers' default retention may delete what the topic used to keep. */
+  readonly hasSourceConfigs: boolean
+  /** The configs that turn retention on again, as far as they are known. Null stands for the brokers' default. */
   readonly retention: Readonly<Record<string, string | null>>
   /** The partitions that the source has. */
   readonly partitions: readonly RestoredPartition[]
@@ -60,4 +63,6 @@ export interface ClusterRestore {
   readonly topics: readonly RestoredTopic[]
   readonly offsets: readonly RestoredOffset[]
   readonly damage: readonly RestoreDamage[]
+  /** What the source lacks of these topics; null if it is no mirror. */
+  readonly mirror: MirrorState | null
 }

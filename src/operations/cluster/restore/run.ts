@@ -11,15 +11,15 @@ import { BrokerRefusedError, type KafkatsError, LossNotAcceptedError } from '../
 import type { Source } from '../../locate/source.ts'
 import type { OperationOptions } from '../../operation.ts'
 import { commitToCluster } from '../commit-offsets.ts'
-import { sourcesOfTopic } from '../topic-sources.ts'
-import { compareRecords } from './compare.ts'
 import { decideOffsets } from './group-offsets.ts'
-import { TargetChangedError } from './partition-sender.ts'
-import { type PlanOptions, planRestore, type RestorePlan } from './plan.ts'
+import { type PlanOptions, planRestore, type RestorePlan, summaryOf } from './plan.ts'
 import { readProgress } from './progress.ts'
+import { readBack } from './read-back.ts'
 import type { ClusterRestore, RestoredOffset } from './result.ts'
 import { sendRecords } from './send.ts'
 import type { OnRead } from './source-log.ts'
+import { SuspendedTopic } from './suspended-topic.ts'
+import { joinedNotes, type TopicNote } from './topic-notes.ts'
 import { isIncomplete, type TopicPlan } from './topic-plan.ts'
 
 export interface RestoreOptions extends PlanOptions {
@@ -37,8 +37,8 @@ export interface RestoreOptions extends PlanOptions {
 }
 
 /**
- * Restores topics and the offsets of their groups into a running cluster. What is left to do follows from the cluster alone, so the
- * process may end at any point. The offsets come last, so that no group stands at a record that is not there.
+ * Restores topics and the offsets of their groups into a running cluster. What is left to do follows from the cluster and the
+ * journal, so the process may end at any point. The offsets come last, so that no group stands at a record that is not there.
  *
  * Throws as {@link planRestore}, and BrokerRefusedError or BrokerUnreachableError while it writes.
  */
@@ -64,9 +64,9 @@ export function restoreIntoCluster(
     if (options.dryRun) reportMembers(summary.offsets, options)
     if (options.dryRun || !(await options.confirms(summary))) return summary
     try {
-      await restoreTopics(plan, options)
+      const restored = await restoreTopics(plan, options, (text) => source.note(text))
       const offsets = await restoreOffsets(cluster, plan, options)
-      return { ...summary, executed: true, compared: options.compares, offsets }
+      return { ...summary, executed: true, ...restored, offsets }
     } catch (error) {
       // A refusal that is no broker's says that the topic has changed, and there a repeated restore cannot continue.
       const isFinal = error instanceof BrokerRefusedError && error.kafkaError === undefined
@@ -80,7 +80,11 @@ export function restoreIntoCluster(
   })
 }
 
-async function restoreTopics({ topics }: RestorePlan, options: RestoreOptions): Promise<void> {
+async function restoreTopics(
+  { topics }: RestorePlan,
+  options: RestoreOptions,
+  onNote: (text: string) => void,
+): Promise<Pick<ClusterRestore, 'topics' | 'compared'>> {
   const incomplete = topics.filter(({ partitions }) => partitions.some(isIncomplete))
   const paths = topics.flatMap(({ partitions }) =>
     partitions.filter(isIncomplete).map(({ log }) => log.path),
@@ -93,31 +97,28 @@ async function restoreTopics({ topics }: RestorePlan, options: RestoreOptions): 
       const onRead = readProgress(paths, progress)
       for (const topic of incomplete) await work(topic, onRead)
     })
-  await mapInChunks(topics, ({ target, configs }) => target.prepare(configs))
-  await forEach('Restoring', sendRecords)
-  if (options.compares) await forEach('Comparing', readBack)
-  await mapInChunks(topics, ({ target, configs }) => target.alter(configs.during, configs.after))
-}
-
-/** Compares the records of this run; the plan has compared the earlier ones. */
-async function readBack({ target, partitions }: TopicPlan, onRead: OnRead): Promise<void> {
-  const sent = new Map(partitions.filter(isIncomplete).map((each) => [each.partition, each]))
-  for (const reader of await sourcesOfTopic(target.cluster, { topic: target.name })) {
-    const plan = sent.get(reader.partition)
-    if (plan === undefined) continue
-    const { log, baseOffset, records, recordsBefore } = plan
-    const range = {
-      startOffset: baseOffset + BigInt(recordsBefore),
-      endOffset: baseOffset + BigInt(records),
-    }
-    const { equal, differsAt } = await compareRecords(
-      reader,
-      log.batches(recordsBefore, onRead),
-      range,
+  const suspended = topics.map((topic) => new SuspendedTopic(topic))
+  const configure = async (
+    step: (topic: SuspendedTopic) => TopicNote[] | Promise<TopicNote[]>,
+  ): Promise<void> => {
+    const notes = await mapInChunks(
+      suspended,
+      async (topic) => [topic.plan.target.name, await step(topic)] as const,
     )
-    if (recordsBefore + equal < records)
-      throw new TargetChangedError(reader.name, differsAt ?? range.startOffset + BigInt(equal))
+    for (const text of joinedNotes(notes)) onNote(text)
   }
+  let compared = options.compares
+  const onLoss = (error: KafkatsError): void => {
+    compared = false
+    options.onError(error)
+  }
+  await configure((topic) => topic.begin())
+  await configure((topic) => topic.suspend())
+  await forEach('Restoring', (topic, onRead) => sendRecords(topic, onRead, onNote))
+  if (options.compares)
+    await forEach('Comparing', (topic, onRead) => readBack(topic, { onRead, onNote, onLoss }))
+  await configure((topic) => topic.finish())
+  return { compared, topics: suspended.map(({ plan, configs }) => summaryOf({ ...plan, configs })) }
 }
 
 async function restoreOffsets(

@@ -1,16 +1,20 @@
 import { newProducer } from '../../../client/producer-id.ts'
 import { TopicPartition } from '../../../client/topic-partition.ts'
 import { TopicProducer } from '../../../client/topic-producer.ts'
+import { BrokerRefusedError } from '../../../errors.ts'
 import { PartitionSender, TargetChangedError } from './partition-sender.ts'
 import type { SourceBatch } from './source-batch.ts'
 import type { OnRead } from './source-log.ts'
-import { isIncomplete, type TopicPlan } from './topic-plan.ts'
+import { maxBatchBytes } from './temporary-configs.ts'
+import type { TopicPlan } from './topic-plan.ts'
 
 /** So many partitions are read in turn, which fills the requests and keeps all leaders busy. */
 const OPEN_PARTITIONS = 24
 const TURN_BYTES = 64 * 1024
 /** The source is not read while more than this waits to be acknowledged. */
 const MAX_QUEUED_BYTES = 4 * 1024 * 1024
+/** Kafka's error for a codec, and that of Event Hubs. */
+const CODEC_ERRORS = ['UNSUPPORTED_COMPRESSION_TYPE', 'UNSUPPORTED_FOR_MESSAGE_FORMAT']
 
 interface Transfer {
   readonly batches: AsyncGenerator<SourceBatch, void>
@@ -19,8 +23,29 @@ interface Transfer {
 
 /** Sends the records that a topic lacks. Throws BrokerRefusedError, BrokerUnreachableError. */
 export async function sendRecords(
-  { target, partitions, configs }: TopicPlan,
+  plan: TopicPlan,
   onRead: OnRead,
+  onNote: (text: string) => void,
+): Promise<void> {
+  const appended = plan.partitions.map(({ recordsBefore }) => recordsBefore)
+  try {
+    await sendRest(plan, appended, { compresses: true, onRead })
+  } catch (error) {
+    if (!(error instanceof BrokerRefusedError) || !CODEC_ERRORS.includes(error.kafkaError ?? ''))
+      throw error
+    if ([...plan.needs.codecs].every((codec) => codec === 'none')) throw error
+    onNote(
+      `the records of ${plan.target.name} are sent without compression, because the cluster refuses their codec`,
+    )
+    await sendRest(plan, appended, { compresses: false, onRead })
+  }
+}
+
+/** @param appended how many records each partition of the plan has in the cluster; it is kept up to date */
+async function sendRest(
+  { target, partitions }: TopicPlan,
+  appended: number[],
+  { compresses, onRead }: { readonly compresses: boolean; readonly onRead: OnRead },
 ): Promise<void> {
   const { cluster, name } = target
   const producer = await newProducer(cluster)
@@ -29,17 +54,20 @@ export async function sendRecords(
   const ranges = await target.ranges()
   const leaders = await cluster.retrying(() => cluster.currentLeadersOf(name))
   const waiting = partitions.flatMap((each, index): Transfer[] => {
-    if (!isIncomplete(each)) return []
+    const before = appended[index] ?? 0
+    if (before === each.records) return []
     const to = topic.to(new TopicPartition(cluster, name, each.partition, leaders))
-    const firstOffset = each.baseOffset + BigInt(each.recordsBefore)
+    const firstOffset = each.baseOffset + BigInt(before)
     if (ranges[index]?.logEndOffset !== firstOffset)
       throw new TargetChangedError(to.name, firstOffset)
     const sender = new PartitionSender(to, {
       producer,
       firstOffset,
-      maxBatchBytes: configs.maxBatchBytes,
+      compresses,
+      maxBatchBytes: maxBatchBytes(target.configs.effective),
+      onAppended: (records) => (appended[index] = (appended[index] ?? 0) + records),
     })
-    return [{ sender, batches: each.log.batches(each.recordsBefore, onRead) }]
+    return [{ sender, batches: each.log.batches(before, onRead) }]
   })
   // An archive or a bucket is quick only when it is read in order.
   const isMounted = partitions.some(({ log }) => log.path.fs.mounts !== undefined)

@@ -1,7 +1,12 @@
+import { topicPattern } from '../../../client/topic-pattern.ts'
 import { groupBy } from '../../../collections/group-by.ts'
 import { InvalidArgumentError } from '../../../errors.ts'
 import { byTopicAndNumber, isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
 import { compactionOf } from '../../../internal-topics/placement/compaction.ts'
+import {
+  type MirrorState,
+  readMirrorState,
+} from '../../../internal-topics/placement/mirror-state.ts'
 import { namesText, REMOTE_HINT, remoteNotes } from '../../../internal-topics/placement/notes.ts'
 import { uncopiedDefaultNotes } from '../../../internal-topics/placement/topic-configs.ts'
 import { type ConfigProperties, isValidTopicName, topicIdIn } from '../../../storage/index.ts'
@@ -12,6 +17,8 @@ import { requireChosen, Source } from '../../locate/source.ts'
 export interface TopicSelection {
   /** All topics by default. */
   readonly topics?: readonly string[] | undefined
+  /** Names or regular expressions of topics to leave out. */
+  readonly excluded: readonly string[]
   /** New names, by the names in the source. */
   readonly renames: ReadonlyMap<string, string>
 }
@@ -25,6 +32,8 @@ export interface SourceTopic {
   readonly layout:
     { readonly partitionCount: number; readonly replicationFactor: number } | undefined
   readonly configs: ConfigProperties
+  /** `unread`: a mirror has recorded that it lacks them. `unknown`: nothing tells whether the topic had any. */
+  readonly configState: 'known' | 'unread' | 'unknown'
   readonly topicId: string | undefined
   /** The offsets that groups have committed under its name are those of a later topic. */
   readonly isReplaced: boolean
@@ -44,19 +53,54 @@ export function nodeAroundSource(source: Source): NodePaths | undefined {
   return roots.size === 0 ? undefined : new Source(source.fs, [...roots]).node()
 }
 
+/** Undefined unless the source is in a mirror. */
+export function mirrorStateOf(
+  { fs }: Source,
+  around: NodePaths | undefined,
+): MirrorState | undefined {
+  return around?.roots.flatMap(({ dir }) => readMirrorState(fs, dir) ?? [])[0]
+}
+
+/** Tells whether a topic is to be restored, even if its partitions are lost. Throws InvalidArgumentError for an exclusion that fits none. */
+export function topicFilter(
+  source: Source,
+  around: NodePaths | undefined,
+  { topics, excluded }: TopicSelection,
+): (topic: string) => boolean {
+  const names = new Set([
+    ...source.partitions().map(({ topic }) => topic),
+    ...(around?.node.topicNames ?? []),
+  ])
+  const leftOut = new Set(
+    excluded.flatMap((each) => {
+      const found = topicPattern(each)(names)
+      if (found.length > 0) return found
+      throw new InvalidArgumentError(`--exclude-topic ${each} matches no topic of the source`, {
+        hint: 'give a name, or a regular expression for whole names',
+      })
+    }),
+  )
+  return (topic) => !leftOut.has(topic) && (topics?.includes(topic) ?? !isKafkasOwn(topic))
+}
+
 /** The topics to restore, after notes on what is not known of them. Throws InvalidArgumentError for names that do not fit the source. */
 export function sourceTopics(
   source: Source,
   around: NodePaths | undefined,
   selection: TopicSelection,
+  isWanted: (topic: string) => boolean,
 ): SourceTopic[] {
-  const byName = groupBy(chosenPartitions(source, selection), ({ topic }) => topic)
+  const mirror = mirrorStateOf(source, around)
+  const mirrored = new Map(mirror?.topics.map(({ topic, configs }) => [topic, configs]))
+  const byName = groupBy(chosenPartitions(source, selection, isWanted), ({ topic }) => topic)
   const topics = Array.from(byName, ([name, partitions]): SourceTopic => {
     const id = onlyTopicId(partitions)
     const current = around?.node.topic(name)
     const isReplaced = current !== undefined && (id ?? current.topicId) !== current.topicId
     const state = isReplaced ? undefined : current
-    const configs = state && around?.node.configsOf(name)
+    const recorded = mirror && (mirrored.get(name) ?? 'unknown')
+    const configs = recorded === 'unread' ? undefined : state && around?.node.configsOf(name)
+    const isKnown = configs !== undefined && (recorded !== 'unknown' || configs.size > 0)
     const compaction =
       state === undefined
         ? compactionOf(name, { wasCleaned: !isReplaced && around?.node.wasCleaned(name) === true })
@@ -80,6 +124,7 @@ export function sourceTopics(
         ...(compaction !== undefined &&
           compaction.isGuess !== true && { 'cleanup.policy': compaction.policy }),
       },
+      configState: isKnown ? 'known' : recorded === 'unread' ? 'unread' : 'unknown',
       topicId: id,
     }
   })
@@ -102,7 +147,11 @@ export function sourceTopics(
   return topics
 }
 
-function chosenPartitions(source: Source, { topics }: TopicSelection): PartitionPath[] {
+function chosenPartitions(
+  source: Source,
+  { topics }: TopicSelection,
+  isWanted: (topic: string) => boolean,
+): PartitionPath[] {
   const where = source.paths.join(', ')
   const own = topics?.find(isKafkasOwn)
   if (own !== undefined) {
@@ -114,7 +163,7 @@ function chosenPartitions(source: Source, { topics }: TopicSelection): Partition
     ({ topic }) => !isKafkasOwn(topic),
   )
   for (const topic of topics ?? []) requireChosen({ topic }, all, where)
-  const chosen = all.filter(({ topic }) => topics?.includes(topic) ?? true).sort(byTopicAndNumber)
+  const chosen = all.filter(({ topic }) => isWanted(topic)).sort(byTopicAndNumber)
   if (chosen.length === 0) throw new InvalidArgumentError(`${where} has no topic to restore`)
   for (const [index, each] of chosen.entries()) {
     if (each.partition < 0) {

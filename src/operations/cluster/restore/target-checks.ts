@@ -1,5 +1,5 @@
-import { groupBy } from '../../../collections/group-by.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
+import { joinedNotes } from './topic-notes.ts'
 import { isIncomplete, type TopicPlan } from './topic-plan.ts'
 
 /**
@@ -58,15 +58,8 @@ export function targetNotes(topics: readonly TopicPlan[]): string[] {
     const names = topics.filter(applies).map(({ target }) => target.name)
     return names.length === 0 ? [] : [text(namesText(names))]
   }
-  const changes = topics.flatMap(({ target }) =>
-    target.changedConfigs.map((each) => ({ ...each, name: target.name })),
-  )
   return [
-    ...Array.from(
-      groupBy(changes, ({ change }) => change),
-      ([change, own]) =>
-        `${change} for ${namesText(own.map(({ name }) => name))}, because ${own[0]?.reason}`,
-    ),
+    ...joinedNotes(topics.map(({ target, configs }) => [target.name, configs.notes])),
     ...note(
       ({ target }) => target.hasOneReplicaByDefault,
       (names) =>
@@ -84,12 +77,7 @@ export function targetNotes(topics: readonly TopicPlan[]): string[] {
     ...note(
       ({ partitions }) => partitions.some((each) => each.baseOffset > 0n && isIncomplete(each)),
       (names) =>
-        `the cluster has deleted earlier records of ${names}. The restored ones count as new: groups continue where they stood in the source, and a mirror copies them again`,
-    ),
-    ...note(
-      ({ configs }) => configs.mayExpire,
-      (names) =>
-        `--config turns retention on for ${names}, which may delete the restored records at once`,
+        `the cluster has deleted earlier records of ${names}. The restored ones count as new: groups continue where they stood in the source, so that they may get records a second time, and a mirror copies them again`,
     ),
   ]
 }

@@ -1,4 +1,5 @@
-import type { Cluster } from '../../../client/cluster.ts'
+import { ZERO_UUID } from '../../../bytes/uuid.ts'
+import { type Cluster, reworded } from '../../../client/cluster.ts'
 import {
   HIGH_WATERMARK,
   listOffsets,
@@ -10,19 +11,27 @@ import { refusal } from '../../../client/refusal.ts'
 import {
   alterTopicConfigs,
   awaitTopicConfigs,
+  configsIfDescribed,
+  type CreatedTopic,
   createTopic,
   describeTopicConfigs,
   type TopicConfigs,
 } from '../../../client/topic-admin.ts'
 import { BrokerRefusedError, InvalidArgumentError } from '../../../errors.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
-import type { NamedTopic } from '../summary/partitions.ts'
-import { configChanges, type ConfigPlan, hasArrived } from './configs.ts'
+import {
+  type AcceptedConfigs,
+  acceptedConfigs,
+  configChanges,
+  type Objection,
+  objectionTo,
+  without,
+} from '../accepted-configs.ts'
+import { Journal, type JournalEntry } from './journal.ts'
 import type { SourceTopic } from './source-topics.ts'
+import type { TargetCluster } from './target-cluster.ts'
 
 export interface TargetOptions {
-  readonly existing: NamedTopic | undefined
-  readonly brokerCount: number
   readonly replicationFactor: number | undefined
   readonly onNote: (text: string) => void
 }
@@ -33,7 +42,6 @@ export interface LogRange {
 }
 
 const VALIDATE = { validateOnly: true }
-const MIN_ISR = 'min.insync.replicas'
 
 /** A topic in the cluster, which need not exist yet. */
 export class TargetTopic {
@@ -42,21 +50,39 @@ export class TargetTopic {
   readonly existed: boolean
   readonly partitionCount: number
   replicationFactor: number | undefined
-  /** What the topic had before the restore; for a new one the defaults of the brokers. */
+  readonly canAlter: boolean
+  readonly journal: Journal
+  /** What the journal had before this run. */
+  readonly earlier: JournalEntry | undefined
+  /** Undefined while it does not exist. */
+  topicId: string | undefined
+  /** What the cluster described last; before the topic exists, the defaults of the brokers as far as they are known. */
   configs: TopicConfigs = { effective: {}, own: {} }
-  /** The configs of the source that {@link acceptedConfigs} has changed or left out. */
-  readonly changedConfigs: { readonly change: string; readonly reason: string }[] = []
+  /** If it is false, {@link configs} has only what was asked for. */
+  isDescribed = true
+  /** The own configs that the topic would have if the cluster clamped and ignored none. */
+  asked: ConfigProperties = {}
   readonly #source: SourceTopic
   readonly #options: TargetOptions
+  readonly #brokerCount: number
+  /** A validation counts against the cluster's quota of partitions like a creation, so each is made once, and with few partitions. */
+  readonly #validations = new Map<string, Objection>()
+  #validatedPartitions = 1
 
-  private constructor(cluster: Cluster, source: SourceTopic, options: TargetOptions) {
-    const { existing, brokerCount } = options
+  private constructor(shared: TargetCluster, source: SourceTopic, options: TargetOptions) {
+    const { cluster, brokerCount } = shared
     const { layout, partitions, targetName: name } = source
+    const existing = shared.topics.get(name)
     this.cluster = cluster
+    this.canAlter = shared.canAlter
+    this.#brokerCount = brokerCount
     this.#source = source
     this.#options = options
     this.name = name
     this.existed = existing !== undefined
+    this.topicId = existing && (existing.topicId ?? ZERO_UUID)
+    this.journal = new Journal(shared.clusterId, name)
+    this.earlier = this.topicId === undefined ? undefined : this.journal.read(this.topicId)
     const needed = Math.max(layout?.partitionCount ?? 0, (partitions.at(-1)?.partition ?? 0) + 1)
     this.partitionCount = existing?.partitions.length ?? needed
     if (layout === undefined ? this.partitionCount < needed : this.partitionCount !== needed) {
@@ -77,18 +103,14 @@ export class TargetTopic {
 
   /** Changes nothing. Throws InvalidArgumentError for another number of partitions, and BrokerRefusedError if it cannot be created. */
   static async find(
-    cluster: Cluster,
+    shared: TargetCluster,
     source: SourceTopic,
     options: TargetOptions,
   ): Promise<TargetTopic> {
-    const topic = new TargetTopic(cluster, source, options)
-    if (topic.existed) topic.configs = await describeTopicConfigs(cluster, topic.name)
-    // A policy of the cluster may demand configs, and those of the source are checked later.
-    else
-      await topic.#create({}, VALIDATE).catch((error: unknown) => {
-        if (!(error instanceof BrokerRefusedError) || error.kafkaError !== 'POLICY_VIOLATION')
-          throw error
-      })
+    const topic = new TargetTopic(shared, source, options)
+    if (topic.existed) topic.configs = await describeTopicConfigs(topic.cluster, topic.name)
+    else await topic.#findDefaults(shared)
+    topic.asked = topic.configs.own
     if ((options.replicationFactor ?? topic.replicationFactor) !== topic.replicationFactor) {
       options.onNote(
         `${topic.name} exists, and keeps its replication factor of ${topic.replicationFactor}`,
@@ -100,7 +122,7 @@ export class TargetTopic {
   /** It is the very topic that the source is a copy of. */
   get isOriginal(): boolean {
     const { topicId } = this.#source
-    return topicId !== undefined && topicId === this.#options.existing?.topicId
+    return topicId !== undefined && topicId === this.topicId
   }
 
   get isCompacted(): boolean {
@@ -108,8 +130,10 @@ export class TargetTopic {
   }
 
   get hasOneReplicaByDefault(): boolean {
-    const { brokerCount, replicationFactor: given } = this.#options
-    return !this.existed && given === undefined && this.replicationFactor === 1 && brokerCount > 1
+    const { replicationFactor: given } = this.#options
+    return (
+      !this.existed && given === undefined && this.replicationFactor === 1 && this.#brokerCount > 1
+    )
   }
 
   hasOtherRecords(partition: number, offset: bigint): InvalidArgumentError {
@@ -122,62 +146,48 @@ export class TargetTopic {
   unfit(reason: string, remedy = ''): InvalidArgumentError {
     const { name } = this.#source
     return new InvalidArgumentError(`nothing was changed, because ${reason}`, {
-      hint: `${remedy}restore it beside that topic with --rename ${name}=${this.name}-restored, or choose the other topics with --topic`,
+      hint: `${remedy}restore it beside that topic with --rename ${name}=${this.name}-restored, or leave it out with --exclude-topic ${name}`,
     })
   }
 
-  /** The configs of the source that this cluster takes. Another Kafka version may have written them. */
-  async acceptedConfigs(): Promise<ConfigProperties> {
-    const { replicationFactor = Infinity } = this
-    const all = { ...this.#source.configs }
-    // The source had Kafka's default, and that of these brokers would remove records.
-    if (this.isCompacted) all['cleanup.policy'] ??= 'delete'
-    if (Number(all[MIN_ISR]) > replicationFactor) {
-      this.changedConfigs.push({
-        change: `${MIN_ISR}=${all[MIN_ISR]} is lowered to ${replicationFactor}`,
-        reason: 'there are no more replicas',
-      })
-      all[MIN_ISR] = String(replicationFactor)
-    }
-    if ((await this.#objectionTo(all)) === undefined) return all
-    const accepted: Record<string, string> = {}
-    for (const [key, value] of Object.entries(all)) {
-      const objection = await this.#objectionTo({ ...accepted, [key]: value })
-      if (objection === undefined) accepted[key] = value
-      else
-        this.changedConfigs.push({
-          change: `${key}=${value} is left out`,
-          reason: `otherwise ${objection}`,
-        })
-    }
-    return accepted
+  /** The error for a config with which the records cannot arrive. */
+  cannotSuspend(config: string, effect: string, reason: string | undefined): BrokerRefusedError {
+    const { name } = this.#source
+    const message = `no record was sent, because ${effect} of ${this.name}`
+    return new BrokerRefusedError(reason === undefined ? message : `${message}, and ${reason}`, {
+      hint: `restore it as a new topic with another ${config}, using --rename and --config, or leave it out with --exclude-topic ${name}`,
+    })
+  }
+
+  accepted(from: ConfigProperties, to: ConfigProperties): Promise<AcceptedConfigs> {
+    return acceptedConfigs(from, to, (configs) => this.#objectionTo(configs))
   }
 
   /** Throws BrokerRefusedError unless the topic can have these configs. */
   async validate(configs: ConfigProperties): Promise<void> {
-    if (!this.existed) return this.#create(configs, VALIDATE)
-    await alterTopicConfigs(
-      this.cluster,
-      this.name,
-      configChanges(this.configs.own, configs),
-      VALIDATE,
-    )
+    const error = await this.#objectionTo(configs)
+    if (error === undefined) return
+    const hint = `give --config and --replication-factor values that the cluster allows, or leave the topic out with --exclude-topic ${this.#source.name}`
+    throw reworded(error, error.message, hint)
   }
 
-  /** Creates or changes the topic. Whether the user may change a new topic afterwards can be asked only now. */
-  async prepare({ during, after }: ConfigPlan): Promise<void> {
-    if (this.existed) return this.alter(this.configs.own, during)
-    await this.#create(during)
-    await alterTopicConfigs(this.cluster, this.name, configChanges(during, after), VALIDATE)
-  }
-
-  /** Changes the configs, and waits until the leaders know that: they learn it after the controller has answered. */
-  async alter(from: ConfigProperties, to: ConfigProperties): Promise<void> {
+  async create(configs: ConfigProperties): Promise<void> {
     const { cluster, name } = this
-    const changes = configChanges(from, to)
+    await this.#create(configs, this.partitionCount)
+    this.topicId = (await cluster.retrying(() => cluster.currentLeadersOf(name))).topicId
+    this.#nowHas(configs, await configsIfDescribed(cluster, name))
+  }
+
+  /** Changes the configs, and waits until the leaders know that. */
+  async alter(to: ConfigProperties): Promise<void> {
+    const { cluster, name, configs, isDescribed } = this
+    const changes = configChanges(this.asked, to)
     if (Object.keys(changes).length === 0) return
     await alterTopicConfigs(cluster, name, changes)
-    await awaitTopicConfigs(cluster, name, (own) => hasArrived(to, own))
+    this.#nowHas(
+      to,
+      isDescribed ? await awaitTopicConfigs(cluster, name, configs, changes) : undefined,
+    )
   }
 
   /** The offsets of the source's partitions in the cluster, in their order. It waits for records that are still being replicated. */
@@ -196,21 +206,54 @@ export class TargetTopic {
     })
   }
 
-  /** Why the cluster calls configs invalid. Any other refusal is met again when the final configs are checked. */
-  async #objectionTo(configs: ConfigProperties): Promise<string | undefined> {
-    try {
-      await this.validate({ ...configs, ...this.configs.own })
-      return undefined
-    } catch (error) {
-      if (!(error instanceof BrokerRefusedError)) throw error
-      return error.kafkaError === 'INVALID_CONFIG' ? error.message : undefined
-    }
+  #nowHas(asked: ConfigProperties, described: TopicConfigs | undefined): void {
+    this.asked = asked
+    this.isDescribed = described !== undefined
+    this.configs = described ?? { own: asked, effective: asked }
+    this.#validations.clear()
   }
 
-  async #create(configs: ConfigProperties, options?: typeof VALIDATE): Promise<void> {
-    const { name, partitionCount: partitions, replicationFactor } = this
+  /** Also checks the numbers of partitions and replicas, once for all topics that have the same. */
+  async #findDefaults({ defaults }: TargetCluster): Promise<void> {
+    const key = `${this.partitionCount} ${this.replicationFactor}`
+    if (!defaults.has(key)) {
+      const request = this.#create({}, this.partitionCount, VALIDATE)
+      defaults.set(
+        key,
+        objectionTo(request).then((error) => (error === undefined ? request : undefined)),
+      )
+    }
+    const created = await defaults.get(key)
+    if (created === undefined) this.#validatedPartitions = this.partitionCount
+    else this.#learnDefaults(created, {})
+  }
+
+  async #objectionTo(configs: ConfigProperties): Promise<Objection> {
+    const key = JSON.stringify(Object.entries(configs).sort())
+    if (!this.#validations.has(key)) this.#validations.set(key, await this.#ask(configs))
+    return this.#validations.get(key)
+  }
+
+  async #ask(configs: ConfigProperties): Promise<Objection> {
+    const { cluster, name, partitionCount } = this
+    if (this.topicId !== undefined)
+      return objectionTo(
+        alterTopicConfigs(cluster, name, configChanges(this.asked, configs), VALIDATE),
+      )
+    const error = await objectionTo(this.#create(configs, this.#validatedPartitions, VALIDATE))
+    if (error === undefined || this.#validatedPartitions === partitionCount) return error
+    // A policy may demand more partitions.
+    return objectionTo(this.#create(configs, partitionCount, VALIDATE))
+  }
+
+  async #create(
+    configs: ConfigProperties,
+    partitions: number,
+    options?: typeof VALIDATE,
+  ): Promise<CreatedTopic> {
+    const { cluster, name, replicationFactor } = this
     const created = await createTopic(
-      this.cluster,
+      cluster,
       { name, partitions, replicationFactor, configs },
       options,
     )
@@ -218,7 +261,13 @@ export class TargetTopic {
       throw refusal('TOPIC_ALREADY_EXISTS', `the topic ${name} was created meanwhile`, {
         hint: 'repeat the command',
       })
-    this.replicationFactor ??= created.replicationFactor ?? undefined
-    if (Object.keys(configs).length === 0) this.configs = { effective: created.effective, own: {} }
+    this.#learnDefaults(created, configs)
+    return created
+  }
+
+  #learnDefaults({ replicationFactor, effective }: CreatedTopic, asked: ConfigProperties): void {
+    this.replicationFactor ??= replicationFactor ?? undefined
+    const defaults = { ...without(effective, Object.keys(asked)), ...this.configs.effective }
+    this.configs = { effective: defaults, own: {} }
   }
 }

@@ -15,15 +15,26 @@ export function uncompressedLimit(maxBytes: number): number {
 /** What a topic has to accept in order to take the records of the source unchanged. */
 export class TopicNeeds {
   batchBytes = 0
-  maxTimestamp = -1n
+  /** How far the timestamps of the batches lie in the past, and in the future. */
+  ageMs = -Infinity
+  aheadMs = -Infinity
   hasNullKeys = false
   readonly codecs = new Set<CompressionType>()
+  readonly #nowMs: number
+
+  constructor(nowMs: number) {
+    this.#nowMs = nowMs
+  }
 
   /** Reads every record, and so throws what a damaged one throws. */
-  add({ batch, whole, records }: SourceBatch): void {
+  add({ batch, count, whole, records }: SourceBatch): void {
     const { compressionType, maxTimestamp } = batch
     this.codecs.add(compressionType)
-    if (maxTimestamp > this.maxTimestamp) this.maxTimestamp = maxTimestamp
+    if (count > 0 && maxTimestamp >= 0n) {
+      const ageMs = this.#nowMs - Number(maxTimestamp)
+      this.ageMs = Math.max(this.ageMs, ageMs)
+      this.aheadMs = Math.max(this.aheadMs, -ageMs)
+    }
     if (whole !== undefined) {
       for (const cursor = whole.cursor(); cursor.next();) this.hasNullKeys ||= cursor.keyLength < 0
       this.batchBytes = Math.max(this.batchBytes, whole.sizeInBytes)

@@ -20,6 +20,7 @@ export interface TopicPlan {
   readonly source: SourceTopic
   readonly target: TargetTopic
   readonly partitions: readonly PartitionPlan[]
+  readonly needs: TopicNeeds
   readonly configs: ConfigPlan
 }
 
@@ -48,7 +49,10 @@ export async function planTopic(
   target: TargetTopic,
   options: TopicPlanOptions,
 ): Promise<TopicPlan> {
-  const needs = new TopicNeeds()
+  const needs = new TopicNeeds(Date.now())
+  const sentUpTo = new Map(
+    target.earlier?.partitions.map((each) => [each.partition, BigInt(each.sourceEndOffset)]),
+  )
   const ranges = target.existed ? await target.ranges() : []
   const readers = target.existed ? await sourcesOfTopic(target.cluster, { topic: target.name }) : []
   const partitions: PartitionPlan[] = []
@@ -58,7 +62,7 @@ export async function planTopic(
     const log = await SourceLog.read(path, {
       ...options,
       needs,
-      positions: [baseOffset, ...options.positionsIn(partition)],
+      positions: [baseOffset, sentUpTo.get(partition) ?? 0n, ...options.positionsIn(partition)],
     })
     const { records } = log
     const present = Number(logEndOffset - baseOffset)
@@ -84,15 +88,11 @@ export async function planTopic(
       hasLaterRecords: present > records,
     })
   }
-  const configs = planConfigs({
-    ofSource: await target.acceptedConfigs(),
-    ofTarget: target.configs,
+  const configs = await planConfigs({
+    ...{ source, target, needs },
     given: options.config,
-    needs,
-    exists: target.existed,
     hasRecordsToSend: partitions.some(isIncomplete),
-    now: BigInt(Date.now()),
+    hasBegun: partitions.some(({ recordsBefore }) => recordsBefore > 0),
   })
-  for (const each of new Set([configs.after, configs.during])) await target.validate(each)
-  return { source, target, partitions, configs }
+  return { source, target, partitions, needs, configs }
 }

@@ -1,0 +1,107 @@
+import { createHash } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { dirname, isAbsolute, join } from 'node:path'
+import { InvalidInputError, StorageIoError } from '../../../errors.ts'
+import { diskFileSystem as fs, makeDurableDirectory, replaceFile } from '../../../storage/index.ts'
+
+/** A config that a restore has set for its own sake. */
+export interface ReplacedConfig {
+  readonly value: string
+  /** The value to go back to; null for the brokers' default, and undefined if it is unknown. */
+  readonly was?: string | null | undefined
+}
+
+/** Offsets are decimal text. */
+export interface SentPartition {
+  readonly partition: number
+  /** The offsets of the restored records in the cluster. */
+  readonly baseOffset: string
+  readonly endOffset: string
+  readonly sourceEndOffset: string
+}
+
+export interface JournalEntry {
+  /** Null until the topic has been created. */
+  readonly topicId: string | null
+  readonly isFinished: boolean
+  readonly replaced: Readonly<Record<string, ReplacedConfig>>
+  /** The id of the topic in the source, or else its path. */
+  readonly source: string
+  readonly partitions: readonly SentPartition[]
+}
+
+const VERSION = 1
+const MAX_BYTES = 64 * 1024 * 1024
+
+/**
+ * What the last restore into a topic did that the cluster cannot tell: the configs that it replaced, and where it put the records.
+ * It is a JSON file in the user's state directory, because the source may be read-only.
+ */
+export class Journal {
+  readonly path: string
+  readonly #names: { readonly clusterId: string; readonly topic: string }
+
+  constructor(clusterId: string, topic: string) {
+    // The name of a topic may be too long for a file, or differ from another only in case.
+    const hash = createHash('sha256').update(`${clusterId}/${topic}`).digest('hex').slice(0, 16)
+    this.path = join(stateDirectory(), 'kafkats', 'restore', `${topic.slice(0, 100)}-${hash}.json`)
+    this.#names = { clusterId, topic }
+  }
+
+  /** Undefined if there is none for the topic with this id. Throws InvalidInputError, StorageIoError. */
+  read(topicId: string): JournalEntry | undefined {
+    if (!existsSync(this.path)) return undefined
+    const entry = parsed(fs.readFile(this.path, MAX_BYTES).toString())
+    if (entry !== undefined) return (entry.topicId ?? topicId) === topicId ? entry : undefined
+    throw new InvalidInputError(
+      `the journal ${this.path} is damaged, or is that of a later release`,
+      {
+        hint: `remove it, and check the configs of ${this.#names.topic} after the restore`,
+      },
+    )
+  }
+
+  /** @returns why it could not be written. A restore goes on without it, because a container may have no writable directory. */
+  write(entry: JournalEntry): StorageIoError | undefined {
+    try {
+      makeDurableDirectory(fs, dirname(this.path))
+      const text = JSON.stringify({ version: VERSION, ...this.#names, ...entry })
+      replaceFile(fs, this.path, Buffer.from(`${text}\n`))
+      return undefined
+    } catch (error) {
+      if (error instanceof StorageIoError) return error
+      throw error
+    }
+  }
+}
+
+function stateDirectory(): string {
+  const given = process.env['XDG_STATE_HOME'] ?? ''
+  if (isAbsolute(given)) return given
+  try {
+    return join(homedir(), '.local', 'state')
+  } catch {
+    // The user of a container may have neither HOME nor an account.
+    return '/var/lib'
+  }
+}
+
+function parsed(text: string): JournalEntry | undefined {
+  try {
+    const entry = JSON.parse(text) as JournalEntry & { readonly version: unknown }
+    const isValid =
+      entry.version === VERSION &&
+      Object.values(entry.replaced).every(
+        ({ value, was }) => typeof value === 'string' && typeof (was ?? '') === 'string',
+      ) &&
+      entry.partitions.every((each) =>
+        [each.baseOffset, each.endOffset, each.sourceEndOffset].every((offset) =>
+          /^\d+$/.test(offset),
+        ),
+      )
+    return isValid ? entry : undefined
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,58 @@
+import { BrokerRefusedError, type KafkatsError } from '../../../errors.ts'
+import { sourcesOfTopic } from '../topic-sources.ts'
+import { compareRecords } from './compare.ts'
+import { TargetChangedError } from './partition-sender.ts'
+import type { OnRead } from './source-log.ts'
+import { mayCompact } from './temporary-configs.ts'
+import { isIncomplete, type TopicPlan } from './topic-plan.ts'
+
+export interface ReadBackOptions {
+  readonly onRead: OnRead
+  readonly onNote: (text: string) => void
+  /** The cluster has deleted restored records, which is no reason to give up the others. */
+  readonly onLoss: (error: KafkatsError) => void
+}
+
+/** Compares the records of this run; the plan has compared the earlier ones. Throws TargetChangedError. */
+export async function readBack(
+  { target, partitions }: TopicPlan,
+  { onRead, onNote, onLoss }: ReadBackOptions,
+): Promise<void> {
+  const readers = await sourcesOfTopic(target.cluster, { topic: target.name })
+  const ranges = await target.ranges()
+  let [deleted, compacted] = [0, 0]
+  for (const [index, plan] of partitions.entries()) {
+    if (!isIncomplete(plan)) continue
+    const { partition, log, baseOffset, records, recordsBefore } = plan
+    const [reader, range] = [readers[partition], ranges[index]]
+    const endOffset = baseOffset + BigInt(records)
+    if (reader === undefined || range === undefined || range.logEndOffset < endOffset)
+      throw new TargetChangedError(`${target.name}-${partition}`, range?.logEndOffset ?? baseOffset)
+    const gone = Math.min(records, Number(range.logStartOffset - baseOffset))
+    const skipped = Math.max(gone, recordsBefore)
+    deleted += gone
+    if (skipped === records) continue
+    const startOffset = baseOffset + BigInt(skipped)
+    const { equal, differsAt } = await compareRecords(reader, log.batches(skipped, onRead), {
+      startOffset,
+      endOffset,
+    })
+    const missing = records - skipped - equal
+    if (differsAt !== undefined || (missing > 0 && !mayCompact(target.configs.effective)))
+      throw new TargetChangedError(reader.name, differsAt ?? startOffset + BigInt(equal))
+    compacted += missing
+  }
+  if (compacted > 0)
+    onNote(
+      `compaction has removed ${compacted} of the records of ${target.name} before they were compared`,
+    )
+  if (deleted === 0) return
+  onLoss(
+    new BrokerRefusedError(
+      `the cluster has already deleted ${deleted} of the restored records of ${target.name}`,
+      {
+        hint: 'restore the topic with --rename, and give --config a longer retention if the cluster allows one',
+      },
+    ),
+  )
+}

@@ -1,0 +1,134 @@
+import { isSameConfig } from '../../../client/topic-admin.ts'
+import type { ConfigProperties } from '../../../storage/index.ts'
+import { configChanges, withValuesOf } from '../accepted-configs.ts'
+import { type ConfigPlan, riskNotes } from './configs.ts'
+import { sentRecords } from './repeated.ts'
+import { hasPolicy, POLICY, RETENTION } from './temporary-configs.ts'
+import type { TopicNote } from './topic-notes.ts'
+import { isIncomplete, type TopicPlan } from './topic-plan.ts'
+
+/**
+ * Gives a topic its temporary configs, and takes them back. The journal has each before the cluster does. A cluster may accept a
+ * config and then clamp or ignore it, so what it describes counts. Each step returns what the plan could not say.
+ */
+export class SuspendedTopic {
+  readonly plan: TopicPlan
+  /** The planned configs, corrected by what the cluster has made of them. */
+  configs: ConfigPlan
+  readonly #hasRecordsToSend: boolean
+
+  constructor(plan: TopicPlan) {
+    this.plan = plan
+    this.configs = plan.configs
+    this.#hasRecordsToSend = plan.partitions.some(isIncomplete)
+  }
+
+  /** Writes the journal, before anything is changed. */
+  begin(): TopicNote[] {
+    const error = this.#hasRecordsToSend ? this.#record(false) : undefined
+    if (error === undefined) return []
+    const pairs = Object.entries(this.configs.replaced).flatMap(([name, { was }]) =>
+      typeof was === 'string' ? `${name}=${was}` : [],
+    )
+    const risk =
+      pairs.length > 0
+        ? `an interruption may lose ${pairs.join(', ')}`
+        : 'a later run does not know of this one'
+    return [
+      {
+        text: (topics) =>
+          `for ${topics}, ${risk}; set XDG_STATE_HOME to a writable directory. No journal is kept`,
+        reason: error.message,
+      },
+    ]
+  }
+
+  /** Creates or changes the topic. Throws as {@link riskNotes}. */
+  async suspend(): Promise<TopicNote[]> {
+    const { target } = this.plan
+    const { during, after, replaced, notes: told } = this.configs
+    const before = target.configs.own
+    await (target.existed ? target.alter(during) : target.create(during))
+    const { own, effective } = target.configs
+    const clamped = Object.entries(replaced).map(
+      ([name, { value, was }]) =>
+        [name, { value: own[name] === before[name] ? value : (own[name] ?? value), was }] as const,
+    )
+    this.configs = { ...this.configs, replaced: Object.fromEntries(clamped) }
+    if (!this.#hasRecordsToSend) return []
+    this.#record(false)
+    // Whether the ACLs let the user change a new topic can be asked only now.
+    if (!target.existed) await target.accepted(during, after)
+    const risks = riskNotes(effective, this.plan, (name) =>
+      during[name] === undefined
+        ? undefined
+        : `the cluster has accepted ${name}=${during[name]} but does not show it`,
+    )
+    const unchecked: TopicNote = {
+      text: (topics) =>
+        `the cluster does not describe the configs of ${topics}, so it is not known whether it has applied them`,
+    }
+    return [
+      ...risks.filter(({ text }) => !told.some((each) => each.text('') === text(''))),
+      ...(target.isDescribed ? [] : [unchecked]),
+    ]
+  }
+
+  /** Sets the final configs, as far as the cluster allows it. */
+  async finish(): Promise<TopicNote[]> {
+    const { target } = this.plan
+    const { during, after, replaced } = this.configs
+    const reasons = new Map<string, string>()
+    const moveTo = async (to: ConfigProperties): Promise<void> => {
+      const { configs, refused } = await target.accepted(target.asked, to)
+      for (const [name, { message }] of refused) reasons.set(name, message)
+      await target.alter(configs)
+    }
+    // Some services never switch the policy back, and retention would then delete what compaction was to keep.
+    await moveTo(withValuesOf(during, after, [POLICY]))
+    const staysUncompacted =
+      hasPolicy(after, 'compact') && !hasPolicy(target.configs.effective, 'compact')
+    await moveTo(
+      staysUncompacted ? withValuesOf(after, target.asked, [POLICY, ...RETENTION]) : after,
+    )
+
+    const { own, effective } = target.configs
+    const differing = Object.keys({ ...during, ...after }).filter((name) =>
+      after[name] === undefined
+        ? own[name] !== undefined && own[name] === replaced[name]?.value
+        : !isSameConfig(after[name], effective[name]),
+    )
+    const remaining = Object.entries(replaced).filter(([name, { value }]) => own[name] === value)
+    const isFinished = !differing.some((name) => name in configChanges(during, after))
+    this.configs = { ...this.configs, replaced: Object.fromEntries(remaining) }
+    if (this.#hasRecordsToSend || target.earlier !== undefined) this.#record(isFinished)
+    this.configs = {
+      ...this.configs,
+      after: withValuesOf(after, own, differing),
+      ...(staysUncompacted && { replaced: {} }),
+    }
+    return differing.map((name) => ({
+      text: (topics) =>
+        `${name} of ${topics} is ${effective[name] ?? 'not set'} instead of ${after[name] ?? 'the default'}`,
+      reason:
+        reasons.get(name) ??
+        (staysUncompacted && RETENTION.includes(name)
+          ? 'it would delete the latest values of keys'
+          : 'the cluster does not show what it has accepted'),
+    }))
+  }
+
+  #record(isFinished: boolean): Error | undefined {
+    const { target } = this.plan
+    const { source, partitions } =
+      (this.#hasRecordsToSend ? undefined : target.earlier) ?? sentRecords(this.plan)
+    const { replaced } = this.configs
+    return target.journal.write({
+      topicId: target.topicId ?? null,
+      isFinished,
+      replaced,
+      source,
+      partitions,
+    })
+  }
+}

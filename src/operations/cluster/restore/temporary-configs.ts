@@ -1,0 +1,131 @@
+/** The configs that may keep records from arriving unchanged: what a restore sets meanwhile, and what follows where it cannot. */
+import { MAX_INT32, MAX_INT64 } from '../../../bytes/limits.ts'
+import type { ConfigProperties } from '../../../storage/index.ts'
+import type { TopicNeeds } from './topic-needs.ts'
+import type { TopicNote } from './topic-notes.ts'
+
+/** This lag keeps the cleaner away. Nobody else sets it, so it also tells a run without the journal that a restore was interrupted. */
+export const MARKER = { name: 'min.compaction.lag.ms', value: String(MAX_INT64 - 1n) } as const
+export const POLICY = 'cleanup.policy'
+export const RETENTION = ['retention.ms', 'retention.bytes']
+export const SIZE_LIMITS = ['max.message.bytes', 'segment.bytes', 'internal.segment.bytes']
+/** Redpanda counts in nanoseconds, and lowers any longer time to this. */
+export const CLAMPED_MS = 9_223_372_036_854
+const AGE_LIMITS = ['message.timestamp.before.max.ms', 'message.timestamp.difference.max.ms']
+const NO_LIMIT = String(MAX_INT64)
+const CLOCK_SKEW_MS = 600_000
+
+/** A config, its value during the restore, and whether another value is in the way. */
+type Temporary = readonly [name: string, value: string, isInTheWay: (value: string) => boolean]
+
+export function temporaryConfigs(needs: TopicNeeds): Temporary[] {
+  const isLimit = (ms: string): boolean => Number(ms) < CLAMPED_MS
+  // It is rounded so that a source which has grown a little gives the same value in the next run.
+  const batchBytes = String(
+    Math.min(2 ** Math.max(20, Math.ceil(Math.log2(needs.batchBytes))), MAX_INT32),
+  )
+  return [
+    ['message.timestamp.type', 'CreateTime', (type) => type !== 'CreateTime'],
+    ...AGE_LIMITS.map((name): Temporary => [name, NO_LIMIT, isLimit]),
+    [
+      'message.timestamp.after.max.ms',
+      NO_LIMIT,
+      (ms) => needs.aheadMs + CLOCK_SKEW_MS > Number(ms),
+    ],
+    // Kafka takes no minimum above it.
+    ['max.compaction.lag.ms', NO_LIMIT, (ms) => ms !== NO_LIMIT],
+    ['compression.type', 'producer', (type) => recompresses(type, needs)],
+    ...SIZE_LIMITS.map((name): Temporary => [
+      name,
+      batchBytes,
+      (limit) => Number(limit) < needs.batchBytes,
+    ]),
+    // A topic that was made compacted later may have records without a key, which it would not take now.
+    ...(needs.hasNullKeys
+      ? [[POLICY, 'delete', (policy) => policy.includes('compact')] satisfies Temporary]
+      : []),
+  ]
+}
+
+/** @param values all configs of the topic, as far as they are known */
+export function hasPolicy(values: ConfigProperties, policy: 'compact' | 'delete'): boolean {
+  return (values[POLICY] ?? 'delete').includes(policy)
+}
+
+export function mayCompact(values: ConfigProperties): boolean {
+  return hasPolicy(values, 'compact') && Number(values[MARKER.name] ?? 0) < CLAMPED_MS
+}
+
+export function maxBatchBytes(values: ConfigProperties): number {
+  return Math.min(...SIZE_LIMITS.map((name) => Number(values[name] ?? Infinity)))
+}
+
+/** The config with which the records cannot arrive as they are, and what it would do to them. */
+export function obstacleIn(
+  values: ConfigProperties,
+  needs: TopicNeeds,
+): readonly [name: string, effect: string] | undefined {
+  if (values['message.timestamp.type'] === 'LogAppendTime')
+    return ['message.timestamp.type', 'replaces the timestamps']
+  if (needs.hasNullKeys && hasPolicy(values, 'compact'))
+    return [POLICY, 'rejects the records without a key']
+  const limit = AGE_LIMITS.find((name) => Number(values[name]) < needs.ageMs)
+  if (limit !== undefined) return [limit, 'rejects the oldest records']
+  if (Number(values['message.timestamp.after.max.ms']) < needs.aheadMs)
+    return [
+      'message.timestamp.after.max.ms',
+      'rejects the records whose timestamps lie in the future',
+    ]
+  return undefined
+}
+
+/** What may happen to the records if they are sent under these configs, by the name of the config. */
+export function risksIn(
+  values: ConfigProperties,
+  needs: TopicNeeds,
+): Map<string, TopicNote['text']> {
+  const risks = new Map<string, TopicNote['text']>()
+  const shown = (name: string): string =>
+    values[name] === undefined ? `the default ${name}` : `${name}=${values[name]}`
+  for (const name of hasPolicy(values, 'delete') ? RETENTION : []) {
+    const limit = Number(values[name] ?? 0)
+    if (limit < 0 || limit >= CLAMPED_MS) continue
+    const effect =
+      name === 'retention.bytes'
+        ? 'deletes the oldest records of a larger partition'
+        : limit < needs.ageMs
+          ? 'may delete restored records at once'
+          : 'deletes the restored records by their original timestamps'
+    risks.set(
+      name,
+      (topics) =>
+        `${shown(name)} ${effect} in ${topics}; give --config the highest value that the cluster allows. Retention cannot be turned off`,
+    )
+  }
+  if (mayCompact(values))
+    risks.set(
+      MARKER.name,
+      (topics) =>
+        `the cleaner may remove older values of keys from ${topics} before they are compared. Compaction cannot be suspended`,
+    )
+  for (const name of SIZE_LIMITS.filter((each) => Number(values[each]) < needs.batchBytes))
+    risks.set(
+      name,
+      (topics) =>
+        `batches above ${shown(name)} are split for ${topics}, and a single larger record ends the restore. The limit cannot be lifted`,
+    )
+  if (recompresses(values['compression.type'] ?? 'producer', needs))
+    risks.set(
+      'compression.type',
+      (topics) =>
+        `the records of ${topics} are stored with ${shown('compression.type')}. Their own codec cannot be kept`,
+    )
+  return risks
+}
+
+function recompresses(type: string, { codecs }: TopicNeeds): boolean {
+  return (
+    type !== 'producer' &&
+    [...codecs].some((codec) => codec !== type.replace('uncompressed', 'none'))
+  )
+}

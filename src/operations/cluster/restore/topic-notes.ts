@@ -1,0 +1,20 @@
+import { groupBy } from '../../../collections/group-by.ts'
+import { namesText } from '../../../internal-topics/placement/notes.ts'
+
+/** A sentence that may concern many topics. */
+export interface TopicNote {
+  readonly text: (topics: string) => string
+  /** It follows "because". Only that of the first topic is shown, since the cluster's words name the topic. */
+  readonly reason?: string | undefined
+}
+
+/** One sentence for all topics that have the same note. */
+export function joinedNotes(
+  topics: readonly (readonly [name: string, notes: readonly TopicNote[]])[],
+): string[] {
+  const all = topics.flatMap(([name, notes]) => notes.map((note) => ({ ...note, name })))
+  return Array.from(groupBy(all, ({ text }) => text('')).values(), (own) => {
+    const text = own[0]?.text(namesText(own.map(({ name }) => name)))
+    return [text, own[0]?.reason ?? []].flat().join(', because ')
+  })
+}
