@@ -13,7 +13,15 @@ import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type * as Server from '../src/server/index.ts'
-import { CODECS, COMMITTED, FIRST_TIMESTAMP, NOW, RECORDS, USER } from './stored-data.ts'
+import {
+  CODECS,
+  COMMITTED,
+  FIRST_TIMESTAMP,
+  NOW,
+  OWN_CONFIGS,
+  RECORDS,
+  USER,
+} from './stored-data.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const [name, buildDir = ROOT] = process.argv.slice(2)
@@ -23,6 +31,9 @@ if (name === undefined) {
 }
 const build = resolve(buildDir)
 const bin = join(build, 'bin/run.js')
+const server = (await import(
+  pathToFileURL(join(build, 'dist/server/index.js')).href
+)) as typeof Server
 const SMALL = `--config segment.index.bytes=1024 --config index.interval.bytes=256 ${NOW.join(' ')}`
 
 function kafkats(line: string, records: readonly object[] = []): string {
@@ -127,10 +138,29 @@ async function storeLogDirectory(dir: 'stopped' | 'killed'): Promise<void> {
   }
 }
 
+async function storeInterruptedRestore(): Promise<void> {
+  const broker = await server.startBroker({
+    dir: 'restoring',
+    topics: { none: { config: OWN_CONFIGS } },
+  })
+  const argv = [
+    bin,
+    'restore',
+    'plain/none-0',
+    '--bootstrap-server',
+    broker.bootstrapServers.join(),
+  ]
+  const env = { ...process.env, XDG_STATE_HOME: resolve('state') }
+  const child = spawn(process.execPath, argv, { env, stdio: 'ignore' })
+  broker.intercept('Produce', () => {
+    child.kill('SIGKILL')
+    return 'close'
+  })
+  await once(child, 'close')
+  await broker.close()
+}
+
 async function storeUsers(): Promise<void> {
-  const server = (await import(
-    pathToFileURL(join(build, 'dist/server/index.js')).href
-  )) as typeof Server
   const verifier = await server.scramVerifier('SCRAM-SHA-256', USER.password)
   fs.writeFileSync(
     'users',
@@ -152,6 +182,7 @@ try {
     kafkats('bench write --size 256KiB --rounds 1 --fsync never --json'),
   )
   await storeUsers()
+  await storeInterruptedRestore()
   await storeLogDirectory('stopped')
   await storeLogDirectory('killed')
   fs.cpSync('stopped', 'reset', { recursive: true })

@@ -4,7 +4,7 @@ import { cpSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync 
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
-import { CODECS, COMMITTED, NOW, RECORDS, USER } from '../../scripts/stored-data.ts'
+import { CODECS, COMMITTED, NOW, OWN_CONFIGS, RECORDS, USER } from '../../scripts/stored-data.ts'
 import Append from '../../src/commands/append.ts'
 import Bench from '../../src/commands/bench/index.ts'
 import Export from '../../src/commands/export.ts'
@@ -16,12 +16,14 @@ import { parseUsers, startBroker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { folderBytes } from '../support/folders/repaired.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { newStateDirectory, newTarget } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const STORED = join(FIXTURES, 'stored')
 const FIRST_LOG = `${'0'.repeat(20)}.log`
 /** These releases could neither erase records nor reset offsets. */
 const BEFORE_ERASE = ['77d0761.tar.gz', '605c7d6.tar.gz']
+const BEFORE_JOURNAL = [...BEFORE_ERASE, 'b8503c2.tar.gz', '56cfe75.tar.gz']
 /** Above the highest process id that Linux gives. */
 const DEAD_PID = 2 ** 22 + 1
 
@@ -117,6 +119,15 @@ describe.each(readdirSync(STORED))('what the release in %s stored', (archive) =>
       )
     },
   )
+
+  test.skipIf(BEFORE_JOURNAL.includes(archive))('an interrupted restore continues', async () => {
+    newStateDirectory(at('state'))
+    const target = await newTarget({ dir: at('restoring') })
+    const { stdout } = await target.restore(at('plain/none-0'))
+    expect(stdout).toContain(`retention.ms=${OWN_CONFIGS['retention.ms']}`)
+    expect(await target.configs('none')).toEqual({ ...OWN_CONFIGS, 'retention.ms': '-1' })
+    expect(await target.records('none')).toMatchObject(RECORDS)
+  })
 
   test('results of bench can be compared', async () => {
     const file = at('bench.json')
