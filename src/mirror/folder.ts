@@ -13,7 +13,7 @@ import { readMetadataImage } from '../internal-topics/metadata/read-metadata-ima
 import { CorruptBatchError, InvalidArgumentError, LossNotAcceptedError } from '../errors.ts'
 import { MIRROR_NAME } from '../internal-topics/placement/mirror-directory.ts'
 import { BrokerConfig } from '../server/config/broker-config.ts'
-import { TOPIC_CONFIGS } from '../server/config/topic-config-table.ts'
+import { TOPIC_CONFIGS } from '../internal-topics/configs/topic-config-table.ts'
 import { KraftMetadataStore } from '../server/metadata/kraft-metadata-store.ts'
 import { planMetadata } from '../server/metadata/plan.ts'
 import { reconcileFolders, type StrayFolder } from '../server/topics/folders.ts'

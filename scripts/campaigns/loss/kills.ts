@@ -42,7 +42,7 @@ import { crc32c } from '../../../src/bytes/checksum.ts'
 import { ATTRIBUTES_POSITION, CRC_POSITION } from '../../../src/records/layout.ts'
 import { BROKER_CONFIGS } from '../../../src/server/config/broker-config-table.ts'
 import { RESOURCE_TYPES } from '../../../src/internal-topics/metadata/state.ts'
-import { TOPIC_CONFIGS } from '../../../src/server/config/topic-config-table.ts'
+import { TOPIC_CONFIGS } from '../../../src/internal-topics/configs/topic-config-table.ts'
 import { coordinatorPartition } from '../../../src/internal-topics/coordinator-partition.ts'
 import {
   accepted,

@@ -6,8 +6,8 @@ import {
   DESCRIBED_SETTINGS,
   type SettingRow,
 } from './broker-settings.ts'
-import { atLeast, parseConfigValue, type ConfigKey } from './type.ts'
-import { TOPIC_CONFIGS } from './topic-config-table.ts'
+import { atLeast, parseConfigValue, type ConfigKey } from '../../internal-topics/configs/type.ts'
+import { TOPIC_CONFIGS } from '../../internal-topics/configs/topic-config-table.ts'
 import { KAFKA_BASE_SETTINGS } from './kafka-broker-settings.ts'
 
 /** A setting of the broker. */

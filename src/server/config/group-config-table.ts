@@ -1,7 +1,13 @@
 import type { ConfigValues } from '../../internal-topics/metadata/image.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
-import { settingsAt } from './levels.ts'
-import { atLeast, oneOf, parseConfigValue, type ConfigKey, type ConfigValue } from './type.ts'
+import { settingsAt } from '../../internal-topics/configs/levels.ts'
+import {
+  atLeast,
+  oneOf,
+  parseConfigValue,
+  type ConfigKey,
+  type ConfigValue,
+} from '../../internal-topics/configs/type.ts'
 
 /** Why share.auto.offset.reset is refused; a duration has Java's form of ISO 8601. */
 function offsetReset(value: ConfigValue, name: string): string | undefined {

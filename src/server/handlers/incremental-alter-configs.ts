@@ -8,11 +8,11 @@ import { alterResources } from './alter-resources.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
-import type { ConfigKey } from '../config/type.ts'
+import type { ConfigKey } from '../../internal-topics/configs/type.ts'
 import type { AdminServices } from '../services.ts'
 import { hasLongSettings } from './describe-configs.ts'
 import type { AlterableResource, ConfigChanges } from '../topics/config-manager.ts'
-import { TOPIC_CONFIGS } from '../config/topic-config-table.ts'
+import { TOPIC_CONFIGS } from '../../internal-topics/configs/topic-config-table.ts'
 
 /** Kafka: clients/admin/AlterConfigOp.java */
 export const OPERATIONS = { set: 0, delete: 1, append: 2, subtract: 3 } as const

@@ -11,7 +11,7 @@ import {
   brokerSettingsAt,
   perBrokerFault,
 } from '../config/kafka-broker-settings.ts'
-import { atLeast, parseConfigValue, withoutBlanks } from '../config/type.ts'
+import { atLeast, parseConfigValue, withoutBlanks } from '../../internal-topics/configs/type.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
 import { topicProperties } from './topic-manager.ts'
 

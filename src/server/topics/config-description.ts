@@ -1,7 +1,12 @@
 import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
 import { BROKER_CONFIGS, brokerSynonyms } from '../config/broker-config-table.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { CONFIG_TYPES, parseConfigValue, printConfigValue, type ConfigKey } from '../config/type.ts'
+import {
+  CONFIG_TYPES,
+  parseConfigValue,
+  printConfigValue,
+  type ConfigKey,
+} from '../../internal-topics/configs/type.ts'
 import {
   brokerSettingsAt,
   kafkaSetting,
@@ -11,7 +16,11 @@ import {
 import { CLIENT_METRICS_CONFIGS } from '../config/client-metrics-config-table.ts'
 import { groupConfigsAt } from '../config/group-config-table.ts'
 import type { ConfigValues, MetadataImage } from '../../internal-topics/metadata/image.ts'
-import { isShown, TOPIC_CONFIGS, topicConfigsAt } from '../config/topic-config-table.ts'
+import {
+  isShown,
+  TOPIC_CONFIGS,
+  topicConfigsAt,
+} from '../../internal-topics/configs/topic-config-table.ts'
 import { eachInSteps, mapInSteps, sortInSteps, type Steps } from '../../concurrency/steps.ts'
 
 /** The sources of a value. Kafka: common/requests/DescribeConfigsResponse.java, ConfigSource */

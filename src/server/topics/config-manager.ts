@@ -17,7 +17,7 @@ import type {
   ConfigValues,
   MetadataStore,
 } from '../../internal-topics/metadata/image.ts'
-import { checkTopicConfigs } from '../config/topic-config-table.ts'
+import { checkTopicConfigs } from '../../internal-topics/configs/topic-config-table.ts'
 import { ELR_FEATURE, metadataLevel } from '../../internal-topics/metadata/releases.ts'
 import { checkBroker } from './config-checks.ts'
 import { topicProperties } from './topic-manager.ts'

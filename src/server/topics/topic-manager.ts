@@ -24,7 +24,7 @@ import type {
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
-import { TOPIC_CONFIGS } from '../config/topic-config-table.ts'
+import { TOPIC_CONFIGS } from '../../internal-topics/configs/topic-config-table.ts'
 
 /** New partitions that may wait for the disk before the next one is made. */
 const UNSYNCED_AT_ONCE = 64

@@ -1,4 +1,4 @@
-import { isSince } from '../../internal-topics/metadata/releases.ts'
+import { isSince } from '../metadata/releases.ts'
 import type { ConfigKey } from './type.ts'
 
 /** Keeps what `make` returns for each level of metadata.version. */
