@@ -16,7 +16,7 @@ export interface RefusedPartition {
 
 /** Adopts partitions for a command. One that cannot be loaded does not stop the others, and its error says what to do. */
 export async function adoptEach(
-  { fs, dirs, clusters }: AdoptedPaths,
+  { fs, dirs, clusters, logStarts }: AdoptedPaths,
   root: string,
   options: Omit<AdoptOptions, 'onRefused'>,
   interruption: Interruption,
@@ -26,6 +26,7 @@ export async function adoptEach(
   const steps = adoptInSteps(fs, dirs, root, {
     ...options,
     clusters,
+    logStarts,
     onRefused: ({ name: partition, dir }, reason) => {
       refused.push(
         isRefusal(reason)

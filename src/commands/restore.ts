@@ -102,7 +102,7 @@ undo several repairs, restore the newest backup first.`
     const source = await this.open(
       paths,
       { ...flags, topic },
-      { skipsDamage: skipDamaged === true },
+      { skipsDamage: skipDamaged === true, namedTopics: flags.topic },
     )
     const layout = { width: this.width, color: this.color }
     const { restoreIntoCluster } = await import('../operations/cluster/restore/run.ts')

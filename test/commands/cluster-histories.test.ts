@@ -104,7 +104,7 @@ test.each<[string, string, (history: History) => void]>([
   },
 )
 
-test('records that were deleted while the chosen replica was down come with a note', async () => {
+test('records that were deleted while a replica was down stay deleted', async () => {
   const { cluster } = await played({
     async run(h) {
       await h.send(5)
@@ -112,6 +112,5 @@ test('records that were deleted while the chosen replica was down come with a no
       await h.deleteBefore(3)
     },
   })
-  const { stderr } = await runCommand(Read, [cluster.dir, '--topic', 'orders'])
-  expect(stderr).toContain('may have been deleted on purpose')
+  expect(await linesIn(cluster.dir)).toEqual(['0 3 <record 3>', '0 4 <record 4>'])
 })

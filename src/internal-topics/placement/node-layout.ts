@@ -155,11 +155,6 @@ export class NodeLayout {
     return [...this.#topics().keys()]
   }
 
-  /** The dynamic configs that were set for all brokers. */
-  get clusterConfigs(): ConfigValues {
-    return this.#state()?.brokerConfigs.get('') ?? new Map()
-  }
-
   /** The other log directories of the node that were found near the named ones. */
   get nearbyDirectories(): readonly string[] {
     const isWhole = this.#state() !== undefined && !this.hasOtherDirectories

@@ -12,7 +12,8 @@ import { lossError } from './absence.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import { intactBatches } from './intact-batches.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import type { Replica } from './replicas.ts'
+import { ERASED_MAY_BE_BACK } from './replica-notes.ts'
+import { type PartitionReplicas, type Replica, takenPath } from './replicas.ts'
 
 const ASIDE = [
   [STRAY_FOLDER_SUFFIX, 'has renamed as stray'],
@@ -24,6 +25,8 @@ export interface AdoptedPaths {
   readonly dirs: readonly string[]
   /** The cluster of each log directory among whose replicas was chosen, by its absolute path. */
   readonly clusters: ReadonlyMap<string, ClusterLayout>
+  /** The log start of each replica that has missed a deletion, by its absolute path. */
+  readonly logStarts: ReadonlyMap<string, bigint>
 }
 
 /** The partition directories that an adoption takes of a source, after notes on what it leaves out. Throws NotAPartitionError for a file. */
@@ -40,11 +43,17 @@ export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths 
       .map((each) => each.shown)
   })
   source.noteLeftOut()
-  const instead = replacementsOfDamaged(source, acceptLoss)
+  const named = new Set(dirs)
+  const taken = source.replicas().filter(({ best }) => named.has(best?.path.shown ?? ''))
+  const instead = replacementsOfDamaged(source, taken, acceptLoss)
+  const stale = taken
+    .flatMap(({ replicas }) => replicas)
+    .filter((each) => each.keptStartOffset > each.logStartOffset)
   return {
     fs: source.fs,
     dirs: dirs.map((dir) => instead.get(dir) ?? dir),
     clusters: source.layouts,
+    logStarts: new Map(stale.map((each) => [each.path.dir, each.keptStartOffset])),
   }
 }
 
@@ -53,9 +62,13 @@ export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths 
  * replica holds the same or the loss is accepted.
  * @returns the directory that takes the place of each damaged one
  */
-function replacementsOfDamaged(source: Source, acceptLoss: boolean): ReadonlyMap<string, string> {
+function replacementsOfDamaged(
+  source: Source,
+  taken: readonly PartitionReplicas[],
+  acceptLoss: boolean,
+): ReadonlyMap<string, string> {
   const instead = new Map<string, string>()
-  for (const { topic, best, replicas } of source.replicas()) {
+  for (const { topic, best, replicas } of taken) {
     if (topic === METADATA_TOPIC || replicas.length === 1 || best?.path.hasLog !== true) continue
     const error = firstDamageOf(best)
     if (error === undefined) continue
@@ -65,7 +78,8 @@ function replacementsOfDamaged(source: Source, acceptLoss: boolean): ReadonlyMap
       .find((each) => holdsAllOf(each, best) && firstDamageOf(each) === undefined)
     if (twin !== undefined) {
       instead.set(shown, twin.path.shown)
-      source.note(`${shown} is damaged, so ${twin.path.shown} is adopted in its place`)
+      const risk = twin.isr === 'out' && twin.bytes > best.bytes ? `; ${ERASED_MAY_BE_BACK}` : ''
+      source.note(`${shown} is damaged, so ${twin.path.shown} is adopted in its place${risk}`)
     } else if (acceptLoss)
       source.note(`${shown} is damaged, and adopted all the same: ${error.message}`)
     else throw Object.assign(error, { hint: '--accept-loss adopts it with the damage' })
@@ -77,13 +91,14 @@ function holdsAllOf(other: Replica, best: Replica): boolean {
   return (
     !other.isOfOtherTopic &&
     other.lastEpoch === best.lastEpoch &&
-    other.logStartOffset <= best.logStartOffset &&
+    other.keptStartOffset <= best.keptStartOffset &&
     other.logEndOffset >= best.formerEndOffset &&
     other.bytes >= best.bytes
   )
 }
 
-function firstDamageOf({ path }: Replica): KafkatsError | undefined {
+function firstDamageOf(replica: Replica): KafkatsError | undefined {
+  const path = takenPath(replica)
   const lost = new MissingOffsets(path)
     .within()
     .find(({ fate, where }) => fate === 'lost' && where === 'between')

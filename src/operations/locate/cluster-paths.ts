@@ -7,6 +7,7 @@ import { snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
 import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import type { FileSystem } from '../../storage/index.ts'
+import { isDeletedTopic } from './known-deletions.ts'
 import { groupByNode, type NodePaths } from './nodes.ts'
 import { type PartitionReplicas, type PlacedPartition, ranked, rankReplicas } from './replicas.ts'
 import { currentPartitions, type DataRootPath, type PartitionPath } from './resolve-path.ts'
@@ -28,7 +29,7 @@ export class ClusterPaths {
       {
         fs,
         newestFirst: () => this.#metadataDirs(),
-        bestOf: (topic) => this.best(topic).map(({ dir }) => dir),
+        bestOf: (topic) => this.replicas(topic).flatMap(({ best }) => best?.path.dir ?? []),
       },
     )
     const placed = roots.flatMap((root) =>
@@ -53,9 +54,10 @@ export class ClusterPaths {
     return found
   }
 
-  /** The best of each of {@link replicas}. */
-  best(topic?: string): readonly PartitionPath[] {
-    return this.replicas(topic).flatMap(({ best }) => best?.path ?? [])
+  /** Whether even the best replica is left from a topic that is known to be deleted. */
+  isDeleted({ best }: PartitionReplicas): boolean {
+    if (best?.topicId === undefined || best.path.topic === METADATA_TOPIC) return false
+    return isDeletedTopic(best.topicId, this.layout, this.nodes)
   }
 
   /** The replicas of the partition whose best replica is at a path, or has a file there. */

@@ -12,6 +12,8 @@ import { type PartitionPath, rootStateOf } from './resolve-path.ts'
 export interface ReplicaExtent {
   /** The first offset that can be read here. */
   readonly logStartOffset: bigint
+  /** The base offset of the first segment. */
+  readonly firstBase: bigint
   /** The offset after the last intact batch, or the base offset of a later segment. */
   readonly logEndOffset: bigint
   /** Above `logEndOffset` if the checkpoints show that the log was once longer. */
@@ -35,6 +37,7 @@ interface Tail {
 
 const NO_EXTENT: ReplicaExtent = {
   logStartOffset: 0n,
+  firstBase: 0n,
   logEndOffset: 0n,
   formerEndOffset: 0n,
   highWatermark: 0n,
@@ -73,6 +76,7 @@ function readExtent(partition: PartitionPath): ReplicaExtent {
     : (epochs.findLast(({ startOffset }) => startOffset < formerEndOffset) ?? epochs[0])
   return {
     logStartOffset: highest(0n, bases[0], state?.logStartOffset),
+    firstBase: bases[0] ?? 0n,
     logEndOffset,
     formerEndOffset,
     highWatermark: state?.highWatermark ?? 0n,

@@ -3,8 +3,9 @@ import { groupBy } from '../../collections/group-by.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import type { PartitionReplicas, Replica } from './replicas.ts'
-import type { PartitionPath } from './resolve-path.ts'
+import { topicIdIn } from '../../storage/index.ts'
+import { areLevel, type PartitionReplicas, type Replica } from './replicas.ts'
+import type { PartitionPath, ResolvedPath } from './resolve-path.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** Says which replicas were chosen, and what the choice leaves out. */
@@ -43,10 +44,21 @@ export function choiceNotes(all: readonly PartitionReplicas[], node: ClusterLayo
     ...noteOn(
       among(
         (each, best) =>
-          each.logStartOffset > best.logStartOffset && each.path.topic !== METADATA_TOPIC,
+          each.logStartOffset > best.keptStartOffset && each.path.topic !== METADATA_TOPIC,
       ),
       (names) =>
         `offsets below the start of ${names} are taken too, although they may have been deleted on purpose`,
+    ),
+    ...noteOn(
+      among((each, best) => each === best && each.keptStartOffset > each.logStartOffset),
+      (names) =>
+        `the first offsets of ${names} are left out, because other replicas have deleted them`,
+    ),
+    ...erasureNotes(all, node),
+    ...noteOn(
+      among((each) => each.isPassedOver === true),
+      (names) =>
+        `offsets are missing from ${names}, so another replica is taken; "kafkats verify" shows them`,
     ),
     ...noteOn(
       among((each, best) => each !== best && each.end === 'damaged'),
@@ -62,6 +74,55 @@ export function choiceNotes(all: readonly PartitionReplicas[], node: ClusterLayo
         `the last records may be lost: the checkpoints of ${names} lie beyond the end of the chosen replica`,
     ),
   ]
+}
+
+/** Only the sizes of the replicas show an erasure that some of them have missed. */
+function erasureNotes(all: readonly PartitionReplicas[], node: ClusterLayout): string[] {
+  const stale: Replica[] = []
+  const smaller: Replica[] = []
+  const larger: Replica[] = []
+  for (const { topic, replicas, best } of all) {
+    if (best === undefined || topic === METADATA_TOPIC) continue
+    const inSync = replicas.filter((each) => each.isr === 'in' && !each.isOfOtherTopic)
+    const differs = (each: Replica): boolean => !areLevel(each, best) || each.bytes !== best.bytes
+    if (best.isr === 'out' && inSync.length > 0 && inSync.every(differs)) stale.push(best)
+    else if (node.compactionOf(topic) === undefined) {
+      const alike = replicas.filter((each) => spanTheSame(each, best) && each.isPassedOver !== true)
+      smaller.push(...alike.filter(({ bytes }) => bytes < best.bytes))
+      larger.push(...alike.filter(({ bytes }) => bytes > best.bytes))
+    }
+  }
+  return [
+    ...noteOn(
+      stale,
+      (names) =>
+        `the in-sync replicas lack records of ${names}, which is taken although it is not in the ISR; ${ERASED_MAY_BE_BACK}`,
+    ),
+    ...noteOn(
+      smaller,
+      (names) => `the chosen replica has more bytes than ${names}; ${ERASED_MAY_BE_BACK}`,
+    ),
+    ...noteOn(
+      larger,
+      (names) =>
+        `a larger replica outside the ISR is left out, and may still have erased records: ${names}`,
+    ),
+  ]
+}
+
+export const ERASED_MAY_BE_BACK = 'records that were not erased on every node may be back'
+
+/** Whether the files of two replicas cover the same offsets, so that their sizes can be compared. */
+function spanTheSame(a: Replica, b: Replica): boolean {
+  return areLevel(a, b) && a.firstBase === b.firstBase && a.end === 'clean' && b.end === 'clean'
+}
+
+export function deletedTopicNotes(leftOut: readonly PartitionReplicas[]): string[] {
+  const flag = `--topic ${shellQuoted(leftOut[0]?.topic ?? '')}`
+  return noteOn(
+    leftOut.flatMap(({ best }) => best ?? []),
+    (names) => `a deleted topic is left out unless you name it, as with ${flag}: ${names}`,
+  )
 }
 
 function chosenNote(all: readonly PartitionReplicas[]): string[] {
@@ -97,11 +158,30 @@ export function otherReplicasHint(
   const [best, ...others] = replicas.filter((each) => !each.isOfOtherTopic && each.path.hasLog)
   const [next] = others
   if (best === undefined || next === undefined) return undefined
-  const isLevel = next.lastEpoch === best.lastEpoch && next.logEndOffset === best.logEndOffset
-  const instead = `the next best replica is ${shellQuoted(next.path.shown)}, which ${isLevel ? 'has the same end' : 'is behind'}`
+  const instead = `the next best replica is ${shellQuoted(next.path.shown)}, which ${areLevel(next, best) ? 'has the same end' : 'is behind'}`
   if (!isOnDisk) return instead
   const words = [best.path.shown, ...others.flatMap(({ path }) => ['--from', path.shown])]
   return `"${['kafkats recover', ...words.map(shellQuoted)].join(' ')}" repairs it; ${instead}`
+}
+
+/** Says which logs are replicas of one partition, and are all taken because at least one is named by its own path. */
+export function namedReplicaNotes(
+  logs: readonly { readonly partition: PartitionPath }[],
+  named: readonly ResolvedPath[],
+): string[] {
+  const byHand = new Set(named.map((each) => (each.kind === 'file' ? each.partition : each).dir))
+  const partitions = new Map(logs.map(({ partition }) => [partition.dir, partition]))
+  const names = [...groupBy([...partitions.values()], ({ name }) => name)].flatMap(
+    ([name, same]) => {
+      if (same.length === 1 || !same.some(({ dir }) => byHand.has(dir))) return []
+      const ids = new Set(same.flatMap(({ fs, dir }) => topicIdIn(fs, dir) ?? []))
+      return ids.size < same.length ? name : []
+    },
+  )
+  if (names.length === 0) return []
+  return [
+    `each named replica of ${namesText(names)} is taken, so the records that they share come more than once; name only one, or only the brokers' log directories`,
+  ]
 }
 
 /** Says which partitions come more than once, from log directories among which no replica is chosen. */

@@ -1,8 +1,13 @@
 import { groupBy } from '../../collections/group-by.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
-import { topicIdIn, type TopicPartition } from '../../storage/index.ts'
+import { segmentBases, topicIdIn, type TopicPartition } from '../../storage/index.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import type { TopicState } from '../../internal-topics/metadata/state.ts'
 import { type IsrMembership, isrMembership } from './isr.ts'
+import { segmentEndOf } from '../scan/segment-probes.ts'
+import { startAfterDeletions } from './known-deletions.ts'
+import { MissingOffsets } from './missing-offsets.ts'
 import { extentOf, type ReplicaExtent } from './replica-extent.ts'
 import type { PartitionPath } from './resolve-path.ts'
 
@@ -19,6 +24,10 @@ export interface Replica extends PlacedPartition, ReplicaExtent {
   readonly isOfOtherTopic: boolean
   /** Whether it is in the ISR. That is unknown without metadata, and if the metadata is older than a replica. */
   readonly isr: IsrMembership
+  /** Above `logStartOffset` if other replicas show that it has missed a deletion. */
+  readonly keptStartOffset: bigint
+  /** It would be the best, but lacks offsets before its last segment. */
+  readonly isPassedOver?: true
 }
 
 export interface PartitionReplicas extends TopicPartition {
@@ -30,13 +39,13 @@ export interface PartitionReplicas extends TopicPartition {
   readonly best: Replica | undefined
 }
 
-type Found = Omit<Replica, 'isOfOtherTopic' | 'isr'>
+type Found = Omit<Replica, 'isOfOtherTopic' | 'isr' | 'keptStartOffset'>
 
 /** What is compared, in order. The greater value wins. */
 type Criteria<T> = readonly ((each: T) => number | bigint | boolean)[]
 
 /** The epoch goes before the log end because a leader that was cut off may have the longest log (KIP-966). */
-const REPLICA_CRITERIA: Criteria<Replica> = [
+const END_CRITERIA: Criteria<Replica> = [
   (each) => !each.isOfOtherTopic,
   (each) => each.lastEpoch,
   (each) => each.logEndOffset,
@@ -44,11 +53,6 @@ const REPLICA_CRITERIA: Criteria<Replica> = [
   (each) => each.end === 'damaged' && each.formerEndOffset > each.logEndOffset,
   (each) => each.end !== 'damaged',
   (each) => each.end === 'clean',
-  (each) => -each.logStartOffset,
-  // A replica that has lost a segment in the middle is smaller.
-  (each) => each.bytes,
-  (each) => each.highWatermark,
-  (each) => -(each.brokerId ?? Infinity),
 ]
 
 /**
@@ -72,9 +76,13 @@ export function rankReplicas(
     .flatMap(([number, own]) => {
       const current = own.filter((each) => !each.isOfOtherTopic)
       const isrOf = isrMembership(states?.get(number), current)
-      const replicas = ranked(
-        own.map((each) => ({ ...each, isr: isrOf(each.brokerId) })),
-        REPLICA_CRITERIA,
+      const logs = own.map((each) => ({ ...each, isr: isrOf(each.brokerId) }))
+      // Each node cuts the start of its metadata log by itself.
+      const peers = logs.filter(
+        (each) => !each.isOfOtherTopic && each.path.topic !== METADATA_TOPIC,
+      )
+      const replicas = inOrder(
+        logs.map((each) => ({ ...each, keptStartOffset: startAfterDeletions(each, peers) })),
       )
       const [first] = replicas
       if (first === undefined) return []
@@ -82,6 +90,58 @@ export function rankReplicas(
       return { name, topic, partition, replicas, best: first.isOfOtherTopic ? undefined : first }
     })
     .sort(byTopicAndNumber)
+}
+
+/** The ends go before the ISR, because a replica that is in sync may have lost records that another still has. */
+function inOrder(replicas: readonly Replica[]): readonly Replica[] {
+  const inSync = replicas.filter(({ isr }) => isr === 'in')
+  const all = ranked(replicas, [
+    ...END_CRITERIA,
+    (each) => -each.keptStartOffset,
+    // A replica outside the ISR may have missed an erasure, unless it is the equal of one inside.
+    (each) => inSync.some((other) => areLevel(each, other) && each.bytes === other.bytes),
+    (each) => each.logStartOffset,
+    // A replica that has lost a segment in the middle is smaller.
+    (each) => each.bytes,
+    (each) => each.highWatermark,
+    (each) => -(each.brokerId ?? Infinity),
+  ])
+  const [first] = all
+  if (first === undefined || first.path.topic === METADATA_TOPIC) return all
+  const rivals = all.filter((each) => areLevel(each, first) && each.end !== 'damaged')
+  if (first.end === 'damaged' || rivals.every(({ bytes }) => bytes === first.bytes)) return all
+  // The search reads the end of every segment, so it stops at the first intact replica.
+  const intact = rivals.find((each) => ifReadable(() => lacksOffsets(each, rivals)) === false)
+  if (intact === undefined) return all
+  const at = all.indexOf(intact)
+  const passed = all.slice(0, at).map((each): Replica => ({ ...each, isPassedOver: true }))
+  return [intact, ...passed, ...all.slice(at + 1)]
+}
+
+/** Whether two replicas end at the same record. */
+export function areLevel(a: Replica, b: Replica): boolean {
+  return (
+    a.isOfOtherTopic === b.isOfOtherTopic &&
+    a.lastEpoch === b.lastEpoch &&
+    a.logEndOffset === b.logEndOffset
+  )
+}
+
+/** A proven loss always counts. A gap of unknown cause and a segment that is cut short count if a rival is larger. */
+function lacksOffsets({ path, bytes }: Replica, rivals: readonly Replica[]): boolean {
+  const { fs, dir } = path
+  // The search would fetch the end of every segment in tiered storage.
+  if (fs.mounts?.remotePartOf(dir) !== undefined) return false
+  const absent = new MissingOffsets(path).within().filter(({ where }) => where !== 'end')
+  if (absent.some(({ fate }) => fate === 'lost')) return true
+  if (rivals.every((each) => each.bytes <= bytes)) return false
+  const closed = segmentBases(fs, dir).slice(0, -1)
+  return absent.length > 0 || closed.some((base) => segmentEndOf(fs, dir, base)?.isClean !== true)
+}
+
+/** The path of a replica for those who read it as the partition, without the records whose deletion it has missed. */
+export function takenPath({ path, logStartOffset, keptStartOffset }: Replica): PartitionPath {
+  return keptStartOffset > logStartOffset ? { ...path, keptStartOffset } : path
 }
 
 /** If the metadata log does not decide, the topic that was written last counts, or else the one that more brokers have. */

@@ -43,6 +43,8 @@ export interface PartitionPath {
   readonly hasLog: boolean
   /** Why this user may not list the directory; undefined if that is allowed. */
   readonly denial: StorageIoError | undefined
+  /** Replaces the checkpointed log start, because other replicas show that the records below it were deleted. */
+  readonly keptStartOffset?: bigint
 }
 
 /** A file, of a partition directory or of a log directory. Its name may be any. */
@@ -127,10 +129,16 @@ export function currentPartitions({ partitions }: DataRootPath): readonly Partit
 }
 
 /** What the log directory knows of a partition. A checkpoint that cannot be read counts as missing. */
-export function rootStateOf({ fs, dir, root, node }: PartitionPath): RootState | undefined {
-  return root === undefined
-    ? undefined
-    : readRootState(fs, dir, (_, path) => cachedCheckpoint(fs, path, node))
+export function rootStateOf({
+  fs,
+  dir,
+  root,
+  node,
+  keptStartOffset,
+}: PartitionPath): RootState | undefined {
+  if (root === undefined) return undefined
+  const state = readRootState(fs, dir, (_, path) => cachedCheckpoint(fs, path, node))
+  return state && { ...state, logStartOffset: keptStartOffset ?? state.logStartOffset }
 }
 
 /** What the metadata log says of the log directory that a partition directory is in, or would be in; undefined outside of one. */

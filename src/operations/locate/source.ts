@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { groupBy } from '../../collections/group-by.ts'
 import { InvalidArgumentError, type KafkatsError, NotAPartitionError } from '../../errors.ts'
 import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { absenceNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
@@ -22,8 +23,14 @@ import {
 } from './resolve-path.ts'
 import { ClusterPaths } from './cluster-paths.ts'
 import { groupByCluster, resolvePaths } from './clusters.ts'
-import { choiceNotes, otherReplicasHint, repeatNotes } from './replica-notes.ts'
-import type { PartitionReplicas } from './replicas.ts'
+import {
+  choiceNotes,
+  deletedTopicNotes,
+  namedReplicaNotes,
+  otherReplicasHint,
+  repeatNotes,
+} from './replica-notes.ts'
+import { type PartitionReplicas, takenPath } from './replicas.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 
 const MAX_LISTED = 10
@@ -39,6 +46,8 @@ export interface SourceOptions extends TopicChoice {
   readonly allReplicas?: boolean | undefined
   /** The topic or a path may name a partition whose directory is lost, for a caller that reports or rebuilds it. */
   readonly takesLost?: boolean | undefined
+  /** The topics that the caller chooses by itself. Like `topic`, they are taken even if the cluster has deleted them. */
+  readonly namedTopics?: readonly string[] | undefined
   /** Takes each sentence on what reading does without. */
   readonly onNote?: ((text: string) => void) | undefined
 }
@@ -70,6 +79,7 @@ export class Source implements TopicChoice {
   readonly remoteFlags: readonly string[] = []
   readonly #onNote: SourceOptions['onNote']
   readonly #takesLost: boolean
+  readonly #namedTopics: SourceOptions['namedTopics']
   #named: readonly ResolvedPath[] | undefined
   #node: NodePaths | undefined
   #clusters: readonly ClusterPaths[] | undefined
@@ -83,6 +93,7 @@ export class Source implements TopicChoice {
     this.allReplicas = options.allReplicas === true
     this.#takesLost = options.takesLost === true
     this.#onNote = options.onNote
+    this.#namedTopics = options.namedTopics
   }
 
   /** What each path is, whatever topic is chosen. The log directories of a cluster take the place of their parent. */
@@ -197,6 +208,7 @@ export class Source implements TopicChoice {
         : withLogs(found).map((partition) => ({ partition, segment: undefined })),
     )
     this.#requireAmong(logs.map(({ partition }) => partition))
+    if (!this.allReplicas) this.#noteOnce(namedReplicaNotes(logs, this.named))
     return logs
   }
 
@@ -226,7 +238,7 @@ export class Source implements TopicChoice {
       return (this.#node ??= nodeOf(this.named, this.fs))
     }
     this.#noteChoice(cluster)
-    return (this.#node ??= cluster.asNode(cluster.best()))
+    return (this.#node ??= cluster.asNode(this.#takenOf(cluster, cluster.replicas())))
   }
 
   /** Throws InvalidArgumentError for several nodes, for those who would change or serve only some of the replicas. */
@@ -244,7 +256,13 @@ export class Source implements TopicChoice {
   /** The same paths with other options. They are not resolved again. */
   with(options: SourceOptions): Source {
     const { fs, paths, topic, partition, allReplicas } = this
-    const own = { topic, partition, allReplicas, onNote: this.#onNote }
+    const own = {
+      topic,
+      partition,
+      allReplicas,
+      namedTopics: this.#namedTopics,
+      onNote: this.#onNote,
+    }
     const other = new Source(fs, paths, { ...own, ...options })
     other.#named = this.named
     other.#clusters = this.clusters
@@ -349,13 +367,30 @@ export class Source implements TopicChoice {
 
   #bestIn(cluster: ClusterPaths): readonly PartitionPath[] {
     this.#noteChoice(cluster)
-    return cluster.best(this.topic).filter((each) => isChosen(this, each))
+    return this.#takenOf(cluster, this.#replicasIn(cluster))
+  }
+
+  #takenOf(cluster: ClusterPaths, all: readonly PartitionReplicas[]): readonly PartitionPath[] {
+    if (this.allReplicas) return all.flatMap(({ best }) => best?.path ?? [])
+    return all.flatMap((each) =>
+      each.best === undefined || this.#leavesOut(cluster, each) ? [] : takenPath(each.best),
+    )
+  }
+
+  #leavesOut(cluster: ClusterPaths, found: PartitionReplicas): boolean {
+    const isNamed = found.topic === this.topic || this.#namedTopics?.includes(found.topic) === true
+    return !isNamed && cluster.isDeleted(found)
   }
 
   #noteChoice(cluster: ClusterPaths): void {
     if (this.allReplicas) return
     const { layout } = cluster
-    this.#noteOnce([...layout.metadataNotes, ...choiceNotes(this.#replicasIn(cluster), layout)])
+    const byFate = groupBy(this.#replicasIn(cluster), (each) => this.#leavesOut(cluster, each))
+    this.#noteOnce([
+      ...layout.metadataNotes,
+      ...choiceNotes(byFate.get(false) ?? [], layout),
+      ...deletedTopicNotes(byFate.get(true) ?? []),
+    ])
   }
 
   #noteOnce(texts: readonly string[]): void {

@@ -106,7 +106,7 @@ export function* adoptInSteps(
   fs: FileSystem,
   dirs: readonly string[],
   root: string,
-  options: AdoptOptions & Pick<SourceOptions, 'clusters'>,
+  options: AdoptOptions & Pick<SourceOptions, 'clusters' | 'logStarts'>,
 ): Steps<Adoption> {
   const { link = false, releaseVersion } = options
   const level = releaseVersion === undefined ? undefined : levelOfRelease(releaseVersion)

@@ -64,6 +64,8 @@ export interface SourceOptions {
   readonly onNote?: ((text: string) => void) | undefined
   /** The cluster whose metadata counts for a log directory, by the absolute path of that. */
   readonly clusters?: ReadonlyMap<string, ClusterLayout> | undefined
+  /** Log start offsets that replace the checkpointed ones, by the absolute path of the partition directory. */
+  readonly logStarts?: ReadonlyMap<string, bigint> | undefined
 }
 
 /**
@@ -126,7 +128,7 @@ function sourceRoot(
   fs: FileSystem,
   root: string,
   all: readonly string[],
-  { onNote = () => undefined, clusters }: SourceOptions,
+  { onNote = () => undefined, clusters, logStarts }: SourceOptions,
 ): SourceRoot {
   ensureNoBroker(fs, root)
   const own = logDirectoryAt(fs, root)
@@ -146,13 +148,18 @@ function sourceRoot(
     fs.list(root).filter(isLivePartitionFolder),
     (name) => parsePartitionFolder(name)?.topic,
   )
+  const checkpoints = new Map(CHECKPOINTS.map((name) => [name, readRootCheckpoint(fs, root, name)]))
+  for (const [dir, offset] of logStarts ?? []) {
+    if (dirname(dir) === root)
+      checkpoints.get(LOG_START_OFFSET_CHECKPOINT_NAME)?.set(basename(dir), offset)
+  }
   return {
     wasClosed: fs.exists(join(root, CLEAN_SHUTDOWN_NAME)),
     image:
       error === undefined
         ? readable.found?.image
         : readDamagedMetadata(fs, metadataDir)?.image(randomUuid(), 1),
-    checkpoints: new Map(CHECKPOINTS.map((name) => [name, readRootCheckpoint(fs, root, name)])),
+    checkpoints,
     cleaned: cleanedTopics(fs, root),
     partitionsOf: (topic) =>
       cluster?.bestOf(topic).map((dir) => basename(dir)) ?? held.get(topic) ?? [],

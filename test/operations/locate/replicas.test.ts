@@ -145,9 +145,10 @@ it.each([true, false])('leaves out an earlier topic of the name (metadata: %s)',
   expect(notes).toMatch(/another id, is left out: .*keyed-0 and .*keyed-1/)
 })
 
-it('takes a deleted topic with a note', () => {
+it('takes a topic that the metadata never had, with a note', () => {
   addMetadata(broker(1, { epochs: [0] }))
   broker(2, { epochs: [0], name: 'gone-0', topicId: OTHER_ID })
+  expect(taken([top], { topic: undefined })).toContain('b2/gone-0')
   expect(taken([top], { topic: 'gone' })).toEqual(['b2/gone-0'])
   expect(notes).toContain('probably deleted')
 })
