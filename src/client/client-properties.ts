@@ -51,6 +51,7 @@ async function interpret(file: string, given: GivenSettings): Promise<ClientProp
   const properties = {
     ...(hasTls && (await tlsOf(values, given))),
     sasl: hasSasl ? await loginOf(values, options, given) : undefined,
+    clientId: values.exact('client.id')?.trim(),
     isolation: values.choice('isolation.level', ['read_uncommitted', 'read_committed']),
     retryTimeoutMs: timeoutOf(get, 'default.api.timeout.ms'),
     requestTimeoutMs: timeoutOf(get, 'request.timeout.ms'),

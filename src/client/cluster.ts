@@ -11,7 +11,7 @@ import type { ClientSettings, GivenSettings } from './client-settings.ts'
 import { type Exchange, FETCH, METADATA } from './exchanges.ts'
 import { type Address, NodeConnection } from './node-connection.ts'
 import { protocolMismatch } from './protocol-mismatch.ts'
-import { refusal } from './refusal.ts'
+import { isOfCluster, refusal } from './refusal.ts'
 import { resolveSettings } from './resolve-settings.ts'
 import { type TopicLeaders, topicLeadersIn } from './topic-leaders.ts'
 import { isCertificateProblem } from './unreachable.ts'
@@ -134,6 +134,28 @@ export class Cluster {
           error.hint === undefined ? hint : `${error.hint}; ${hint}`,
         )
       }
+    }
+  }
+
+  /**
+   * {@link retrying} for an attempt of which parts can fail. It is repeated while one of those failures is retriable.
+   * @returns the last result, with the failures that have remained
+   */
+  async retryingParts<T>(
+    attempt: () => Promise<T>,
+    failuresOf: (result: T) => readonly KafkatsError[],
+    mayRepeat?: () => boolean,
+  ): Promise<T> {
+    let last: T | undefined
+    try {
+      return await this.retrying(async () => {
+        const failure = failuresOf((last = await attempt())).find(isRetriable)
+        if (failure !== undefined) throw failure
+        return last
+      }, mayRepeat)
+    } catch (error) {
+      if (last === undefined || !isOfCluster(error)) throw error
+      return last
     }
   }
 

@@ -33,6 +33,8 @@ export interface Credentials {
 
 /** How a client connects and logs in to a node. */
 export interface ClientCredentials extends Pick<Credentials, 'tlsCa'> {
+  /** `client.id`, by which a cluster applies quotas. */
+  readonly clientId?: string | undefined
   readonly certificate?: ClientCertificate | undefined
   /** The rest of a keystore with several keys. They are tried if a node rejects {@link certificate}. */
   readonly otherCertificates?: readonly ClientCertificate[] | undefined

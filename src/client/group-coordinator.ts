@@ -21,7 +21,7 @@ export async function findCoordinator(cluster: Cluster, key: string): Promise<nu
     coordinatorKeys: [],
   })
   if (errorCode === ERROR_CODES.NONE) return nodeId
-  throw refusal(errorName(errorCode), `the group ${key} has no coordinator`)
+  throw refusal(errorName(errorCode), `the cluster names no coordinator of the group ${key}`)
 }
 
 /**

@@ -1,6 +1,13 @@
-import { ERROR_CODES } from '../error-codes.ts'
+import { groupBy } from '../collections/group-by.ts'
+import { mapInChunks } from '../concurrency/map-in-chunks.ts'
+import { ERROR_CODES, errorName } from '../error-codes.ts'
+import type { KafkatsError } from '../errors.ts'
+import type { OffsetFetchResponseGroup } from '../protocol/messages/offset-fetch-response.ts'
 import type { Cluster } from './cluster.ts'
-import { LIST_GROUPS, OFFSET_FETCH } from './exchanges.ts'
+import { OFFSET_FETCH } from './exchanges.ts'
+import { findCoordinator } from './group-coordinator.ts'
+import { type ListedGroup, listGroups } from './group-listing.ts'
+import { clusterError, refusal } from './refusal.ts'
 
 /** An offset that a group has committed. */
 export interface GroupCommit {
@@ -15,52 +22,101 @@ export interface GroupCommit {
 
 export interface GroupCommits {
   readonly commits: readonly GroupCommit[]
-  /** Groups that exist, or may exist, and whose offsets are unknown. */
-  readonly unknown: ReadonlySet<string>
-  /** Every broker has listed its groups: others do not exist. */
-  readonly isComplete: boolean
+  /** By their ids, why the offsets of groups that exist, or may exist, could not be read. */
+  readonly unknown: ReadonlyMap<string, KafkatsError>
+  /** Why there may be further groups, of which not even the ids are known. */
+  readonly listingFailures: readonly KafkatsError[]
+}
+
+export interface GroupCommitsOptions {
+  /** The ids of groups that existed before. They are asked for even if no broker lists them, because ACLs may hide them. */
+  readonly expected?: readonly string[] | undefined
+  /** Is called after each retriable failure. False ends the retries. */
+  readonly mayRepeat?: (() => boolean) | undefined
 }
 
 /** Of one request. */
 const MAX_GROUPS = 200
 
-/** The committed offsets of all groups that the user may see. A group's coordinator is the broker that lists it. */
-export async function readGroupCommits(
+/**
+ * The committed offsets of all groups that the user may see. What still fails after the retries is part of the result.
+ * @throws BrokerUnreachableError, BrokerRefusedError if no broker describes the cluster
+ */
+export function readGroupCommits(
   cluster: Cluster,
-  brokers: readonly number[],
+  { expected = [], mayRepeat }: GroupCommitsOptions = {},
 ): Promise<GroupCommits> {
-  const commits: GroupCommit[] = []
-  const unknown = new Set<string>()
-  let isComplete = true
-  for (const broker of brokers) {
-    const { errorCode, groups } = await cluster.send(broker, LIST_GROUPS, {
-      statesFilter: [],
-      typesFilter: [],
-    })
-    if (errorCode !== ERROR_CODES.NONE) isComplete = false
-    const ids = groups.map(({ groupId }) => groupId)
-    for (let at = 0; at < ids.length; at += MAX_GROUPS) {
-      const answer = await cluster.send(broker, OFFSET_FETCH, {
-        groupId: '',
-        topics: [],
-        groups: ids
-          .slice(at, at + MAX_GROUPS)
-          .map((groupId) => ({ groupId, memberId: null, memberEpoch: -1, topics: null })),
-        requireStable: false,
-      })
-      for (const { groupId: group, topics, errorCode: refused } of answer.groups) {
-        if (refused !== undefined && refused !== ERROR_CODES.NONE) unknown.add(group)
-        for (const { name: topic = '', partitions } of topics) {
-          for (const found of partitions) {
-            const { partitionIndex: partition, committedOffset: offset, metadata } = found
-            if (found.errorCode !== ERROR_CODES.NONE) unknown.add(group)
-            if (found.errorCode !== ERROR_CODES.NONE || offset < 0n) continue
-            const leaderEpoch = found.committedLeaderEpoch ?? -1
-            commits.push({ group, topic, partition, offset, leaderEpoch, metadata: metadata ?? '' })
-          }
-        }
+  // A group that moves to another coordinator may be missing from the next listing.
+  const seen = new Set(expected)
+  return cluster.retryingParts(
+    () => readOnce(cluster, seen),
+    ({ unknown, listingFailures }) => [...listingFailures, ...unknown.values()],
+    mayRepeat,
+  )
+}
+
+async function readOnce(cluster: Cluster, seen: Set<string>): Promise<GroupCommits> {
+  const { groups, failures, offline, mayHaveOthers } = await listGroups(cluster)
+  const unknown = new Map<string, KafkatsError>()
+  const located: Pick<ListedGroup, 'groupId' | 'coordinator'>[] = [...groups.values()]
+  const unlisted = mayHaveOthers ? [...seen].filter((id) => !groups.has(id)) : []
+  for (const id of groups.keys()) seen.add(id)
+  await mapInChunks(unlisted, async (groupId) => {
+    try {
+      located.push({ groupId, coordinator: await findCoordinator(cluster, groupId) })
+    } catch (error) {
+      unknown.set(groupId, clusterError(error))
+    }
+  })
+
+  const commits: GroupCommit[][] = []
+  for (const [coordinator, own] of groupBy(located, (each) => each.coordinator)) {
+    for (let at = 0; at < own.length; at += MAX_GROUPS) {
+      const ids = own.slice(at, at + MAX_GROUPS).map(({ groupId }) => groupId)
+      const fetched = await fetchOffsets(cluster, coordinator, ids).catch(clusterError)
+      for (const id of ids) {
+        const found = fetched instanceof Map ? commitsIn(id, fetched.get(id)) : fetched
+        if (Array.isArray(found)) commits.push(found)
+        else unknown.set(id, found)
       }
     }
   }
-  return { commits, unknown, isComplete }
+  return { commits: commits.flat(), unknown, listingFailures: [...failures, ...offline] }
+}
+
+async function fetchOffsets(
+  cluster: Cluster,
+  coordinator: number,
+  ids: readonly string[],
+): Promise<Map<string, OffsetFetchResponseGroup>> {
+  const { groups } = await cluster.send(coordinator, OFFSET_FETCH, {
+    groupId: '',
+    topics: [],
+    groups: ids.map((groupId) => ({ groupId, memberId: null, memberEpoch: -1, topics: null })),
+    requireStable: false,
+  })
+  return new Map(groups.map((group) => [group.groupId, group]))
+}
+
+function commitsIn(
+  group: string,
+  response: OffsetFetchResponseGroup | undefined,
+): GroupCommit[] | KafkatsError {
+  const refused = (code: number): KafkatsError =>
+    refusal(errorName(code), `the coordinator returns no offsets of the group ${group}`)
+  if (response === undefined) return refused(ERROR_CODES.UNKNOWN_SERVER_ERROR)
+  const { errorCode = ERROR_CODES.NONE, topics } = response
+  if (errorCode === ERROR_CODES.GROUP_ID_NOT_FOUND) return []
+  if (errorCode !== ERROR_CODES.NONE) return refused(errorCode)
+  const commits: GroupCommit[] = []
+  for (const { name: topic = '', partitions } of topics) {
+    for (const found of partitions) {
+      if (found.errorCode !== ERROR_CODES.NONE) return refused(found.errorCode)
+      const { partitionIndex: partition, committedOffset: offset, metadata } = found
+      if (offset < 0n) continue
+      const leaderEpoch = found.committedLeaderEpoch ?? -1
+      commits.push({ group, topic, partition, offset, leaderEpoch, metadata: metadata ?? '' })
+    }
+  }
+  return commits
 }

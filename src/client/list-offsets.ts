@@ -1,9 +1,10 @@
 import { groupBy } from '../collections/group-by.ts'
-import { ERROR_CODES, errorName } from '../error-codes.ts'
+import { ERROR_CODES, errorName, RETRIABLE_ERRORS } from '../error-codes.ts'
 import { KafkatsError } from '../errors.ts'
 import type { ListOffsetsPartitionResponse } from '../protocol/messages/list-offsets-response.ts'
 import { MAX_TIMESTAMP } from '../storage/index.ts'
 import { byPartitionName } from './by-partition-name.ts'
+import { topicFailure } from './catalog.ts'
 import { type Cluster, isRetriable, metadataRequest } from './cluster.ts'
 import { LIST_OFFSETS, METADATA } from './exchanges.ts'
 import { refusal, unlessRefused } from './refusal.ts'
@@ -66,20 +67,18 @@ export async function listOffsets(
 ): Promise<ReadonlyMap<string, ListedOffsets | KafkatsError>> {
   const results = new Map<string, ListedOffsets | KafkatsError>()
   let open = places
-  const attempt = async (): Promise<void> => {
+  const attempt = async (): Promise<KafkatsError[]> => {
     const names = [...new Set(open.map(({ topic }) => topic))]
     const { topics } = await cluster.sendToAny(METADATA, metadataRequest(names))
     const known = byPartitionName(topics)
-    const failed: Place[] = []
-    let failure: KafkatsError | undefined
+    const undescribed = new Map(topics.map((topic) => [topic.name, topicFailure(cluster, topic)]))
+    const failed = new Map<Place, KafkatsError>()
     const fromLeader = async ([leader, own]: [number, Place[]]): Promise<void> => {
-      const resultOf = leader < 0 ? withoutLeader : await listAt(cluster, leader, own, targets)
+      const resultOf = leader < 0 ? undefined : await listAt(cluster, leader, own, targets)
       for (const place of own) {
-        const result = resultOf(place)
-        results.set(nameOf(place), result)
-        if (leader < 0 || !(result instanceof KafkatsError) || !isRetriable(result)) continue
-        failed.push(place)
-        failure = result
+        const result = resultOf?.(place) ?? undescribed.get(place.topic)
+        results.set(nameOf(place), result ?? withoutLeader(place))
+        if (result instanceof KafkatsError && isRetriable(result)) failed.set(place, result)
       }
     }
     await Promise.all(
@@ -88,15 +87,10 @@ export async function listOffsets(
         fromLeader,
       ),
     )
-    open = failed
-    if (failure !== undefined) throw failure
+    open = [...failed.keys()]
+    return [...failed.values()]
   }
-  try {
-    if (places.length > 0) await cluster.retrying(attempt)
-  } catch (error) {
-    // After the first attempt each partition has its own error.
-    if (results.size === 0 || !(error instanceof KafkatsError)) throw error
-  }
+  if (places.length > 0) await cluster.retryingParts(attempt, (failures) => failures)
   return results
 }
 
@@ -139,10 +133,13 @@ async function listAt(
   }
   return (place) => {
     const name = nameOf(place)
-    for (const target of targets.filter(({ isOptional }) => isOptional !== true)) {
+    for (const target of targets) {
       const code = responses.get(target)?.get(name)?.errorCode ?? ERROR_CODES.UNKNOWN_SERVER_ERROR
-      if (code !== ERROR_CODES.NONE)
-        return refusal(errorName(code), `broker ${leader} returns no offset of ${name}`)
+      if (code === ERROR_CODES.NONE) continue
+      const isPassing =
+        RETRIABLE_ERRORS.has(errorName(code)) && code !== ERROR_CODES.CORRUPT_MESSAGE
+      if (target.isOptional === true && !isPassing) continue
+      return refusal(errorName(code), `broker ${leader} returns no offset of ${name}`)
     }
     return (target) => {
       const {

@@ -187,7 +187,7 @@ export class NodeConnection {
     const correlationId = (this.#correlationId = (this.#correlationId + 1) | 0)
     const bytes = writeRequest(
       request,
-      { apiVersion, correlationId, clientId: CLIENT_ID, capacity },
+      { apiVersion, correlationId, clientId: this.#credentials.clientId ?? CLIENT_ID, capacity },
       value,
     )
     const frame = await this.#socket.exchange(bytes, this.#timeoutMs, maxBytes)

@@ -37,7 +37,7 @@ export function refusal(
       })
 }
 
-/** Undefined if the cluster is too old for a request or does not allow it: what it would tell is then not known. */
+/** Undefined if the cluster refuses a request, for whatever reason. The caller must treat the result as unknown, not as empty. */
 export function unlessRefused<T>(request: Promise<T>): Promise<T | undefined> {
   return request.catch((error: unknown) => {
     if (error instanceof BrokerRefusedError) return undefined
@@ -48,4 +48,15 @@ export function unlessRefused<T>(request: Promise<T>): Promise<T | undefined> {
 /** Whether a broker has refused a request or not responded. Such an error says nothing against the copy. */
 export function isOfCluster(error: unknown): error is KafkatsError {
   return error instanceof BrokerRefusedError || error instanceof BrokerUnreachableError
+}
+
+/** Returns a caught error that {@link isOfCluster}, and throws any other. */
+export function clusterError(error: unknown): KafkatsError {
+  if (isOfCluster(error)) return error
+  throw error
+}
+
+/** Before version 13, a response to Metadata has no error code of its own. A broker that fails, or is starting, names no brokers. */
+export function noBrokers(bootstrap: string): BrokerRefusedError {
+  return refusal('LEADER_NOT_AVAILABLE', `${bootstrap} does not describe its cluster`)
 }

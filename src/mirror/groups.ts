@@ -63,8 +63,8 @@ export class MirroredOffsets {
   }
 
   /** The offsets of the mirror that the cluster certainly no longer has. */
-  missingFrom({ commits, unknown, isComplete }: GroupCommits): readonly GroupCommit[] {
-    if (!isComplete) return []
+  missingFrom({ commits, unknown, listingFailures }: GroupCommits): readonly GroupCommit[] {
+    if (listingFailures.length > 0) return []
     const left = new Set(commits.map(offsetKeyText))
     return this.commits.filter((each) => !unknown.has(each.group) && !left.has(offsetKeyText(each)))
   }

@@ -341,11 +341,11 @@ class Mirroring {
     }
     this.#place(selected)
     // Before the records: what a group has committed must not lie after the end of the copy.
-    if (isFirst) this.#commits = await readGroupCommits(this.#cluster, catalog.brokers)
+    if (isFirst) this.#commits = await readGroupCommits(this.#cluster)
     this.#following.refresh()
     if (isFirst || once) return
     this.#writeCommits()
-    this.#commits = await readGroupCommits(this.#cluster, catalog.brokers)
+    this.#commits = await readGroupCommits(this.#cluster, { mayRepeat: () => false })
   }
 
   /** Makes way for the topics that have taken the names of mirrored ones. */

@@ -5,7 +5,6 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { readCatalog } from '../../src/client/catalog.ts'
 import { Cluster } from '../../src/client/cluster.ts'
 import { readGroupCommits, type GroupCommit } from '../../src/client/group-offsets.ts'
 import { mirror, type MirrorOptions, type MirrorResult } from '../../src/mirror/mirror.ts'
@@ -96,8 +95,7 @@ async function copyOnce(
 async function commitsAt(bootstrap: string): Promise<readonly GroupCommit[]> {
   const client = await Cluster.connect({ bootstrap })
   try {
-    const { brokers } = await readCatalog(client)
-    return (await readGroupCommits(client, brokers)).commits
+    return (await readGroupCommits(client)).commits
   } finally {
     await client.close()
   }

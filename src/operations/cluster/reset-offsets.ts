@@ -1,5 +1,6 @@
 import { type Cluster, type ClusterOptions, withCluster } from '../../client/cluster.ts'
 import { hasMembers } from '../../client/group-coordinator.ts'
+import { offlineCoordinators } from '../../client/group-listing.ts'
 import {
   HIGH_WATERMARK,
   listOffsets,
@@ -17,7 +18,7 @@ import type { OffsetReset, ResetRequest } from '../groups/reset-offsets.ts'
 import { passErrors, type SummaryOptions, yieldToEventLoop } from '../operation.ts'
 import { consume } from '../read/consume.ts'
 import { commitToCluster } from './commit-offsets.ts'
-import { type ClusterGroup, offlineCoordinators, readGroups } from './summary/groups.ts'
+import { type ClusterGroup, readGroups } from './summary/groups.ts'
 import { readTopics } from './summary/partitions.ts'
 import { sourcesOfTopic } from './topic-sources.ts'
 
@@ -34,13 +35,20 @@ export function resetOffsetsInCluster(
 ): Promise<OffsetReset> {
   return withCluster(connection, async (cluster) => {
     const { groupIds, execute } = request
-    const known = new Map(
-      (await readGroups(cluster, groupIds)).map((group) => [group.groupId, toReset(group)]),
-    )
+    const { groups: found, unknown } = await readGroups(cluster, groupIds)
+    const known = new Map(found.map((group) => [group.groupId, toReset(group)]))
     const groups =
       groupIds === 'all'
         ? consumerGroups([...known.values()])
-        : { groups: [...new Set(groupIds)].map((id) => namedGroup(id, known.get(id))), notes: [] }
+        : {
+            groups: [...new Set(groupIds)]
+              .filter((id) => !unknown.has(id))
+              .map((id) => namedGroup(id, known.get(id))),
+            notes: [],
+          }
+    // The plan of a file would report the rows of an unread group as rows that were not chosen.
+    const [unread] = unknown.values()
+    if (unread !== undefined && (groups.groups.length === 0 || 'file' in request)) throw unread
     const { topics } = await readTopics(cluster)
     const numbers = new Map(
       topics.map(({ name, partitions }) => [name, new Set(partitions.keys())]),
@@ -49,7 +57,7 @@ export function resetOffsetsInCluster(
     const places = selections.flatMap(({ targets }) => targets)
     const plan = planOffsets(selections, await logLookup(cluster, places, timestampOf(request)))
 
-    const failures = new Map<string, KafkatsError>()
+    const failures = new Map(unknown)
     for (const id of new Set(places.map(({ groupId }) => groupId))) {
       if ((known.get(id)?.members.length ?? 0) > 0) failures.set(id, hasMembers(id))
     }

@@ -1,4 +1,5 @@
 import type { Cluster } from '../../../client/cluster.ts'
+import { offlineCoordinators } from '../../../client/group-listing.ts'
 import { nameOf, type Place } from '../../../client/list-offsets.ts'
 import type { KafkatsError } from '../../../errors.ts'
 import { GroupReplay } from '../../../internal-topics/groups/replay.ts'
@@ -7,7 +8,7 @@ import { absenceNotes, namesText } from '../../../internal-topics/placement/note
 import { attempt } from '../../attempt.ts'
 import { livePartitions, type NodePaths } from '../../locate/nodes.ts'
 import { intactBatches } from '../../locate/intact-batches.ts'
-import { offlineCoordinators, readGroups } from '../summary/groups.ts'
+import { readGroups } from '../summary/groups.ts'
 import { readTopics } from '../summary/partitions.ts'
 import type { RestoreDamage, RestoredOffset } from './result.ts'
 import type { TopicPlan } from './topic-plan.ts'
@@ -107,13 +108,15 @@ export async function decideOffsets(
     const [offline] = offlineCoordinators((await readTopics(cluster)).topics)
     if (offline !== undefined) throw offline
   })
+  const found = await readGroups(
+    cluster,
+    offsets.map(({ groupId }) => groupId),
+  )
+  // A group that the user may not describe refuses the commit too, which is reported and does not hold up the records.
+  for (const error of found.unknown.values())
+    if (error.kafkaError !== 'GROUP_AUTHORIZATION_FAILED') throw error
   const groups = new Map(
-    (
-      await readGroups(
-        cluster,
-        offsets.map(({ groupId }) => groupId),
-      )
-    ).map(({ groupId, members, positions }) => [
+    found.groups.map(({ groupId, members, positions }) => [
       groupId,
       { members, committed: new Map(positions.map((each) => [nameOf(each), each.offset])) },
     ]),

@@ -45,7 +45,7 @@ export async function refuseRedelivery(
   const copies = new Map(topics.flatMap(earlierCopies))
   if (copies.size === 0) return
   const planned = new Map(offsets.map((each) => [`${nameOf(each)} ${each.groupId}`, each.offset]))
-  const groups = await readGroups(cluster, 'all')
+  const { groups, unknown } = await readGroups(cluster, 'all')
   const affected = groups.flatMap(({ groupId, positions }) =>
     positions.flatMap((position) => {
       const copy = copies.get(nameOf(position))
@@ -56,7 +56,11 @@ export async function refuseRedelivery(
       return read > next - baseOffset ? [{ groupId, topic: position.topic, isGuess }] : []
     }),
   )
-  if (affected.length === 0) return
+  if (affected.length === 0) {
+    const [unread] = unknown.values()
+    if (unread !== undefined) throw unread
+    return
+  }
   const names = (field: 'groupId' | 'topic'): string[] => [
     ...new Set(affected.map((each) => each[field])),
   ]

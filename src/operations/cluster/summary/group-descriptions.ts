@@ -163,6 +163,7 @@ export async function readPositions(
     groups: [],
     requireStable: false,
   })
+  if (response.errorCode === ERROR_CODES.GROUP_ID_NOT_FOUND) return []
   return only([response], groupId).topics.flatMap(({ name: topic, partitions }) =>
     partitions.flatMap((each) => {
       const {

@@ -1,16 +1,10 @@
-import { ERROR_CODES, errorName } from '../../../error-codes.ts'
 import { KafkatsError } from '../../../errors.ts'
-import { byTopicAndNumber, OFFSETS_TOPIC } from '../../../internal-topics/internal-topics.ts'
+import { byTopicAndNumber } from '../../../internal-topics/internal-topics.ts'
 import { passErrors, type SummaryOptions } from '../../operation.ts'
 import { type GroupOffset, type GroupSummary, totalLag } from '../../summary/groups.ts'
-import {
-  type Cluster,
-  type ClusterOptions,
-  metadataRequest,
-  withCluster,
-} from '../../../client/cluster.ts'
-import { LIST_GROUPS, METADATA } from '../../../client/exchanges.ts'
-import { refusal } from '../../../client/refusal.ts'
+import { type Cluster, type ClusterOptions, withCluster } from '../../../client/cluster.ts'
+import { type ListedGroup, listGroups, offlineCoordinators } from '../../../client/group-listing.ts'
+import { clusterError } from '../../../client/refusal.ts'
 import { findCoordinator } from '../../../client/group-coordinator.ts'
 import {
   describeGroup,
@@ -28,7 +22,7 @@ import {
   nameOf,
   type Place,
 } from '../../../client/list-offsets.ts'
-import { type NamedTopic, placesOf, readTopics } from './partitions.ts'
+import { placesOf, readTopics } from './partitions.ts'
 
 const TYPES: readonly GroupAt['type'][] = ['Classic', 'Consumer', 'Share', 'Streams']
 
@@ -43,19 +37,11 @@ export function groupsOfCluster(
   { only, ...options }: SummaryOptions & { readonly only: readonly string[] | undefined },
 ): Promise<readonly GroupSummary[]> {
   return withCluster(connection, async (cluster) => {
-    const all = await cluster.retrying(() => listGroups(cluster))
-    const wanted = all.filter(({ groupId }) => only?.includes(groupId))
-    const errors: KafkatsError[] = []
-    const described = await Promise.all(
-      (wanted.length === new Set(only).size && only !== undefined ? wanted : all).map((group) =>
-        readGroup(cluster, group).catch((error: unknown) => {
-          if (!(error instanceof KafkatsError) || only !== undefined) throw error
-          errors.push(error)
-          return []
-        }),
-      ),
-    )
-    const groups = described.flat()
+    const wanted = await readGroups(cluster, only ?? 'all')
+    const errors = [...wanted.unknown.values()]
+    if (only !== undefined && errors[0] !== undefined) throw errors[0]
+    const { groups } =
+      wanted.groups.length < new Set(only).size ? await readGroups(cluster, 'all') : wanted
     const { topics } = await readTopics(cluster)
     const read = new Set(
       groups.flatMap((group) => [...group.positions, ...assignedTo(group)].map(nameOf)),
@@ -68,48 +54,54 @@ export function groupsOfCluster(
   })
 }
 
-/** Those of the groups that exist, with their members and offsets. */
+export interface ClusterGroups {
+  /** In the order of their ids. */
+  readonly groups: readonly ClusterGroup[]
+  /** By their ids, why groups could not be read. A named group that is in neither field does not exist. */
+  readonly unknown: ReadonlyMap<string, KafkatsError>
+}
+
+/** Reads groups with their members and offsets. Throws the error of a broker that does not list its groups. */
 export async function readGroups(
   cluster: Cluster,
   groupIds: readonly string[] | 'all',
-): Promise<ClusterGroup[]> {
-  const wanted = groupIds === 'all' ? undefined : new Set(groupIds)
-  const all = await cluster.retrying(() => listGroups(cluster))
-  return Promise.all(
-    all
-      .filter(({ groupId }) => wanted?.has(groupId) ?? true)
-      .map((group) => readGroup(cluster, group)),
-  )
-}
-
-/** An error if there may be groups that no broker lists. */
-export function offlineCoordinators(topics: readonly NamedTopic[]): KafkatsError[] {
-  const { partitions = [] } = topics.find(({ name }) => name === OFFSETS_TOPIC) ?? {}
-  const offline = partitions.filter(({ leaderId }) => leaderId < 0)
-  if (offline.length === 0) return []
-  const names = offline.map(({ partitionIndex }) => partitionIndex).join(', ')
-  const message = `groups may be missing, because these partitions of ${OFFSETS_TOPIC} have no leader: ${names}`
-  return [refusal('COORDINATOR_NOT_AVAILABLE', message)]
-}
-
-/** Each broker lists the groups that it coordinates. */
-async function listGroups(cluster: Cluster): Promise<GroupAt[]> {
-  const { brokers } = await cluster.sendToAny(METADATA, metadataRequest([]))
-  const lists = brokers.map(async ({ nodeId: coordinator }) => {
-    const { errorCode, groups } = await cluster.send(coordinator, LIST_GROUPS, {
-      statesFilter: [],
-      typesFilter: [],
-    })
-    if (errorCode !== ERROR_CODES.NONE)
-      throw refusal(errorName(errorCode), `broker ${coordinator} does not list its groups`)
-    return groups.map(({ groupId, groupType = '' }) => {
-      const type = TYPES.find((each) => each.toLowerCase() === groupType.toLowerCase()) ?? 'Classic'
-      return [groupId, { groupId, type, coordinator }] as const
-    })
+): Promise<ClusterGroups> {
+  const listing = await cluster.retrying(async () => {
+    const found = await listGroups(cluster)
+    if (found.failures[0] !== undefined) throw found.failures[0]
+    return found
   })
-  // While a group moves, two brokers may list it.
-  const byId = new Map((await Promise.all(lists)).flat())
-  return [...byId.values()].sort((a, b) => (a.groupId < b.groupId ? -1 : 1))
+  const ids = [...new Set(groupIds === 'all' ? listing.groups.keys() : groupIds)].sort()
+  const unknown = new Map<string, KafkatsError>()
+  const groups = await Promise.all(
+    ids.map(async (id) => {
+      const listed = listing.groups.get(id)
+      try {
+        if (listed !== undefined) return await readGroup(cluster, typed(listed))
+        return listing.mayHaveOthers ? await findUnlisted(cluster, id) : undefined
+      } catch (error) {
+        unknown.set(id, clusterError(error))
+        return undefined
+      }
+    }),
+  )
+  return { groups: groups.filter((each) => each !== undefined), unknown }
+}
+
+function typed({ groupType, ...group }: ListedGroup): GroupAt {
+  const type = TYPES.find((each) => each.toLowerCase() === groupType.toLowerCase()) ?? 'Classic'
+  return { ...group, type }
+}
+
+/** ACLs may hide a group from the listing, and its coordinator may be offline or changing. Only the coordinator knows that it does not exist. */
+function findUnlisted(cluster: Cluster, groupId: string): Promise<ClusterGroup | undefined> {
+  return cluster.retrying(async () => {
+    const coordinator = await findCoordinator(cluster, groupId)
+    const group: GroupAt = { groupId, type: 'Classic', coordinator }
+    const positions = await readPositions(cluster, group)
+    if (positions.length === 0) return undefined
+    return { ...group, ...(await describeGroup(cluster, group)), positions }
+  })
 }
 
 function readGroup(cluster: Cluster, listed: GroupAt): Promise<ClusterGroup> {

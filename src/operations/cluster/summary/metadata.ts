@@ -1,10 +1,12 @@
 import { byPartitionName } from '../../../client/by-partition-name.ts'
-import { ERROR_CODES } from '../../../error-codes.ts'
+import { isTopicFailure } from '../../../client/catalog.ts'
+import { ERROR_CODES, errorName } from '../../../error-codes.ts'
+import { BrokerUnreachableError } from '../../../errors.ts'
 import { isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
 import type { MetadataSummary } from '../../summary/metadata.ts'
 import type { Cursor } from '../../../protocol/messages/describe-topic-partitions-request.ts'
 import type { DescribeTopicPartitionsResponsePartition } from '../../../protocol/messages/describe-topic-partitions-response.ts'
-import { type ClusterOptions, withCluster } from '../../../client/cluster.ts'
+import { type Cluster, type ClusterOptions, withCluster } from '../../../client/cluster.ts'
 import {
   API_VERSIONS,
   API_VERSIONS_QUERY,
@@ -17,13 +19,42 @@ import {
   LIST_PARTITION_REASSIGNMENTS,
 } from './exchanges.ts'
 import { readTopics } from './partitions.ts'
-import { unlessRefused } from '../../../client/refusal.ts'
+import { clusterError, refusal } from '../../../client/refusal.ts'
 
 const BROKERS = 1
 const PARTITIONS_PER_RESPONSE = 2000
 
-/** Sends a request to any broker; undefined if the cluster is too old for it. */
-type Send = <Q, A>(exchange: Exchange<Q, A>, value: Q) => Promise<A | undefined>
+/**
+ * Sends a request to any broker. Undefined if the cluster is too old for it, and with a note if it refuses it.
+ * @param what the things that the response would name
+ */
+type Send = <Q, A extends object>(
+  what: string,
+  exchange: Exchange<Q, A>,
+  value: Q,
+  codeOf?: (response: A) => number | undefined,
+) => Promise<A | undefined>
+
+function senderTo(cluster: Cluster, { onNote }: ClusterOptions): Send {
+  return async (what, exchange, value, codeOf) => {
+    try {
+      return await cluster.retrying(async () => {
+        const response = await cluster.sendToAny(exchange, value)
+        const code =
+          codeOf?.(response) ??
+          ('errorCode' in response ? Number(response.errorCode) : ERROR_CODES.NONE)
+        if (code === ERROR_CODES.NONE) return response
+        throw refusal(errorName(code), `the cluster does not describe its ${what}`)
+      })
+    } catch (caught) {
+      const error = clusterError(caught)
+      if (error instanceof BrokerUnreachableError) throw error
+      if (error.kafkaError !== 'UNSUPPORTED_VERSION')
+        onNote?.(`${error.message} [${error.kafkaError}], so none are shown`)
+      return undefined
+    }
+  }
+}
 
 /**
  * The nodes and partitions of a cluster as its brokers tell them to a client. What only the metadata log has is null. Controllers and
@@ -34,11 +65,12 @@ export function metadataOfCluster(
   options: { readonly internal: boolean },
 ): Promise<MetadataSummary> {
   return withCluster(connection, async (cluster) => {
-    const send: Send = (exchange, value) =>
-      unlessRefused(cluster.retrying(() => cluster.sendToAny(exchange, value)))
+    const send = senderTo(cluster, connection)
     const { clusterId = null, brokers: active, topics } = await readTopics(cluster)
-    const { finalizedFeatures = [] } = (await send(API_VERSIONS, API_VERSIONS_QUERY)) ?? {}
+    const { finalizedFeatures = [] } =
+      (await send('features', API_VERSIONS, API_VERSIONS_QUERY)) ?? {}
     const described = await send(
+      'fenced brokers',
       { ...DESCRIBE_CLUSTER, firstVersion: 2 },
       {
         includeClusterAuthorizedOperations: false,
@@ -55,7 +87,7 @@ export function metadataOfCluster(
         .map((broker) => ({ ...broker, id: broker.brokerId, state: 'fenced' as const })),
     ]
     const { endOffset, epoch, controllers } = await quorumOf(send)
-    const moving = await send(LIST_PARTITION_REASSIGNMENTS, {
+    const moving = await send('reassignments', LIST_PARTITION_REASSIGNMENTS, {
       timeoutMs: cluster.settings.requestTimeoutMs,
       topics: null,
     })
@@ -112,12 +144,16 @@ export function metadataOfCluster(
 async function quorumOf(
   send: Send,
 ): Promise<Pick<MetadataSummary, 'endOffset' | 'epoch' | 'controllers'>> {
-  const response = await send(DESCRIBE_QUORUM, {
-    topics: [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }],
-  })
+  const response = await send(
+    'controllers',
+    DESCRIBE_QUORUM,
+    {
+      topics: [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }],
+    },
+    ({ topics }) => topics[0]?.partitions[0]?.errorCode,
+  )
   const quorum = response?.topics[0]?.partitions[0]
-  if (quorum?.errorCode !== ERROR_CODES.NONE)
-    return { endOffset: null, epoch: null, controllers: [] }
+  if (quorum === undefined) return { endOffset: null, epoch: null, controllers: [] }
   const controllers = quorum.currentVoters.map(({ replicaId: id }) => ({
     id,
     isLeader: id === quorum.leaderId,
@@ -142,7 +178,12 @@ async function eligibleReplicas(
       responsePartitionLimit: PARTITIONS_PER_RESPONSE,
       cursor,
     }
-    const page = await send(DESCRIBE_TOPIC_PARTITIONS, request)
+    const page = await send(
+      'eligible leader replicas',
+      DESCRIBE_TOPIC_PARTITIONS,
+      request,
+      ({ topics }) => topics.map(({ errorCode }) => errorCode).find(isTopicFailure),
+    )
     pages.push(page?.topics ?? [])
     cursor = page?.nextCursor ?? null
   } while (cursor !== null)

@@ -3,8 +3,8 @@ import type {
   MetadataResponse,
   MetadataResponseTopic,
 } from '../../../protocol/messages/metadata-response.ts'
-import { type Cluster, metadataRequest } from '../../../client/cluster.ts'
-import { METADATA } from '../../../client/exchanges.ts'
+import { readAllMetadata } from '../../../client/catalog.ts'
+import type { Cluster } from '../../../client/cluster.ts'
 import type { Place } from '../../../client/list-offsets.ts'
 
 export type NamedTopic = MetadataResponseTopic & { readonly name: string }
@@ -13,7 +13,7 @@ export type NamedTopic = MetadataResponseTopic & { readonly name: string }
 export async function readTopics(
   cluster: Cluster,
 ): Promise<Omit<MetadataResponse, 'topics'> & { readonly topics: readonly NamedTopic[] }> {
-  const response = await cluster.retrying(() => cluster.sendToAny(METADATA, metadataRequest(null)))
+  const response = await cluster.retrying(() => readAllMetadata(cluster))
   const topics = response.topics
     .filter((topic): topic is NamedTopic => topic.name !== null && topic.partitions.length > 0)
     .map((topic) => ({

@@ -70,7 +70,7 @@ export function topicsOfCluster(
     const targets = [LOG_START, LOCAL_LOG_START, HIGH_WATERMARK, ...(fast ? [] : [OLDEST, NEWEST])]
     const listed = await listOffsets(cluster, shown.flatMap(placesOf), targets)
     const names = shown.map(({ name }) => name)
-    const settings = await cluster.retrying(() => readSettings(cluster, names))
+    const settings = await readSettings(cluster, names)
     const sizes = await sizesOf(cluster, shown)
     const counted = smallest(sizes)
     const topics: ListedTopic[] = []

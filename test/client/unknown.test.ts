@@ -1,0 +1,127 @@
+/** What a cluster does not tell is unknown, and never taken for absent. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import kafkajs from 'kafkajs'
+import { expect, test, vi } from 'vitest'
+import { readCatalog } from '../../src/client/catalog.ts'
+import { metadataRequest, withCluster } from '../../src/client/cluster.ts'
+import { METADATA } from '../../src/client/exchanges.ts'
+import { readGroupCommits } from '../../src/client/group-offsets.ts'
+import Groups from '../../src/commands/groups.ts'
+import Metadata from '../../src/commands/metadata.ts'
+import Offsets from '../../src/commands/offsets.ts'
+import Topics from '../../src/commands/topics.ts'
+import { ERROR_CODES } from '../../src/error-codes.ts'
+import { failNext } from '../../src/server/index.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { adminOf, numbered, put } from '../support/follower.ts'
+import { newTarget } from '../support/restore.ts'
+import { runCommand } from '../support/run-command.ts'
+
+/** The topic `t` has ten records, and the group `g` stands at 4. */
+async function running() {
+  const cluster = await newTarget({
+    topics: { t: { config: { 'retention.ms': '-1' } } },
+    brokerConfig: {
+      'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+      'allow.everyone.if.no.acl.found': 'true',
+    },
+  })
+  await put(cluster.bootstrap, numbered(10))
+  await cluster.commit('g', 4n)
+  return cluster
+}
+
+/** Gives the group `g` and the cluster itself to another user. */
+async function hide(bootstrap: string): Promise<void> {
+  const { AclResourceTypes, AclOperationTypes, AclPermissionTypes, ResourcePatternTypes } = kafkajs
+  const acl = [
+    { resourceType: AclResourceTypes.GROUP, resourceName: 'g' },
+    { resourceType: AclResourceTypes.CLUSTER, resourceName: 'kafka-cluster' },
+  ].map((resource) => ({
+    ...{ ...resource, principal: 'User:other', host: '*', operation: AclOperationTypes.ALL },
+    resourcePatternType: ResourcePatternTypes.LITERAL,
+    permissionType: AclPermissionTypes.ALLOW,
+  }))
+  await (await adminOf(bootstrap)).createAcls({ acl })
+}
+
+test.each([
+  ['ListGroups', 'COORDINATOR_LOAD_IN_PROGRESS'],
+  ['OffsetFetch', 'NOT_COORDINATOR'],
+] as const)('%s is repeated after %s, and a lasting failure is returned', async (api, error) => {
+  const { broker, bootstrap } = await running()
+  broker.intercept(api, failNext(2, error))
+  const failed = await withCluster({ bootstrap, retryTimeoutMs: 0 }, readGroupCommits)
+  expect([...failed.listingFailures, ...failed.unknown.values()]).toMatchObject([
+    { kafkaError: error },
+  ])
+  expect(await withCluster({ bootstrap }, readGroupCommits)).toMatchObject({
+    commits: [{ group: 'g', offset: 4n }],
+    unknown: new Map(),
+    listingFailures: [],
+  })
+})
+
+test('a group that ACLs hide is not a missing group', async () => {
+  const { bootstrap, flags } = await running()
+  await hide(bootstrap)
+  const save = '--topic t --reset-offsets --to-current --export'
+  for (const [words, stdout] of [
+    ['--group g', ''],
+    [`--group g ${save}`, ''],
+    [`--group g --group new ${save}`, 'new,t,0,10\n'],
+  ] as const) {
+    const run = await runCommand(Groups, [...flags, ...words.split(' ')])
+    expect(run).toMatchObject({ exitStatus: 1, stdout })
+    expect(run.stderr).toContain('GROUP_AUTHORIZATION_FAILED')
+  }
+  const { unknown } = await withCluster({ bootstrap }, (cluster) =>
+    readGroupCommits(cluster, { expected: ['g', 'deleted'] }),
+  )
+  expect([...unknown.keys()]).toEqual(['g'])
+})
+
+test('metadata says what the cluster does not describe', async () => {
+  const { bootstrap, flags } = await running()
+  expect((await runCommand(Metadata, flags)).stderr).toBe('')
+  await hide(bootstrap)
+  expect((await runCommand(Metadata, flags)).stderr).toContain('describe its reassignments')
+})
+
+test.each([
+  ['topics', 'DescribeConfigs', 1],
+  // This request asks for the largest timestamp, which old brokers do not know.
+  ['topics', 'ListOffsets', 5],
+  ['offsets', 'Metadata', 3],
+] as const)('%s repeats %s number %i after a time-out', async (name, api, nth) => {
+  const { broker, flags } = await running()
+  const run = () => runCommand(name === 'topics' ? Topics : Offsets, [...flags, '--json'])
+  const { stdout } = await run()
+  let count = 0
+  broker.intercept(api, () => (++count === nth ? { error: 'REQUEST_TIMED_OUT' } : 'pass'))
+  expect(await run()).toMatchObject({ stdout, exitStatus: 0 })
+  expect(count).toBeGreaterThan(nth)
+})
+
+test('a failed response to Metadata is no empty catalog', async () => {
+  await withCluster(await running(), async (cluster) => {
+    const whole = await cluster.sendToAny(METADATA, metadataRequest(null))
+    const errorCode = ERROR_CODES.LEADER_NOT_AVAILABLE
+    const topics = whole.topics.map((topic) => ({ ...topic, errorCode, partitions: [] }))
+    for (const failure of [{ brokers: [], topics: [] }, { topics }]) {
+      vi.spyOn(cluster, 'sendToAny').mockResolvedValueOnce({ ...whole, ...failure })
+      await expect(readCatalog(cluster)).rejects.toThrow('does not describe')
+    }
+  })
+})
+
+test('requests carry the client.id of the file', async () => {
+  const [{ broker, flags }, file] = [await running(), join(temporaryFolder(), 'client.properties')]
+  writeFileSync(file, 'client.id=nightly\n')
+  const ids = new Set<string | null>()
+  for (const api of ['ApiVersions', 'Fetch'] as const)
+    broker.intercept(api, ({ clientId }) => void ids.add(clientId))
+  await runCommand(Topics, [...flags, '--command-config', file])
+  expect([...ids]).toEqual(['nightly'])
+})
