@@ -8,7 +8,7 @@ import { cutFlags } from '../cli/flags/repair.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import type { Source } from '../operations/locate/source.ts'
 import { recoverPartition } from '../operations/repair/recover.ts'
-import { refillFrom } from '../operations/repair/refill/sources.ts'
+import { refillEach } from '../operations/repair/refill/sources.ts'
 import type { RepairResult } from '../operations/repair/result.ts'
 import { salvagedName, salvagePartition, type SalvageResult } from '../operations/repair/salvage.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
@@ -37,7 +37,7 @@ If a broker could not load the partition, nothing is changed and the exit status
 command also reports anything else that would keep a broker from starting.
 
 --from OTHER loses nothing: it checks the whole log, and replaces damaged and missing batches by those of a replica, \
-a mirror or a backup with the same history. If some offsets are in none of them, it names these, changes nothing and \
+a mirror or a backup with the same history. It rebuilds a lost partition directory too. If some offsets are in none of them, it names these, changes nothing and \
 exits with 3. With --accept-loss it then repairs the rest, and keeps every intact batch.
 
 --salvage DIR leaves the source unchanged. It copies every valid batch, before and after the damage, to a new \
@@ -98,16 +98,20 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
     const options = { ...this.optionsOf(flags), recoveryPoint: flags['recovery-point'] }
     // No broker repairs from a copy, so a script has no behaviour of Kafka's to rely on and must agree to a loss itself.
     if (from !== undefined) options.acceptLoss = flags['accept-loss']
-    const source = this.sourceOf(argv, flags, options)
+    const source = this.sourceOf(argv, { ...flags, takesLost: from !== undefined }, options)
     if (folder !== undefined) return this.#salvage(source, folder, options)
     const copies = from && (await this.open(from, flags, { skipsDamage: false }))
-    const repair = copies === undefined ? recoverPartition : refillFrom(source, copies)
     const results = await this.printRepairs(
       options,
       this.layoutOf(flags),
-      (observers) => repairEach(source, options, repair, observers),
+      (observers) =>
+        copies === undefined
+          ? repairEach(source, options, recoverPartition, observers)
+          : refillEach(source, copies, options, observers),
       from && 'Repair the rest?',
     )
+    if ([results].flat().some((result) => 'isStillDamaged' in result))
+      this.setExitStatus(EXIT.corrupt)
     for (const text of startNotes(source, results)) this.note(text)
     return results
   }

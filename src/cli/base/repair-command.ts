@@ -4,7 +4,7 @@ import { dirname } from 'node:path'
 import { KafkatsError } from '../../errors.ts'
 import { RepairRefusedError } from '../../operations/loading/refusal.ts'
 import type { PartitionPath } from '../../operations/locate/resolve-path.ts'
-import { Source, type TopicChoice } from '../../operations/locate/source.ts'
+import { Source, type SourceOptions } from '../../operations/locate/source.ts'
 import {
   type TopicSettings,
   topicSettings,
@@ -54,12 +54,13 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
   /** Repairs take their paths as they are on the disk. */
   protected sourceOf(
     paths: readonly unknown[],
-    { topic, partition }: TopicChoice,
+    { topic, partition, takesLost }: SourceOptions,
     { fs }: RepairOptions,
   ): Source {
     return new Source(fs, paths.map(String), {
       topic,
       partition,
+      takesLost,
       onNote: (text) => this.note(text),
     })
   }

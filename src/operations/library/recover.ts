@@ -7,7 +7,7 @@ import { refuseStore } from '../mount/store-paths.ts'
 import { type OperationOptions, yieldToEventLoop } from '../operation.ts'
 import { repairEach, type RepairObservers } from '../repair/each.ts'
 import { type RecoverOptions as PartitionOptions, recoverPartition } from '../repair/recover.ts'
-import { refillFrom } from '../repair/refill/sources.ts'
+import { refillEach } from '../repair/refill/sources.ts'
 import type { RepairResult, RepairTarget } from '../repair/result.ts'
 import { onDisk } from '../repair/run.ts'
 import { startNotes } from '../repair/start-notes.ts'
@@ -66,7 +66,11 @@ export async function recover(
 
   const { dryRun = false, backup = true, brokerIsStopped = false, acceptLoss = false } = options
   const { backupDir, recoveryPoint, signal, onNote, command } = options
-  const source = new Source(diskFileSystem, paths, { ...options, ...command?.observers })
+  const source = new Source(diskFileSystem, paths, {
+    ...options,
+    ...command?.observers,
+    takesLost: from !== undefined,
+  })
   const given = { dryRun, backup, backupDir, brokerIsStopped, acceptLoss }
   const defaults = { config: {}, now: BigInt(Date.now()), threads: availableParallelism() }
   const all = { ...onDisk({ ...given, ...defaults }), recoveryPoint, ...command?.options }
@@ -74,7 +78,7 @@ export async function recover(
   const results = await (from === undefined
     ? repairEach(source, all, recoverPartition, observers)
     : withSource({ name: 'recover', path: from, options }, (copies) =>
-        repairEach(source, all, refillFrom(source, copies), observers),
+        refillEach(source, copies, all, observers),
       ))
   if (onNote !== undefined) for (const text of startNotes(source, results)) onNote(text)
   return results

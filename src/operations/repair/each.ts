@@ -1,5 +1,6 @@
 import { resolve } from 'node:path'
 import { errorJsonOf, type PartitionError } from '../error-json.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
 import type { Source } from '../locate/source.ts'
 import { topicSettings } from '../locate/topic-settings.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
@@ -29,17 +30,17 @@ export interface RepairObservers extends EachObservers {
 export function repairEach<O extends RepairOptions>(
   source: Source,
   options: O,
-  repair: (target: RepairTarget, options: O) => RepairResult,
+  repair: (target: PartitionPath, options: O) => RepairResult,
   observers: RepairObservers,
+  targets = repairTargets(source),
 ): Promise<OneOrList<RepairResult>> {
   const { paths } = source
   const { around = (run) => run(options.acceptLoss) } = observers
   const settingsOf = topicSettings(options.fs)
-  const targets = repairTargets(source)
   if (targets.length > 1) refuseRunningBrokers(targets, options)
-  source.noteAbsent()
+  source.noteAbsent(targets)
   const carrying = isList(paths, targets) ? carryingDryRun(options) : options
-  const work = (target: RepairTarget): RepairResult | Promise<RepairResult> => {
+  const work = (target: PartitionPath): RepairResult | Promise<RepairResult> => {
     const config = settingsOf(target.dir, options.config).applied
     return around((acceptLoss) => repair(target, { ...carrying, config, acceptLoss }))
   }

@@ -112,6 +112,10 @@ export function restoreBackup(path: string, options: RepairOptions): RepairResul
     }
   }
   const after = dryRun ? foretold(fs, dir, { backupDir, files, root: overlay }) : offsetsOf(fs, dir)
+  if (!dryRun && manifest.createdDirectory === true && fs.list(dir).length === 0) {
+    fs.removeDirectory(dir)
+    fs.syncDirectory(dirname(dir))
+  }
   return {
     partition: shown,
     logStartOffset: after.logStartOffset,
@@ -186,7 +190,7 @@ function foretold(
   const end = kept === null ? undefined : endOfBatches(fs, join(backupDir, kept))
   return {
     logStartOffset: start > first ? start : first,
-    logEndOffset: end ?? before.logEndOffset,
+    logEndOffset: logs.length === 0 ? start : (end ?? before.logEndOffset),
     segments: logs.length,
   }
 }

@@ -124,6 +124,8 @@ export interface RepairWork {
   readonly isRoutine?: (change: FileChange, context: RoutineContext) => boolean
   /** The fingerprint of the partition, if the work has read it before its plan. */
   readonly planned?: string
+  /** The partition directory was created for this work, so undoing it removes the directory. */
+  readonly createsDirectory?: boolean
   /** What the plan learns of the logs. */
   readonly verifiedLogs?: VerifiedLogs | undefined
 }
@@ -275,6 +277,7 @@ function act(
     partitionDir: target.dir,
     backupDir,
     command: work.command,
+    createdDirectory: work.createsDirectory === true || undefined,
     now,
     checkpoints: checkpointedBefore(fs, target, changes),
   })

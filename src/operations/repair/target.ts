@@ -18,17 +18,25 @@ import { type FilePath, needLog, type PartitionPath, resolvePath } from '../loca
  * has lost its logs but has other files of a partition is among them: a broker creates an empty log there.
  *
  * Throws InvalidArgumentError for a file, NotAPartitionError for a path that is neither a partition nor a log directory.
+ * @param lost directories that the repair rebuilds, which come first
  */
-export function repairTargets({ fs, paths, chosen, clusters }: Source): readonly PartitionPath[] {
+export function repairTargets(
+  { fs, paths, chosen, clusters }: Source,
+  lost: readonly PartitionPath[] = [],
+): readonly PartitionPath[] {
   // A parent may also hold backups, so a repair changes only the log directories that are named.
-  if (clusters.length > 0) for (const path of paths) resolvePath(path, fs)
-  return chosen.flatMap((found) =>
-    found.kind === 'data-root'
-      ? found.partitions.filter(
-          (each) => !each.name.endsWith(DELETE_FOLDER_SUFFIX) && canRepair(each),
-        )
-      : partitionOf(found),
-  )
+  if (clusters.length > 0) for (const path of paths) if (fs.exists(path)) resolvePath(path, fs)
+  const dirs = new Set(lost.map(({ dir }) => dir))
+  const present = chosen
+    .filter((found) => found.kind !== 'partition' || !dirs.has(found.dir))
+    .flatMap((found) =>
+      found.kind === 'data-root'
+        ? found.partitions.filter(
+            (each) => !each.name.endsWith(DELETE_FOLDER_SUFFIX) && canRepair(each),
+          )
+        : partitionOf(found),
+    )
+  return [...lost, ...present.filter(({ dir }) => !dirs.has(dir))]
 }
 
 /** Exactly one partition directory. Throws InvalidArgumentError for a log directory, and as {@link repairTargets}. */
@@ -87,6 +95,9 @@ function partitionOf(found: PartitionPath | FilePath): PartitionPath {
 
 function canRepair({ fs, dir, hasLog, partition }: PartitionPath): boolean {
   return (
-    hasLog || (partition >= 0 && fs.list(dir).some((name) => parseFileName(name) !== undefined))
+    hasLog ||
+    (partition >= 0 &&
+      fs.exists(dir) &&
+      fs.list(dir).some((name) => parseFileName(name) !== undefined))
   )
 }

@@ -35,6 +35,8 @@ export interface BackupManifest {
   readonly sizesAfter?: Readonly<Record<string, number | null>>
   /** The unchanged segments that come right after a changed one. Absent in the backups of the first four releases. */
   readonly following?: readonly string[]
+  /** The partition directory did not exist before. */
+  readonly createdDirectory?: true | undefined
   readonly files: readonly BackupEntry[]
   readonly checkpoints?: CheckpointedOffsets | undefined
 }
@@ -76,6 +78,7 @@ export interface BackupOptions {
   readonly command: string
   /** Milliseconds since 1970. */
   readonly now: bigint
+  readonly createdDirectory?: true | undefined
   readonly checkpoints?: CheckpointedOffsets | undefined
 }
 
@@ -213,7 +216,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
 
   #writeManifest(): void {
     const kept = [...this.#kept.values()]
-    const { backupDir, command, now, checkpoints } = this.#options
+    const { backupDir, command, now, checkpoints, createdDirectory } = this.#options
     const manifest: BackupManifest = {
       version: 1,
       command,
@@ -225,6 +228,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
           .filter(({ file }) => file.endsWith(LOG_SUFFIX))
           .map(({ file }) => [file, this.#sizeAfter(file)]),
       ),
+      createdDirectory,
       following: this.#followingLogs(),
       files: [...kept.flatMap(({ entries }) => entries), ...this.#created].sort((a, b) =>
         a.file === b.file ? a.from - b.from : a.file < b.file ? -1 : 1,

@@ -35,7 +35,7 @@ export class Filling {
   isIndexed = false
   readonly #examined: Examined
   readonly #hole: Hole
-  readonly #remains: Remains
+  readonly #remains: Remains | undefined
   /** Offsets in the hole at which a segment may have begun, falling. */
   readonly #bases: bigint[]
   readonly #segmentBytes: number
@@ -46,15 +46,18 @@ export class Filling {
   #position: number
   #nextOffset: bigint
 
-  constructor(examined: Examined, hole: Hole, remains: Remains) {
+  /** @param remains absent for batches that are known to be other ones, whose `problem` means nothing */
+  constructor(examined: Examined, hole: Hole, remains?: Remains) {
     const { former, options } = examined
     this.#examined = examined
     this.#hole = hole
     this.#remains = remains
-    this.#bases = [...former.lostBases, ...former.snapshots]
+    this.#bases = (hole.model?.bases ?? [...former.lostBases, ...former.snapshots])
       .filter((base) => base >= hole.from && base > hole.segment && base < hole.to)
       .sort((a, b) => (a > b ? -1 : 1))
-    this.#segmentBytes = Math.max(former.largestBytes, parseLogConfig(options.config).segmentBytes)
+    this.#segmentBytes = hole.model
+      ? Infinity
+      : Math.max(former.largestBytes, parseLogConfig(options.config).segmentBytes)
     this.#segment = hole.segment
     this.#position = hole.position
     this.#nextOffset = hole.from
@@ -67,7 +70,7 @@ export class Filling {
 
   /** Whether the damaged bytes show that this batch comes next. */
   recognizes(batch: PlacedBatch): boolean {
-    return this.isInDamage && this.#remains.compare(batch, this.#position) === 'same'
+    return this.isInDamage && this.#remains?.compare(batch, this.#position) === 'same'
   }
 
   /** The offsets that are still missing, without those below the log start. */
@@ -114,7 +117,7 @@ export class Filling {
   /** @returns whether the batch is proven to be the one that was there */
   #replaceDamage(batch: PlacedBatch): boolean {
     const { end, where, segment, removal } = this.#hole
-    const verdict = this.#remains.compare(batch, this.#position)
+    const verdict = this.#remains?.compare(batch, this.#position)
     const excess = this.#position + batch.size - end
     if (verdict === 'other') this.problem ??= `has another batch at offset ${batch.baseOffset}`
     if (excess > 0 && verdict === undefined) {
@@ -136,7 +139,7 @@ export class Filling {
     this.overflows = true
     const base = this.#newBase(batch)
     if (base !== undefined) [this.#segment, this.#position] = [base, 0]
-    this.#checkIndexes(batch)
+    if (this.#hole.model === undefined) this.#checkIndexes(batch)
     return false
   }
 
@@ -163,7 +166,7 @@ export class Filling {
     let known: bigint | undefined
     while ((this.#bases.at(-1) ?? endOffset) <= baseOffset) known = this.#bases.pop()
     const { endOffset: indexedEnd, newest } = former.segment(this.#segment)
-    if (baseOffset < indexedEnd) return undefined
+    if (baseOffset < indexedEnd && this.#hole.model === undefined) return undefined
     if (known !== undefined && known >= this.#nextOffset) return known
     const grown = this.#position + size
     // The time index of a segment that was rolled ends with its largest timestamp.

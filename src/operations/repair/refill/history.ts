@@ -8,7 +8,10 @@ import type { Hole } from './holes.ts'
 import { haveSameRecords, type PlacedBatch, type Replica } from './replica.ts'
 
 /** Why another log is not of the same partition, as it follows its name; undefined if it may be. */
-export function identityProblem(log: Replica, other: Replica): string | undefined {
+export function identityProblem(
+  log: Pick<Replica, 'dir' | 'topicId'>,
+  other: Replica,
+): string | undefined {
   if (differ(log.topicId, other.topicId)) return `has topic id ${other.topicId}, not ${log.topicId}`
   const [own, its] = [log, other].map(({ dir }) => parsePartitionFolder(basename(dir))?.partition)
   return differ(own, its) ? `is partition ${its}, not ${own}` : undefined
@@ -23,6 +26,7 @@ function differ<T>(a: T | undefined, b: T | undefined): boolean {
  * them, the next ones that both have decide, and without any the topic id and the leader epochs do.
  */
 export function historyProblem(log: Replica, other: Replica, hole: Hole): string | undefined {
+  if (other === hole.model) return undefined
   const { before, after } = hole
   const [otherStart = 0n] = other.bases
   const earlier = before && compare([before], other.batches(before.baseOffset, before.endOffset))

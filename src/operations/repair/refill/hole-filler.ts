@@ -1,18 +1,32 @@
 import { highest } from '../../../collections/highest.ts'
 import { MAX_INT64 } from '../../../bytes/limits.ts'
+import { ifReadable } from '../../../internal-topics/placement/directories.ts'
+import { targetCompaction } from '../compacted.ts'
 import type { OffsetRange } from '../offset-set.ts'
+import { Coverage } from './coverage.ts'
 import { Filling, type Run } from './filling.ts'
-import { FormerLog } from '../../locate/former-log.ts'
 import { epochProblem, historyProblem } from './history.ts'
-import { erasedBases, type Examined, type Hole, holesOf, isDamage } from './holes.ts'
+import { erasedBases, type Examined, type Hole } from './holes.ts'
+import { keepsLatestValues } from './latest-values.ts'
 import { Remains } from './remains.ts'
 import type { PlacedBatch, Replica } from './replica.ts'
-import { Survey } from './survey.ts'
 
 /** What takes the place of some bytes of a segment, and follows it in new segments. */
 export interface Fill extends Pick<Hole, 'segment' | 'position' | 'end' | 'isTail'> {
   readonly runs: readonly Run[]
   readonly lacking: readonly OffsetRange[]
+  /** Present if the batches need not be those that were here: the ranges in which their source has removed records on purpose. */
+  readonly omitted?: readonly OffsetRange[]
+  /** The cleaner has to begin again here, because the batches are compacted less. */
+  readonly cleanedTo?: bigint
+  /** A replica outside the ISR gave batches of which nothing proves that they were here. */
+  readonly staleSource?: Replica | undefined
+}
+
+/** A fill, and what went into it. */
+interface Attempt {
+  readonly fill: Fill
+  readonly logs: readonly Replica[]
 }
 
 /** Chooses the batches of other logs that fill the holes of one. */
@@ -23,9 +37,19 @@ export class HoleFiller {
   readonly diverged = new Set<Replica>()
   readonly #examined: Examined
   readonly #others: readonly Replica[]
-  readonly #examinedOthers = new Map<Replica, Examined>()
+  readonly #holes: readonly Hole[]
+  readonly #coverage: Coverage
+  readonly #keepsValues = new Map<string, boolean>()
 
-  constructor(examined: Examined, others: readonly Replica[]) {
+  /** @param holes all that are to be filled, rising */
+  constructor(
+    examined: Examined,
+    others: readonly Replica[],
+    holes: readonly Hole[],
+    coverage = new Coverage(examined.options),
+  ) {
+    this.#holes = holes
+    this.#coverage = coverage
     this.#examined = examined
     this.#others = others
   }
@@ -39,13 +63,10 @@ export class HoleFiller {
     const remains = new Remains(log, found)
     try {
       const hole = found.where === 'log-end' ? this.#withLastBatches(found, others, remains) : found
-      const choices = [...others.map((other) => [other]), ...(others.length > 1 ? [others] : [])]
       const { lacking } = new Filling(this.#examined, hole, remains)
       let best: Fill = { ...hole, runs: [], lacking }
-      // A log that is compacted less has further batches between those that were here.
-      for (const onlyRecognized of [false, true]) {
-        for (const logs of choices) {
-          const fill = this.#attempt(hole, logs, remains, onlyRecognized)
+      for (const tier of tiersOf(others, hole)) {
+        for (const fill of this.#candidates(hole, tier, remains)) {
           if (fill?.lacking.length === 0) return fill
           if (fill !== undefined && isBetter(fill, best)) best = fill
         }
@@ -53,6 +74,102 @@ export class HoleFiller {
       return best
     } finally {
       remains.close()
+    }
+  }
+
+  /** The batches that were here go before those that mean the same to a consumer. */
+  *#candidates(
+    hole: Hole,
+    others: readonly Replica[],
+    remains: Remains,
+  ): Generator<Fill | undefined, void> {
+    const choices = [...others.map((other) => [other]), ...(others.length > 1 ? [others] : [])]
+    const attempts: Attempt[] = []
+    // A log that is compacted less has further batches between those that were here.
+    for (const onlyRecognized of [false, true]) {
+      for (const logs of choices) {
+        const fill = this.#attempt(hole, logs, remains, onlyRecognized)
+        if (fill !== undefined && !onlyRecognized) attempts.push({ fill, logs })
+        yield fill
+      }
+    }
+    const { log, options } = this.#examined
+    const isCompacted =
+      targetCompaction(log, options) !== undefined ||
+      [log, ...others].some(({ former }) => hole.from < (former.cleanedTo ?? 0n))
+    if (isCompacted && hole.model === undefined)
+      for (const other of others) yield this.#compactedOtherwise(hole, other)
+    else for (const attempt of attempts) yield this.#withoutRemoved(hole, attempt)
+  }
+
+  /** What an intact replica lacks was removed on purpose, and is not missing here either. */
+  #withoutRemoved(hole: Hole, { fill, logs }: Attempt): Fill | undefined {
+    const { runs } = fill
+    // A gap after the last batch would look like a lost segment.
+    const fillsHole = runs.at(-1)?.endOffset === hole.to && bytesOf(runs) > hole.end - hole.position
+    if (hole.model === undefined && !fillsHole) return undefined
+    // A log of which batches were held back does not lack them.
+    const isHeldBack = (other: Replica): boolean =>
+      this.problems.has(other) ||
+      (other.isr === 'out' &&
+        logs.length < this.#others.length &&
+        this.#others.some(({ isr }) => isr === 'in'))
+    const witnesses = logs.filter(
+      (other) => (other.isr !== 'unknown' || hole.model !== undefined) && !isHeldBack(other),
+    )
+    const isRemoved = (from: bigint, to: bigint): boolean =>
+      witnesses.some((other) => this.#coverage.isIntact(other, { from, to }))
+    const omitted = new Set(
+      isRemoved(hole.from, hole.to)
+        ? fill.lacking
+        : fill.lacking.filter((range) => isRemoved(range.firstOffset, range.lastOffset + 1n)),
+    )
+    return {
+      ...fill,
+      omitted: [...omitted],
+      lacking: fill.lacking.filter((range) => !omitted.has(range)),
+    }
+  }
+
+  /** Replicas roll at different offsets, so their cleaners seldom get equally far. */
+  #compactedOtherwise(hole: Hole, other: Replica): Fill | undefined {
+    const { log, former } = this.#examined
+    const [own = 0n, its = 0n] = [former.cleanedTo, other.former.cleanedTo]
+    const isComparable = other.isr !== 'unknown' || (own > 0n && its > 0n)
+    if (!isComparable || (hole.removal === 'erase' && erasedBases(other).length === 0))
+      return undefined
+    const from = highest(hole.from, former.logStartOffset)
+    if (!this.#coverage.isIntact(other, { from, to: hole.to })) return undefined
+    const filling = new Filling(this.#examined, hole)
+    for (const batch of this.#batches(hole, [other])) filling.add(batch)
+    const { runs } = filling
+    // More than the damaged bytes held may be erased records.
+    if (this.diverged.has(other) || (!hole.isLoss && filling.overflows)) return undefined
+    if (hole.where === 'log-end' && runs.at(-1)?.endOffset !== hole.to) return undefined
+    // A lower checkpoint would leave the gaps of later segments unexplained.
+    const dirtyFrom = highest(its, hole.segment)
+    const cleanedTo = own <= hole.to && dirtyFrom < own ? dirtyFrom : own
+    const ownEnd = highest(0n, this.#examined.survey.gaps.at(-1)?.from, this.#holes.at(-1)?.to)
+    const { to: itsEnd } = this.#coverage.of(other)
+    const endOffset = ownEnd < itsEnd ? ownEnd : itsEnd
+    const key = `${cleanedTo} ${other.dir}`
+    const keepsValues =
+      this.#keepsValues.get(key) ??
+      (endOffset >= highest(own, its) &&
+        ifReadable(() =>
+          keepsLatestValues({ log, other, holes: this.#holes, endOffset, cleanedTo }),
+        ) === true)
+    this.#keepsValues.set(key, keepsValues)
+    if (!keepsValues)
+      return this.#refuse(other, 'is compacted differently, so that a deleted key could come back')
+    this.problems.delete(other)
+    return {
+      ...hole,
+      runs,
+      lacking: [],
+      omitted: filling.lacking,
+      staleSource: staleSourceOf(runs),
+      ...(cleanedTo < own && { cleanedTo }),
     }
   }
 
@@ -86,13 +203,20 @@ export class HoleFiller {
     onlyRecognized: boolean,
   ): Fill | undefined {
     const filling = new Filling(this.#examined, hole, remains)
-    for (const batch of this.#batches(hole, logs)) {
+    const mayBeNew = hole.isLoss && !onlyRecognized
+    for (const batch of this.#batches(hole, logs, mayBeNew && hole.removal === undefined)) {
       if (onlyRecognized && !filling.isInDamage) break
       if (!onlyRecognized || filling.recognizes(batch)) filling.add(batch)
       if (filling.problem !== undefined) return this.#refuse(batch.replica, filling.problem)
     }
-    const fill = { ...hole, runs: filling.runs, lacking: filling.lacking }
-    if (hole.removal === undefined || !filling.overflows || onlyRecognized) return fill
+    const { runs, lacking, overflows } = filling
+    const fill = {
+      ...hole,
+      runs,
+      lacking,
+      staleSource: mayBeNew && overflows ? staleSourceOf(runs) : undefined,
+    }
+    if (hole.removal === undefined || !overflows || onlyRecognized) return fill
     const unlike = logs.find((other) => !this.#hasRemovedAlike(other, hole, filling))
     if (unlike !== undefined) {
       const by = hole.removal === 'erase' ? '"erase"' : 'compaction'
@@ -101,7 +225,8 @@ export class HoleFiller {
         `may have records from offset ${hole.from} on that ${by} has removed here`,
       )
     }
-    const isWhole = fill.lacking.length > 0 && logs.every((other) => this.#isIntact(other, hole))
+    const isWhole =
+      fill.lacking.length > 0 && logs.every((other) => this.#coverage.isIntact(other, hole))
     return isWhole ? { ...fill, lacking: [] } : fill
   }
 
@@ -111,32 +236,32 @@ export class HoleFiller {
 
   /** Without the size of what is missing, this is all that keeps deleted records from coming back. */
   #hasRemovedAlike(other: Replica, hole: Hole, filling: Filling): boolean {
-    const [own, its] = [this.#examined.former, new FormerLog(other)]
+    const [own, its] = [this.#examined.former, other.former]
     const { removal } = hole
-    const hasRemoved = (): boolean => filling.lacksRecords && this.#isIntact(other, hole)
+    const hasRemoved = (): boolean => filling.lacksRecords && this.#coverage.isIntact(other, hole)
     if (removal === 'erase') return erasedBases(other).length > 0 || hasRemoved()
     if (own.cleanedTo !== undefined && its.root !== undefined)
       return own.cleanedTo === its.cleanedTo
     return removal === 'possible-compaction' || filling.isIndexed || hasRemoved()
   }
 
-  /** Whether the offsets that another log lacks in a hole were all removed on purpose. */
-  #isIntact(log: Replica, { from, to }: Hole): boolean {
-    if (log.hasMissed(from, to)) return false
-    const examined = this.#examinedOthers.get(log) ?? {
-      ...{ log, former: new FormerLog(log), survey: new Survey(log) },
-      options: { ...this.#examined.options, fs: log.fs },
-    }
-    this.#examinedOthers.set(log, examined)
-    const covers = (log.bases[0] ?? to) <= from && (examined.survey.gaps.at(-1)?.from ?? from) >= to
-    return (
-      covers && !holesOf(examined).some((its) => isDamage(its) && its.from < to && its.to > from)
-    )
+  /** Whether an in-sync replica has deleted the offsets of a batch, or has them intact and so knows better what is left of it. */
+  #isOverruled({ replica, baseOffset: from, endOffset: to }: PlacedBatch): boolean {
+    const inSync = this.#others.filter((other) => other.isr === 'in' && !this.problems.has(other))
+    const deleter = inSync.find(({ former }) => to <= former.logStartOffset)
+    if (deleter === undefined)
+      return inSync.some((other) => this.#coverage.isIntact(other, { from, to }))
+    this.#refuse(replica, `is not in sync, and has records that ${deleter.shown} has deleted`)
+    return true
   }
 
   /** The batches that some logs have in a hole, each offset once. */
-  *#batches(hole: Hole, logs: readonly Replica[]): Generator<PlacedBatch, void> {
-    const walks = logs.map((other) => this.#batchesOf(other, hole))
+  *#batches(
+    hole: Hole,
+    logs: readonly Replica[],
+    followsIsr = false,
+  ): Generator<PlacedBatch, void> {
+    const walks = logs.map((other) => this.#batchesOf(other, hole, followsIsr))
     try {
       const heads = walks.map((walk) => walk.next().value ?? undefined)
       // A batch that does not adjoin the one before it in its own log may have false offsets.
@@ -167,7 +292,7 @@ export class HoleFiller {
     }
   }
 
-  *#batchesOf(other: Replica, hole: Hole): Generator<PlacedBatch, void> {
+  *#batchesOf(other: Replica, hole: Hole, followsIsr: boolean): Generator<PlacedBatch, void> {
     const { log } = this.#examined
     const isStart = hole.before === undefined && !log.bases.includes(hole.segment)
     for (const batch of other.batches(hole.from, hole.to)) {
@@ -175,9 +300,28 @@ export class HoleFiller {
       const problem = epochProblem(log, hole, batch)
       if (problem !== undefined && !other.believesEpoch(batch)) continue
       if (!this.#admits(other, problem)) return
-      yield batch
+      if (!followsIsr || other.isr !== 'out' || !this.#isOverruled(batch)) yield batch
     }
   }
+}
+
+/** The sets of logs to try, in order. Damaged bytes show which batches they were, so there the ISR does not matter. */
+function tiersOf(others: readonly Replica[], { isLoss }: Hole): (readonly Replica[])[] {
+  if (!isLoss) return [others]
+  const tiers = [
+    others.filter(({ isr }) => isr === 'in'),
+    others.filter(({ isr }) => isr !== 'out'),
+    others,
+  ]
+  return tiers.filter(({ length }, i) => length > (tiers[i - 1]?.length ?? 0))
+}
+
+function staleSourceOf(runs: readonly Run[]): Replica | undefined {
+  return runs.find(({ first }) => first.replica.isr === 'out')?.first.replica
+}
+
+function bytesOf(runs: readonly Run[]): number {
+  return runs.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
 function isBetter(fill: Fill, than: Fill): boolean {

@@ -19,6 +19,8 @@ export interface Hole extends Readonly<Gap> {
   readonly isLoss: boolean
   /** The verdict on its offsets, unless it lies inside a segment. */
   readonly absence: Absence | undefined
+  /** If the hole is the whole of a lost directory: the log whose segments and history it gets. */
+  readonly model?: Replica
 }
 
 /** A log, and all that was found out about it. */

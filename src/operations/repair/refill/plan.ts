@@ -1,8 +1,14 @@
+import { basename, dirname, join } from 'node:path'
 import { MAX_INT64 } from '../../../bytes/limits.ts'
+import {
+  checkpointedName,
+  CLEANER_OFFSET_CHECKPOINT_NAME,
+  type FileSystem,
+} from '../../../storage/index.ts'
 import { type OffsetRange, OffsetSet } from '../offset-set.ts'
 import type { RepairOptions } from '../run.ts'
+import { updateCheckpoint } from '../writer-pass.ts'
 import { runOf } from './filling.ts'
-import { FormerLog } from '../../locate/former-log.ts'
 import { identityProblem } from './history.ts'
 import { type Fill, HoleFiller } from './hole-filler.ts'
 import { type Hole, holesOf, isDamage } from './holes.ts'
@@ -23,6 +29,8 @@ export interface RefillPlan {
   /** Every other log is of another partition, or has another history where it is needed. */
   readonly isUnrelated: boolean
   readonly hasTransactions: boolean
+  /** Writes the other files that must be there before the new segments. */
+  readonly prepare: (fs: FileSystem) => void
 }
 
 /** Reads the whole log, and the others around its holes. Nothing is changed. */
@@ -39,9 +47,9 @@ export function planRefill(
       log,
       misplaced.map(({ batch }) => batch),
     )
-  const examined = { log, former: new FormerLog(log), survey, options }
+  const examined = { log, former: log.former, survey, options }
   const holes = holesOf(examined).filter((hole) => !isCutInBatch(hole, others))
-  const filler = new HoleFiller(examined, others)
+  const filler = new HoleFiller(examined, others, holes.filter(isDamage))
   const all = holes.filter(isDamage).map((hole) => filler.fill(hole))
   const lacking = OffsetSet.of(all.flatMap((fill) => fill.lacking)).ranges()
   const falseEpochs: PlacedBatch[] = []
@@ -55,8 +63,8 @@ export function planRefill(
     all.filter(({ runs, isTail }) => runs.length > 0 || !isTail).map(({ segment }) => segment),
   )
   const fills = all.filter(
-    ({ segment, position, end, runs }) =>
-      runs.length > 0 || (end > position && rewritten.has(segment)),
+    ({ segment, position, end, runs, omitted }) =>
+      runs.length > 0 || omitted !== undefined || (end > position && rewritten.has(segment)),
   )
   const isUseless = lacking.length > 0 && fills.every(({ runs }) => runs.length === 0)
   return {
@@ -71,7 +79,19 @@ export function planRefill(
     isUnrelated:
       given.length > 0 && others.every((other) => isUseless && filler.diverged.has(other)),
     hasTransactions: survey.hasTransactions,
+    prepare: (fs) => rewindCleaner(fs, log, fills),
   }
+}
+
+function rewindCleaner(fs: FileSystem, { dir }: Replica, fills: readonly Fill[]): void {
+  const [offset] = fills.flatMap(({ cleanedTo }) => cleanedTo ?? [])
+  if (offset === undefined) return
+  updateCheckpoint(
+    fs,
+    join(dirname(dir), CLEANER_OFFSET_CHECKPOINT_NAME),
+    checkpointedName(basename(dir)),
+    () => offset,
+  )
 }
 
 function firstOf(log: Replica, { from, to }: Pick<Hole, 'from' | 'to'>): PlacedBatch | undefined {

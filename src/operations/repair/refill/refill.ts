@@ -6,6 +6,7 @@ import {
   LEADER_EPOCH_CHECKPOINT_NAME,
   LeaderEpochs,
   LOG_SUFFIX,
+  makeDurableDirectory,
   offsetIndexFileName,
   replaceFile,
   restoreModified,
@@ -18,10 +19,11 @@ import { salvageHint } from '../../loading/remedy.ts'
 import { falseNames } from '../../scan/false-names.ts'
 import { type RecoverOptions, recoveryWork, rootsRecoveryPoint } from '../recover.ts'
 import type { RepairResult, RepairTarget } from '../result.ts'
-import { runRepair } from '../run.ts'
+import { carryingDryRun, type RepairWork, runRepair } from '../run.ts'
 import { refuseRunningBrokers } from '../target.ts'
 import { withLocks } from '../writer-pass.ts'
 import { planRefill, type RefillPlan } from './plan.ts'
+import { type LostDirectory, planRebuild } from './rebuild.ts'
 import { RefilledSegment } from './refilled-segment.ts'
 import { Replica } from './replica.ts'
 import { refilledRanges, refillFindings, refuseIncomplete, refuseUnrelated } from './report.ts'
@@ -41,7 +43,46 @@ export function refillPartition(
   refuseRunningBrokers([target], options)
   const planned = fingerprint(options.fs, target.dir)
   const log = new Replica(options.fs, target)
-  const plan = planRefill(log, others, options)
+  return carryOut(target, { log, others, plan: planRefill(log, others, options) }, options, {
+    planned,
+  })
+}
+
+/** {@link refillPartition} for a directory that is gone or emptied. It also gets its topic id and its leader epochs. */
+export function rebuildPartition(
+  lost: LostDirectory,
+  others: readonly Replica[],
+  options: RecoverOptions,
+): RepairResult {
+  const { path: target } = lost
+  const { dir } = target
+  refuseRunningBrokers([target], options)
+  const createsDirectory = !options.fs.exists(dir)
+  const planned = createsDirectory ? '' : fingerprint(options.fs, dir)
+  const refill = { ...planRebuild(lost, others, options), others }
+  if (!options.dryRun && options.acceptLoss !== true) refuseIncomplete(target, refill.plan)
+  const { fs } = carryingDryRun(options)
+  if (createsDirectory) makeDurableDirectory(fs, dir)
+  try {
+    return carryOut(target, refill, { ...options, fs }, { planned, createsDirectory })
+  } catch (error) {
+    if (createsDirectory && fs.list(dir).length === 0) fs.removeDirectory(dir)
+    throw error
+  }
+}
+
+interface Refill {
+  readonly log: Replica
+  readonly others: readonly Replica[]
+  readonly plan: RefillPlan
+}
+
+function carryOut(
+  target: RepairTarget,
+  { log, plan }: Refill,
+  options: RecoverOptions,
+  before: Pick<RepairWork, 'planned' | 'createsDirectory'>,
+): RepairResult {
   const segments = RefilledSegment.allOf(log, plan.fills)
   if (segments.length > 0) refuseUnsettled(options.fs, target, plan)
   refuseUnrelated(target, plan)
@@ -55,8 +96,9 @@ export function refillPartition(
   const recovery = recoveryWork(target, { ...options, recoveryPoint }, verifiedLogs)
   const result = runRepair(target, options, {
     ...recovery,
-    planned,
+    ...before,
     plan: (overlay) => {
+      plan.prepare(overlay)
       for (const segment of segments) {
         emptyStaleIndex(overlay, log, segment)
         overlay.place(log.logPath(segment.baseOffset), segment)
@@ -70,7 +112,7 @@ export function refillPartition(
     },
     act: (fs, changes) => {
       withLocks(fs, target, options, () => {
-        replaceSegments(fs, log, segments)
+        replaceSegments(fs, log, segments, plan)
         dropFalseEpochs(fs, log, plan)
       })
       recovery.act(fs, changes)
@@ -135,7 +177,12 @@ function emptyStaleIndex(fs: FileSystem, log: Replica, segment: RefilledSegment)
  * Writes all segments under names that a loader removes, and then renames them. So a crash leaves each either as it was or repaired.
  * The clean marker stays meanwhile, because without it a broker would truncate the log at damage that is still there.
  */
-function replaceSegments(fs: FileSystem, log: Replica, segments: readonly RefilledSegment[]): void {
+function replaceSegments(
+  fs: FileSystem,
+  log: Replica,
+  segments: readonly RefilledSegment[],
+  { prepare }: RefillPlan,
+): void {
   const draftOf = ({ baseOffset }: RefilledSegment): string =>
     log.logPath(baseOffset) + CLEANED_SUFFIX
   try {
@@ -153,6 +200,7 @@ function replaceSegments(fs: FileSystem, log: Replica, segments: readonly Refill
     for (const segment of segments) fs.remove(draftOf(segment))
     throw error
   }
+  prepare(fs)
   // Those with gaps come last, because after a crash they would make the other holes look like the work of compaction.
   for (const segment of segments.toSorted(
     (a, b) => Number(b.fitsIndexes) - Number(a.fitsIndexes),

@@ -46,7 +46,10 @@ export class RefilledSegment implements FileContents {
     }
     for (const [base, own] of groupBy(fills, ({ segment }) => segment)) {
       const changes = own.some(
-        ({ position, end, runs }) => end > position || runs[0]?.segment === base,
+        ({ position, end, runs, omitted }) =>
+          end > position ||
+          (omitted !== undefined && !log.bases.includes(base)) ||
+          runs[0]?.segment === base,
       )
       let kept = 0
       const keepUpTo = (end: number): void => {
@@ -55,10 +58,11 @@ export class RefilledSegment implements FileContents {
         if (end > kept && segment.size !== kept) segment.fitsIndexes = false
         segment.#add({ replica: log, segment: base, position: kept, bytes: end - kept })
       }
-      for (const { position, end, runs, lacking } of own) {
+      for (const { position, end, runs, lacking, omitted } of own) {
+        const isExact = lacking.length === 0 && omitted === undefined
         keepUpTo(position)
-        for (const run of runs) segmentAt(run.segment).#addRun(run, lacking.length === 0)
-        if (changes && lacking.length > 0) segmentAt(base).fitsIndexes = false
+        for (const run of runs) segmentAt(run.segment).#addRun(run, isExact)
+        if (changes && !isExact) segmentAt(base).fitsIndexes = false
         kept = end
       }
       keepUpTo(log.sizeOf(base))

@@ -13,6 +13,8 @@ import {
   segmentBases,
   topicIdIn,
 } from '../../../storage/index.ts'
+import { FormerLog } from '../../locate/former-log.ts'
+import type { IsrMembership } from '../../locate/isr.ts'
 import type { BatchClaim } from '../../scan/false-offsets.ts'
 import { type BatchPlace, HeaderCheck, knownEpochs } from '../../scan/header-check.ts'
 import { PartitionWalk, readOnlyContext } from '../../scan/partition-walk.ts'
@@ -58,9 +60,13 @@ export class Replica implements RepairTarget {
   readonly bases: readonly bigint[]
   readonly topicId: string | undefined
   readonly epochs: readonly EpochEntry[]
+  /** Known only for a replica on another node of the cluster. */
+  readonly isr: IsrMembership
   readonly #context: SegmentContext
+  #former: FormerLog | undefined
 
-  constructor(fs: FileSystem, { dir, shown, node }: RepairTarget) {
+  constructor(fs: FileSystem, { dir, shown, node }: RepairTarget, isr: IsrMembership = 'unknown') {
+    this.isr = isr
     this.#context = readOnlyContext(fs, dir)
     this.fs = this.#context.fs
     this.dir = dir
@@ -69,6 +75,10 @@ export class Replica implements RepairTarget {
     this.bases = segmentBases(this.fs, dir)
     this.topicId = topicIdIn(fs, dir)
     this.epochs = knownEpochs(fs, dir)
+  }
+
+  get former(): FormerLog {
+    return (this.#former ??= new FormerLog(this))
   }
 
   logPath(segment: bigint): string {

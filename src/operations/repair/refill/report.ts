@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { InvalidInputError, LossNotAcceptedError } from '../../../errors.ts'
 import { logFileName } from '../../../storage/index.ts'
-import type { OffsetRange } from '../offset-set.ts'
+import { type OffsetRange, OffsetSet } from '../offset-set.ts'
 import type { RefilledRange, RepairFinding, RepairTarget } from '../result.ts'
 import type { RefillPlan } from './plan.ts'
 
@@ -35,12 +35,12 @@ export function refillFindings(target: RepairTarget, plan: RefillPlan): RepairFi
     message: `${offsetsText([range])} from ${source}`,
   }))
   const removed = fills
-    .filter(({ runs }) => runs.length === 0)
+    .filter(({ runs, position, end }) => runs.length === 0 && end > position)
     .map(({ segment, position, end }) => ({
       ...{ file: join(target.shown, logFileName(segment)), position, bytes: end - position },
       message: `the damaged bytes at byte ${position} are left out`,
     }))
-  const messages = [...problems, ...shortfalls(plan)]
+  const messages = [...problems, ...shortfalls(plan), ...sourceNotes(plan)]
   if (lacking.length > 0 && hasTransactions) {
     messages.push(
       "if a transaction's marker is among the lacking offsets, its records share the outcome of the producer's next transaction",
@@ -57,6 +57,23 @@ export function refillFindings(target: RepairTarget, plan: RefillPlan): RepairFi
     )
   }
   return [...copied, ...removed, ...messages.map((message) => ({ file: target.shown, message }))]
+}
+
+function sourceNotes({ fills }: RefillPlan): string[] {
+  const omitted = OffsetSet.of(fills.flatMap((fill) => fill.omitted ?? [])).ranges()
+  const stale = new Set(fills.flatMap(({ staleSource }) => staleSource?.shown ?? []))
+  return [
+    ...(omitted.length > 0
+      ? [
+          `as in the source, compaction or "erase" has removed records among ${offsetsText(omitted)}`,
+        ]
+      : []),
+    ...Array.from(
+      stale,
+      (shown) =>
+        `${shown} is not in sync, so records that were deleted or erased without it may be back`,
+    ),
+  ]
 }
 
 /** Throws InvalidInputError if no source is a copy of the log. */

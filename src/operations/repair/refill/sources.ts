@@ -3,25 +3,39 @@ import { InvalidArgumentError } from '../../../errors.ts'
 import { topicIdIn } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../../locate/source.ts'
+import { type OneOrList, repairEach, type RepairObservers } from '../each.ts'
 import type { RecoverOptions } from '../recover.ts'
-import type { RepairResult, RepairTarget } from '../result.ts'
+import type { RepairResult } from '../result.ts'
 import { repairTargets } from '../target.ts'
-import { refillPartition } from './refill.ts'
+import { ClusterView } from './cluster-view.ts'
+import { rebuildPartition, refillPartition } from './refill.ts'
+import { withRemainingDamage } from './remaining-damage.ts'
 import { Replica } from './replica.ts'
 
 /**
- * The repair of each partition of `source` from its copies in `from`, of a cluster from all its other replicas.
+ * Repairs each partition of `source` from its copies in `from`, of a cluster from all its other replicas. `source` needs `takesLost`.
  *
  * Throws InvalidArgumentError if `from` has a copy of none of them.
  */
-export function refillFrom(
+export function refillEach(
   source: Source,
   from: Source,
-): (target: RepairTarget, options: RecoverOptions) => RepairResult {
-  const targets = repairTargets(source)
+  options: RecoverOptions,
+  observers: RepairObservers,
+): Promise<OneOrList<RepairResult>> {
   const found = from.named.flatMap(partitionsAt).filter(({ hasLog }) => hasLog)
   const all = [...new Map(found.map((each) => [each.dir, each])).values()]
   const byName = groupBy(all, nameOf)
+  const cluster = new ClusterView(source, from)
+  // A broker fetches a replica again that is not in sync, so it is no fault if no source has it.
+  const lost = cluster
+    .lostDirectories()
+    .filter(({ path, election }) => election !== 'ineligible' || byName.has(nameOf(path)))
+  const lostByDir = new Map(lost.map((each) => [each.path.dir, each]))
+  const targets = repairTargets(
+    source,
+    lost.map(({ path }) => path),
+  )
   const named = new Set(
     from.named.map((each) => (each.kind === 'file' ? each.partition : each).dir),
   )
@@ -47,12 +61,20 @@ export function refillFrom(
       },
     )
   }
-  return (target, options) => {
-    const others = (copies.get(target.dir) ?? []).map(
-      (each) => new Replica(each.fs, { ...each, shown: from.shown(each.shown) }),
+  const repair = (target: PartitionPath, own: RecoverOptions): RepairResult => {
+    const paths = copies.get(target.dir) ?? []
+    const isrOf = cluster.isrAmong(target, paths)
+    const others = paths.map(
+      (each) => new Replica(each.fs, { ...each, shown: from.shown(each.shown) }, isrOf(each)),
     )
-    return refillPartition(target, others, options)
+    const gone = lostByDir.get(target.dir)
+    const result =
+      gone === undefined
+        ? refillPartition(target, others, own)
+        : rebuildPartition(gone, others, own)
+    return withRemainingDamage(result, target, own)
   }
+  return repairEach(source, options, repair, observers, targets)
 }
 
 function nameOf({ topic, partition }: PartitionPath): string {

@@ -1,0 +1,50 @@
+import type { OffsetSpan } from '../../locate/missing-offsets.ts'
+import { type Examined, type Hole, holesOf, isDamage } from './holes.ts'
+import type { Replica } from './replica.ts'
+import { Survey } from './survey.ts'
+
+/** The offsets that a log should have, and its damage among them. */
+interface Covered extends OffsetSpan {
+  readonly damage: readonly Hole[]
+  readonly hasTransactions: boolean
+}
+
+/** Tells which offsets the sources of a repair answer for. Each is read whole when it is first asked about. */
+export class Coverage {
+  readonly #config: Examined['options']['config']
+  readonly #known = new Map<Replica, Covered>()
+
+  constructor({ config }: Examined['options']) {
+    this.#config = config
+  }
+
+  of(log: Replica): Covered {
+    let covered = this.#known.get(log)
+    if (covered === undefined) {
+      const survey = new Survey(log)
+      const options = { fs: log.fs, config: this.#config }
+      const damage = holesOf({ log, former: log.former, survey, options }).filter(isDamage)
+      const [base = 0n] = log.bases
+      const first = damage[0]?.from ?? base
+      covered = {
+        from: first < base ? first : base,
+        to: survey.gaps.at(-1)?.from ?? base,
+        damage,
+        hasTransactions: survey.hasTransactions,
+      }
+      this.#known.set(log, covered)
+    }
+    return covered
+  }
+
+  /** Whether the offsets that a log lacks in a range were all removed on purpose. */
+  isIntact(log: Replica, { from, to }: OffsetSpan): boolean {
+    if (log.isr === 'unknown' && log.hasMissed(from, to)) return false
+    const its = this.of(log)
+    return (
+      its.from <= from &&
+      its.to >= to &&
+      !its.damage.some((hole) => hole.from < to && hole.to > from)
+    )
+  }
+}

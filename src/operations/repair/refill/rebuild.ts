@@ -1,0 +1,234 @@
+/** Plans a partition directory of which nothing is left that would tell its log from another. */
+import { basename, dirname, join } from 'node:path'
+import { MAX_INT32 } from '../../../bytes/limits.ts'
+import { highest } from '../../../collections/highest.ts'
+import { LossNotAcceptedError } from '../../../errors.ts'
+import {
+  CLEANED_SUFFIX,
+  CLEANER_OFFSET_CHECKPOINT_NAME,
+  encodeCheckpoint,
+  type FileSystem,
+  LEADER_EPOCH_CHECKPOINT_NAME,
+  LeaderEpochs,
+  LOG_START_OFFSET_CHECKPOINT_NAME,
+  OverlayFileSystem,
+  PARTITION_METADATA_NAME,
+  replaceFile,
+  snapshotFileName,
+  topicIdIn,
+  writePartitionMetadata,
+} from '../../../storage/index.ts'
+import { checkpointedEnd, type LostPartition } from '../../locate/lost-partitions.ts'
+import { ranked } from '../../locate/replicas.ts'
+import type { PartitionPath } from '../../locate/resolve-path.ts'
+import { knownEpochs } from '../../scan/header-check.ts'
+import type { RepairOptions } from '../run.ts'
+import { targetTiering } from '../tiered.ts'
+import { updateCheckpoint } from '../writer-pass.ts'
+import { Coverage } from './coverage.ts'
+import { identityProblem } from './history.ts'
+import { type Fill, HoleFiller } from './hole-filler.ts'
+import type { Hole } from './holes.ts'
+import type { RefillPlan } from './plan.ts'
+import { Replica } from './replica.ts'
+import { Survey } from './survey.ts'
+
+/** Without a metadata log, only the path is known. */
+export type LostDirectory = Pick<LostPartition, 'path'> & Partial<LostPartition>
+
+/** Whether a directory lacks what a repair of its holes starts from, or its rebuilding was interrupted. */
+export function needsRebuilding({ fs, dir, hasLog }: PartitionPath): boolean {
+  if (hasLog) return false
+  if (topicIdIn(fs, dir) === undefined || knownEpochs(fs, dir).length === 0) return true
+  return fs.list(dir).some((name) => name.endsWith(CLEANED_SUFFIX))
+}
+
+/**
+ * Takes the best source as the model, whose segments and leader epochs the directory gets. The others fill in where it is damaged.
+ * Throws LossNotAcceptedError if no source is a copy of the partition.
+ */
+export function planRebuild(
+  lost: LostDirectory,
+  given: readonly Replica[],
+  options: RepairOptions,
+): { readonly log: Replica; readonly plan: RefillPlan } {
+  const overlay = new OverlayFileSystem(options.fs)
+  overlay.makeDirectory(lost.path.dir)
+  const remains = new Replica(overlay, lost.path)
+  const topicId = lost.topicId ?? remains.topicId
+  const strangers = new Map(
+    given.map((other) => [other, strangerProblem(lost.path, topicId, other)]),
+  )
+  const related = given.filter((other) => strangers.get(other) === undefined)
+  const coverage = new Coverage(options)
+  const outline = outlineOf(lost, remains, related, coverage, options)
+  if (outline === undefined) throw noCopy(lost.path, problemTexts(strangers))
+  const { model, from, to, provenEnd } = outline
+  const prepare = (fs: FileSystem): void =>
+    writeSideFiles(fs, remains, outline, topicId ?? model.topicId)
+  prepare(overlay)
+
+  const log = new Replica(overlay, lost.path)
+  // A mixture of logs that are compacted differently could lack a tombstone and have the value before it.
+  const alike = related.filter(
+    (other) =>
+      other !== model &&
+      other.former.cleanedTo === model.former.cleanedTo &&
+      identityProblem(log, other) === undefined,
+  )
+  const place = { segment: from, position: 0, end: 0, isTail: false }
+  const hole: Hole = {
+    ...{ ...place, from, to, where: 'log-end', before: undefined, after: undefined },
+    ...{ removal: undefined, isLoss: true, absence: undefined, model },
+  }
+  const examined = { log, former: log.former, survey: new Survey(log), options }
+  const filler = new HoleFiller(examined, [model, ...alike], [hole], coverage)
+  const fill = filler.fill(hole)
+  const lacking = [
+    ...fill.lacking,
+    ...(to < provenEnd ? [{ firstOffset: to, lastOffset: provenEnd - 1n }] : []),
+  ]
+  // Only an empty segment keeps a log end that no batch reaches.
+  const isEndEmpty = model.bases.includes(to) || fill.runs.at(-1)?.endOffset !== to
+  const last: Fill[] =
+    isEndEmpty && fill.lacking.length === 0
+      ? [{ ...place, segment: to, runs: [], lacking: [], omitted: [] }]
+      : []
+  const isStartOpen =
+    model.isr === 'unknown' && !outline.isTiered && from > remains.former.logStartOffset
+  const problems = [
+    ...problemTexts(strangers),
+    ...problemTexts(filler.problems),
+    ...(isStartOpen
+      ? [`${model.shown} begins at offset ${from}, and the lost log may have begun earlier`]
+      : []),
+  ]
+  const plan = {
+    fills: [fill, ...last],
+    lacking,
+    problems,
+    prepare,
+    hasTransactions: coverage.of(model).hasTransactions,
+  }
+  return { log, plan: { ...plan, falseEpochs: [], spared: [], isUnrelated: false } }
+}
+
+/** Which offsets the directory gets. */
+interface Outline {
+  readonly model: Replica
+  /** The base offset of its first segment. */
+  readonly from: bigint
+  readonly to: bigint
+  /** The end that it had at least. */
+  readonly provenEnd: bigint
+  /** The highest that a checkpoint has. */
+  readonly logStartOffset: bigint
+  readonly isTiered: boolean
+}
+
+function outlineOf(
+  { path, election }: LostDirectory,
+  { former }: Replica,
+  others: readonly Replica[],
+  coverage: Coverage,
+  options: RepairOptions,
+): Outline | undefined {
+  const ownEnd = checkpointedEnd(path)
+  const wasClosed = former.root?.cleanShutdown === true
+  // Above its high watermark, a replica that left the ISR may have records that no other one had.
+  const endOf = (other: Replica): bigint => {
+    const { to, damage } = coverage.of(other)
+    const isTrusted = other.isr !== 'out' || (wasClosed && to === ownEnd)
+    return isTrusted
+      ? highest(to, damage.at(-1)?.to)
+      : lowest(to, other.former.root?.highWatermark ?? 0n)
+  }
+  const inSync = others.find(({ isr }) => isr === 'in')
+  const provenEnd =
+    election === 'ineligible' && inSync !== undefined ? lowest(ownEnd, endOf(inSync)) : ownEnd
+  const [model] = ranked(others, [
+    (each) => lowest(endOf(each), provenEnd),
+    (each) => each.isr !== 'out',
+    (each) => coverage.of(each).damage.length === 0,
+    (each) => each.isr === 'in',
+    (each) => -coverage.of(each).from,
+    endOf,
+  ])
+  if (model === undefined) return undefined
+
+  const isTiered = targetTiering(path, options) !== undefined
+  const replicas = others.filter((other) => other === model || other.isr !== 'unknown')
+  const logStartOffset = highest(
+    former.logStartOffset,
+    ...replicas.map((other) => other.former.logStartOffset),
+  )
+  // Retention explains why a replica begins later, but a mirror or a backup may just lack the records.
+  const isStartProven = former.logStartOffset > 0n && model.isr === 'unknown' && !isTiered
+  const start = isStartProven ? logStartOffset : highest(logStartOffset, coverage.of(model).from)
+  // After a crash the checkpoints lag behind what was acknowledged. Compaction keeps a key only with the records that replaced it.
+  const takesAll =
+    (!wasClosed && election !== 'ineligible') || highest(start, model.former.cleanedTo) > provenEnd
+  const [last] = model.batches(provenEnd - 1n, provenEnd)
+  const end = takesAll ? endOf(model) : lowest(endOf(model), last?.endOffset ?? provenEnd)
+  const from = end < start ? start : (model.bases.findLast((base) => base <= start) ?? start)
+  return { model, from, to: highest(from, end), provenEnd, logStartOffset, isTiered }
+}
+
+/** Writes what recovery cannot derive from the batches. */
+function writeSideFiles(
+  fs: FileSystem,
+  { dir, epochs }: Replica,
+  { model, from, logStartOffset, isTiered }: Outline,
+  topicId: string | undefined,
+): void {
+  const update = (name: string, next: Parameters<typeof updateCheckpoint>[3]): void =>
+    updateCheckpoint(fs, join(dirname(dir), name), basename(dir), next)
+  update(CLEANER_OFFSET_CHECKPOINT_NAME, () => model.former.cleanedTo)
+  update(LOG_START_OFFSET_CHECKPOINT_NAME, (before) =>
+    logStartOffset > from ? logStartOffset : before,
+  )
+  const epochsPath = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
+  if (epochs.length === 0)
+    replaceFile(
+      fs,
+      epochsPath,
+      encodeCheckpoint(model.epochs.map(({ epoch, startOffset }) => [epoch, startOffset])),
+    )
+  if (!isTiered) LeaderEpochs.open(fs, epochsPath).truncateFromStart(highest(from, logStartOffset))
+  else if (model.former.snapshots.includes(from)) {
+    // Only this snapshot has the producers and open transactions of the remote segments.
+    const name = snapshotFileName(from)
+    replaceFile(fs, join(dir, name), model.fs.readFile(join(model.dir, name), MAX_INT32))
+  }
+  if (topicId !== undefined)
+    writePartitionMetadata(fs, join(dir, PARTITION_METADATA_NAME), { version: 0, topicId })
+}
+
+/** There are no batches to compare, so the name decides where a topic id is missing. */
+function strangerProblem(
+  { dir, name }: PartitionPath,
+  topicId: string | undefined,
+  other: Replica,
+): string | undefined {
+  const isIdentified = topicId !== undefined && other.topicId !== undefined
+  if (isIdentified || basename(other.dir) === name) return identityProblem({ dir, topicId }, other)
+  return `is not named ${name}, and no topic id proves that it is a copy`
+}
+
+function problemTexts(problems: ReadonlyMap<Replica, string | undefined>): string[] {
+  return [...problems].flatMap(([{ shown }, text]) =>
+    text === undefined ? [] : `${shown} ${text}`,
+  )
+}
+
+function noCopy(path: PartitionPath, problems: readonly string[]): LossNotAcceptedError {
+  const lost = `${path.shown} has lost all records below offset ${checkpointedEnd(path)}, and no source has a copy of it`
+  return new LossNotAcceptedError([lost, ...problems, 'nothing was changed'].join('; '), {
+    file: path.shown,
+    hint: 'add a --from that names a replica, a mirror or a backup of this partition',
+  })
+}
+
+function lowest(a: bigint, b: bigint): bigint {
+  return a < b ? a : b
+}
