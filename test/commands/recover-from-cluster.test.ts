@@ -1,15 +1,22 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
+import { crc32c } from '../../src/bytes/checksum.ts'
 import Erase from '../../src/commands/erase.ts'
 import Recover from '../../src/commands/recover.ts'
 import Restore from '../../src/commands/restore.ts'
 import Verify from '../../src/commands/verify.ts'
 import { recover } from '../../src/operations/library/recover.ts'
+import {
+  ATTRIBUTES_POSITION,
+  CRC_POSITION,
+  RECORDS_COUNT_POSITION,
+} from '../../src/records/layout.ts'
 import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import {
+  alter,
   flip,
   logBytes,
   logsOf,
@@ -151,16 +158,22 @@ test('erased records come back only from a stale replica that is named alone, wi
   expect(await exits(0, Recover, a, '--from', c)).toContain('erased without it may be back')
 })
 
-test('damage that no batch repairs gives status 3', async () => {
+test('a refilled segment rolls when its index is full', async () => {
   const { a, b } = replicasOf('payments-0')
-  rmSync(
-    join(
-      a,
-      nth(
-        readdirSync(a).filter((name) => name.endsWith('.txnindex')),
-        0,
-      ),
-    ),
-  )
+  removeSegment(nth(logsOf(a), -1))
+  await exits(0, Recover, a, '--from', b)
+  expect(logBytes(a).equals(logBytes(b))).toBe(true)
+  await expectIntact(a)
+})
+
+test('damage that the source has too gives status 3', async () => {
+  const { a, b } = replicasOf('payments-0')
+  for (const dir of [a, b]) {
+    const first = nth(storedBatches(dir), 0)
+    alter(first, (bytes) => {
+      bytes.writeInt32BE(1000, RECORDS_COUNT_POSITION)
+      bytes.writeUInt32BE(crc32c(bytes.subarray(ATTRIBUTES_POSITION, first.size)), CRC_POSITION)
+    })
+  }
   expect(await exits(3, Recover, a, '--from', b)).toContain('damage remains')
 })

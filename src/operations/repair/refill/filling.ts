@@ -2,7 +2,13 @@ import { highest } from '../../../collections/highest.ts'
 import { crc32c } from '../../../bytes/checksum.ts'
 import { countWhile } from '../../../collections/count-while.ts'
 import { MAX_OFFSET_DELTA } from '../../../records/layout.ts'
-import { offsetIndexFileName, parseLogConfig, timeIndexFileName } from '../../../storage/index.ts'
+import {
+  type LogConfig,
+  offsetIndexFileName,
+  parseLogConfig,
+  TIME_INDEX_ENTRY_BYTES,
+  timeIndexFileName,
+} from '../../../storage/index.ts'
 import type { OffsetRange } from '../offset-set.ts'
 import type { Examined, Hole } from './holes.ts'
 import type { Remains } from './remains.ts'
@@ -41,6 +47,9 @@ export class Filling {
   readonly #segmentBytes: number
   /** Offsets that may have had records which the batches lack. */
   readonly #lacking: OffsetRange[] = []
+  readonly #config: LogConfig
+  /** The positions that recovery will put into the indexes of the current segment. */
+  #indexed: number[]
   #hasSkipped = false
   #segment: bigint
   #position: number
@@ -55,9 +64,17 @@ export class Filling {
     this.#bases = (hole.model?.bases ?? [...former.lostBases, ...former.snapshots])
       .filter((base) => base >= hole.from && base > hole.segment && base < hole.to)
       .sort((a, b) => (a > b ? -1 : 1))
+    this.#config = parseLogConfig(options.config)
+    this.#indexed =
+      hole.where === 'inside'
+        ? []
+        : former
+            .segment(hole.segment)
+            .entries.map(({ position }) => position)
+            .filter((at) => at < hole.position)
     this.#segmentBytes = hole.model
       ? Infinity
-      : Math.max(former.largestBytes, parseLogConfig(options.config).segmentBytes)
+      : Math.max(former.largestBytes, this.#config.segmentBytes)
     this.#segment = hole.segment
     this.#position = hole.position
     this.#nextOffset = hole.from
@@ -110,6 +127,8 @@ export class Filling {
       run.bytes += size
       run.crc = crc32c(batch.view.buffer, run.crc)
     } else this.runs.push(runOf(batch, this.#segment))
+    if (this.#position - (this.#indexed.at(-1) ?? 0) > this.#config.indexIntervalBytes)
+      this.#indexed.push(this.#position)
     this.#position += size
     this.#nextOffset = endOffset
   }
@@ -138,7 +157,7 @@ export class Filling {
     if (where === 'inside' || !(isLoss || this.overflows)) this.#exceeds(batch)
     this.overflows = true
     const base = this.#newBase(batch)
-    if (base !== undefined) [this.#segment, this.#position] = [base, 0]
+    if (base !== undefined) [this.#segment, this.#position, this.#indexed] = [base, 0, []]
     if (this.#hole.model === undefined) this.#checkIndexes(batch)
     return false
   }
@@ -175,7 +194,11 @@ export class Filling {
       this.#segment === segment &&
       this.#position === end &&
       (maxTimestamp > (newest?.timestamp ?? maxTimestamp) || grown > former.largestBytes)
-    const isFull = this.#position > 0 && (wasWhole || grown > this.#segmentBytes)
+    // The time index keeps its last entry for the roll.
+    const isIndexFull =
+      this.#hole.model === undefined &&
+      (this.#indexed.length + 2) * TIME_INDEX_ENTRY_BYTES > this.#config.segmentIndexBytes
+    const isFull = this.#position > 0 && (wasWhole || isIndexFull || grown > this.#segmentBytes)
     return isFull || endOffset - this.#segment > MAX_OFFSET_DELTA ? baseOffset : undefined
   }
 

@@ -161,7 +161,7 @@ export class HoleFiller {
         ) === true)
     this.#keepsValues.set(key, keepsValues)
     if (!keepsValues)
-      return this.#refuse(other, 'is compacted differently, so that a deleted key could come back')
+      return this.#refuse(other, 'is compacted differently, so that a key could get another value')
     this.problems.delete(other)
     return {
       ...hole,
