@@ -78,7 +78,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
 
 /** The directories of `operations`. Each imports only those before it, and the files directly in `operations` come first. */
 const OPERATIONS = [
-  ...['scan', 'locate', 'parallel', 'loading', 'read', 'mount'],
+  ...['scan', 'locate', 'outcomes', 'parallel', 'loading', 'read', 'mount'],
   ...['decode', 'export', 'input', 'verify', 'dump', 'repair'],
   ...['summary', 'append', 'stream', 'groups', 'copy', 'report', 'bench', 'assign'],
   ...['library', 'cluster', 'index.ts'],

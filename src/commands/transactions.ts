@@ -5,6 +5,7 @@ import { withOperationProgress } from '../cli/progress.ts'
 import type { PartitionPath } from '../operations/locate/resolve-path.ts'
 import type { Source } from '../operations/locate/source.ts'
 import { walkToEnd } from '../operations/operation.ts'
+import { doubtText } from '../operations/outcomes/lost-marker.ts'
 import type { CompletedTransaction } from '../operations/scan/open-transactions.ts'
 import { logBytesIn } from '../operations/summary/log-bytes.ts'
 import {
@@ -91,6 +92,7 @@ paths print a list of results, each with "partition".`
         const { message, file = '', position = 0 } = found.tornTail
         this.note(`the log ends before its file does: ${message} (${file}, byte ${position})`)
       }
+      for (const doubt of found.doubts) this.note(doubtText(doubt, partition.shown))
       const { lastStableOffset, open, completed } = found
       const isCoordinator = partition.topic === TRANSACTIONS_TOPIC
       const ids = isCoordinator ? { transactionalIds: transactionalIdsOf(partition) } : {}

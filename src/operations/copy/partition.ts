@@ -15,9 +15,12 @@ import {
   segmentBases,
 } from '../../storage/index.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
+import { appendMarker, doubtText, type LostMarker } from '../outcomes/lost-marker.ts'
+import { TransactionOutcomes } from '../outcomes/transaction-outcomes.ts'
 import { consume } from '../read/consume.ts'
 import type { SelectedBatch } from '../read/record-pass.ts'
 import type { RecordSource } from '../read/record-source.ts'
+import { withRightNames } from '../scan/false-names.ts'
 import { knownEpochs } from '../scan/header-check.ts'
 import { MAX_INT64 } from '../../bytes/limits.ts'
 import type { CopyPlace } from './each.ts'
@@ -51,7 +54,7 @@ export interface CopiedPartition {
 
 /**
  * Copies a partition batch by batch as a follower does: offsets, leader epochs, timestamps, producers and transaction markers
- * stay. The copy has no checkpoint for its log start offset, so its first segment and its first batch begin there.
+ * stay, and lost markers are replaced. The copy has no checkpoint for its log start offset, so its first segment and its first batch begin there.
  *
  * Throws the first damage unless it is to be skipped.
  */
@@ -64,7 +67,7 @@ export async function copyPartition(
   const { folder } = source
   assert(folder !== undefined, `${source.name} is no directory`)
   const pass = await source.open({ control: true, corrects: options.skipDamaged })
-  const { first, end } = boundsOf(folder, source)
+  const { first, end, next } = boundsOf(folder, source)
   const keepsSegments = !Object.keys(config).some((name) => name.includes('segment'))
   const log = Log.open(dir, {
     config: parseLogConfig(keepsSegments ? { ...config, 'segment.ms': String(MAX_INT64) } : config),
@@ -79,12 +82,25 @@ export async function copyPartition(
       epochs.shift()
     }
   }
+  const fs = options.skipDamaged ? withRightNames(folder.fs, folder.dir) : folder.fs
+  const outcomes = new TransactionOutcomes({ fs, dir: folder.dir, node: folder.node })
+  const replaceMarkers = (markers: readonly LostMarker[]): void => {
+    for (const marker of markers) {
+      assignEpochs(marker.lastOffset)
+      appendMarker(log, marker)
+    }
+  }
+  const onNote = (text: string, isDamage: boolean): void => {
+    if (isDamage) outcomes.damaged()
+    options.onNote(text, isDamage)
+  }
   let segment: string | undefined
   let bytesBefore = 0
   let batches = 0
   const take = ({ batch: whole, segment: name }: SelectedBatch): boolean => {
     const batch = batches === 0 && whole.baseOffset < first ? batchFrom(whole, first) : whole
     const bytes = Buffer.from(recompressed(batch, compressionType))
+    replaceMarkers(outcomes.lostBefore(batch))
     if (segment !== undefined && segment !== name && keepsSegments) {
       const base = offsetOfFileName(name) ?? 0n
       log.roll(base > log.logEndOffset ? base : log.logEndOffset)
@@ -96,14 +112,18 @@ export async function copyPartition(
     if (batch.magic >= 2 && batch.partitionLeaderEpoch < 0)
       bytes.writeInt32BE(log.leaderEpochs.latestEpoch ?? 0, PARTITION_LEADER_EPOCH_POSITION)
     log.appendAsFollower(bytes)
+    outcomes.observe(batch)
     batches++
     options.onProgress?.((bytesBefore += whole.sizeInBytes))
     return true
   }
   try {
     if (first > 0n) log.truncateFullyAndStartAt(first)
-    await consume(pass, source, { ...options, take })
+    await consume(pass, source, { ...options, take, onNote })
     signal?.throwIfAborted()
+    replaceMarkers(outcomes.lostBefore({ baseOffset: next }))
+    for (const doubt of outcomes.doubts)
+      if (doubt.firstOffset < next) onNote(doubtText(doubt, folder.shown), false)
     if (end > log.logEndOffset) log.roll(end)
     assignEpochs(log.logEndOffset)
     log.flush()
@@ -132,12 +152,19 @@ function boundsOf(
 ): {
   first: bigint
   end: bigint
+  /** The base offset of the first segment that is not copied. */
+  next: bigint
 } {
-  const bases = segment === undefined ? segmentBases(fs, dir) : [segment]
+  const all = segmentBases(fs, dir)
+  const bases = segment === undefined ? all : [segment]
   const [base = 0n] = bases
   const last = bases.at(-1) ?? 0n
   const isEmpty = fs.stat(join(dir, logFileName(last)))?.size === 0
-  return { first: logStartOffset > base ? logStartOffset : base, end: isEmpty ? last : 0n }
+  return {
+    first: logStartOffset > base ? logStartOffset : base,
+    end: isEmpty ? last : 0n,
+    next: all.find((each) => each > last) ?? MAX_INT64,
+  }
 }
 
 function recompressed(batch: Batch, type: CompressionType | undefined): Buffer {

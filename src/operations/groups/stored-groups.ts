@@ -4,7 +4,7 @@ import { GroupReplay, type ReplayedGroup } from '../../internal-topics/groups/re
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { absenceNotes, namesText, whereaboutsText } from '../../internal-topics/placement/notes.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
-import { intactBatches } from '../locate/intact-batches.ts'
+import { decidedBatches } from '../outcomes/decided-batches.ts'
 import { OFFSETS_RETENTION_MS } from '../summary/groups.ts'
 import { consumerGroups, namedGroup } from './choose-groups.ts'
 import { nameOf } from './new-offset.ts'
@@ -69,7 +69,7 @@ type StoredGroup = ReplayedGroup & GroupToReset
 function replayGroups(home: PartitionPath, now: bigint): ReadonlyMap<string, StoredGroup> {
   const replay = new GroupReplay()
   const damage: KafkatsError[] = []
-  for (const batch of intactBatches(home, damage)) replay.add(home.partition, batch)
+  for (const batch of decidedBatches(home, damage)) replay.add(home.partition, batch)
   if (damage[0] !== undefined) throw damage[0]
   return new Map(
     replay.groups().map((group) => {

@@ -10,10 +10,11 @@ import {
   segmentBases,
   type SegmentContext,
   snapshotFileName,
+  TXN_INDEX_SUFFIX,
   txnIndexFileName,
 } from '../../storage/index.ts'
-
-const MAX_INDEX_BYTES = 1024 * 1024 * 1024
+import { offsetsOf } from '../locate/former-log.ts'
+import { MAX_TXN_INDEX_BYTES } from '../outcomes/listed-aborts.ts'
 
 /**
  * The aborted transactions of segments that are too costly to walk ahead of the reader, from their transaction indexes. An abort is
@@ -38,7 +39,10 @@ export class IndexedAborts {
   constructor(context: SegmentContext, endOffset: bigint) {
     this.#context = context
     this.endOffset = endOffset
-    this.#bases = segmentBases(context.fs, context.dir)
+    const { fs, dir } = context
+    // The index of a lost segment may still be there.
+    const bases = new Set([...segmentBases(fs, dir), ...offsetsOf(fs.list(dir), TXN_INDEX_SUFFIX)])
+    this.#bases = [...bases].sort((a, b) => (a < b ? -1 : 1))
   }
 
   isAborted({
@@ -67,7 +71,7 @@ export class IndexedAborts {
   #readNext(): void {
     const { fs, dir } = this.#context
     const path = join(dir, txnIndexFileName(this.#bases[this.#next] ?? 0n))
-    const index = fs.exists(path) ? fs.readFile(path, MAX_INDEX_BYTES) : Buffer.alloc(0)
+    const index = fs.exists(path) ? fs.readFile(path, MAX_TXN_INDEX_BYTES) : Buffer.alloc(0)
     const bytes = new DataView(index.buffer, index.byteOffset, index.length)
     let stable = 0n
     for (let at = 0; at + ABORTED_TXN_BYTES <= index.length; at += ABORTED_TXN_BYTES) {

@@ -2,6 +2,7 @@ import type { KafkatsError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import type { LogRecord } from '../../records/record.ts'
+import type { TransactionInDoubt } from '../outcomes/lost-marker.ts'
 import type { PartitionWalk, WalkEvent } from '../scan/partition-walk.ts'
 import type { RecordFilter } from './filter.ts'
 import {
@@ -189,6 +190,15 @@ export class RecordPass {
   get undecidedOffset(): bigint | undefined {
     const stable = this.#transactions?.lastStableOffset
     return stable !== undefined && stable < (this.#endOffset ?? stable) ? stable : undefined
+  }
+
+  /** The transactions in doubt that decide what is read, and were found since the last call. */
+  newDoubts(): readonly TransactionInDoubt[] {
+    return (this.#transactions?.newDoubts() ?? []).filter(
+      ({ firstOffset, lastOffset, countsAs }) =>
+        (this.#endOffset === undefined || firstOffset < this.#endOffset) &&
+        (lastOffset >= this.startOffset || countsAs === 'open'),
+    )
   }
 
   /** Sees what was appended. @param highWatermark of the log directory, if it has one */

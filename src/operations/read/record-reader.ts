@@ -8,7 +8,6 @@ import {
   LogSegment,
   offsetOfFileName,
   parseFileName,
-  type ProducerSnapshotEntry,
   readSnapshotFile,
   type RemotePart,
   RenamingFileSystem,
@@ -16,6 +15,8 @@ import {
   SNAPSHOT_SUFFIX,
   segmentBases,
 } from '../../storage/index.ts'
+import type { LogPlace } from '../locate/former-log.ts'
+import type { ProducersAt } from '../outcomes/transaction-outcomes.ts'
 import { type FalseNames, falseNames, withRightNames } from '../scan/false-names.ts'
 import {
   PartitionWalk,
@@ -33,6 +34,7 @@ const NO_NAMES: FalseNames = new Map()
 
 export interface RecordReaderOptions {
   readonly fs: FileSystem
+  readonly node?: LogPlace['node']
   /** From `log-start-offset-checkpoint`; the first segment's base by default. */
   readonly logStartOffset?: bigint | undefined
   /** From `replication-offset-checkpoint`; the log end by default. */
@@ -215,8 +217,7 @@ export class RecordReader {
       start = this.offsetForTimestamp(startTimestamp) ?? logEndOffset
     }
     const follow = selection.follow === true
-    const viewTransactions = (): TransactionView =>
-      new TransactionView(this.#trackerWalker(start, follow), this.#partitionHighWatermark)
+    const viewTransactions = (): TransactionView => this.#viewTransactions(start, follow)
     const transactions = selection.isolation === 'read_committed' ? viewTransactions() : undefined
     try {
       if (selection.last !== undefined) start = this.#startOfLast(selection, transactions)
@@ -284,29 +285,25 @@ export class RecordReader {
     return startOfLastRecords(log, { selection, endOffset, transactions })
   }
 
-  #trackerWalker(
-    startOffset: bigint,
-    follow: boolean,
-  ): ConstructorParameters<typeof TransactionView>[0] {
+  #viewTransactions(startOffset: bigint, follow: boolean): TransactionView {
     // Segments that take requests are not walked twice: their transaction indexes are believed.
     const remoteEnd =
       this.#remotePart?.localLogStartOffset ??
       (this.#context.fs.mounts?.isOverNetwork(this.dir) === true ? this.highWatermark : 0n)
-    const { from, producers } = this.#newestSnapshot(
-      remoteEnd > startOffset ? remoteEnd : startOffset,
-    )
-    return {
-      walker: new PartitionWalk(this.#context, { read: 'headers', startOffset: from, follow }),
-      producers,
-      before: from > startOffset ? new IndexedAborts(this.#context, from) : undefined,
-    }
+    const start = this.#newestSnapshot(remoteEnd > startOffset ? remoteEnd : startOffset)
+    return new TransactionView({
+      context: this.#context,
+      node: this.#options.node,
+      start,
+      follow,
+      before: start.from > startOffset ? new IndexedAborts(this.#context, start.from) : undefined,
+      highWatermark: this.#partitionHighWatermark,
+      checkpoint: this.#options.highWatermark,
+    })
   }
 
   /** The state of producers at or below an offset; the log start and no producers if no snapshot can be used. */
-  #newestSnapshot(offset: bigint): {
-    readonly from: bigint
-    readonly producers: readonly ProducerSnapshotEntry[]
-  } {
+  #newestSnapshot(offset: bigint): ProducersAt {
     const { fs, dir } = this.#context
     const names = fs
       .list(dir)

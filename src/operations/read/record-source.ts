@@ -3,6 +3,7 @@ import { OffsetOutOfRangeError } from '../../errors.ts'
 import { hasLiveWriter, LOG_SUFFIX, offsetOfFileName } from '../../storage/index.ts'
 import { rootStateOf, type PartitionPath } from '../locate/resolve-path.ts'
 import type { Source } from '../locate/source.ts'
+import { doubtText } from '../outcomes/lost-marker.ts'
 import type { PartitionName, ReadEvent, SourcePass, SourceSelection } from './record-pass.ts'
 import { FollowedFolder, type OpenedPass } from './followed-folder.ts'
 import { LossWatch, type ReplicaHint } from './loss-watch.ts'
@@ -107,6 +108,7 @@ function openFolder(
   const state = rootStateOf(partition)
   const reader = new RecordReader(partition.dir, {
     fs: partition.fs,
+    node: partition.node,
     logStartOffset: includesDeleted === true ? undefined : state?.logStartOffset,
     highWatermark: state?.highWatermark,
     segment,
@@ -140,6 +142,11 @@ function openFolder(
     const text = `reading stops at offset ${undecidedOffset}, the last stable offset of the segments in ${partition.shown}`
     notes.push({ kind: 'note', text })
   }
+  const noteDoubts = (): void => {
+    for (const doubt of pass.newDoubts().toReversed())
+      notes.push({ kind: 'note', text: doubtText(doubt, partition.shown) })
+  }
+  noteDoubts()
   const watched =
     continueAt === undefined ? { startAt, wantsEarlier } : { startAt: pass.startOffset }
   const next = losses?.watch(pass, { ...selection, ...watched }) ?? (() => pass.next())
@@ -150,7 +157,10 @@ function openFolder(
         return pass.isDone
       },
       next: () => notes.pop() ?? letIn(next()),
-      refresh: () => pass.refresh(rootStateOf(partition)?.highWatermark),
+      refresh: () => {
+        pass.refresh(rootStateOf(partition)?.highWatermark)
+        noteDoubts()
+      },
       close: () => pass.close(),
     },
   }

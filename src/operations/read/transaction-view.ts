@@ -1,63 +1,139 @@
 import type { Batch } from '../../records/batch.ts'
-import type { ProducerSnapshotEntry } from '../../storage/index.ts'
-import type { PartitionWalk } from '../scan/partition-walk.ts'
+import type { SegmentContext } from '../../storage/index.ts'
+import type { LogPlace } from '../locate/former-log.ts'
+import type { LostMarker, TransactionInDoubt } from '../outcomes/lost-marker.ts'
+import { type ProducersAt, TransactionOutcomes } from '../outcomes/transaction-outcomes.ts'
+import { PartitionWalk } from '../scan/partition-walk.ts'
+import { TransactionTracker } from '../scan/transaction-tracker.ts'
 import { isDamage } from './damage.ts'
 import type { IndexedAborts } from './indexed-aborts.ts'
-import { TransactionTracker } from '../scan/transaction-tracker.ts'
 
-/** The transactions of a partition as far as they have been decided, kept up to date from its own walk. */
+/** The size of a batch with a transaction marker. */
+const MARKER_BYTES = 78
+
+export interface TransactionViewOptions {
+  readonly context: SegmentContext
+  readonly node: LogPlace['node']
+  readonly start: ProducersAt
+  readonly follow: boolean
+  /** For the batches before the walk, if it begins later than the reader does. */
+  readonly before: IndexedAborts | undefined
+  readonly highWatermark: bigint
+  /** The high watermark as the log directory has it, which is beyond the log end if that is lost. */
+  readonly checkpoint: bigint | undefined
+}
+
+interface Scan {
+  readonly isChecked: boolean
+  readonly walker: PartitionWalk
+  readonly outcomes: TransactionOutcomes
+  readonly tracker: TransactionTracker
+}
+
+/**
+ * The transactions of a partition as far as they have been decided, kept up to date from its own walk. That reads headers, and begins
+ * again with all checks if it meets damage, because a header next to damage may be false.
+ */
 export class TransactionView {
-  readonly #walker: PartitionWalk
-  readonly #tracker: TransactionTracker
-  readonly #before: IndexedAborts | undefined
+  readonly #options: TransactionViewOptions
+  #scan: Scan
+  #namedDoubts = 0
   lastStableOffset: bigint
 
-  constructor(
-    start: {
-      readonly walker: PartitionWalk
-      readonly producers: readonly ProducerSnapshotEntry[]
-      /** For the batches before the walk, if it begins later than the reader does. */
-      readonly before?: IndexedAborts | undefined
-    },
-    highWatermark: bigint,
-  ) {
-    this.#walker = start.walker
-    this.#before = start.before
-    this.#tracker = new TransactionTracker(highWatermark, start.producers)
+  constructor(options: TransactionViewOptions) {
+    this.#options = options
+    this.#scan = this.#begin('headers')
     this.#observe()
-    this.lastStableOffset = this.#tracker.lastStableOffset
+    if (!options.follow) this.#addLost(this.#scan.outcomes.lostAtEnd())
+    this.lastStableOffset = this.#scan.tracker.lastStableOffset
+  }
+
+  #begin(read: 'headers' | 'whole'): Scan {
+    const { context, node, start, follow, highWatermark } = this.#options
+    const isChecked = read === 'whole'
+    const corrects = isChecked && !follow
+    const outcomes = new TransactionOutcomes({ ...context, node }, { start })
+    return {
+      isChecked,
+      walker: new PartitionWalk(context, { read, startOffset: start.from, follow, corrects }),
+      outcomes,
+      tracker: new TransactionTracker(highWatermark, outcomes.open),
+    }
   }
 
   #observe(): void {
-    for (let event = this.#walker.next(); event !== undefined; event = this.#walker.next()) {
-      if (event.kind === 'tail') return
-      if (event.kind !== 'batch') continue
-      const { batch } = event
-      try {
-        this.#tracker.observe(batch.isControl ? this.#walker.whole(batch) : batch)
-      } catch (error) {
-        // Reading comes upon it too, and reports it.
-        if (!isDamage(error)) throw error
+    for (;;) {
+      const { walker, outcomes, isChecked } = this.#scan
+      const expected = walker.nextOffset
+      const event = walker.next()
+      if (event === undefined || event.kind === 'tail') return
+      if (event.kind === 'batch') {
+        const isInOrder = isChecked || event.claim.lastOffset >= expected
+        if (isInOrder && this.#take(event.batch)) continue
+      } else if (event.kind !== 'damage') continue
+      if (isChecked) outcomes.damaged()
+      else {
+        walker.close()
+        this.#scan = this.#begin('whole')
       }
     }
   }
 
+  /** @returns false for a damaged batch, which reading comes upon too, and reports */
+  #take(header: Batch): boolean {
+    const { walker, outcomes, tracker, isChecked } = this.#scan
+    try {
+      const needsCheck = !isChecked && this.#mayBeginOrEnd(header)
+      const batch = needsCheck ? walker.whole(header) : header
+      if (needsCheck && !batch.isValid()) return false
+      this.#addLost(outcomes.lostBefore(batch))
+      const completed = outcomes.observe(batch)
+      if (completed !== undefined) tracker.add(completed)
+      return true
+    } catch (error) {
+      if (!isDamage(error)) throw error
+      return false
+    }
+  }
+
+  /** Whether a batch may begin or end a transaction. A marker with damaged attributes still has its size. */
+  #mayBeginOrEnd(batch: Batch): boolean {
+    const open = this.#scan.outcomes.open.byProducer
+    if (batch.isControl || (open.size > 0 && batch.sizeInBytes === MARKER_BYTES)) return true
+    return batch.isTransactional && !open.has(batch.producerId)
+  }
+
+  #addLost(markers: readonly LostMarker[]): void {
+    const { checkpoint } = this.#options
+    for (const marker of markers)
+      this.#scan.tracker.add(marker, checkpoint === undefined || marker.lastOffset < checkpoint)
+  }
+
   /** Takes in what was appended; the high watermark is the log end then, or that of the log directory. */
   refresh(highWatermark: bigint | undefined): void {
+    this.#scan.outcomes.refresh()
     this.#observe()
-    this.#tracker.raiseHighWatermark(highWatermark ?? this.#walker.nextOffset)
-    this.lastStableOffset = this.#tracker.lastStableOffset
+    const { tracker, walker } = this.#scan
+    tracker.raiseHighWatermark(highWatermark ?? walker.nextOffset)
+    this.lastStableOffset = tracker.lastStableOffset
+  }
+
+  /** Those that were found since the last call. */
+  newDoubts(): readonly TransactionInDoubt[] {
+    const doubts = this.#scan.outcomes.doubts.slice(this.#namedDoubts)
+    this.#namedDoubts += doubts.length
+    return doubts
   }
 
   isAborted(batch: Batch): boolean {
-    return this.#tracker.isAborted(batch) || this.#before?.isAborted(batch) === true
+    return this.#scan.tracker.isAborted(batch) || this.#options.before?.isAborted(batch) === true
   }
 
   isCommitted(batch: Batch): boolean {
-    return this.#tracker.isCommitted(batch) && this.#before?.isAborted(batch) !== true
+    return this.#scan.tracker.isCommitted(batch) && this.#options.before?.isAborted(batch) !== true
   }
 
   close(): void {
-    this.#walker.close()
+    this.#scan.walker.close()
   }
 }

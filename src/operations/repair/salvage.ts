@@ -18,7 +18,13 @@ import {
   SwapView,
 } from '../../storage/index.ts'
 import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { soundSnapshots } from '../loading/metadata-files.ts'
+import { highest } from '../../collections/highest.ts'
+import type { Absence } from '../locate/absence.ts'
+import { MissingOffsets as Absences } from '../locate/missing-offsets.ts'
+import { appendMarker, type LostMarker, type TransactionInDoubt } from '../outcomes/lost-marker.ts'
+import { TransactionOutcomes } from '../outcomes/transaction-outcomes.ts'
 import { withRightNames } from '../scan/false-names.ts'
 import { LogWalk } from '../scan/log-walk.ts'
 import { claimOf, type BatchPlace, HeaderCheck } from '../scan/header-check.ts'
@@ -51,6 +57,11 @@ export interface CorrectedField {
   readonly after: bigint
 }
 
+/** A transaction marker that the new partition has in the place of a lost one. */
+export interface AddedMarker extends Pick<LostMarker, 'producerId' | 'firstOffset' | 'outcome'> {
+  readonly offset: bigint
+}
+
 export interface SalvageResult {
   /** The source, as it was given. */
   readonly partition: string
@@ -65,13 +76,16 @@ export interface SalvageResult {
   readonly unprovenRecords: number
   readonly missingOffsets: readonly MissingOffsets[]
   readonly correctedFields: readonly CorrectedField[]
+  readonly addedMarkers: readonly AddedMarker[]
+  readonly transactionsInDoubt: readonly TransactionInDoubt[]
   readonly dryRun?: true
 }
 
 /**
  * Copies every valid batch of a partition to a new one: the checksum is right, its offsets fit to those of the batches around
  * it, and the engine takes it as a follower would. No checksum covers base offset, size and leader epoch: false ones are
- * corrected if the batches around them leave no choice, else the batch is left out. The source is only read.
+ * corrected if the batches around them leave no choice, else the batch is left out. Lost transaction markers are replaced. The
+ * source is only read.
  *
  * @param folder absent or empty; it becomes the partition if it is named like one, else contains it
  *
@@ -120,9 +134,10 @@ function salvageInto(
           highWatermark: 'logEndOffset',
           maxDecompressedBytes: undefined,
         })
-  const salvage = new Salvage(target, source, log)
+  const salvage = new Salvage(target, { ...options, fs: source }, log)
   try {
     for (const baseOffset of bases) salvage.segment(baseOffset)
+    salvage.finish()
     salvage.close()
     const result = salvage.result(salvaged)
     log?.flush()
@@ -186,14 +201,20 @@ class Salvage {
   #bytes = 0
   readonly #check: HeaderCheck
   readonly #corrected: CorrectedField[] = []
+  readonly #absences: Absences
+  readonly #outcomes: TransactionOutcomes
+  readonly #markers: AddedMarker[] = []
   /** Something was lost since the last batch that was kept. */
   #isBroken = false
 
-  constructor(target: RepairTarget, fs: FileSystem, log: Log | undefined) {
+  constructor(target: RepairTarget, { fs, config }: RepairOptions, log: Log | undefined) {
     this.#target = target
     this.#fs = fs
     this.#log = log
     this.#check = HeaderCheck.ofPartition(fs, target.dir)
+    const source = { fs, dir: target.dir, node: target.node }
+    this.#absences = new Absences(source, { config })
+    this.#outcomes = new TransactionOutcomes(source)
   }
 
   segment(baseOffset: bigint): void {
@@ -204,7 +225,7 @@ class Salvage {
       return
     }
     const file = this.#fs.open(path, 'read')
-    this.#beginSegment(baseOffset)
+    this.#beginSegment(baseOffset, file.size() === 0)
     const walk = new LogWalk(file, { read: 'checked', bounds: () => this.#bounds() })
     try {
       for (let event = walk.next(); event !== undefined; event = walk.next()) {
@@ -235,16 +256,38 @@ class Salvage {
     return { first: this.#nextOffset, last: this.#nextOffset + BigInt(MAX_OFFSET_DELTA) }
   }
 
-  #beginSegment(baseOffset: bigint): void {
+  #beginSegment(baseOffset: bigint, isEmpty: boolean): void {
     const log = this.#log
     if (this.#logStartOffset === undefined) {
       this.#logStartOffset = baseOffset
       this.#nextOffset = baseOffset
       log?.truncateFullyAndStartAt(baseOffset)
+      const before = this.#absences.atStart()
+      if (before?.fate === 'lost') this.#missing.push({ first: before.from, last: before.to - 1n })
     }
-    const active = log?.segments.at(-1)
-    if (log !== undefined && active !== undefined && active.size > 0) {
-      log.roll(baseOffset > log.logEndOffset ? baseOffset : log.logEndOffset)
+    this.#pass(this.#absences.between({ from: this.#nextOffset, to: baseOffset }))
+    this.#replace(this.#outcomes.lostBefore({ baseOffset }))
+    if (log === undefined || log.segments.at(-1)?.size === 0) return
+    // A gap between segments would still be a loss in the new partition. An empty segment has only its name to keep the log end.
+    log.roll(this.#isBroken && !isEmpty ? log.logEndOffset : highest(baseOffset, log.logEndOffset))
+  }
+
+  /** After the last segment. */
+  finish(): void {
+    this.#pass(this.#absences.atEnd(this.#nextOffset))
+    this.#replace(this.#outcomes.lostAtEnd())
+  }
+
+  #pass(absence: Absence | undefined): void {
+    this.#isBroken ||= absence?.fate === 'lost'
+  }
+
+  #replace(markers: readonly LostMarker[]): void {
+    for (const marker of markers) {
+      const { producerId, firstOffset, lastOffset: offset, outcome } = marker
+      if (this.#log !== undefined) appendMarker(this.#log, marker)
+      this.#markers.push({ offset, producerId, firstOffset, outcome })
+      this.#isBroken = true
     }
   }
 
@@ -269,6 +312,7 @@ class Salvage {
     const problem = this.#check.offsetProblem(claimOf(found), place, before)
     const batch = problem === undefined ? found : this.#withRightOffset(found, place)
     const { sizeInBytes, lastOffset, baseOffset } = batch ?? found
+    if (batch !== undefined) this.#replace(this.#outcomes.lostBefore(batch))
     const refusal = batch === undefined ? `its ${problem?.text}` : this.#append(batch, place)
     if (refusal !== undefined) {
       if (!found.isControl) this.#unproven += found.count ?? 0
@@ -284,6 +328,8 @@ class Salvage {
       if (this.#isBroken) this.#missing.push(gap)
       else this.#gap = gap
     }
+    // A dry run has no engine to refuse a marker that cannot be read.
+    ifReadable(() => this.#outcomes.observe(batch ?? found))
     this.#isBroken = false
     this.#nextOffset = lastOffset + 1n
     this.#batches++
@@ -316,6 +362,7 @@ class Salvage {
 
   #lose(path: string, position: number, bytes: number, reason: string): void {
     this.#isBroken = true
+    this.#outcomes.damaged()
     this.#lost.push({ file: shownPath(this.#target, path), position, bytes, reason })
   }
 
@@ -327,13 +374,15 @@ class Salvage {
       partition: this.#target.shown,
       salvaged,
       logStartOffset: this.#logStartOffset ?? 0n,
-      logEndOffset: this.#nextOffset,
+      logEndOffset: highest(this.#nextOffset - 1n, this.#markers.at(-1)?.offset) + 1n,
       batches: this.#batches,
       bytes: this.#bytes,
       lostBytes: this.#lost,
       unprovenRecords: this.#unproven,
       missingOffsets,
       correctedFields: this.#corrected,
+      addedMarkers: this.#markers,
+      transactionsInDoubt: this.#outcomes.doubts,
     }
   }
 

@@ -1,3 +1,4 @@
+import { highest } from '../../collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
 import { readControlRecordType } from '../../records/control-record.ts'
 import type { ProducerSnapshotEntry } from '../../storage/index.ts'
@@ -8,39 +9,74 @@ export interface CompletedTransaction {
   /** Of its marker. */
   readonly lastOffset: bigint
   readonly outcome: 'commit' | 'abort'
+  /** The files beside the log tell the outcome. For a commit, `lastOffset` is only an offset that the marker may have had. */
+  readonly isMarkerLost?: true
+}
+
+export interface OngoingTransaction {
+  readonly producerId: bigint
+  readonly firstOffset: bigint
+  /** Both are those of its newest batch. */
+  producerEpoch: number
+  lastOffset: bigint
+}
+
+/** The transactions that a producer snapshot has open. */
+export function ongoingIn(producers: readonly ProducerSnapshotEntry[]): OngoingTransaction[] {
+  return producers
+    .filter(({ currentTxnFirstOffset }) => currentTxnFirstOffset >= 0n)
+    .map(({ producerId, producerEpoch, currentTxnFirstOffset: firstOffset, lastOffset }) => ({
+      producerId,
+      producerEpoch,
+      firstOffset,
+      lastOffset: highest(firstOffset, lastOffset),
+    }))
+}
+
+/** What a batch decides; undefined if it is no marker. A control batch must be whole. */
+export function outcomeOf(batch: Batch): CompletedTransaction['outcome'] | undefined {
+  if (!batch.isControl) return undefined
+  const [marker] = batch.records()
+  const type = marker && readControlRecordType(marker.key, batch.place)
+  if (type === 'COMMIT') return 'commit'
+  return type === 'ABORT' ? 'abort' : undefined
 }
 
 /** Pairs the first batch of each transaction with its marker. Only the open transactions are in memory. */
 export class OpenTransactions {
-  readonly #firstOffsets = new Map<bigint, bigint>()
+  readonly #open = new Map<bigint, OngoingTransaction>()
 
-  /** @param producers the state where the observed batches begin */
-  constructor(producers: readonly ProducerSnapshotEntry[]) {
-    for (const { producerId, currentTxnFirstOffset } of producers) {
-      if (currentTxnFirstOffset >= 0n) this.#firstOffsets.set(producerId, currentTxnFirstOffset)
-    }
+  /** @param ongoing those that are open where the observed batches begin */
+  constructor(ongoing: Iterable<OngoingTransaction> = []) {
+    for (const each of ongoing) this.#open.set(each.producerId, { ...each })
   }
 
-  /** By producer id. */
-  get firstOffsets(): ReadonlyMap<bigint, bigint> {
-    return this.#firstOffsets
+  get byProducer(): ReadonlyMap<bigint, Readonly<OngoingTransaction>> {
+    return this.#open
   }
 
   /** Takes in the next batch; a control batch must be whole. @returns the transaction that it ends, if any */
   observe(batch: Batch): CompletedTransaction | undefined {
     if (!batch.isTransactional || !batch.hasProducerId) return undefined
-    const { producerId } = batch
-    const firstOffset = this.#firstOffsets.get(producerId)
-    if (!batch.isControl) {
-      if (firstOffset === undefined) this.#firstOffsets.set(producerId, batch.baseOffset)
-      return undefined
+    const { producerId, producerEpoch, lastOffset } = batch
+    const open = this.#open.get(producerId)
+    if (batch.isControl) {
+      const outcome = outcomeOf(batch)
+      if (outcome === undefined || open === undefined) return undefined
+      this.end(producerId)
+      return { producerId, firstOffset: open.firstOffset, lastOffset, outcome }
     }
-    const [marker] = batch.records()
-    if (marker === undefined || firstOffset === undefined) return undefined
-    const type = readControlRecordType(marker.key, batch.place)
-    if (type !== 'ABORT' && type !== 'COMMIT') return undefined
-    this.#firstOffsets.delete(producerId)
-    const outcome = type === 'COMMIT' ? 'commit' : 'abort'
-    return { producerId, firstOffset, lastOffset: marker.offset, outcome }
+    if (open === undefined) {
+      const firstOffset = batch.baseOffset
+      this.#open.set(producerId, { producerId, firstOffset, producerEpoch, lastOffset })
+    } else {
+      open.producerEpoch = producerEpoch
+      open.lastOffset = lastOffset
+    }
+    return undefined
+  }
+
+  end(producerId: bigint): void {
+    this.#open.delete(producerId)
   }
 }

@@ -1,10 +1,9 @@
 import type { Batch } from '../../records/batch.ts'
-import type { ProducerSnapshotEntry } from '../../storage/index.ts'
-import { type CompletedTransaction, OpenTransactions } from './open-transactions.ts'
+import type { CompletedTransaction, OpenTransactions } from './open-transactions.ts'
 
 /**
- * Which transactions are open and which were aborted, found from the batches alone: it also works if a transaction
- * index is missing or wrong. Batches are observed in offset order, ahead of those that {@link isAborted} is asked about.
+ * Which transactions are open and which were aborted, as a walk over the batches finds them: it also works if a transaction
+ * index is missing or wrong. The walk is ahead of the batches that {@link isAborted} is asked about.
  */
 export class TransactionTracker {
   #highWatermark: bigint
@@ -14,18 +13,16 @@ export class TransactionTracker {
   /** Aborted transactions by producer id, in offset order. */
   readonly #aborted = new Map<bigint, CompletedTransaction[]>()
 
-  /** @param producers the state where the observed batches begin */
-  constructor(highWatermark: bigint, producers: readonly ProducerSnapshotEntry[] = []) {
+  /** @param open the walk keeps it up to date */
+  constructor(highWatermark: bigint, open: OpenTransactions) {
     this.#highWatermark = highWatermark
-    this.#open = new OpenTransactions(producers)
+    this.#open = open
   }
 
-  /** Takes in the next batch; a control batch must be whole. */
-  observe(batch: Batch): void {
-    const txn = this.#open.observe(batch)
-    if (txn === undefined) return
+  /** Takes in the next transaction that has ended. */
+  add(txn: CompletedTransaction, isReplicated = txn.lastOffset < this.#highWatermark): void {
     const { producerId, outcome } = txn
-    if (txn.lastOffset >= this.#highWatermark) this.#unreplicated.push(txn)
+    if (!isReplicated) this.#unreplicated.push(txn)
     if (outcome === 'commit') return
     const aborted = this.#aborted.get(producerId)
     if (aborted === undefined) this.#aborted.set(producerId, [txn])
@@ -40,7 +37,7 @@ export class TransactionTracker {
   /** Where readers of committed records stop: at the first transaction not decided below the high watermark. */
   get lastStableOffset(): bigint {
     let stable = this.#highWatermark
-    for (const firstOffset of this.#open.firstOffsets.values()) {
+    for (const { firstOffset } of this.#open.byProducer.values()) {
       if (firstOffset < stable) stable = firstOffset
     }
     for (const { firstOffset } of this.#unreplicated) {
@@ -52,7 +49,7 @@ export class TransactionTracker {
   /** Whether the records of a batch are of no transaction, or of one that was committed, as far as batches after it have been observed. */
   isCommitted(batch: Batch): boolean {
     if (!batch.isTransactional || batch.isControl) return true
-    const openFrom = this.#open.firstOffsets.get(batch.producerId)
+    const openFrom = this.#open.byProducer.get(batch.producerId)?.firstOffset
     return !this.isAborted(batch) && (openFrom === undefined || batch.baseOffset < openFrom)
   }
 

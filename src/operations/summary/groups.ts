@@ -13,7 +13,7 @@ import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { KafkatsError } from '../../errors.ts'
 import { isChosen, type Source, type TopicChoice } from '../locate/source.ts'
 import { passErrors, type SummaryOptions, walkToEnd } from '../operation.ts'
-import { intactBatches } from '../locate/intact-batches.ts'
+import { decidedBatches } from '../outcomes/decided-batches.ts'
 import { attempt } from '../attempt.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import { inspectToEnd } from './inspect.ts'
@@ -128,7 +128,7 @@ export function groupsReading(
 export function* groupsOf(named: NodePaths, now: bigint): Generator<number, GroupsOfRoot, void> {
   const partitions = livePartitions(named)
   const errors: KafkatsError[] = []
-  const { replay, shareState } = yield* replayGroupTopics(partitions, errors)
+  const { replay, shareState, doubts } = yield* replayGroupTopics(partitions, errors)
   const { found, error } = named.node.metadata
   if (error !== undefined) errors.push(error)
   const ends = new LogEnds(partitions, errors)
@@ -157,7 +157,7 @@ export function* groupsOf(named: NodePaths, now: bigint): Generator<number, Grou
     ...absenceNotes(absent).map((text) => `${text}; the groups that are kept there are left out`),
   ]
   const unreadable = replay.unreadable + shareState.unreadable
-  return { groups, errors, unreadable, hasOffsets, notes }
+  return { groups, errors, unreadable, hasOffsets, notes: [...notes, ...doubts] }
 }
 
 export function keepsGroups({ topic }: Place): boolean {
@@ -170,15 +170,20 @@ export function* replayGroupTopics(
   errors: KafkatsError[],
 ): Generator<
   number,
-  { readonly replay: GroupReplay; readonly shareState: ShareStateReplay },
+  {
+    readonly replay: GroupReplay
+    readonly shareState: ShareStateReplay
+    readonly doubts: readonly string[]
+  },
   void
 > {
   const replay = new GroupReplay()
   const shareState = new ShareStateReplay()
+  const doubts: string[] = []
   let doneBytes = 0
   for (const each of partitions.filter(keepsGroups)) {
     attempt(errors, () => {
-      for (const batch of intactBatches(each, errors)) {
+      for (const batch of decidedBatches(each, errors, (text) => doubts.push(text))) {
         if (each.topic === OFFSETS_TOPIC) replay.add(each.partition, batch)
         else shareState.add(batch)
         doneBytes += batch.sizeInBytes
@@ -186,7 +191,7 @@ export function* replayGroupTopics(
     })
     yield doneBytes
   }
-  return { replay, shareState }
+  return { replay, shareState, doubts }
 }
 
 interface Place {

@@ -3,12 +3,13 @@ import {
   type FileSystem,
   hasLiveWriter,
   type Log,
-  type ProducerSnapshotEntry,
   readSnapshotFile,
   snapshotFileName,
   traceTransactions,
 } from '../../storage/index.ts'
-import { type CompletedTransaction, OpenTransactions } from '../scan/open-transactions.ts'
+import type { LostMarker, TransactionInDoubt } from '../outcomes/lost-marker.ts'
+import { type ProducersAt, TransactionOutcomes } from '../outcomes/transaction-outcomes.ts'
+import type { CompletedTransaction } from '../scan/open-transactions.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 import { type Inspected, inspectToEnd } from './inspect.ts'
 import { type CoordinatorView, coordinatorViews } from './transaction-coordinator.ts'
@@ -49,6 +50,7 @@ export interface TransactionOverview {
   readonly holder: StableOffsetHolder
   /** The log ends inside a batch, and no process is writing it. */
   readonly tornTail: KafkatsError | undefined
+  readonly doubts: readonly TransactionInDoubt[]
 }
 
 /**
@@ -65,7 +67,7 @@ export function* readTransactions(
 ): Generator<number, TransactionOverview, void> {
   const state = inspectState(partition).result
   let unreplicated: CompletedTransaction | undefined
-  const tornTail = yield* walk(fs, partition, (transaction) => {
+  const walked = yield* walk(fs, partition, (transaction) => {
     if (transaction.lastOffset < state.logStartOffset) return
     if (transaction.firstOffset === state.lastStableOffset) unreplicated = transaction
     onCompleted(transaction)
@@ -80,7 +82,7 @@ export function* readTransactions(
     if (markerOffset === undefined) return { ...each, coordinator: view }
     return { ...each, coordinator: view && { ...view, isHanging: false }, markerOffset }
   })
-  return { lastStableOffset, open, holder: state.holder ?? heldBy(unreplicated), tornTail }
+  return { lastStableOffset, open, holder: state.holder ?? heldBy(unreplicated), ...walked }
 }
 
 /** By producer. Markers that a running broker has appended since the state was read do not count. */
@@ -190,35 +192,44 @@ function firstTimestamp(
 function producersAtLocalStart(
   fs: FileSystem,
   { node, dir }: PartitionPath,
-): readonly ProducerSnapshotEntry[] {
+): ProducersAt | undefined {
   const start = remoteOffsetsOf(node, dir)?.localLogStartOffset
-  if (start === undefined) return []
-  return ifReadable(() => readSnapshotFile(fs, join(dir, snapshotFileName(start)))) ?? []
+  if (start === undefined) return undefined
+  const producers = ifReadable(() => readSnapshotFile(fs, join(dir, snapshotFileName(start))))
+  return producers && { from: start, producers }
 }
 
 function* walk(
   fs: FileSystem,
   partition: PartitionPath,
   onCompleted: (transaction: CompletedTransaction) => void,
-): Generator<number, KafkatsError | undefined, void> {
+): Generator<number, Pick<TransactionOverview, 'tornTail' | 'doubts'>, void> {
   const walker = new PartitionWalk(
     readOnlyContext(fs, partition.dir),
     // Also what is below the log start, because a transaction may have started there.
     { read: 'headers', startOffset: 0n },
   )
-  const open = new OpenTransactions(producersAtLocalStart(fs, partition))
+  const outcomes = new TransactionOutcomes(partition, {
+    start: producersAtLocalStart(fs, partition),
+  })
+  const onLost = (markers: readonly LostMarker[]): void => {
+    for (const { producerId, firstOffset, lastOffset, outcome, isInDoubt } of markers)
+      if (!isInDoubt)
+        onCompleted({ producerId, firstOffset, lastOffset, outcome, isMarkerLost: true })
+  }
+  let tornTail: KafkatsError | undefined
   let bytes = 0
   for (const event of walker) {
     if (event.kind === 'damage') throw event.error
-    if (event.kind === 'tail') {
-      return hasLiveWriter(fs, partition.dir, partition.root) ? undefined : event.error
-    }
+    if (event.kind === 'tail' && !hasLiveWriter(fs, partition.dir, partition.root))
+      tornTail = event.error
     if (event.kind !== 'batch') continue
     const batch = event.batch.isControl ? walker.whole(event.batch) : event.batch
     if (batch.isControl) batch.ensureValid()
-    const completed = open.observe(batch)
+    onLost(outcomes.lostBefore(batch))
+    const completed = outcomes.observe(batch)
     if (completed !== undefined) onCompleted(completed)
     yield (bytes += batch.sizeInBytes)
   }
-  return undefined
+  return { tornTail, doubts: outcomes.doubts }
 }

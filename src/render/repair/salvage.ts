@@ -6,7 +6,7 @@ import { shellQuoted } from '../../text/shell-quoted.ts'
 /** What was copied and what is missing. */
 export function salvageText(result: SalvageResult): string {
   const { salvaged, batches, bytes, lostBytes, missingOffsets, correctedFields, dryRun } = result
-  const { unprovenRecords: unproven } = result
+  const { unprovenRecords: unproven, addedMarkers, transactionsInDoubt } = result
   const lines = [
     `${salvaged}: ${formatLogOffsets(result.logStartOffset, result.logEndOffset)}, ${plural(batches, 'batch', 'batches')}, ${bytes} bytes`,
   ]
@@ -29,6 +29,20 @@ export function salvageText(result: SalvageResult): string {
       lines.push(last === null ? `  ${first} and above` : `  ${first} to ${last}`)
     }
   }
+  if (addedMarkers.length > 0) {
+    lines.push('', 'Transaction markers in the place of lost ones:')
+    for (const { offset, outcome, producerId, firstOffset } of addedMarkers) {
+      lines.push(`  ${offset}: ${outcome} for producer ${producerId}, from offset ${firstOffset}`)
+    }
+  }
+  if (transactionsInDoubt.length > 0) {
+    lines.push('', 'Transactions in doubt, because no file tells their outcome:')
+    for (const { firstOffset, lastOffset, producerId, countsAs } of transactionsInDoubt) {
+      lines.push(
+        `  ${firstOffset} to ${lastOffset} of producer ${producerId}: counts as ${countsAs}`,
+      )
+    }
+  }
   if (correctedFields.length > 0) {
     lines.push(
       '',
@@ -38,6 +52,7 @@ export function salvageText(result: SalvageResult): string {
       lines.push(`  ${basename(file)}, byte ${position}, ${field}: ${before} -> ${after}`)
     }
   }
-  if (lostBytes.length === 0) lines.push('', 'Nothing is missing.')
+  if (lostBytes.length + missingOffsets.length + transactionsInDoubt.length === 0)
+    lines.push('', 'Nothing is missing.')
   return `${lines.join('\n')}\n`
 }

@@ -50,7 +50,7 @@ export function transactionsText(
       rows: completed.map((each) => [
         each.producerId.toString(),
         each.firstOffset.toString(),
-        each.lastOffset.toString(),
+        each.isMarkerLost === true ? 'lost' : each.lastOffset.toString(),
         each.outcome,
       ]),
       color,

@@ -7,8 +7,8 @@ import { OFFSETS_TOPIC } from '../../../internal-topics/internal-topics.ts'
 import { absenceNotes, namesText } from '../../../internal-topics/placement/notes.ts'
 import { attempt } from '../../attempt.ts'
 import { livePartitions, type NodePaths } from '../../locate/nodes.ts'
-import { intactBatches } from '../../locate/intact-batches.ts'
 import { readGroups } from '../summary/groups.ts'
+import { decidedBatches } from '../../outcomes/decided-batches.ts'
 import { readTopics } from '../summary/partitions.ts'
 import type { RestoreDamage, RestoredOffset } from './result.ts'
 import type { TopicPlan } from './topic-plan.ts'
@@ -30,7 +30,7 @@ export function sourceOffsets(
     .flatMap((home) => {
       const errors: KafkatsError[] = []
       attempt(errors, () => {
-        for (const batch of intactBatches(home, errors)) replay.add(home.partition, batch)
+        for (const batch of decidedBatches(home, errors, onNote)) replay.add(home.partition, batch)
       })
       return errors.map((error) => damageOf(home.name, error))
     })

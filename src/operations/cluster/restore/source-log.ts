@@ -1,14 +1,13 @@
 import { isPlaceholder } from '../../../internal-topics/placement/mirror-directory.ts'
 import { InvalidInputError } from '../../../errors.ts'
-import { MAX_INT64 } from '../../../bytes/limits.ts'
 import { segmentBases } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../locate/resolve-path.ts'
+import { doubtText, type LostMarker } from '../../outcomes/lost-marker.ts'
+import { TransactionOutcomes } from '../../outcomes/transaction-outcomes.ts'
 import { isDamage } from '../../read/damage.ts'
-import { IndexedAborts } from '../../read/indexed-aborts.ts'
 import type { SelectedBatch } from '../../read/record-pass.ts'
 import { folderSource, type RecordSource } from '../../read/record-source.ts'
-import { OpenTransactions } from '../../scan/open-transactions.ts'
-import { readOnlyContext } from '../../scan/partition-walk.ts'
+import { withRightNames } from '../../scan/false-names.ts'
 import { RecordCounts } from './record-counts.ts'
 import type { RestoreDamage } from './result.ts'
 import { type SourceBatch, sourceBatchOf } from './source-batch.ts'
@@ -42,7 +41,7 @@ export class SourceLog {
   readonly #source: RecordSource
   readonly #options: SourceLogOptions
   readonly #counts: RecordCounts
-  readonly #transactions = new OpenTransactions([])
+  readonly #transactions: TransactionOutcomes
   /** The last offsets of the batches whose checksums are right, and whose records cannot be read. */
   readonly #unreadable = new Set<bigint>()
   /** Where the first batch ends, and how many of its records are taken. */
@@ -55,7 +54,9 @@ export class SourceLog {
     this.#options = options
     this.#counts = new RecordCounts(options.positions)
     this.damage = damageIn(path, options.onNote)
-    this.endOffset = segmentBases(path.fs, path.dir)[0] ?? 0n
+    const { fs, dir, node } = path
+    this.#transactions = new TransactionOutcomes({ fs: withRightNames(fs, dir), dir, node })
+    this.endOffset = segmentBases(fs, dir)[0] ?? 0n
   }
 
   static async read(path: PartitionPath, options: SourceLogOptions): Promise<SourceLog> {
@@ -110,6 +111,7 @@ export class SourceLog {
     try {
       for (let event = await pass.next(); event !== undefined; event = await pass.next()) {
         if (event.kind === 'tail') break
+        if (event.kind === 'damage') this.#transactions.damaged()
         if (event.kind !== 'batch') continue
         this.#take(event)
         await onRead(event.batch.sizeInBytes)
@@ -117,6 +119,8 @@ export class SourceLog {
     } finally {
       pass.close()
     }
+    for (const marker of this.#transactions.lostAtEnd()) this.#endByLost(marker)
+    for (const doubt of this.#transactions.doubts) onNote(doubtText(doubt, name))
     for (const { firstOffset } of this.#counts.openTransactions) {
       onNote(
         `the transaction that begins at offset ${firstOffset} of ${name} has not ended, so its records are left out`,
@@ -131,10 +135,10 @@ export class SourceLog {
     try {
       const found = batch.isControl ? undefined : sourceBatchOf(event, untilTimestamp)
       if (found !== undefined) needs.add(found)
+      for (const marker of this.#transactions.lostBefore(batch))
+        this.#endByLost(marker, batch.maxTimestamp)
       const ended = this.#transactions.observe(batch)
       const { baseOffset, lastOffset } = batch
-      if (baseOffset > this.endOffset && this.#hasDamageBefore(baseOffset))
-        this.#endAbortedBefore(baseOffset)
       this.endOffset = lastOffset + 1n
       if (batch.count === 0 && isPlaceholder(batch)) {
         onNote(`the mirror has missed offsets ${baseOffset} to ${lastOffset} of ${this.path.name}`)
@@ -152,6 +156,7 @@ export class SourceLog {
       )
     } catch (error) {
       if (!isDamage(error)) throw error
+      this.#transactions.damaged()
       this.#unreadable.add(batch.lastOffset)
       this.damage.push({
         partition: this.path.name,
@@ -162,27 +167,19 @@ export class SourceLog {
     }
   }
 
-  /** Whether damage lies between the last readable batch and an offset. */
-  #hasDamageBefore(offset: bigint): boolean {
-    return this.damage.some(
-      ({ lastOffset }) =>
-        lastOffset !== null && lastOffset >= this.endOffset && lastOffset < offset,
+  /** @param nextTimestamp of the batch after the marker, whose own time is lost */
+  #endByLost(marker: LostMarker, nextTimestamp?: bigint): void {
+    const { producerId, firstOffset, lastOffset, outcome } = marker
+    const { untilTimestamp: until, onNote } = this.#options
+    const isInTime = until === undefined || (nextTimestamp ?? until) < until
+    this.#counts.endTransaction(producerId, lastOffset, outcome === 'commit' && isInTime)
+    if (outcome === 'abort') return
+    const result = isInTime
+      ? 'it may be incomplete'
+      : 'the time of its commit is unknown, and it is left out'
+    onNote(
+      `the transaction that begins at offset ${firstOffset} of ${this.path.name} reaches into damage, so ${result}`,
     )
-  }
-
-  /** Damage may have taken an abort marker, and then the producer's next commit must not count for the aborted records. */
-  #endAbortedBefore(offset: bigint): void {
-    const { fs, dir, name } = this.path
-    for (const { producerId, firstOffset } of this.#counts.openTransactions) {
-      const first = { isTransactional: true, isControl: false, producerId, baseOffset: firstOffset }
-      if (new IndexedAborts(readOnlyContext(fs, dir), MAX_INT64).isAborted(first)) {
-        this.#counts.endTransaction(producerId, offset - 1n, false)
-      } else {
-        this.#options.onNote(
-          `the transaction that begins at offset ${firstOffset} of ${name} reaches into damage, so it may be incomplete or left out`,
-        )
-      }
-    }
   }
 
   #hasChanged(): InvalidInputError {

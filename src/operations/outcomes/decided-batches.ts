@@ -1,0 +1,27 @@
+import type { KafkatsError } from '../../errors.ts'
+import type { Batch } from '../../records/batch.ts'
+import { batchAt } from '../../records/batches.ts'
+import { intactBatches } from '../locate/intact-batches.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
+import { doubtText, markerBytes } from './lost-marker.ts'
+import { TransactionOutcomes } from './transaction-outcomes.ts'
+
+/** {@link intactBatches} with a replacement for each lost marker. Transactions in doubt are noted. */
+export function* decidedBatches(
+  partition: PartitionPath,
+  errors: KafkatsError[],
+  onNote?: (text: string) => void,
+): Generator<Batch, void> {
+  const outcomes = new TransactionOutcomes(partition)
+  let errorCount = errors.length
+  for (const batch of intactBatches(partition, errors)) {
+    if (errors.length > errorCount) outcomes.damaged()
+    errorCount = errors.length
+    for (const marker of outcomes.lostBefore(batch)) yield batchAt(markerBytes(marker))
+    outcomes.observe(batch)
+    yield batch
+  }
+  if (errors.length > errorCount) outcomes.damaged()
+  for (const marker of outcomes.lostAtEnd()) yield batchAt(markerBytes(marker))
+  for (const doubt of outcomes.doubts) onNote?.(doubtText(doubt, partition.shown))
+}

@@ -1,0 +1,162 @@
+import { join } from 'node:path'
+import { MAX_INT64 } from '../../bytes/limits.ts'
+import { countWhile } from '../../collections/count-while.ts'
+import { groupBy } from '../../collections/group-by.ts'
+import { highest } from '../../collections/highest.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import {
+  ABORTED_TXN_BYTES,
+  type AbortedTxn,
+  abortedTxnAt,
+  offsetIndexFileName,
+  TXN_INDEX_SUFFIX,
+  txnIndexFileName,
+} from '../../storage/index.ts'
+import { type FormerLog, offsetsOf } from '../locate/former-log.ts'
+import type { OffsetSpan } from '../locate/missing-offsets.ts'
+import { type OngoingTransaction, OpenTransactions } from '../scan/open-transactions.ts'
+import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
+
+export const MAX_TXN_INDEX_BYTES = 1024 * 1024 * 1024
+
+/** What a walk over a segment finds. */
+interface Walked {
+  /** The offset after its last intact batch. */
+  endOffset: bigint
+  endsInDamage: boolean
+  hasUnlistedAbort: boolean
+}
+
+/** The aborts in the transaction indexes of a log, also in those of lost segments, and where they may be incomplete. */
+export class ListedAborts {
+  readonly #former: FormerLog
+  /** The base offsets of present and lost segments, rising. */
+  readonly #bases: readonly bigint[]
+  /** By base offset; undefined for an index that is damaged. */
+  readonly #indexes = new Map<bigint, readonly AbortedTxn[] | undefined>()
+  /** In the order of their markers. */
+  readonly #all: readonly AbortedTxn[]
+  readonly #byProducer: ReadonlyMap<bigint, readonly AbortedTxn[]>
+  readonly #walked = new Map<bigint, Walked>()
+
+  constructor(former: FormerLog) {
+    this.#former = former
+    const indexed = offsetsOf(former.fs.list(former.dir), TXN_INDEX_SUFFIX)
+    const bases = new Set([...former.bases, ...former.lostBases, ...indexed])
+    this.#bases = [...bases].sort((a, b) => (a < b ? -1 : 1))
+    for (const base of indexed) this.#indexes.set(base, this.#read(base))
+    this.#all = [...this.#indexes.values()].flatMap((entries) => entries ?? [])
+    this.#byProducer = groupBy(this.#all, ({ producerId }) => producerId)
+  }
+
+  /** The offset after the last abort marker. */
+  get endOffset(): bigint {
+    return (this.#all.at(-1)?.lastOffset ?? -1n) + 1n
+  }
+
+  /** The first abort of a producer whose marker is not below an offset. */
+  next({
+    producerId,
+    lastOffset,
+  }: Pick<OngoingTransaction, 'producerId' | 'lastOffset'>): AbortedTxn | undefined {
+    const own = this.#byProducer.get(producerId) ?? []
+    return own[countWhile(own.length, (n) => (own[n]?.lastOffset ?? 0n) < lastOffset)]
+  }
+
+  /** The offset of the first abort marker at which the last stable offset had passed an offset. */
+  stableAt(offset: bigint): bigint | undefined {
+    const all = this.#all
+    return all[countWhile(all.length, (n) => (all[n]?.lastStableOffset ?? 0n) <= offset)]
+      ?.lastOffset
+  }
+
+  /** Whether the segment that has an offset has an index with entries, which nothing contradicts. */
+  hasEntriesAt(offset: bigint): boolean {
+    const base = this.#segmentOf(offset)
+    return (this.#indexes.get(base)?.length ?? 0) > 0 && this.#isComplete(base)
+  }
+
+  /** Whether an abort marker among some missing offsets would be listed. */
+  covers({ from, to }: OffsetSpan): boolean {
+    // A snapshot may be all that is left of a segment.
+    const starts = [...this.#bases, ...this.#former.snapshots].filter((at) => at > from && at < to)
+    return [from, ...starts].every((offset) => {
+      const base = this.#segmentOf(offset)
+      return this.#hasReached(base, offset) && this.#isComplete(base)
+    })
+  }
+
+  #segmentOf(offset: bigint): bigint {
+    return this.#bases[countUpTo(this.#bases, offset) - 1] ?? -1n
+  }
+
+  /** Whether an offset was in a segment, and not in a later one that is lost with all its indexes. */
+  #hasReached(base: bigint, offset: bigint): boolean {
+    const { bases, snapshots } = this.#former
+    if (base < 0n) return false
+    if (offset <= highest(base, this.#indexes.get(base)?.at(-1)?.lastOffset)) return true
+    if (offset < this.#former.segment(base).endOffset) return true
+    if (!bases.includes(base)) return false
+    const { endOffset, endsInDamage } = this.#walk(base)
+    return offset < endOffset || (endsInDamage && !snapshots.includes(offset))
+  }
+
+  /** Kafka creates the index with a segment's first abort, so an absent one means no abort unless it may have been lost. */
+  #isComplete(base: bigint): boolean {
+    const { fs, dir, bases } = this.#former
+    const isListed = this.#indexes.get(base) !== undefined
+    if (!bases.includes(base)) return isListed
+    if (this.#indexes.has(base) && !isListed) return false
+    if (this.#indexes.size > 0) return !this.#walk(base).hasUnlistedAbort
+    const hasSideFiles = fs.exists(join(dir, offsetIndexFileName(base)))
+    return hasSideFiles && !bases.some((each) => this.#walk(each).hasUnlistedAbort)
+  }
+
+  #walk(base: bigint): Walked {
+    const known = this.#walked.get(base)
+    if (known !== undefined) return known
+    const walked = { endOffset: base, endsInDamage: false, hasUnlistedAbort: false }
+    const { fs, dir } = this.#former
+    const options = { read: 'whole', startOffset: base, toSegment: base + 1n } as const
+    let open = new OpenTransactions()
+    for (const event of new PartitionWalk(readOnlyContext(fs, dir), options)) {
+      // A marker after damage may have ended no transaction, and then it has no entry.
+      if (event.kind === 'damage') open = new OpenTransactions()
+      walked.endsInDamage = event.kind !== 'batch'
+      if (event.kind !== 'batch') continue
+      walked.endOffset = event.claim.lastOffset + 1n
+      const ended = ifReadable(() => open.observe(event.batch))
+      if (ended?.outcome === 'abort' && this.next(ended)?.lastOffset !== ended.lastOffset)
+        walked.hasUnlistedAbort = true
+    }
+    this.#walked.set(base, walked)
+    return walked
+  }
+
+  /** An index has no checksum, so one impossible entry discredits all. */
+  #read(base: bigint): AbortedTxn[] | undefined {
+    const { fs, dir, bases } = this.#former
+    const path = join(dir, txnIndexFileName(base))
+    const index = ifReadable(() => fs.readFile(path, MAX_TXN_INDEX_BYTES))
+    if (index === undefined || index.length % ABORTED_TXN_BYTES !== 0) return undefined
+    const bytes = new DataView(index.buffer, index.byteOffset, index.length)
+    const entries = Array.from({ length: index.length / ABORTED_TXN_BYTES }, (_, n) =>
+      abortedTxnAt(bytes, n * ABORTED_TXN_BYTES),
+    )
+    const end = bases[countUpTo(bases, base)] ?? MAX_INT64
+    const isSound = entries.every(
+      ({ producerId, firstOffset, lastOffset, lastStableOffset }, n) =>
+        producerId >= 0n &&
+        firstOffset >= 0n &&
+        lastOffset > highest(firstOffset, base - 1n, entries[n - 1]?.lastOffset) &&
+        lastOffset < end &&
+        lastStableOffset <= lastOffset + 1n,
+    )
+    return isSound ? entries : undefined
+  }
+}
+
+/** How many of some rising offsets are not above one. */
+export function countUpTo(offsets: readonly bigint[], offset: bigint): number {
+  return countWhile(offsets.length, (n) => (offsets[n] ?? 0n) <= offset)
+}

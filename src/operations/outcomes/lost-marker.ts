@@ -1,0 +1,53 @@
+import { NO_TIMESTAMP } from '../../records/batch.ts'
+import { buildEndTransactionMarker } from '../../records/batch-builder.ts'
+import type { Log } from '../../storage/index.ts'
+import { offsetsAre } from '../finding.ts'
+import type { CompletedTransaction } from '../scan/open-transactions.ts'
+
+/** The end of a transaction whose marker is lost. No intact batch and no other lost marker has its `lastOffset`. */
+export interface LostMarker extends CompletedTransaction {
+  readonly producerEpoch: number
+  /** Nothing tells the outcome. It counts as an abort, so that no aborted record is taken for a committed one. */
+  readonly isInDoubt: boolean
+}
+
+/** Intact records of one producer whose outcome is unknown. */
+export interface TransactionInDoubt {
+  readonly producerId: bigint
+  readonly firstOffset: bigint
+  /** Included. */
+  readonly lastOffset: bigint
+  /**
+   * A transaction that has ended among the missing offsets counts as aborted. One that may reach across them follows its producer's
+   * next marker, or stays open if there is none.
+   */
+  readonly countsAs: 'committed' | 'aborted' | 'open'
+}
+
+/** @param partition its name, unless the text stands under it */
+export function doubtText(doubt: TransactionInDoubt, partition?: string): string {
+  const { producerId, firstOffset, lastOffset, countsAs } = doubt
+  const where = partition === undefined ? '' : ` in ${partition}`
+  return `${offsetsAre(firstOffset, lastOffset, 'in doubt')}${where}: the transaction of producer ${producerId} may have lost its marker, and no file tells its outcome; it counts as ${countsAs}`
+}
+
+/**
+ * The batch that replaces a lost marker. It has no timestamp, by which `isPlaceholder` tells it from one that a coordinator wrote.
+ * @param epochs the newest ones before it, because neither may fall in a log
+ */
+export function markerBytes(
+  { outcome, producerId, producerEpoch, lastOffset: baseOffset }: LostMarker,
+  epochs: { readonly leader?: number | undefined; readonly coordinator?: number | undefined } = {},
+): Buffer {
+  const coordinatorEpoch = Math.max(0, epochs.coordinator ?? 0)
+  const partitionLeaderEpoch = epochs.leader ?? 0
+  return buildEndTransactionMarker(
+    { type: outcome === 'commit' ? 'COMMIT' : 'ABORT', coordinatorEpoch },
+    { producerId, producerEpoch, timestamp: NO_TIMESTAMP, baseOffset, partitionLeaderEpoch },
+  )
+}
+
+export function appendMarker(log: Log, marker: LostMarker): void {
+  const coordinator = log.producerState.producer(marker.producerId)?.coordinatorEpoch
+  log.appendAsFollower(markerBytes(marker, { leader: log.leaderEpochs.latestEpoch, coordinator }))
+}

@@ -1,0 +1,119 @@
+import { MAX_INT64 } from '../../bytes/limits.ts'
+import type { Batch } from '../../records/batch.ts'
+import type { FileSystem, ProducerSnapshotEntry } from '../../storage/index.ts'
+import type { LogPlace } from '../locate/former-log.ts'
+import type { OffsetSpan } from '../locate/missing-offsets.ts'
+import {
+  type CompletedTransaction,
+  ongoingIn,
+  OpenTransactions,
+} from '../scan/open-transactions.ts'
+import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
+import { TransactionEvidence } from './evidence.ts'
+import type { LostMarker, TransactionInDoubt } from './lost-marker.ts'
+import { MarkerSearch } from './marker-search.ts'
+
+const NONE: readonly LostMarker[] = []
+
+/** The state of the producers at the offset where a walk begins. */
+export interface ProducersAt {
+  readonly from: bigint
+  readonly producers: readonly ProducerSnapshotEntry[]
+}
+
+export interface OutcomesOptions {
+  readonly start?: ProducersAt | undefined
+  /** The batches come from a repaired view of the log, which has gaps where damage was. */
+  readonly repaired?: { readonly fs: FileSystem; isLacking(gap: OffsetSpan): boolean }
+}
+
+/**
+ * The one place that decides how transactions have ended in a log that may have lost markers. A walk calls {@link lostBefore} and
+ * then {@link observe} for each intact batch. Nothing more is read unless a transaction is open at damage, at a gap between
+ * segments, or at the log end.
+ */
+export class TransactionOutcomes {
+  readonly open: OpenTransactions
+  /** It grows during the walk, and may be ahead of it. */
+  readonly doubts: TransactionInDoubt[] = []
+  readonly #log: LogPlace
+  readonly #repaired: OutcomesOptions['repaired']
+  #knownEvidence: TransactionEvidence | undefined
+  /** The offset after the last batch. It is kept only while a transaction is open. */
+  #nextOffset: bigint
+  #isDamaged = false
+  #searchedTo = 0n
+  /** The markers that the walk has not reached, with the next one last. */
+  #ahead: LostMarker[] = []
+
+  constructor(log: LogPlace, { start, repaired }: OutcomesOptions = {}) {
+    this.#log = log
+    this.#repaired = repaired
+    this.open = new OpenTransactions(ongoingIn(start?.producers ?? []))
+    this.#nextOffset = start?.from ?? 0n
+  }
+
+  /** The walk has met damage. A torn tail is none. */
+  damaged(): void {
+    this.#isDamaged = true
+  }
+
+  /** Takes in the next batch; a control batch must be whole. @returns the transaction that it ends, if any */
+  observe(batch: Batch): CompletedTransaction | undefined {
+    const completed = this.open.observe(batch)
+    if (this.open.byProducer.size > 0) this.#nextOffset = batch.lastOffset + 1n
+    this.#isDamaged = false
+    return completed
+  }
+
+  /** Ends the transactions whose markers are lost between the last batch and the next one, in the order of the markers. */
+  lostBefore(next: Pick<Batch, 'baseOffset'>): readonly LostMarker[] {
+    if (this.open.byProducer.size === 0) return NONE
+    const to = next.baseOffset
+    const from = this.#nextOffset
+    if (to <= from) return NONE
+    if (from >= this.#searchedTo && this.#mayLackMarkers({ from, to })) this.#search(from)
+    const lost: LostMarker[] = []
+    for (let marker = this.#ahead.at(-1); marker !== undefined; marker = this.#ahead.at(-1)) {
+      if (marker.lastOffset >= to) break
+      this.#ahead.pop()
+      if (marker.lastOffset < from || !this.open.byProducer.has(marker.producerId)) continue
+      this.open.end(marker.producerId)
+      lost.push(marker)
+    }
+    return lost
+  }
+
+  /** {@link lostBefore} after the last batch of the log. */
+  lostAtEnd(): readonly LostMarker[] {
+    return this.lostBefore({ baseOffset: MAX_INT64 })
+  }
+
+  /** The log has grown since the walk reached its end. */
+  refresh(): void {
+    this.#knownEvidence = undefined
+    this.#searchedTo = 0n
+  }
+
+  get #evidence(): TransactionEvidence {
+    return (this.#knownEvidence ??= new TransactionEvidence(this.#log))
+  }
+
+  #mayLackMarkers(gap: OffsetSpan): boolean {
+    if (this.#isDamaged || this.#repaired?.isLacking(gap) === true) return true
+    if (this.#evidence.betweenSegments(gap) !== undefined) return true
+    return gap.to === MAX_INT64 && this.#evidence.afterEnd(gap.from) !== undefined
+  }
+
+  #search(from: bigint): void {
+    const context = readOnlyContext(this.#repaired?.fs ?? this.#log.fs, this.#log.dir)
+    const { markers, doubts, endOffset } = new MarkerSearch(this.#evidence, this.open).run(
+      new PartitionWalk(context, { read: 'whole', startOffset: from - 1n, corrects: true }),
+      from,
+      (gap) => this.#repaired?.isLacking(gap) === true,
+    )
+    this.#ahead = markers.toReversed()
+    this.#searchedTo = endOffset
+    for (const doubt of doubts) this.doubts.push(doubt)
+  }
+}
