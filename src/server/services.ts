@@ -55,6 +55,8 @@ export interface BrokerServices {
   readonly verification: TransactionVerification
   /** A mount: nothing may be written. */
   readonly readOnly: boolean
+  /** The directory is a backup, from which clients may delete no records. */
+  readonly keepsRecords?: boolean
 }
 
 /** Creates, grows and deletes topics. See `TopicManager`, which does so for a single node. */
@@ -84,6 +86,7 @@ export interface OwnServices extends Pick<
   BrokerServices,
   | 'authorizer'
   | 'config'
+  | 'keepsRecords'
   | 'logs'
   | 'metadata'
   | 'node'

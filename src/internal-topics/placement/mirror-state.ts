@@ -15,13 +15,15 @@ export interface MirroredTopicState {
    * needs the copy as it is. `deleted`: the cluster no longer has it. `left-out`: `--topic` did not choose it.
    */
   readonly records: 'complete' | 'behind' | 'refused' | 'held' | 'deleted' | 'left-out'
+  /** When the mirror began to copy the topic. */
+  readonly startTimestamp: number | null
   /** When the copy last reached the end of all partitions; null if no run has recorded that. */
   readonly lastCompleteTimestamp: number | null
   /** `outdated`: only an earlier run could read them. `unread`: no run could. `unknown`: no run has recorded it. */
   readonly configs: 'read' | 'outdated' | 'unread' | 'unknown'
   /** The cluster may have removed tombstones before they were copied; null if some run has not recorded that. */
   readonly mayLackTombstones: boolean | null
-  /** When a mirror with `--keep` last found that records were deleted before they were copied. */
+  /** When the mirror last found that records, or the whole topic, were deleted before it had caught up. */
   readonly lastGapTimestamp: number | null
 }
 
@@ -50,6 +52,20 @@ export function readMirrorState(fs: FileSystem, root: string): MirrorState | und
   if (!isMirror && !isReplacedTopic(root)) return undefined
   const found = readMirrorFile(fs, join(root, MIRROR_STATE_NAME))
   return isState(found) ? found : UNKNOWN_STATE
+}
+
+/**
+ * Whether a log directory is a mirror that may have the only copy of records, of one topic or of any: it was made with
+ * `--keep`, or the cluster has deleted the topic.
+ */
+export function keepsDeleted(fs: FileSystem, root: string, topic?: string): boolean {
+  const state = readMirrorState(fs, root)
+  if (state === undefined) return false
+  const origin = readMirrorFile(fs, join(root, MIRROR_NAME))
+  if (origin === undefined || (origin['keepMs'] ?? 0) !== 0) return true
+  return state.topics.some(
+    (each) => each.records === 'deleted' && each.topic === (topic ?? each.topic),
+  )
 }
 
 function isReplacedTopic(root: string): boolean {
@@ -91,13 +107,17 @@ export function lackNotes(state: MirrorState, options: LackOptions = {}): string
     applies: (topic: MirroredTopicState) => boolean,
     text: (names: string) => string,
   ): string[] => (topics.some(applies) ? [text(namesOf(topics.filter(applies)))] : [])
+  const isExplained = state.topics.some(({ records }) =>
+    ['behind', 'refused', 'held'].includes(records),
+  )
   return [
+    ...(state.isComplete || isExplained ? [] : ['the last run of the mirror has not finished']),
     ...[...groupBy(topics, ({ records }) => REASONS[records])].flatMap(([reason, own]) =>
       reason === undefined ? [] : incompleteText(own, reason),
     ),
     ...note(
       ({ lastGapTimestamp }) => lastGapTimestamp !== null,
-      (names) => `the cluster has deleted records of ${names} before the mirror copied them`,
+      (names) => `the cluster has deleted records of ${names} before the mirror had caught up`,
     ),
     ...note(
       ({ configs }) => configs === 'unread',

@@ -18,6 +18,7 @@ import {
   withWriter,
   writeCheckpointedOffset,
 } from './writer-pass.ts'
+import { keptMirrorFindings } from './kept-mirror.ts'
 import { refuseTiered } from './tiered.ts'
 
 /** What a pass cleans, and what stays of it. */
@@ -96,7 +97,7 @@ export function compactPartition(target: RepairTarget, options: RepairOptions): 
       const outcome = {
         logStartOffset: log.logStartOffset,
         loaded: log.loadFindings,
-        findings: [],
+        findings: range.cleanableBytes > 0 ? keptMirrorFindings(options.fs, target) : [],
       }
       if (tally !== undefined) {
         cleanable = range

@@ -18,6 +18,7 @@ import { newestRecord, timestampText } from '../scan/segment-age.ts'
 import type { RepairFinding, RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
 import { restoreHighWatermark, withWriter, writeCheckpointedOffset } from './writer-pass.ts'
+import { keptMirrorFindings } from './kept-mirror.ts'
 import { refuseTiered } from './tiered.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import type { Compaction } from '../../internal-topics/placement/compaction.ts'
@@ -106,6 +107,7 @@ export function retainPartition(target: RepairTarget, options: RepairOptions): R
         logStartOffsetBefore: before,
         loaded,
         findings: [
+          ...(segmentsRemoved > 0 ? keptMirrorFindings(options.fs, target) : []),
           ...spared,
           ...removed
             .filter(({ baseOffset }) => !left.has(baseOffset))

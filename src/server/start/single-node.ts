@@ -33,6 +33,7 @@ import { ensureFree } from '../network/free-address.ts'
 import { SingleNode } from '../nodes.ts'
 import { brokerConfigOf, createDispatcher, logOptionsOf } from './common.ts'
 import { lossText, shortenedText, strayText } from './keep.ts'
+import { KEEPING_CONFIG, KEEPING_NOTE } from './kept-mirror.ts'
 import { FolderChangedError, openPlanned } from './open.ts'
 import { notedEnds, planStart, shortenedLogs } from './plan.ts'
 import { retentionNotes } from './retention.ts'
@@ -47,6 +48,7 @@ import { TopicManager, topicProperties } from '../topics/topic-manager.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 import type { BrokerParts } from '../broker-parts.ts'
 import { DEFAULT_HOST, DEFAULT_PORT, listen } from '../listen.ts'
+import { keepsDeleted } from '../../internal-topics/placement/mirror-state.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { unappliedOptions } from './unapplied-options.ts'
 import { ensureWholeNode, refuseClusterDirectory, unservedNotes } from './whole-node.ts'
@@ -77,8 +79,13 @@ export async function startSingleNode(
 }
 
 async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Promise<BrokerParts> {
-  const config = brokerConfigOf(options)
   const readOnly = options.readOnly === true
+  const keepsRecords = !readOnly && keepsDeleted(fs, options.dir)
+  const config = brokerConfigOf(
+    keepsRecords
+      ? { ...options, brokerConfig: { ...options.brokerConfig, ...KEEPING_CONFIG } }
+      : options,
+  )
   checkListener({
     host: options.host ?? DEFAULT_HOST,
     isAdvertised: options.advertised !== undefined,
@@ -177,7 +184,7 @@ async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Pr
     const isLed = (topic: string, partition: number): boolean =>
       replicas.isAvailable(topic, partition) || (!readOnly && manager.isChanging(topic, partition))
     const services = createServices(options, {
-      ...{ authorizer, config, logs, replicas, producerIds },
+      ...{ authorizer, config, logs, replicas, producerIds, keepsRecords },
       metadata: store,
       node: { roles: 'broker,controller', listenerName: securityProtocolOf(options) },
       nodes: new SingleNode(isLed, () => store.image),
@@ -240,6 +247,7 @@ async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Pr
       ...(readOnly ? [...sideFileNotes(fs, logs), ...unservedNotes(node, logs)] : []),
       ...(readOnly ? shortenedLogs(logs, ends).map(shortenedText) : []),
       ...(hasUnknownTopics ? [UNKNOWN_TOPICS] : []),
+      ...(keepsRecords ? [KEEPING_NOTE] : []),
       ...unappliedOptions(services, topics),
     ]
     const losses = [
@@ -248,7 +256,9 @@ async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Pr
       ...strays.map(strayText),
     ]
     const upcoming =
-      planned === undefined ? [] : retentionNotes(planned.logs, BigInt(wallClockMs()))
+      planned === undefined || keepsRecords
+        ? []
+        : retentionNotes(planned.logs, BigInt(wallClockMs()))
     return {
       services,
       logs,
