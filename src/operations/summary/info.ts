@@ -34,6 +34,11 @@ import { shellQuoted } from '../../text/shell-quoted.ts'
 import { livePartitions, needDataRoot } from '../locate/nodes.ts'
 import { placementNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { expiryText, expiryTimeOf } from '../loading/expiry.ts'
+import {
+  lackNotes,
+  type MirrorState,
+  readMirrorState,
+} from '../../internal-topics/placement/mirror-state.ts'
 import { offsetsOf } from './offsets.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
@@ -54,6 +59,8 @@ export interface PathInfo {
   readonly problems: readonly string[]
   /** What is no damage, and matters all the same: what is not on this disk, and what a broker would soon delete. */
   readonly notes: readonly string[]
+  /** What a mirror lacks; absent outside of mirrors. It lists only the chosen topic, if there is one. */
+  readonly mirror?: MirrorState
   /** Commands that say more, the most useful first. */
   readonly next: readonly { readonly command: string; readonly why: string }[]
 }
@@ -126,8 +133,28 @@ export function infoOf(source: Source, now = BigInt(Date.now())): PathInfo {
   if (only === undefined) info = nodeInfo(source, now)
   else if (only.kind === 'file') info = fileInfo(only, wordsOf(source))
   else info = partitionInfo(only, wordsOf(source), now)
+  if (only?.kind !== 'file') info = withMirror(info, source, only)
   const shown = (text: string): string => source.shown(text)
   return { ...info, problems: info.problems.map(shown), notes: info.notes.map(shown) }
+}
+
+function withMirror(info: PathInfo, source: Source, only: PartitionPath | undefined): PathInfo {
+  const root = only === undefined ? source.chosenNode().roots[0]?.dir : only.root
+  const state = root === undefined ? undefined : readMirrorState(source.fs, root)
+  if (state === undefined) return info
+  const { topic } = only ?? source
+  const mirror = {
+    ...state,
+    topics: state.topics.filter((each) => each.topic === (topic ?? each.topic)),
+  }
+  return {
+    ...info,
+    mirror,
+    notes: [
+      ...lackNotes(state, { topics: mirror.topics.map((each) => each.topic) }),
+      ...info.notes,
+    ],
+  }
 }
 
 /** The arguments with which another command reads the same. */

@@ -13,11 +13,15 @@ const KINDS: Readonly<Record<PathInfo['kind'], string>> = {
 
 /** One screen: what the path is, what is wrong with it, and what to ask next. */
 export function infoText(
-  { path, kind, facts, problems, notes, next, found }: CheckedInfo,
+  { path, kind, facts, problems, notes, next, found, mirror }: CheckedInfo,
   options: { readonly width?: number; readonly color?: boolean } = {},
 ): string {
   const { width = 80, color = false } = options
-  const lines = [...factRows(facts), ...(found === null ? [] : [verdictRow(found)])]
+  const lines = [
+    ...factRows(facts),
+    ...(mirror === undefined ? [] : [mirrorRow(mirror)]),
+    ...(found === null ? [] : [verdictRow(found)]),
+  ]
   const column = Math.max(...lines.map(([label]) => label.length)) + 2
   const indent = `\n${' '.repeat(column + 2)}`
   const shown = lines.map(
@@ -36,6 +40,18 @@ export function infoText(
   const commands = next.map(({ command, why }) => `  kafkats ${command}\n      ${why}`)
   parts.push(`${paint('bold', 'Next', color)}\n${commands.join('\n')}`)
   return `${parts.join('\n\n')}\n`
+}
+
+function mirrorRow({
+  isComplete,
+  lastCompleteTimestamp: ms,
+}: NonNullable<PathInfo['mirror']>): readonly [string, string] {
+  if (ms === null)
+    return ['mirror', isComplete === null ? 'not known to be complete' : 'incomplete']
+  return [
+    'mirror',
+    `${isComplete === true ? '' : 'incomplete; last '}complete at ${formatTime(BigInt(Math.trunc(ms)))}`,
+  ]
 }
 
 function verdictRow(found: NonNullable<CheckedInfo['found']>): readonly [string, string] {
