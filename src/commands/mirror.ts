@@ -24,7 +24,8 @@ again, the old copy is kept in a directory beside the partition.
 
 For a backup, add --keep. Records and committed offsets then stay for that long after the cluster has deleted them, \
 nothing is compacted, and a topic that is created again leaves the earlier one with its configs and offsets. The \
-directory remembers the choice, and --keep 0 ends it.`
+directory remembers the choice, and --keep 0 ends it. "kafkats info DIR" says when the mirror was last complete, and \
+what it lacks.`
   static override examples = [
     {
       description:

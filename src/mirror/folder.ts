@@ -56,6 +56,8 @@ export class MirrorFolder {
   readonly logs: LogManager
   readonly #store: KraftMetadataStore
   readonly #keeps: boolean
+  /** The topics that are not compacted for now. */
+  readonly #suspended = new Set<string>()
 
   private constructor(root: string, logs: LogManager, store: KraftMetadataStore, keeps: boolean) {
     this.root = root
@@ -147,11 +149,29 @@ export class MirrorFolder {
     this.#apply(topics.flatMap((topic) => changesFor(topic, this.#store.image)))
     for (const { name } of topics) {
       const configs = this.#store.image.topicConfigs.get(name)
-      if (configs !== image.topicConfigs.get(name)) {
-        this.logs.updateConfig(name, logProperties(name, configs, this.#keeps))
-      }
+      if (configs !== image.topicConfigs.get(name)) this.#configure(name)
     }
     return strays
+  }
+
+  /** Keeps the cleaner away from some topics, and lets it return to the others. */
+  suspendCompaction(isSuspended: (topicId: string) => boolean): void {
+    for (const { name, topicId } of this.image.topics.values()) {
+      if (isSuspended(topicId) === this.#suspended.has(name)) continue
+      if (!this.#suspended.delete(name)) this.#suspended.add(name)
+      this.#configure(name)
+    }
+  }
+
+  #configure(topic: string): void {
+    const keeps = this.#keeps || this.#suspended.has(topic)
+    this.logs.updateConfig(topic, logProperties(topic, this.image.topicConfigs.get(topic), keeps))
+  }
+
+  /** Syncs the logs that have new records. */
+  flush(): void {
+    for (const { log } of this.logs.logs.values())
+      if (log.recoveryPoint < log.logEndOffset) log.flush()
   }
 
   /** The topics of the mirror whose names now belong to other topics. */

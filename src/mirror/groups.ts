@@ -73,9 +73,8 @@ export class MirroredOffsets {
     this.#appendAll(keys.map((key) => offsetTombstone(key)))
   }
 
-  /** Removes durably the offsets of topics that are gone, so that they never count for a later topic of the same name. */
-  removeTopics(isGone: (topic: string) => boolean): void {
-    const gone = this.commits.filter(({ topic }) => isGone(topic))
+  removeDurably(isGone: (key: OffsetKey) => boolean): void {
+    const gone = this.commits.filter(isGone)
     if (gone.length === 0) return
     this.remove(gone)
     this.#log.flush()

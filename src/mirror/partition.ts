@@ -1,11 +1,15 @@
 import { basename } from 'node:path'
 import { type LeaderRange, PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'
+import { divergingEpochOf } from '../client/replica-fetcher/replica-fetch.ts'
+import { CorruptBatchError } from '../errors.ts'
 import type { PartitionData } from '../protocol/messages/fetch-response.ts'
 import { batchesIn } from '../records/batches.ts'
 import { copyAside } from '../server/adopt/copy-partition.ts'
 import { batchFrom, type Log } from '../storage/index.ts'
 import type { Deletions } from './deletions.ts'
 import { fillGap } from './gap.ts'
+import type { Holds } from './holds.ts'
+import { repeatsStart } from './repeated-start.ts'
 
 interface MirrorCopyOptions {
   readonly topic: string
@@ -13,14 +17,28 @@ interface MirrorCopyOptions {
   readonly topicId: string
   readonly log: Log
   readonly deletions: Deletions
+  readonly holds: Holds
+  readonly now: () => number
   readonly onNote: (text: string) => void
   /** Called with the number of offsets that the copy had, and removed because the cluster has deleted them. */
   readonly onRemoved: (offsetCount: bigint) => void
+  /** Called before the copy skips offsets that the cluster has deleted, while it keeps earlier ones. */
+  readonly onGap: () => void
+  /** Called before the copy skips offsets that the cluster has compacted away, while it has earlier ones. */
+  readonly onCleaned: () => void
+  /** Called when the copy first reaches the high watermark. */
+  readonly onCaughtUp: () => void
 }
 
 /** A partition of a mirror. Unlike a replica it sets aside what the cluster has lost, and can keep what the cluster deletes. */
 export class MirrorCopy extends PartitionCopy {
   readonly #options: MirrorCopyOptions
+  /** The oldest high watermark that the copy has not reached, and when the leader told it. */
+  #target: { readonly offset: bigint; readonly seenMs: number } | undefined
+  /** The copy has all that the leader had at this time; undefined until this run has got so far. */
+  completeMs: number | undefined
+  /** When this run last found the copy empty. */
+  emptyMs: number | undefined
 
   constructor(options: MirrorCopyOptions) {
     const { log, topicId, onNote } = options
@@ -41,12 +59,50 @@ export class MirrorCopy extends PartitionCopy {
     this.#options = options
   }
 
+  /** Whether a restore reads the copy, so that nothing may be removed. */
+  get isHeld(): boolean {
+    return this.#options.holds.pathOf(this.topicId) !== undefined
+  }
+
+  /** Whether the copy has reached every high watermark that it was told. */
+  get isAtEnd(): boolean {
+    return this.#target === undefined
+  }
+
   override take(data: PartitionData): number {
-    const { deletions } = this.#options
+    const { log } = this
+    const { now, onCleaned } = this.#options
+    if (log.sizeInBytes === 0) this.emptyMs = now()
+    else if (Buffer.isBuffer(data.records) && skipsOffsets(data.records, log.logEndOffset))
+      onCleaned()
+    const bytes = this.#apply(data)
+    if (divergingEpochOf(data) === undefined) this.#reach(data.highWatermark)
+    return bytes
+  }
+
+  #reach(highWatermark: bigint): void {
+    const { logEndOffset } = this.log
+    const latest = { offset: highWatermark, seenMs: this.#options.now() }
+    // After an unclean election the high watermark may be lower than before.
+    if (this.#target === undefined || highWatermark < this.#target.offset) this.#target = latest
+    if (logEndOffset < this.#target.offset) return
+    if (this.completeMs === undefined) this.#options.onCaughtUp()
+    const isAtEnd = logEndOffset >= highWatermark
+    this.completeMs = (isAtEnd ? latest : this.#target).seenMs
+    this.#target = isAtEnd ? undefined : latest
+  }
+
+  #apply(data: PartitionData): number {
+    const { deletions, onNote } = this.#options
     const { records, logStartOffset = -1n } = data
     const key = `${this.topicId}/${this.partition}`
-    const due = logStartOffset < 0n ? undefined : deletions.see(key, logStartOffset)
+    const due = logStartOffset < 0n || this.isHeld ? undefined : deletions.see(key, logStartOffset)
     if (this.#keepsRecords && Buffer.isBuffer(records)) {
+      if (logStartOffset === this.log.logEndOffset && repeatsStart(this.log, records)) {
+        onNote(
+          `${this.name} repeats its first record at offset ${logStartOffset}; if it was restored, this mirror has those records twice, and a new one has them once`,
+        )
+      }
       const taken = this.#takeEndOfBatch(records)
       if (taken > 0) return taken
     }
@@ -55,12 +111,13 @@ export class MirrorCopy extends PartitionCopy {
 
   override outOfRange(range: LeaderRange): void {
     const { log, name } = this
-    const { onNote } = this.#options
+    const { onNote, onGap } = this.#options
     if (!this.#keepsRecords || range.logStartOffset <= log.logEndOffset) {
       this.#countRemoved(() => super.outOfRange(range))
       return
     }
     onNote(missedText(name, log.logEndOffset, range.logStartOffset))
+    onGap()
     for (const offset of fillGap(log, range.logStartOffset)) {
       onNote(
         `the transaction from offset ${offset} of ${name} counts as aborted, because its end may be among those offsets`,
@@ -69,7 +126,7 @@ export class MirrorCopy extends PartitionCopy {
   }
 
   get #keepsRecords(): boolean {
-    return this.#options.deletions.areKept && this.log.sizeInBytes > 0
+    return (this.#options.deletions.areKept || this.isHeld) && this.log.sizeInBytes > 0
   }
 
   /**
@@ -93,6 +150,22 @@ export class MirrorCopy extends PartitionCopy {
     if (end > logStartOffset) this.#options.onRemoved(end - logStartOffset)
     return result
   }
+}
+
+/** Whether some offset from `startOffset` up to the end of the batches has no record. */
+function skipsOffsets(records: Buffer, startOffset: bigint): boolean {
+  let next = startOffset
+  try {
+    for (const batch of batchesIn(records)) {
+      const { baseOffset, lastOffset, count } = batch
+      if (baseOffset > next || (count ?? Infinity) <= lastOffset - baseOffset) return true
+      next = lastOffset + 1n
+    }
+  } catch (error) {
+    // The damage is reported when the batches are appended.
+    if (!(error instanceof CorruptBatchError)) throw error
+  }
+  return false
 }
 
 function missedText(name: string, offset: bigint, endOffset: bigint): string {

@@ -1,8 +1,11 @@
 import { basename, dirname, join } from 'node:path'
-import type { GroupCommit } from '../client/group-offsets.ts'
+import type { ClusterTopic } from '../client/catalog.ts'
+import type { Cluster } from '../client/cluster.ts'
+import { listOffsets, LOG_START, nameOf } from '../client/list-offsets.ts'
 import { runToCompletion } from '../concurrency/steps.ts'
 import type { TopicImage } from '../internal-topics/metadata/image.ts'
-import { UNFINISHED_TOPIC } from '../internal-topics/placement/mirror-directory.ts'
+import { restoreCommand, UNFINISHED_TOPIC } from '../internal-topics/placement/mirror-directory.ts'
+import type { HeldTopic, RefilledPartition } from '../internal-topics/placement/mirror-holds.ts'
 import { copyFiles } from '../server/adopt/copy-partition.ts'
 import {
   diskFileSystem as fs,
@@ -13,35 +16,114 @@ import {
   REPLACED_TOPICS_FOLDER,
   writeOffsetCheckpoint,
 } from '../storage/index.ts'
+import type { CommitCopy } from './commits.ts'
+import { type Completeness, writeMirrorState } from './completeness.ts'
 import { MirrorFolder } from './folder.ts'
 import { MirroredOffsets } from './groups.ts'
 
-/**
- * Moves a topic, with its configs, log start offsets and committed offsets, into a log directory of its own inside the mirror.
- * That directory is complete before the mirror gives the topic up, so a crash leaves at worst a second copy.
- * @returns the path of the new log directory
- */
-export function moveReplacedTopic(
-  folder: MirrorFolder,
-  topic: TopicImage,
-  { commits, nowMs }: { readonly commits: readonly GroupCommit[]; readonly nowMs: number },
-): string {
-  const parent = join(folder.root, REPLACED_TOPICS_FOLDER, topic.name)
-  const staged = join(parent, UNFINISHED_TOPIC)
-  if (fs.exists(staged)) removeTree(fs, staged)
-  const logs = topic.partitions.map((_, partition) => folder.log(topic.name, partition))
-  linkLogs(logs, staged, topic.topicId)
-  const own = MirrorFolder.openAround(staged, topic, folder.image.topicConfigs.get(topic.name))
-  try {
-    new MirroredOffsets(own.offsetsLog()).commit(commits)
-  } finally {
-    own.close()
+interface EarlierCopiesOptions {
+  readonly folder: MirrorFolder
+  readonly commits: CommitCopy | undefined
+  readonly completeness: Completeness
+  readonly now: () => number
+  readonly onNote: (text: string) => void
+}
+
+/** Whether the cluster is known to have deleted the restored records of a partition already. */
+type IsDeleted = (topic: string, refilled: RefilledPartition) => boolean
+
+/** Sets aside what a mirror with `--keep` has of a topic, when the records in the cluster no longer continue it. */
+export class EarlierCopies {
+  readonly #options: EarlierCopiesOptions
+
+  constructor(options: EarlierCopiesOptions) {
+    this.#options = options
   }
-  const dir = unusedPath(parent, nowMs)
-  fs.rename(staged, dir)
-  for (const each of [parent, dirname(parent), folder.root]) fs.syncDirectory(each)
-  folder.remove(topic)
-  return dir
+
+  /** Makes way for the topics that have taken the names of mirrored ones. */
+  setAsideReplaced(topics: readonly ClusterTopic[]): void {
+    const { folder, commits, onNote } = this.#options
+    const replaced = new Set<string>()
+    for (const topic of folder.replacedBy(topics)) {
+      const { name } = topic
+      const dir = this.#copyAside(topic)
+      folder.remove(topic)
+      replaced.add(name)
+      onNote(
+        `${name} was deleted and created again; ${restoreCommand(dir, name)} restores the earlier topic`,
+      )
+    }
+    commits?.forget(({ topic }) => replaced.has(topic))
+    // A run that was killed here has left the offsets of its topics.
+    commits?.stored.removeDurably(({ topic }) => !folder.image.topics.has(topic))
+  }
+
+  async findDeleted(
+    cluster: Cluster,
+    topics: readonly ClusterTopic[],
+    refills: readonly HeldTopic[],
+  ): Promise<IsDeleted> {
+    const ids = new Set(topics.map(({ topicId }) => topicId))
+    const places = refills
+      .filter(({ topicId }) => ids.has(topicId))
+      .flatMap(({ targetName: topic, refilled }) =>
+        refilled.map(({ partition }) => ({ topic, partition })),
+      )
+    if (places.length === 0) return () => false
+    const listed = await listOffsets(cluster, places, [LOG_START])
+    return (topic, { partition, endOffset }) => {
+      const at = listed.get(nameOf({ topic, partition }))
+      return typeof at === 'function' && at(LOG_START).offset >= BigInt(endOffset)
+    }
+  }
+
+  /** Lets the partitions that a restore has filled again begin with the restored records, so that none is there twice. */
+  setAsideRefilled({ targetName: name, topicId, refilled }: HeldTopic, isDeleted: IsDeleted): void {
+    const { folder, commits, onNote } = this.#options
+    const topic = folder.image.topics.get(name)
+    if (topic?.topicId !== topicId) return
+    const starts = new Map(
+      refilled
+        .filter((each) => !isDeleted(name, each))
+        .map(({ partition, baseOffset }) => [partition, BigInt(baseOffset)] as const)
+        .filter(([partition, start]) => folder.log(name, partition).logStartOffset < start),
+    )
+    if (starts.size === 0) return
+    const dir = this.#copyAside(topic)
+    commits?.forget((each) => each.topic === name && starts.has(each.partition))
+    for (const [partition, start] of starts)
+      folder.log(name, partition).truncateFullyAndStartAt(start)
+    onNote(
+      `a restore has filled ${name} again, so the mirror begins with the restored records; the earlier copy is in ${dir}`,
+    )
+  }
+
+  /**
+   * Copies a topic, with its configs, log start offsets and committed offsets, into a log directory of its own inside the
+   * mirror. That directory is complete before the mirror gives anything up, so a crash leaves at worst a second copy.
+   * @returns the path of the new log directory
+   */
+  #copyAside(topic: TopicImage): string {
+    const { folder, commits, completeness, now } = this.#options
+    const parent = join(folder.root, REPLACED_TOPICS_FOLDER, topic.name)
+    const staged = join(parent, UNFINISHED_TOPIC)
+    if (fs.exists(staged)) removeTree(fs, staged)
+    const logs = topic.partitions.map((_, partition) => folder.log(topic.name, partition))
+    linkLogs(logs, staged, topic.topicId)
+    const own = MirrorFolder.openAround(staged, topic, folder.image.topicConfigs.get(topic.name))
+    try {
+      new MirroredOffsets(own.offsetsLog()).commit(
+        commits?.stored.commits.filter((each) => each.topic === topic.name) ?? [],
+      )
+    } finally {
+      own.close()
+    }
+    writeMirrorState(staged, completeness.stateAside(topic.name))
+    const dir = unusedPath(parent, now())
+    fs.rename(staged, dir)
+    for (const each of [parent, dirname(parent), folder.root]) fs.syncDirectory(each)
+    return dir
+  }
 }
 
 function linkLogs(logs: readonly Log[], root: string, topicId: string): void {

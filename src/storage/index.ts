@@ -142,7 +142,13 @@ export {
   readRootState,
   type RootState,
 } from './locks/data-root.ts'
-export { PARTITION_LOCK_NAME, PartitionLock } from './locks/partition-lock.ts'
+export {
+  isOwnerAlive,
+  type LockOwner,
+  PARTITION_LOCK_NAME,
+  PartitionLock,
+  thisProcess,
+} from './locks/partition-lock.ts'
 export { lockDataRoot } from './locks/root-lock.ts'
 export { ChangeRefused, UntouchedFileSystem } from './locks/untouched-file-system.ts'
 export type { AppendOutcome } from './log/append.ts'

@@ -140,7 +140,7 @@ it('mirror names the one broker that is down, and not the addresses that it was 
   const run = await runCommand(Mirror, [temporaryFolder(), ...argv, '--once'])
   expect(run.exitStatus).toBe(1)
   expect(run.stderr).toMatch(
-    /^Error: broker 1 at 127.0.0.1:1 does not answer: .*\nHint: .*advertised.listeners\n$/,
+    /^Note: .*no topics.*\nNote: .*all groups.*\nError: broker 1 at 127.0.0.1:1 does not answer: .*\nHint: .*advertised.listeners\n$/,
   )
 })
 

@@ -8,6 +8,7 @@ import Mirror from '../../src/commands/mirror.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { put } from '../support/follower.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
+import { killedAfter } from '../support/killed-after.ts'
 import { clusterAt } from '../support/restore.ts'
 import { runBin, runCommand } from '../support/run-command.ts'
 import { pythonPath } from './clients/python-path.ts'
@@ -19,23 +20,6 @@ const run = promisify(execFile)
 
 async function librdkafka(command: string, bootstrap: string) {
   return (await run(await pythonPath(), [CLIENT, command, bootstrap], { maxBuffer: 1e8 })).stdout
-}
-
-/** The environment in which Node kills itself when it has sent so many requests of an API. */
-function killedAfter(apiKey: number, requests: number) {
-  const code = `
-    import { Socket } from 'node:net'
-    const { write } = Socket.prototype
-    let left = ${requests}
-    Socket.prototype.write = function (bytes, ...rest) {
-      const result = write.call(this, bytes, ...rest)
-      const isRequest = Buffer.isBuffer(bytes) && bytes.length > 8 && bytes.readInt32BE(0) === bytes.length - 4
-      if (isRequest && bytes.readInt16BE(4) === ${apiKey} && --left === 0) process.kill(process.pid, 'SIGKILL')
-      return result
-    }`
-  return {
-    NODE_OPTIONS: `--import data:text/javascript;base64,${Buffer.from(code).toString('base64')}`,
-  }
 }
 
 let source: KafkaBroker

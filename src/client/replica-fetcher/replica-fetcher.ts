@@ -84,6 +84,8 @@ export interface ReplicaFetcherOptions {
   readonly onBytes: (bytes: number) => void
   /** A partition has failed, so the leaders may have changed. */
   readonly onStale: () => void
+  /** Called before a response is applied. It may remove partitions. */
+  readonly onResponse?: () => Promise<void>
   /** Copying has ended for all partitions; {@link ReplicaFetcher.stop} throws the same error. */
   readonly onFailure?: (error: unknown) => void
   /** Called before each request and each piece of a response, so that the fetcher can yield to other work. */
@@ -153,6 +155,7 @@ export class ReplicaFetcher {
   refresh(): void {
     for (const followed of this.#followed.values()) {
       const { leader, name } = followed.copy
+      if (followed.isDone) continue
       if (leader < 0) {
         this.#failed(followed, refusal('LEADER_NOT_AVAILABLE', `${name} has no leader`))
       } else if (!this.#loops.has(leader)) this.#startLoop(leader)
@@ -255,7 +258,12 @@ export class ReplicaFetcher {
       // A mirror fails if a broker is too old. A replica goes on, because it also has other leaders.
       const isTooOld = isOfFetch(error) && error.kafkaError === 'UNSUPPORTED_VERSION'
       if (!isOfFetch(error) || (isTooOld && replica === undefined)) throw error
-      for (const followed of due) this.#failed(followed, error)
+      // A quota only slows the copy down.
+      const isThrottled = error.kafkaError === 'THROTTLING_QUOTA_EXCEEDED'
+      for (const followed of due) {
+        if (isThrottled) followed.pausedUntil = performance.now() + this.#firstRetryMs
+        else this.#failed(followed, error)
+      }
       return 0
     }
     const lost = due
@@ -267,6 +275,7 @@ export class ReplicaFetcher {
         throw error
       },
     )
+    if (this.#options.onResponse !== undefined) await this.#options.onResponse()
     if (this.#isStopped) return 0
     let bytes = 0
     for (const [index, followed] of due.entries()) {

@@ -51,19 +51,26 @@ export function replacedTopicNotes(
   root: Omit<NamedRoot, 'partitions'>,
   topic?: string,
 ): string[] {
-  const list = (name: string): readonly string[] =>
-    ifReadable(() => fs.list(join(root.dir, REPLACED_TOPICS_FOLDER, name))) ?? []
-  return list('')
+  return (ifReadable(() => fs.list(join(root.dir, REPLACED_TOPICS_FOLDER))) ?? [])
     .filter((name) => name === (topic ?? name))
     .flatMap((name) => {
-      const times = list(name).filter((time) => time !== UNFINISHED_TOPIC)
-      const last = times.sort().at(-1)
+      const times = earlierTopics(fs, root.dir, name)
+      const last = times.at(-1)
       if (last === undefined) return []
-      const command = restoreCommand(join(root.shown, REPLACED_TOPICS_FOLDER, name, last), name)
+      const command = restoreCommand(join(root.shown, last), name)
       return times.length === 1
         ? `an earlier topic ${name} is left out; ${command} restores it`
         : `${times.length} earlier topics ${name} are left out; ${command} restores the last, and the others are beside it`
     })
+}
+
+/** The log directories of the earlier topics of a name, relative to the mirror, the oldest first. */
+export function earlierTopics(fs: FileSystem, root: string, name: string): string[] {
+  const parent = join(REPLACED_TOPICS_FOLDER, name)
+  return (ifReadable(() => fs.list(join(root, parent))) ?? [])
+    .filter((time) => time !== UNFINISHED_TOPIC)
+    .map((time) => join(parent, time))
+    .sort()
 }
 
 /** The command renames the topic, because the cluster has another one of its name. */

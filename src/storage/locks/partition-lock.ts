@@ -328,7 +328,8 @@ function isSameProcess(a: LockOwner, b: LockOwner): boolean {
   return a.pid === b.pid && a.host === b.host && a.startTime === b.startTime
 }
 
-function thisProcess(): LockOwner {
+/** This process as a lock names it. */
+export function thisProcess(): LockOwner {
   return { pid: process.pid, host: hostname(), startTime: statOf(process.pid)?.startTime ?? '' }
 }
 

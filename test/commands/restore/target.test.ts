@@ -1,3 +1,4 @@
+import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { withCluster } from '../../../src/client/cluster.ts'
@@ -102,11 +103,14 @@ describe('a repeated restore', () => {
     await put(target.bootstrap, ['a', 'b'])
     await mirror()
     await target.purge('2')
-    expect((await target.restore(dir)).stderr).toContain('a mirror copies them again')
+    // A restore from a copy cannot tell the mirror.
+    const copy = temporaryFolder()
+    cpSync(dir, copy, { recursive: true })
+    expect((await target.restore(copy)).stderr).toContain('a mirror copies them again')
     const hook = target.broker.intercept('DescribeConfigs', () => ({
       error: 'TOPIC_AUTHORIZATION_FAILED',
     }))
-    expect((await mirror()).stderr).toContain('does not describe the configs of t')
+    expect((await mirror()).stderr).toMatch(/does not describe the configs of t.*records twice/s)
     hook.remove()
     expect((await target.restore(dir)).stderr).toContain('has copied the restored records of t-0')
     expect(await target.values()).toEqual(['a', 'b'])

@@ -21,6 +21,7 @@ import { readProgress } from './progress.ts'
 import { refuseRedelivery } from './repeated.ts'
 import type { ClusterRestore, RestoredTopic } from './result.ts'
 import { lostPartitions } from './source-damage.ts'
+import { selfComparisonNotes, type SourceHold } from './source-hold.ts'
 import {
   mirrorStateOf,
   namesRoots,
@@ -51,11 +52,12 @@ export interface RestorePlan {
   readonly summary: ClusterRestore
 }
 
-/** Reads the whole source and asks the cluster, but changes nothing. Throws as {@link planTopic}. */
+/** Reads the whole source and asks the cluster, and writes nothing but the hold. Throws as {@link planTopic}. */
 export async function planRestore(
   cluster: Cluster,
   source: Source,
   options: PlanOptions & OperationOptions,
+  hold: SourceHold,
 ): Promise<RestorePlan> {
   const onNote = (text: string): void => source.note(text)
   const around = nodeAroundSource(source)
@@ -67,6 +69,7 @@ export async function planRestore(
     lackNotes(mirror, { topics: chosen.map(({ name }) => name), groups: options.restoresGroups })
   for (const text of lacks ?? []) onNote(text)
   const shared = await readTargetCluster(cluster)
+  hold.take(chosen, shared.clusterId)
   const pairs = await mapInChunks(
     chosen,
     async (topic) =>
@@ -95,7 +98,7 @@ export async function planRestore(
   refuseUnfit(topics, options.untilTimestamp !== undefined)
   const decided = await decideOffsets(cluster, offsets)
   if (!options.redelivers) await refuseRedelivery(cluster, topics, decided)
-  for (const text of targetNotes(topics)) onNote(text)
+  for (const text of [...targetNotes(topics), ...selfComparisonNotes(topics)]) onNote(text)
   const named = namesRoots(source) ? around : undefined
   if (named !== undefined && groups !== undefined) {
     noteAbsentOffsets(

@@ -17,6 +17,7 @@ import { readProgress } from './progress.ts'
 import { readBack } from './read-back.ts'
 import type { ClusterRestore, RestoredOffset } from './result.ts'
 import { sendRecords } from './send.ts'
+import { SourceHold } from './source-hold.ts'
 import type { OnRead } from './source-log.ts'
 import { SuspendedTopic } from './suspended-topic.ts'
 import { joinedNotes, type TopicNote } from './topic-notes.ts'
@@ -47,9 +48,10 @@ export function restoreIntoCluster(
   source: Source,
   options: RestoreOptions,
 ): Promise<ClusterRestore> {
+  const hold = new SourceHold(source, options.dryRun)
   return withCluster(connection, async (cluster) => {
     const plan = await options.runPass('Checking', (progress) =>
-      planRestore(cluster, source, { ...options, ...progress }),
+      planRestore(cluster, source, { ...options, ...progress }, hold),
     )
     const { summary } = plan
     options.onPlan(summary)
@@ -63,9 +65,11 @@ export function restoreIntoCluster(
     }
     if (options.dryRun) reportMembers(summary.offsets, options)
     if (options.dryRun || !(await options.confirms(summary))) return summary
+    hold.beginWriting(plan.topics)
     try {
       const restored = await restoreTopics(plan, options, (text) => source.note(text))
       const offsets = await restoreOffsets(cluster, plan, options)
+      hold.finish(offsets)
       return { ...summary, executed: true, ...restored, offsets }
     } catch (error) {
       // A refusal that is no broker's says that the topic has changed, and there a repeated restore cannot continue.
@@ -77,7 +81,7 @@ export function restoreIntoCluster(
       ]
       throw reworded(error, error.message, hints.flat().join('; '))
     }
-  })
+  }).finally(() => hold.close())
 }
 
 async function restoreTopics(

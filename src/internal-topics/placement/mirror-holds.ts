@@ -1,0 +1,83 @@
+import { join } from 'node:path'
+import {
+  diskFileSystem as fs,
+  isOwnerAlive,
+  type LockOwner,
+  replaceFile,
+} from '../../storage/index.ts'
+import { readMirrorFile } from './mirror-directory.ts'
+
+const HOLD_NAME = /^kafkats-mirror-hold-.+\.json$/
+
+/** The offsets at which a restore has put records into a partition that had them before. They are decimal, for JSON. */
+export interface RefilledPartition {
+  readonly partition: number
+  readonly baseOffset: string
+  readonly endOffset: string
+}
+
+export interface HeldTopic {
+  /** The id of the topic in the mirror. */
+  readonly topicId: string
+  readonly targetName: string
+  /** The restore writes to the topic that the mirror follows under this name. */
+  readonly isInPlace: boolean
+  readonly refilled: readonly RefilledPartition[]
+}
+
+/** A file in a mirror by which one run of `restore` keeps its source in place. */
+export interface MirrorHold {
+  readonly path: string
+  /**
+   * `planning` ends with its process. `writing` lasts until this run or a later one has finished. `finished` tells the
+   * mirror of refilled partitions, and the mirror removes it.
+   */
+  readonly stage: 'planning' | 'writing' | 'finished'
+  readonly owner: LockOwner
+  /** The cluster that the restore writes to. */
+  readonly clusterId: string
+  readonly topics: readonly HeldTopic[]
+}
+
+export function holdPath(root: string, id: string): string {
+  return join(root, `kafkats-mirror-hold-${id}.json`)
+}
+
+/** The holds on a mirror, and the paths of those that cannot be read. */
+export function readHolds(root: string): { holds: MirrorHold[]; unreadable: string[] } {
+  const holds: MirrorHold[] = []
+  const unreadable: string[] = []
+  for (const name of fs.list(root).filter((each) => HOLD_NAME.test(each))) {
+    const path = join(root, name)
+    const found = { ...readMirrorFile(fs, path), path }
+    if (isHold(found)) holds.push(found)
+    else if (fs.exists(path)) unreadable.push(path)
+  }
+  return { holds, unreadable }
+}
+
+function isHold(found: Partial<MirrorHold>): found is MirrorHold {
+  const isTopic = (each: Partial<HeldTopic> | null): boolean => Array.isArray(each?.refilled)
+  return (
+    typeof found.owner?.pid === 'number' &&
+    Array.isArray(found.topics) &&
+    found.topics.every(isTopic)
+  )
+}
+
+/** Whether the restore has died before it wrote anything. */
+export function hasLapsed({ stage, owner, path }: MirrorHold): boolean {
+  return stage === 'planning' && isOwnerAlive(owner, path) === false
+}
+
+/** A hold without topics is removed. */
+export function writeHold({ path, ...hold }: MirrorHold): void {
+  if (hold.topics.length === 0) fs.remove(path)
+  else replaceFile(fs, path, Buffer.from(`${JSON.stringify(hold)}\n`))
+}
+
+/** Takes topics out of a hold. */
+export function releaseTopics(hold: MirrorHold, isReleased: (topic: HeldTopic) => boolean): void {
+  const topics = hold.topics.filter((each) => !isReleased(each))
+  if (topics.length < hold.topics.length) writeHold({ ...hold, topics })
+}

@@ -1,0 +1,217 @@
+import { join } from 'node:path'
+import { groupBy } from '../collections/group-by.ts'
+import {
+  MIRROR_STATE_NAME,
+  type MirroredTopicState,
+  type MirrorState,
+  readMirrorState,
+  tombstonesText,
+  UNKNOWN_STATE,
+} from '../internal-topics/placement/mirror-state.ts'
+import { namesText } from '../internal-topics/placement/notes.ts'
+import { diskFileSystem, replaceFile } from '../storage/index.ts'
+import type { MirroredTopic, MirrorFolder } from './folder.ts'
+import type { MirrorCopy } from './partition.ts'
+
+/** Kafka's default of `delete.retention.ms`. */
+const DELETE_RETENTION_MS = 86_400_000
+
+type Records = MirroredTopicState['records']
+
+/** How far a run has come. */
+export interface Progress {
+  readonly copies: readonly MirrorCopy[]
+  readonly isBehind: (copy: MirrorCopy) => boolean
+  /** When the topics and groups that the mirror has stored were listed; undefined while that fails. */
+  readonly listedMs: number | undefined
+  /** Undefined until this run has asked for the groups. */
+  readonly unreadGroups: MirrorState['unreadGroups'] | undefined
+}
+
+/** Keeps the account of what a mirror lacks, which `readMirrorState` reads. */
+export class Completeness {
+  readonly #folder: MirrorFolder
+  readonly #now: () => number
+  readonly #onNote: (text: string) => void
+  readonly #topics: Map<string, MirroredTopicState>
+  #state: MirrorState
+
+  constructor(
+    folder: MirrorFolder,
+    mirrored: readonly string[],
+    { now, onNote }: { readonly now: () => number; readonly onNote: (text: string) => void },
+  ) {
+    this.#onNote = onNote
+    this.#folder = folder
+    this.#now = now
+    this.#state = readMirrorState(diskFileSystem, folder.root) ?? UNKNOWN_STATE
+    const stored = new Map(this.#state.topics.map((each) => [each.topic, each]))
+    this.#topics = new Map(mirrored.map((name) => [name, stored.get(name) ?? unrecorded(name)]))
+  }
+
+  recordsOf(topic: string): Records | undefined {
+    return this.#topics.get(topic)?.records
+  }
+
+  topicsThatAre(records: Records): string[] {
+    return [...this.#topics.keys()].filter((topic) => this.recordsOf(topic) === records)
+  }
+
+  /** What the cluster withholds from this run without failing it. */
+  notes(): string[] {
+    if (this.#topics.size === 0)
+      return ['the cluster has no topics, or its ACLs hide them from the user']
+    const unread = [...this.#topics.values()]
+      .filter(
+        ({ records, configs }) => ['complete', 'behind'].includes(records) && configs !== 'read',
+      )
+      .map(({ topic }) => topic)
+    if (unread.length === 0) return []
+    return [
+      `the cluster does not describe the configs of ${namesText(unread)}, so they are not copied; that needs the ACL DESCRIBE_CONFIGS`,
+    ]
+  }
+
+  /**
+   * Records a topic that is copied, after the folder has taken it over.
+   * @param isNew the mirror did not have the topic, or had an earlier one of its name
+   */
+  follow({ name, settings }: MirroredTopic, isNew: boolean): void {
+    if (isNew)
+      this.#topics.set(name, {
+        ...unrecorded(name),
+        startTimestamp: this.#now(),
+        mayLackTombstones: false,
+      })
+    const before = this.#of(name)
+    const hadConfigs =
+      ['read', 'outdated'].includes(before.configs) ||
+      (this.#folder.image.topicConfigs.get(name)?.size ?? 0) > 0
+    const otherwise = hadConfigs ? 'outdated' : 'unread'
+    this.#change(name, { configs: settings === undefined ? otherwise : 'read' })
+    if (before.mayLackTombstones === null && !this.#mayBeCompacted(name))
+      this.#change(name, { mayLackTombstones: false })
+  }
+
+  /** Records why a topic of the mirror is not copied. */
+  leave(topic: string, records: Exclude<Records, 'complete' | 'behind'>): void {
+    const before = this.recordsOf(topic)
+    // The ACLs of a deleted topic are often deleted too.
+    if (before === 'deleted' && records !== 'held') return
+    const hasGap = before === 'behind' && (records === 'deleted' || records === 'held')
+    this.#change(topic, { records, ...(hasGap && { lastGapTimestamp: this.#now() }) })
+  }
+
+  /** The state of a log directory that has only this topic, which is no longer copied. */
+  stateAside(topic: string): MirrorState {
+    this.leave(topic, 'deleted')
+    const own = this.#of(topic)
+    const { lastCompleteTimestamp } = own
+    if (own.configs === 'unknown') return UNKNOWN_STATE
+    return {
+      ...this.#state,
+      isComplete: lastCompleteTimestamp !== null,
+      lastCompleteTimestamp,
+      topics: [own],
+    }
+  }
+
+  /** Records that the cluster has deleted offsets that were not copied. */
+  addGap(topic: string): void {
+    const isFirst = this.#of(topic).lastGapTimestamp === null
+    this.#change(topic, { lastGapTimestamp: this.#now() })
+    if (isFirst) this.#save()
+    if (this.#mayBeCompacted(topic)) this.#missTombstones(topic)
+  }
+
+  /**
+   * Judges offsets that the cluster's cleaner has removed before they were copied. A tombstone stays for
+   * `delete.retention.ms`, so none was among them if the copy was at the end, or empty, within that time.
+   */
+  addCleaned({ topic, completeMs, emptyMs }: MirrorCopy): void {
+    const { configs, lastCompleteTimestamp, startTimestamp } = this.#of(topic)
+    const inThisRun = completeMs ?? emptyMs
+    const sinceMs = inThisRun ?? lastCompleteTimestamp ?? startTimestamp ?? -Infinity
+    const limitMs =
+      configs !== 'read' && inThisRun === undefined
+        ? 0
+        : Number(this.#config(topic, 'delete.retention.ms') ?? DELETE_RETENTION_MS)
+    if (this.#now() - sinceMs >= limitMs) this.#missTombstones(topic)
+  }
+
+  /** Writes the account. The logs are synced first, so that it never claims more than a power loss leaves. */
+  record({ copies, isBehind, listedMs, unreadGroups = this.#state.unreadGroups }: Progress): void {
+    this.#folder.flush()
+    let completeMs = listedMs ?? -Infinity
+    for (const [topic, own] of groupBy(copies, (copy) => copy.topic)) {
+      const ms = own.reduce((min, copy) => Math.min(min, copy.completeMs ?? -Infinity), Infinity)
+      completeMs = Math.min(completeMs, ms)
+      this.#change(topic, {
+        records: own.some(isBehind) ? 'behind' : 'complete',
+        ...(ms > -Infinity && { lastCompleteTimestamp: ms }),
+      })
+    }
+    const has = (records: Records): boolean => this.topicsThatAre(records).length > 0
+    const wasComplete = completeMs > -Infinity && !has('refused') && !has('held')
+    this.#state = {
+      ...this.#state,
+      isComplete: wasComplete && !has('behind'),
+      ...(wasComplete && { lastCompleteTimestamp: completeMs }),
+      unreadGroups,
+    }
+    this.#save()
+  }
+
+  /** This is stored before the records are, because no later run could find it out. */
+  #missTombstones(topic: string): void {
+    if (this.#of(topic).mayLackTombstones === true) return
+    this.#change(topic, { mayLackTombstones: true })
+    this.#save()
+    this.#onNote(
+      `${tombstonesText(topic)}; a new mirror has none of those keys, and misses no tombstone if it runs more often than delete.retention.ms`,
+    )
+  }
+
+  #mayBeCompacted(topic: string): boolean {
+    return (
+      this.#of(topic).configs !== 'read' ||
+      this.#config(topic, 'cleanup.policy')?.includes('compact') === true
+    )
+  }
+
+  #config(topic: string, name: string): string | undefined {
+    return this.#folder.image.topicConfigs.get(topic)?.get(name)
+  }
+
+  #of(topic: string): MirroredTopicState {
+    return this.#topics.get(topic) ?? unrecorded(topic)
+  }
+
+  #change(topic: string, change: Partial<MirroredTopicState>): void {
+    this.#topics.set(topic, { ...this.#of(topic), ...change })
+  }
+
+  #save(): void {
+    writeMirrorState(this.#folder.root, { ...this.#state, topics: [...this.#topics.values()] })
+  }
+}
+
+export function writeMirrorState(root: string, state: MirrorState): void {
+  replaceFile(
+    diskFileSystem,
+    join(root, MIRROR_STATE_NAME),
+    Buffer.from(`${JSON.stringify(state)}\n`),
+  )
+}
+
+function unrecorded(topic: string): MirroredTopicState {
+  return {
+    topic,
+    records: 'left-out',
+    startTimestamp: null,
+    lastCompleteTimestamp: null,
+    configs: 'unknown',
+    mayLackTombstones: null,
+    lastGapTimestamp: null,
+  }
+}

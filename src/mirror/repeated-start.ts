@@ -1,0 +1,32 @@
+import { isDeepStrictEqual } from 'node:util'
+import { ifReadable } from '../internal-topics/placement/directories.ts'
+import type { Batch } from '../records/batch.ts'
+import { batchesIn } from '../records/batches.ts'
+import type { Log } from '../storage/index.ts'
+
+/**
+ * Whether fetched records begin with the very record that the log begins with, timestamp included. That shows a restore
+ * which has left no hold, such as one from a copy of the mirror. Damage is reported elsewhere, and shows nothing.
+ */
+export function repeatsStart(log: Log, records: Buffer): boolean {
+  const isRepeated = (): boolean => {
+    const fetched = firstRecord(batchesIn(records), log.logEndOffset)
+    return (
+      fetched !== undefined &&
+      isDeepStrictEqual(fetched, firstRecord(log.batches(), log.logStartOffset))
+    )
+  }
+  return ifReadable(isRepeated) === true
+}
+
+function firstRecord(batches: Iterable<Batch>, startOffset: bigint): unknown[] | undefined {
+  for (const batch of batches) {
+    if (batch.isControl) continue
+    for (const { offset, timestamp, key, value } of batch.records()) {
+      // The bytes are copied, because readers reuse their buffers.
+      if (offset >= startOffset)
+        return [timestamp, key && Buffer.from(key), value && Buffer.from(value)]
+    }
+  }
+  return undefined
+}

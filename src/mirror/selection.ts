@@ -1,0 +1,100 @@
+import type { Catalog, ClusterTopic } from '../client/catalog.ts'
+import { type Cluster, metadataRequest } from '../client/cluster.ts'
+import { METADATA } from '../client/exchanges.ts'
+import { refusal } from '../client/refusal.ts'
+import { type TopicPattern, topicPattern } from '../client/topic-pattern.ts'
+import { ERROR_CODES, errorName } from '../error-codes.ts'
+import { InvalidArgumentError } from '../errors.ts'
+import { isKafkasOwn } from '../internal-topics/internal-topics.ts'
+
+const ALL = '.*'
+
+export interface SelectedTopics {
+  readonly listed: readonly ClusterTopic[]
+  /** The chosen topics of the mirror that the cluster no longer lists, and why. */
+  readonly unlisted: ReadonlyMap<string, 'deleted' | 'refused'>
+}
+
+/** Which topics are mirrored. The expressions are the user's own, so they take as long as they need. */
+export class Selection {
+  readonly #wanted: ReadonlyMap<string, TopicPattern>
+  /** Also Kafka's own. */
+  readonly internal: boolean
+
+  /**
+   * @param wanted names or regular expressions
+   * @throws InvalidArgumentError for an invalid expression
+   */
+  constructor(wanted: readonly string[] = [ALL], internal: boolean) {
+    this.#wanted = new Map(wanted.map((each) => [each, topicPattern(each)]))
+    this.internal = internal
+  }
+
+  /** Whether the user has given this very name. */
+  names(topic: string): boolean {
+    return this.#wanted.has(topic)
+  }
+
+  /** Throws BrokerRefusedError for a name or an expression for which neither the cluster nor the mirror has a topic. */
+  async check(cluster: Cluster, catalog: Catalog, mirrored: readonly string[]): Promise<void> {
+    for (const [wanted, found] of this.#match(catalog, mirrored)) {
+      if (catalog.topics.get(wanted)?.isInternal === true) {
+        if (this.internal) continue
+        throw new InvalidArgumentError(
+          `${wanted} is an internal topic, which is copied only with --internal`,
+        )
+      }
+      if (found.length > 0 || wanted === ALL) continue
+      // The catalog leaves out what the user may not see. Asked by its name, the cluster says so.
+      if (/^[\w.-]+$/.test(wanted)) await cluster.leadersOf(wanted)
+      throw refusal('UNKNOWN_TOPIC_OR_PARTITION', `${cluster.bootstrap} has no topic ${wanted}`)
+    }
+  }
+
+  /** Throws BrokerRefusedError if the cluster does not say what has become of a mirrored topic. */
+  async of(
+    cluster: Cluster,
+    catalog: Catalog,
+    mirrored: readonly string[],
+  ): Promise<SelectedTopics> {
+    const names = new Set([...this.#match(catalog, mirrored).values()].flat())
+    const listed = [...catalog.topics.values()].filter(({ name, isInternal }) =>
+      isInternal ? this.internal : names.has(name),
+    )
+    const missing = mirrored
+      .filter((name) => !catalog.topics.has(name))
+      .filter((name) => (isKafkasOwn(name) ? this.internal : names.has(name)))
+    return { listed, unlisted: await askByName(cluster, missing) }
+  }
+
+  /** The topics of each name and expression. */
+  #match({ topics }: Catalog, mirrored: readonly string[]): ReadonlyMap<string, readonly string[]> {
+    const ordinary = new Set(
+      [...topics.keys(), ...mirrored].filter(
+        (name) => !(topics.get(name)?.isInternal ?? isKafkasOwn(name)),
+      ),
+    )
+    return new Map(Array.from(this.#wanted, ([wanted, pattern]) => [wanted, pattern(ordinary)]))
+  }
+}
+
+async function askByName(
+  cluster: Cluster,
+  names: readonly string[],
+): Promise<SelectedTopics['unlisted']> {
+  if (names.length === 0) return new Map()
+  const { topics } = await cluster.sendToAny(METADATA, metadataRequest(names))
+  const codes = new Map(topics.map(({ name, errorCode }) => [name, errorCode]))
+  return new Map(
+    names.map((name) => {
+      const error = errorName(codes.get(name) ?? ERROR_CODES.NONE)
+      if (error === 'UNKNOWN_TOPIC_OR_PARTITION') return [name, 'deleted']
+      if (error === 'TOPIC_AUTHORIZATION_FAILED') return [name, 'refused']
+      // Without an error the catalog is out of date, which a retry mends.
+      throw refusal(
+        error === 'NONE' ? 'LEADER_NOT_AVAILABLE' : error,
+        `${cluster.bootstrap} does not list the topic ${name}`,
+      )
+    }),
+  )
+}

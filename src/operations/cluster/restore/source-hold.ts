@@ -1,0 +1,161 @@
+import { randomUUID } from 'node:crypto'
+import { dirname, join } from 'node:path'
+import { groupBy } from '../../../collections/group-by.ts'
+import { StorageIoError } from '../../../errors.ts'
+import {
+  earlierTopics,
+  MIRROR_NAME,
+  readMirrorFile,
+} from '../../../internal-topics/placement/mirror-directory.ts'
+import {
+  hasLapsed,
+  type HeldTopic,
+  holdPath,
+  type MirrorHold,
+  readHolds,
+  releaseTopics,
+  writeHold,
+} from '../../../internal-topics/placement/mirror-holds.ts'
+import { namesText } from '../../../internal-topics/placement/notes.ts'
+import { diskFileSystem, hasLiveWriter, thisProcess } from '../../../storage/index.ts'
+import { shellQuoted } from '../../../text/shell-quoted.ts'
+import type { Source } from '../../locate/source.ts'
+import type { RestoredOffset } from './result.ts'
+import type { SourceTopic } from './source-topics.ts'
+import { isIncomplete, type TopicPlan } from './topic-plan.ts'
+
+interface HeldMirror {
+  readonly root: string
+  /** The mirror follows the cluster that the restore writes to. */
+  readonly followsTarget: boolean
+  hold: MirrorHold
+}
+
+/** Keeps the mirrors that a restore reads from changing its topics, from the plan until this run or a later one has finished. */
+export class SourceHold {
+  readonly #source: Source
+  readonly #dryRun: boolean
+  readonly #mirrors: HeldMirror[] = []
+
+  constructor(source: Source, dryRun: boolean) {
+    this.#source = source
+    this.#dryRun = dryRun
+  }
+
+  /** Call this before the records are read. A dry run only gets the notes. */
+  take(topics: readonly SourceTopic[], clusterId: string): void {
+    for (const [root, own] of groupBy(topics, ({ partitions }) => partitions[0]?.root)) {
+      // No mirror runs in an archive or a bucket.
+      const origin =
+        root === undefined ? undefined : readMirrorFile(diskFileSystem, join(root, MIRROR_NAME))
+      if (root === undefined || origin === undefined) continue
+      const followsTarget = origin['clusterId'] === clusterId
+      const renamed = own.filter(({ name, targetName }) => name !== targetName)
+      if (followsTarget && renamed.length > 0) {
+        this.#source.note(
+          `a mirror of all topics will copy ${namesText(renamed.map(({ targetName }) => targetName))} too, and then has those records twice`,
+        )
+      }
+      if (this.#dryRun) continue
+      const hold: MirrorHold = {
+        path: holdPath(root, randomUUID()),
+        stage: 'planning',
+        owner: thisProcess(),
+        clusterId,
+        topics: own.map(({ topicId = '', targetName }) => ({
+          topicId,
+          targetName,
+          isInPlace: false,
+          refilled: [],
+        })),
+      }
+      try {
+        writeHold(hold)
+        this.#mirrors.push({ root, followsTarget, hold })
+      } catch (error) {
+        if (!(error instanceof StorageIoError)) throw error
+        if (!followsTarget && !hasLiveWriter(diskFileSystem, root, root)) continue
+        this.#source.note(
+          `do not run the mirror until this restore has finished, because it cannot be told to keep the source in place: ${error.message}`,
+        )
+      }
+    }
+  }
+
+  /** Call this before the first write to the cluster. From then on the hold outlasts the process. */
+  beginWriting(plans: readonly TopicPlan[]): void {
+    const byName = new Map(plans.map((plan) => [plan.target.name, plan]))
+    for (const mirror of this.#mirrors) {
+      const topics = mirror.hold.topics.map((topic): HeldTopic => {
+        const plan = byName.get(topic.targetName)
+        if (!mirror.followsTarget || plan?.source.name !== topic.targetName) return topic
+        const refilled = refilledBy(plan)
+        return {
+          ...topic,
+          refilled,
+          isInPlace: refilled.length > 0 || plan.partitions.some(isIncomplete),
+        }
+      })
+      writeHold({ ...mirror.hold, stage: 'writing', topics })
+      mirror.hold = { ...mirror.hold, stage: 'writing', topics }
+    }
+  }
+
+  /** Releases the topics, also for earlier runs. One whose offsets are not all committed needs another run, and stays held. */
+  finish(offsets: readonly RestoredOffset[]): void {
+    const open = new Set(
+      offsets
+        .filter(({ outcome }) => outcome === 'has-members' || outcome === 'failed')
+        .map(({ topic }) => topic),
+    )
+    for (const { root, hold } of this.#mirrors) {
+      const ids = new Map(hold.topics.map(({ targetName, topicId }) => [targetName, topicId]))
+      const isDone = ({ targetName }: HeldTopic): boolean => !open.has(targetName)
+      const topics = hold.topics.filter((each) => isDone(each) && each.refilled.length > 0)
+      writeHold({ ...hold, path: holdPath(root, randomUUID()), stage: 'finished', topics })
+      for (const other of readHolds(root).holds) {
+        if (hasLapsed(other)) releaseTopics(other, () => true)
+        else if (other.path === hold.path) releaseTopics(other, isDone)
+        else if (other.stage === 'writing' && other.clusterId === hold.clusterId)
+          releaseTopics(other, ({ targetName, topicId }) => ids.get(targetName) === topicId)
+      }
+    }
+  }
+
+  /** Ends the hold of a run that has written nothing. */
+  close(): void {
+    for (const { hold } of this.#mirrors)
+      if (hold.stage === 'planning') releaseTopics(hold, () => true)
+  }
+}
+
+/** The partitions of the original topic that get records which they had at lower offsets. */
+function refilledBy({ target, partitions }: TopicPlan): HeldTopic['refilled'] {
+  return partitions
+    .filter(({ log, baseOffset }) => target.isOriginal && log.recordsBelow(baseOffset) > 0)
+    .map(({ partition, baseOffset, records }) => ({
+      partition,
+      baseOffset: String(baseOffset),
+      endOffset: String(baseOffset + BigInt(records)),
+    }))
+}
+
+/** Without a hold, a mirror copies a topic that is half restored, and that copy then equals the cluster. */
+export function selfComparisonNotes(plans: readonly TopicPlan[]): string[] {
+  return plans.flatMap(
+    ({
+      source: {
+        name,
+        partitions: [first],
+      },
+      target,
+      partitions,
+    }) => {
+      if (first?.root === undefined || !target.isOriginal || partitions.some(isIncomplete))
+        return []
+      const last = earlierTopics(first.fs, first.root, name).at(-1)
+      if (last === undefined) return []
+      return `${name} in the mirror is a copy of the topic that the cluster has now, so nothing is sent; if that topic is empty or half restored, "kafkats restore ${shellQuoted(join(dirname(first.shown), last))} --bootstrap-server HOST:PORT" fills it from the earlier one`
+    },
+  )
+}

@@ -1,0 +1,169 @@
+import { cpSync, readdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import Retain from '../../src/commands/retain.ts'
+import Verify from '../../src/commands/verify.ts'
+import { earlierTopics } from '../../src/internal-topics/placement/mirror-directory.ts'
+import { readHolds, writeHold } from '../../src/internal-topics/placement/mirror-holds.ts'
+import { diskFileSystem } from '../../src/storage/index.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { adminOf, put } from '../support/follower.ts'
+import { once } from '../support/mirrored.ts'
+import { newTarget, offsetsIn, recordsIn } from '../support/restore.ts'
+import { runCommand } from '../support/run-command.ts'
+
+const VALUES = ['a', 'b', 'c']
+const SMALL = { brokerConfig: { 'offsets.topic.num.partitions': '1' } }
+
+const valuesIn = async (root: string) =>
+  (await recordsIn(root, '--topic', 't')).map(({ value }) => value)
+const holdsIn = (root: string) => readdirSync(root).filter((name) => name.includes('-hold-'))
+
+/** A mirror of the topic `t`, of which the group `g` has read one record. */
+async function mirrored(keepMs: number) {
+  const live = await newTarget({ ...SMALL, topics: { t: {} } })
+  await put(live.bootstrap, VALUES)
+  await live.commit('g', 1n)
+  const { root } = await once(live.broker, temporaryFolder(), { keepMs })
+  const lose = async (how: string) =>
+    how === 'purged'
+      ? live.purge('3')
+      : (await adminOf(live.bootstrap)).deleteTopics({ topics: ['t'] })
+  return { live, root, lose }
+}
+
+async function interruptRestore(
+  target: Awaited<ReturnType<typeof newTarget>>,
+  root: string,
+  api: 'Produce' | 'OffsetCommit',
+) {
+  const hook = target.broker.intercept(api, () => ({ error: 'TOPIC_AUTHORIZATION_FAILED' }))
+  expect((await target.restore(root)).exitStatus).toBe(1)
+  hook.remove()
+}
+
+describe('a restore', () => {
+  it.each([
+    ['deleted', Infinity, 'Produce'],
+    ['deleted', 0, 'OffsetCommit'],
+    ['purged', Infinity, 'OffsetCommit'],
+    ['purged', 0, 'Produce'],
+  ] as const)(
+    'of a %s topic, kept for %d, continues after a failed %s',
+    async (how, keepMs, api) => {
+      const { live, root, lose } = await mirrored(keepMs)
+      await lose(how)
+      await interruptRestore(live, root, api)
+      await expect(once(live.broker, root)).rejects.toThrow('until the restore has finished')
+      expect((await live.restore(root)).exitStatus).toBe(0)
+      await once(live.broker, root)
+      expect((await live.restore(root)).exitStatus).toBe(0)
+      expect([await live.values(), await valuesIn(root), holdsIn(root)]).toEqual([
+        VALUES,
+        VALUES,
+        [],
+      ])
+      expect(await offsetsIn(root)).toMatchObject([{ offset: how === 'purged' ? 4 : 1 }])
+      const earlier = earlierTopics(diskFileSystem, root, 't').map((dir) => join(root, dir))
+      expect(await Promise.all(earlier.map(valuesIn))).toEqual(keepMs === 0 ? [] : [VALUES])
+      for (const dir of [root, ...earlier])
+        expect((await runCommand(Verify, [dir, '--deep'])).exitStatus).toBe(0)
+    },
+  )
+
+  it.each(['deleted', 'purged'])('of a %s topic works while the mirror runs', async (how) => {
+    const { live, root, lose } = await mirrored(Infinity)
+    const stop = new AbortController()
+    const notes: string[] = []
+    const running = once(live.broker, root, {
+      once: false,
+      signal: stop.signal,
+      refreshMs: 20,
+      onNote: (text) => notes.push(text),
+    })
+    await lose(how)
+    live.broker.intercept('Produce', async () => {
+      await expect.poll(() => notes.join()).toContain('until the restore has finished')
+    })
+    expect((await live.restore(root)).exitStatus).toBe(0)
+    await put(live.bootstrap, ['d'])
+    await expect.poll(() => valuesIn(root)).toEqual([...VALUES, 'd'])
+    stop.abort()
+    await running
+    expect(await live.values()).toEqual([...VALUES, 'd'])
+  })
+
+  it('into another cluster delays deletions, and no new records', async () => {
+    const { live, root } = await mirrored(0)
+    const other = await newTarget(SMALL)
+    await interruptRestore(other, root, 'Produce')
+    await put(live.bootstrap, ['d'])
+    await live.purge('2')
+    expect((await once(live.broker, root)).notes.join()).toContain(holdsIn(root)[0])
+    await other.restore(root)
+    await once(live.broker, root)
+    expect([await other.values(), await valuesIn(root)]).toEqual([
+      [...VALUES, 'd'],
+      ['c', 'd'],
+    ])
+  })
+
+  it('holds nothing if it was refused, or has died before its first write', async () => {
+    const { live, root, lose } = await mirrored(Infinity)
+    const wider = await newTarget({ topics: { t: { partitions: 2 } } })
+    expect([(await wider.restore(root)).exitStatus, holdsIn(root)]).toEqual([2, []])
+    await lose('deleted')
+    await interruptRestore(live, root, 'Produce')
+    for (const hold of readHolds(root).holds)
+      writeHold({ ...hold, stage: 'planning', owner: { ...hold.owner, pid: 2 ** 30 } })
+    await once(live.broker, root)
+    expect(holdsIn(root)).toEqual([])
+  })
+
+  it('that has left no hold is continued by the command in a note', async () => {
+    const { live, root, lose } = await mirrored(Infinity)
+    await lose('deleted')
+    await interruptRestore(live, root, 'Produce')
+    for (const name of holdsIn(root)) rmSync(join(root, name))
+    await once(live.broker, root)
+    const { stderr } = await live.restore(root)
+    await live.restore(/restored, "kafkats restore '?(.+?)'? --boot/.exec(stderr)?.[1] ?? '')
+    expect([await live.values(), await live.offsets()]).toEqual([VALUES, ['g 1']])
+  })
+
+  it('whose records were deleted again leaves the copy in place', async () => {
+    const { live, root, lose } = await mirrored(Infinity)
+    await lose('purged')
+    await live.restore(root)
+    await live.purge('6')
+    await once(live.broker, root)
+    expect([await valuesIn(root), holdsIn(root)]).toEqual([VALUES, []])
+  })
+})
+
+it('a broker deletes nothing that a mirror keeps, and retain warns', async () => {
+  const { root } = await mirrored(Infinity)
+  const copy = temporaryFolder()
+  cpSync(root, copy, { recursive: true })
+  rmSync(join(copy, 'kafkats-mirror.json'))
+  const brokerConfig = {
+    ...SMALL.brokerConfig,
+    'log.retention.ms': '1',
+    'log.initial.task.delay.ms': '1',
+    'log.retention.check.interval.ms': '1',
+  }
+  const kept = await newTarget({ dir: root, brokerConfig })
+  const ordinary = await newTarget({ dir: copy, brokerConfig })
+  await expect.poll(() => ordinary.values()).toEqual([])
+  await expect(kept.purge('3')).rejects.toThrow()
+  await expect((await adminOf(kept.bootstrap)).deleteTopics({ topics: ['t'] })).rejects.toThrow()
+  await kept.broker.close()
+  expect(await valuesIn(root)).toEqual(VALUES)
+  const { stdout } = await runCommand(Retain, [
+    join(root, 't-0'),
+    '--config',
+    'retention.ms=1',
+    '--dry-run',
+  ])
+  expect(stdout).toMatch(/this\s+mirror\s+keeps/)
+})

@@ -1,0 +1,199 @@
+import { cpSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { AclOperationTypes, AclResourceTypes } from 'kafkajs'
+import { expect, it } from 'vitest'
+import Compact from '../../src/commands/compact.ts'
+import Info from '../../src/commands/info.ts'
+import {
+  MIRROR_STATE_NAME,
+  type MirrorState,
+  UNKNOWN_STATE,
+} from '../../src/internal-topics/placement/mirror-state.ts'
+import { mirror } from '../../src/mirror/mirror.ts'
+import type { Broker } from '../../src/server/index.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { adminOf } from '../support/follower.ts'
+import { addressOf, commit, committed, once, produce, source } from '../support/mirrored.ts'
+import { runCommand } from '../support/run-command.ts'
+
+const at = (ms: number) => ({ now: () => ms })
+
+async function info(root: string) {
+  const { stdout, exitStatus } = await runCommand(Info, [root, '--json'])
+  expect(exitStatus).toBe(0)
+  const { mirror: state, notes } = JSON.parse(stdout) as { mirror: MirrorState; notes: string[] }
+  return {
+    ...state,
+    orders: state.topics.find(({ topic }) => topic === 'orders'),
+    notes: notes.filter((text) => text.includes('the mirror')).join('\n'),
+  }
+}
+
+/** A mirror that was complete at the time 1000. Since then, both topics have got records. */
+async function mirrored() {
+  const broker = await source({
+    topics: { orders: {}, users: {} },
+    brokerConfig: {
+      'offsets.topic.num.partitions': '1',
+      'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+      'allow.everyone.if.no.acl.found': 'true',
+    },
+  })
+  produce(broker, 'orders', 1)
+  await commit(broker, 'billing', 2n)
+  const { root } = await once(broker, temporaryFolder(), at(1000))
+  for (const topic of ['orders', 'users']) produce(broker, topic, 1)
+  return { broker, root }
+}
+
+async function allowOnly(
+  broker: Broker,
+  user: string,
+  kind: 'TOPIC' | 'GROUP',
+  resourceName: string,
+) {
+  const entry = {
+    ...{ principal: `User:${user}`, host: '*', resourcePatternType: 3, permissionType: 3 },
+    ...{ resourceName, resourceType: AclResourceTypes[kind], operation: AclOperationTypes.READ },
+  }
+  await (await adminOf(addressOf(broker))).createAcls({ acl: [entry] })
+}
+
+it('says that a run was stopped, until another one reaches the end', async () => {
+  const { broker, root } = await mirrored()
+  expect(await info(root)).toMatchObject({ isComplete: true, unreadGroups: [], notes: '' })
+  const stop = new AbortController()
+  const killed = temporaryFolder()
+  const hook = broker.intercept('Fetch', () => {
+    cpSync(root, killed, { recursive: true })
+    stop.abort()
+    return 'close'
+  })
+  const { notes } = await once(broker, root, { signal: stop.signal, ...at(2000) })
+  expect(notes).toEqual([expect.stringContaining('stopped before it reached the end of orders')])
+  for (const dir of [root, killed])
+    expect(await info(dir)).toMatchObject({ isComplete: false, lastCompleteTimestamp: 1000 })
+  expect((await runCommand(Info, [root])).stdout).toContain('incomplete; last complete at 1970')
+  hook.remove()
+  await once(broker, root, at(3000))
+  expect(await info(root)).toMatchObject({ isComplete: true, lastCompleteTimestamp: 3000 })
+})
+
+it('records its progress while it runs, and not while it cannot list the topics', async () => {
+  const { broker, root } = await mirrored()
+  const stop = new AbortController()
+  let now = 2000
+  const running = once(broker, root, {
+    once: false,
+    signal: stop.signal,
+    refreshMs: 20,
+    now: () => now,
+  })
+  await expect.poll(async () => (await info(root)).lastCompleteTimestamp).toBe(2000)
+  broker.intercept('Metadata', () => {
+    now = 3000
+    return 'close'
+  })
+  await expect.poll(async () => (await info(root)).orders?.lastCompleteTimestamp).toBe(3000)
+  stop.abort()
+  await running
+  expect((await info(root)).lastCompleteTimestamp).toBe(2000)
+})
+
+it('fails for a topic that ACLs hide, after it has copied the others', async () => {
+  const { broker, root } = await mirrored()
+  await allowOnly(broker, 'other', 'TOPIC', 'orders')
+  await expect(once(broker, root, at(2000))).rejects.toThrow(/orders: .* not authorized/)
+  expect(await info(root)).toMatchObject({
+    isComplete: false,
+    lastCompleteTimestamp: 1000,
+    topics: [{ records: 'refused' }, { records: 'complete', lastCompleteTimestamp: 2000 }],
+  })
+  expect(committed(root, 'billing')).toBe(2n)
+  await once(broker, root, { topics: ['users'] })
+  expect(await info(root)).toMatchObject({ isComplete: true, orders: { records: 'left-out' } })
+})
+
+it.each(['orders', 'ord.*'])('copies the others when %s is deleted', async (wanted) => {
+  const { broker, root } = await mirrored()
+  await (await adminOf(addressOf(broker))).deleteTopics({ topics: ['orders'] })
+  const topics = [wanted, 'users']
+  expect(await once(broker, root, { topics })).toMatchObject({
+    partitions: [{ partition: 'users-0', logEndOffset: 3n }],
+    notes: [expect.stringContaining('has no topic orders any more')],
+  })
+  await allowOnly(broker, 'other', 'TOPIC', 'orders')
+  await once(broker, root, { topics })
+  expect(await info(root)).toMatchObject({ isComplete: true, orders: { records: 'deleted' } })
+  await expect(once(broker, root, { topics: ['never'] })).rejects.toThrow('has no topic never')
+})
+
+it('keeps and names the configs and groups that it may no longer read', async () => {
+  const { broker, root } = await mirrored()
+  await allowOnly(broker, 'ANONYMOUS', 'TOPIC', 'orders')
+  await allowOnly(broker, 'other', 'GROUP', 'billing')
+  expect((await once(broker, root)).notes.join()).toMatch(/configs of orders.*group billing/)
+  expect(committed(root, 'billing')).toBe(2n)
+  expect(await info(root)).toMatchObject({
+    unreadGroups: ['billing'],
+    orders: { configs: 'outdated' },
+  })
+  const fresh = await once(broker, temporaryFolder())
+  expect((await info(fresh.root)).notes).toContain('could not read the configs of orders')
+})
+
+it('fails if it cannot list the groups, after it has copied the records', async () => {
+  const { broker, root } = await mirrored()
+  broker.intercept('ListGroups', () => ({ error: 'UNKNOWN_SERVER_ERROR' }))
+  await expect(mirror({ bootstrap: addressOf(broker) }, root, { once: true })).rejects.toThrow(
+    'groups',
+  )
+  expect(committed(root, 'billing')).toBe(2n)
+  expect(await info(root)).toMatchObject({
+    isComplete: false,
+    unreadGroups: null,
+    orders: { records: 'complete' },
+  })
+})
+
+it('knows nothing of what was not recorded, and continues', async () => {
+  const { broker, root } = await mirrored()
+  const file = join(root, MIRROR_STATE_NAME)
+  for (const text of ['{"isComp', '{"isComplete":true}']) {
+    writeFileSync(file, text)
+    expect(await info(root)).toMatchObject(UNKNOWN_STATE)
+  }
+  rmSync(file)
+  expect((await info(root)).notes).toContain('has not recorded')
+  expect((await once(broker, root)).notes).toEqual([])
+  expect(await info(root)).toMatchObject({ isComplete: true, notes: '' })
+})
+
+it('may lack tombstones only after compaction and more than delete.retention.ms', async () => {
+  const config = { 'cleanup.policy': 'compact', 'delete.retention.ms': '500', 'segment.ms': '1' }
+  const first = await source({ topics: { orders: { config } } })
+  const seed = (timestamp: number) => first.seed('orders', [{ key: 'k', value: 'v', timestamp }])
+  await seed(10)
+  const [early, late, uncleaned, old] = [
+    temporaryFolder(),
+    temporaryFolder(),
+    temporaryFolder(),
+    temporaryFolder(),
+  ]
+  for (const root of [early, late, uncleaned, old]) await once(first, root, at(1000))
+  rmSync(join(old, MIRROR_STATE_NAME))
+  for (const timestamp of [20, 30, 40]) await seed(timestamp)
+  const after = async (broker: Broker, root: string, ms: number) => {
+    const { notes } = await once(broker, root, at(ms))
+    return [(await info(root)).orders?.mayLackTombstones, notes.join().includes('tombstones')]
+  }
+  expect(await after(first, uncleaned, 9000)).toEqual([false, false])
+  expect(await after(first, old, 9000)).toEqual([null, false])
+  await first.close()
+  await runCommand(Compact, [join(first.logs.root, 'orders-0'), '--no-backup'])
+  const second = await source({ dir: first.logs.root })
+  expect(await after(second, temporaryFolder(), 9000)).toEqual([false, false])
+  expect(await after(second, early, 1499)).toEqual([false, false])
+  expect(await after(second, late, 1500)).toEqual([true, true])
+  expect(await after(second, late, 1501)).toEqual([true, false])
+})

@@ -1,0 +1,23 @@
+import { expect, it, vi } from 'vitest'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { once, source } from '../support/mirrored.ts'
+
+// The broker's matcher gives up by the clock, as it does on a busy machine.
+vi.mock('../../src/server/groups/consumer/topic-patterns.ts', () => ({
+  TopicPatterns: class {
+    check = () => Promise.resolve(undefined)
+    match = () => Promise.resolve([{ fault: 'it takes too long' }])
+    close = () => undefined
+  },
+}))
+
+it("chooses topics without the broker's time limits", async () => {
+  const broker = await source({ topics: { orders: {}, reorders: {} } })
+  const { partitions } = await once(broker, temporaryFolder(), { topics: ['(?i)ORD.*'] })
+  expect(partitions).toMatchObject([{ partition: 'orders-0' }])
+})
+
+it('says that it sees no topic', async () => {
+  const { notes } = await once(await source(), temporaryFolder())
+  expect(notes).toEqual([expect.stringContaining('its ACLs hide them')])
+})
