@@ -237,8 +237,17 @@ export class InvalidConfigError extends KafkatsError {
 
 /** An offset outside logStartOffset..logEndOffset was asked for. */
 export class OffsetOutOfRangeError extends KafkatsError {
+  /** @internal The log start for an offset below it, and the log end for one above it, if a reader knows them. */
+  declare nearestOffset?: bigint
+
   constructor(message: string, options: KafkatsErrorOptions = {}) {
     super('KAFKATS_OFFSET_OUT_OF_RANGE', message, { kafkaError: 'OFFSET_OUT_OF_RANGE', ...options })
+  }
+
+  /** @internal */
+  withNearest(offset: bigint): this {
+    this.nearestOffset = offset
+    return this
   }
 }
 

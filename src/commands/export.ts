@@ -45,7 +45,8 @@ cluster. "kafkats import" appends them again with the same keys, values, headers
 the records go to stdout, which does not work for Parquet.
 
 The command writes FILE.partial, and renames it to FILE when it is complete. It refuses an existing file unless you \
-give --force. --resume continues an interrupted CSV, TSV or NDJSON export, or adds new records to a complete one.
+give --force. --resume continues an interrupted CSV, TSV or NDJSON export, or adds the new records of every \
+partition to a complete one. It notes offsets that were deleted meanwhile, and fails if the topic was replaced.
 
 CSV and TSV are exact, so a spreadsheet takes a cell such as =1+1 for a formula. The command counts such cells in a \
 note, and --escape-formulas makes them safe.
@@ -68,7 +69,7 @@ continues after the damage.`
   static override flags = {
     output: Flags.string({ char: 'o', summary: 'Write to FILE.', helpValue: 'FILE' }),
     resume: Flags.boolean({
-      summary: 'Continue after the last record of FILE.',
+      summary: 'Add the records that follow those in FILE.',
       dependsOn: ['output'],
       exclusive: ['force', 'last', 'max-records', 'max-messages', 'merge'],
     }),

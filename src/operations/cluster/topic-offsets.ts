@@ -74,7 +74,7 @@ export class OffsetListing {
         throw new OffsetOutOfRangeError(
           `offset ${startAt} is outside ${from.name}, which begins at ${logStartOffset} and ends at ${highWatermark}`,
           { offset: startAt, hint: '--offset earliest and --offset latest are always valid' },
-        )
+        ).withNearest(startAt < logStartOffset ? logStartOffset : highWatermark)
       }
       startOffset = startAt
     } else if (startAt === 'latest') startOffset = highWatermark

@@ -86,7 +86,7 @@ export async function decodedTypes(
   }
   try {
     const options = { ...selection, onNote: () => undefined }
-    await exportRecords(sources, { ...options, writer, write: () => true, after: undefined })
+    await exportRecords(sources, { ...options, writer, write: () => true })
   } catch (error) {
     // The export itself comes upon it, too.
     if (!isDamage(error)) throw error

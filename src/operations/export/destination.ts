@@ -1,4 +1,6 @@
+import { existsSync } from 'node:fs'
 import { gzipSync } from 'node:zlib'
+import { unlessAborted } from '../../concurrency/unless-aborted.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { RecordSource } from '../read/record-source.ts'
 import { csvHeader, csvWriter, type CsvOptions, type Delimiter } from './csv.ts'
@@ -6,11 +8,13 @@ import { ExportFile } from './file.ts'
 import { jsonListWriter, ndjsonWriter } from './ndjson.ts'
 import { decodedTypes } from './decoded-types.ts'
 import { type ParquetOptions, parquetWriter } from './parquet.ts'
-import { resumeCsv, resumeNdjson, type LastExported } from './resume.ts'
+import { ExportedRows } from './exported-rows.ts'
+import { resumedSources } from './resume.ts'
 import type { ExportWriter } from './row.ts'
 import {
   exportRecords,
   type ExportedPartition,
+  type ExportOptions,
   type ExportOutcome,
   type ExportSelection,
 } from './run.ts'
@@ -100,29 +104,18 @@ export async function exportToFile(
   const file = ExportFile.open(path, { ...options, isResumable })
   let writtenBytes = 0
   try {
-    const after = resume ? resumeAt(file, format, isLabelled) : undefined
-    if (file.isNew && after?.partition !== undefined && after.partition !== sources[0]?.name) {
-      const text = `--resume continues in ${after.partition}, and does not add new records of the partitions before it; --force without --resume exports all again`
-      onNote(text, false)
-    }
-    const {
-      writer,
-      from,
-      onProgress = options.onProgress,
-    } = format === 'parquet'
-      ? await parquetExport(sources, options)
-      : { writer: writerFor(format, options), from: sources, onProgress: undefined }
+    const { from, ...prepared } = await (format === 'parquet'
+      ? parquetExport(sources, options)
+      : textExport(sources, file, { ...options, format }))
     const { partitions, isComplete, uncommittedRecords } = await exportRecords(from, {
       ...options,
-      writer,
-      onProgress,
+      ...prepared,
       write: (bytes) => {
         // Streams one after the other are one stream to every program.
         if (bytes.length > 0) file.write(isGzip(path) ? gzipSync(bytes) : bytes)
         writtenBytes += bytes.length
         return true
       },
-      after,
     })
     const records = partitions.reduce((sum, each) => sum + each.records, 0)
     const exported = { records, partitions, uncommittedRecords }
@@ -157,19 +150,44 @@ export async function exportToStream(
   const { format } = options
   if (format === 'parquet') throw new InvalidArgumentError('--format parquet needs --output')
   const writer = writerFor(format, options)
-  return exportRecords(sources, { ...options, writer, after: undefined })
+  return exportRecords(sources, { ...options, writer })
+}
+
+/** The sources to read, and the options that depend on the format. */
+interface PreparedExport extends Pick<
+  ExportOptions,
+  'writer' | 'onProgress' | 'isContinued' | 'hasFirstLayout'
+> {
+  readonly from: readonly RecordSource[]
+}
+
+async function textExport(
+  sources: readonly RecordSource[],
+  file: ExportFile,
+  options: ExportFileOptions & { readonly format: Exclude<ExportFormat, 'parquet'> },
+): Promise<PreparedExport> {
+  const { format, isLabelled, signal } = options
+  const writer = writerFor(format, options)
+  if (!options.resume) return { writer, from: sources }
+  const delimiter = DELIMITERS[format]
+  const rows = new ExportedRows(file, { delimiter, isLabelled })
+  file.cut(rows.endPosition)
+  const resuming = resumedSources(sources, rows, {
+    ...options,
+    delimiter,
+    wasComplete: existsSync(file.path),
+    newWriter: () => writerFor(format, { ...options, onNote: () => undefined }),
+  })
+  // After the signal the export ends before its first record, whatever its sources are.
+  const from = (await unlessAborted(resuming, signal)) ?? sources
+  return { writer, from, isContinued: file.size > 0, hasFirstLayout: rows.hasFirstLayout }
 }
 
 /** Where the types of decoded columns are wanted, the records are read twice. */
 async function parquetExport(
   sources: readonly RecordSource[],
   options: ExportFileOptions,
-): Promise<
-  { readonly writer: ExportWriter; readonly from: readonly RecordSource[] } & Pick<
-    ExportSelection,
-    'onProgress'
-  >
-> {
+): Promise<PreparedExport> {
   const { parquet, isLabelled } = options
   const parts = (['key', 'value'] as const).filter((part) => parquet[part] === 'decoded')
   if (parts.length === 0) return { writer: await parquetWriter(isLabelled, parquet), from: sources }
@@ -197,16 +215,4 @@ function writerFor(format: Exclude<ExportFormat, 'parquet'>, options: CsvOptions
     case 'tsv':
       return csvWriter('\t', options)
   }
-}
-
-function resumeAt(
-  file: ExportFile,
-  format: ExportFormat,
-  hasLabel: boolean,
-): LastExported | undefined {
-  const delimiter = DELIMITERS[format]
-  const last = delimiter === undefined ? resumeNdjson(file) : resumeCsv(file, hasLabel, delimiter)
-  // Nothing but a header, which is written again.
-  if (last === undefined) file.cut(0)
-  return last
 }

@@ -10,6 +10,7 @@ import {
   readSync,
   renameSync,
   rmSync,
+  statSync,
   writeSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
@@ -18,6 +19,7 @@ import { diskFileSystem } from '../../storage/index.ts'
 
 /** Ends the name of an export that is not complete. */
 const PARTIAL_SUFFIX = '.partial'
+const PIECE_BYTES = 1024 * 1024
 
 /** A file that gets its name when it is complete; until then it is `NAME.partial`. */
 export class ExportFile {
@@ -63,7 +65,7 @@ export class ExportFile {
         },
       )
     }
-    const isNew = force || !existsSync(partial)
+    const isNew = force || !existsSync(partial) || (existing === path && isCutCopy(partial, path))
     if (resume && existing === path && isNew) {
       copyFileSync(path, partial, constants.COPYFILE_FICLONE)
     }
@@ -86,8 +88,9 @@ export class ExportFile {
     return this.#position
   }
 
-  read(target: Uint8Array, position: number): number {
-    return readSync(this.#fd, target, 0, target.length, position)
+  /** Fewer bytes at the end of the file. */
+  bytesAt(position: number, length: number): Buffer {
+    return readAt(this.#fd, position, length)
   }
 
   /** Cuts the file, after its last whole record. */
@@ -123,5 +126,33 @@ export class ExportFile {
   discard(): void {
     this.close()
     rmSync(this.partialPath, { force: true })
+  }
+}
+
+function readAt(fd: number, position: number, length: number): Buffer {
+  const bytes = Buffer.allocUnsafe(length)
+  let size = 0
+  while (size < length) {
+    const read = readSync(fd, bytes, size, length - size, position + size)
+    if (read === 0) break
+    size += read
+  }
+  return bytes.subarray(0, size)
+}
+
+/** Whether a run was killed while it copied the complete file. To continue that copy would lose the records that have expired since. */
+function isCutCopy(partial: string, path: string): boolean {
+  const { size } = statSync(partial)
+  if (size >= statSync(path).size) return false
+  const [copy, whole] = [openSync(partial, 'r'), openSync(path, 'r')]
+  try {
+    for (let position = 0; position < size; position += PIECE_BYTES) {
+      const piece = readAt(copy, position, PIECE_BYTES)
+      if (!piece.equals(readAt(whole, position, piece.length))) return false
+    }
+    return true
+  } finally {
+    closeSync(copy)
+    closeSync(whole)
   }
 }

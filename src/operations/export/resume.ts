@@ -1,132 +1,99 @@
-import { InvalidArgumentError } from '../../errors.ts'
-import { partitionNameOf } from './partition-name.ts'
-import { csvHeader, type Delimiter } from './csv.ts'
-import type { ExportFile } from './file.ts'
+/** The file is the only state of an incremental export: each partition continues after its last row. */
+import { groupBy } from '../../collections/group-by.ts'
+import { InvalidArgumentError, OffsetOutOfRangeError } from '../../errors.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import { derivedSource, type RecordSource } from '../read/record-source.ts'
+import { type ExportedRows, UNLABELLED } from './exported-rows.ts'
+import {
+  type BegunPartition,
+  type ComparisonOptions,
+  replacedError,
+  requireSameLogs,
+} from './same-log.ts'
 
-/** The last record of an export that is to continue. */
-export interface LastExported {
-  readonly offset: bigint
-  /** Undefined if the file is of one partition. */
-  readonly partition: string | undefined
-  /**
-   * The file has the layout of the first release, in which it is continued: one field `partition` holds the name of the
-   * directory, and the partitions follow each other in the order of these names.
-   */
-  readonly hasFirstLayout: boolean
+export interface ResumeOptions extends ComparisonOptions {
+  /** An earlier run has come to its end, so it has read the partitions without rows too. */
+  readonly wasComplete: boolean
 }
 
-const NEWLINE = 0x0a
-const QUOTE = 0x22
-const PIECE_BYTES = 1024 * 1024
-
-const JSON_TEXT = /("(?:[^"\\]|\\.)*")/.source
-const NDJSON_HEAD = new RegExp(
-  `^\\{(?:"topic":${JSON_TEXT},"partition":(\\d+|null),|"partition":${JSON_TEXT},)?"offset":(\\d+),`,
-)
-
-/** Cuts the file after its last whole line of JSON, and returns the record of that line; undefined if there is none. */
-export function resumeNdjson(file: ExportFile): LastExported | undefined {
-  const end = lastIndexOf(file, file.size)
-  file.cut(end + 1)
-  if (end < 0) return undefined
-  const start = lastIndexOf(file, end) + 1
-  const line = readText(file, start, end)
-  // Only the first fields matter: values may be large.
-  const [, topic, partition, name, offset] = NDJSON_HEAD.exec(line) ?? []
-  if (offset === undefined) throw notOurs(file)
-  return {
-    offset: BigInt(offset),
-    partition: partitionNameOf(parsed(topic), parsed(partition ?? name)),
-    hasFirstLayout: name !== undefined,
+/**
+ * The sources, each from the first record that the file lacks. Notes the offsets that retention has deleted meanwhile.
+ *
+ * Throws InvalidArgumentError for a file of other partitions, and {@link replacedError}.
+ */
+export async function resumedSources(
+  given: readonly RecordSource[],
+  rows: ExportedRows,
+  options: ResumeOptions,
+): Promise<readonly RecordSource[]> {
+  const { path, isLabelled, wasComplete, onNote, selection } = options
+  const sources = rows.hasFirstLayout ? given.toSorted((a, b) => (a.name < b.name ? -1 : 1)) : given
+  // Several sources have one name if they are segments of a partition.
+  const byLabel = groupBy(sources, ({ name }) => (isLabelled ? name : UNLABELLED))
+  const others = [...rows.last.keys()].filter((label) => !byLabel.has(label))
+  if (others.length > 0) {
+    const text = `${path} holds records of ${namesText(others) || 'one partition'}, which ${others.length === 1 ? 'is' : 'are'} not among those to export`
+    if (others.length === rows.last.size) throw new InvalidArgumentError(text)
+    onNote(text, false)
   }
-}
 
-function parsed(json: string | undefined): unknown {
-  return json === undefined ? undefined : JSON.parse(json)
-}
-
-/** The same for csv and tsv. Its records may hold line ends, so it is read from the start. */
-export function resumeCsv(
-  file: ExportFile,
-  hasLabel: boolean,
-  delimiter: Delimiter,
-): LastExported | undefined {
-  const header = csvHeader(hasLabel, delimiter)
-  const hasFirstLayout = hasLabel && beginsWith(file, header.subarray(`topic${delimiter}`.length))
-  if (!hasFirstLayout && file.size >= header.length && !beginsWith(file, header))
-    throw notOurs(file)
-  const { start, end } = lastCsvRecord(file)
-  file.cut(end)
-  if (start === 0) return undefined
-  const line = readText(file, start, end)
-  const head = hasFirstLayout
-    ? /^([^,"]*|"(?:[^"]|"")*"),()(\d+),/
-    : hasLabel
-      ? /^([^,\t"]*|"(?:[^"]|"")*")[,\t](\d*)[,\t](\d+)[,\t]/
-      : /^()()(\d+)[,\t]/
-  const [, topic, partition, offset] = head.exec(line) ?? []
-  if (offset === undefined) throw notOurs(file)
-  return {
-    offset: BigInt(offset),
-    partition: hasLabel ? partitionNameOf(unquoted(topic ?? ''), partition) : undefined,
-    hasFirstLayout,
-  }
-}
-
-function beginsWith(file: ExportFile, bytes: Buffer): boolean {
-  const begin = Buffer.alloc(bytes.length)
-  return file.read(begin, 0) === bytes.length && begin.equals(bytes)
-}
-
-function unquoted(field: string): string {
-  return field.startsWith('"') ? field.slice(1, -1).replaceAll('""', '"') : field
-}
-
-/** Where the last whole record begins, 0 if that is the header, and ends. */
-function lastCsvRecord(file: ExportFile): { readonly start: number; readonly end: number } {
-  const piece = Buffer.alloc(PIECE_BYTES)
-  let start = 0
-  let end = 0
-  let isQuoted = false
-  for (let position = 0; position < file.size;) {
-    const read = file.read(piece, position)
-    if (read === 0) break
-    for (let i = 0; i < read; i++) {
-      const byte = piece[i]
-      // A quote inside is doubled, so it toggles this twice.
-      if (byte === QUOTE) isQuoted = !isQuoted
-      if (byte !== NEWLINE || isQuoted) continue
-      start = end
-      end = position + i + 1
+  const starts = new Map<RecordSource, bigint | 'latest'>()
+  const begun: BegunPartition[] = []
+  const deleted: string[] = []
+  const { startAt = 'earliest', endOffset } = selection
+  const asked = startAt === 'earliest' ? 0n : startAt
+  for (const [label, parts] of byLabel) {
+    const last = rows.last.get(label)
+    const next = last === undefined ? asked : last.offset + 1n
+    if (next === 'latest' || (last === undefined && !wasComplete)) continue
+    for (const source of parts) {
+      const start = await nearestStart(source, next, options)
+      if (start < next) {
+        if (last !== undefined && source === parts.at(-1)) {
+          throw replacedError(
+            `${source.name} ends at offset ${start}, but ${path} has its offset ${last.offset}`,
+          )
+        }
+        starts.set(source, 'latest')
+        continue
+      }
+      const deletedTo = endOffset !== undefined && endOffset < start ? endOffset : start
+      if (deletedTo > next) deleted.push(`${next} to ${deletedTo - 1n} of ${source.name}`)
+      if (last !== undefined) begun.push({ source, label, last })
+      if (last !== undefined || startAt !== 'earliest') starts.set(source, start)
+      break
     }
-    position += read
   }
-  return { start, end }
-}
-
-/** Position of the last line end before `before`, -1 for none. */
-function lastIndexOf(file: ExportFile, before: number): number {
-  const piece = Buffer.alloc(PIECE_BYTES)
-  for (let end = before; end > 0;) {
-    const start = Math.max(0, end - PIECE_BYTES)
-    file.read(piece.subarray(0, end - start), start)
-    const found = piece.subarray(0, end - start).lastIndexOf(NEWLINE)
-    if (found >= 0) return start + found
-    end = start
+  await requireSameLogs(begun, rows, options)
+  if (deleted.length > 0) {
+    onNote(
+      `the offsets ${namesText(deleted)} are not in the log, and ${path} may lack records that they had; the export continues after them. To miss none, export more often or raise the topic's retention`,
+      false,
+    )
   }
-  return -1
+  return sources.map((source) => {
+    const start = starts.get(source)
+    if (start === undefined) return source
+    return derivedSource(source, { open: (own) => source.open({ ...own, startAt: start }) })
+  })
 }
 
-/** The beginning of a record, as far as the fields that matter can reach. */
-function readText(file: ExportFile, start: number, end: number): string {
-  const bytes = Buffer.alloc(Math.min(end - start, 1024))
-  file.read(bytes, start)
-  return bytes.toString('utf8')
-}
-
-function notOurs(file: ExportFile): InvalidArgumentError {
-  return new InvalidArgumentError(
-    `${file.path} is not an export of these partitions in this format`,
-    { file: file.path, hint: '--force starts again' },
-  )
+/** An offset, moved into log start .. log end. */
+async function nearestStart(
+  source: RecordSource,
+  offset: bigint,
+  { selection: { startAt, corrects } }: ResumeOptions,
+): Promise<bigint> {
+  try {
+    const pass = await source.open({ startAt: offset, corrects })
+    pass.close()
+    return offset
+  } catch (error) {
+    if (!(error instanceof OffsetOutOfRangeError)) throw error
+    const { nearestOffset = offset } = error
+    // Records that are only in remote storage still exist, so only `--offset` passes over them.
+    const isPassed =
+      nearestOffset >= offset && typeof startAt === 'bigint' && startAt > nearestOffset
+    return isPassed ? startAt : nearestOffset
+  }
 }

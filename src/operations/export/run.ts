@@ -1,12 +1,10 @@
 import { unlessAborted } from '../../concurrency/unless-aborted.ts'
-import { InvalidArgumentError } from '../../errors.ts'
 import { consume } from '../read/consume.ts'
 import { type PartitionColumns, partitionColumnsOf } from '../read/record-json.ts'
 import type { SelectedBatch } from '../read/record-pass.ts'
 import { openSelected } from '../read/last-matches.ts'
 import { mergedSource, type MergeOrder } from '../read/merge.ts'
 import type { RecordSource, SourceSelection } from '../read/record-source.ts'
-import type { LastExported } from './resume.ts'
 import type { ExportWriter } from './row.ts'
 import { viewsOf, ViewsInPlace } from '../read/record-view.ts'
 
@@ -45,8 +43,10 @@ export interface ExportOptions extends ExportSelection {
   readonly writer: ExportWriter
   /** Takes the bytes of the file; false if its reader has gone. */
   readonly write: (bytes: Uint8Array) => boolean | Promise<boolean>
-  /** Continue after this record. */
-  readonly after: LastExported | undefined
+  /** The beginning of the file has been written. */
+  readonly isContinued?: boolean | undefined
+  /** One field names a record's partition, as in the first release. */
+  readonly hasFirstLayout?: boolean | undefined
 }
 
 export interface ExportOutcome {
@@ -59,22 +59,17 @@ export interface ExportOutcome {
 
 /** Writes the records of partitions in turn. Throws the first damage unless that is to be skipped. */
 export async function exportRecords(
-  given: readonly RecordSource[],
+  sources: readonly RecordSource[],
   options: ExportOptions,
 ): Promise<ExportOutcome> {
-  const { writer, write, after } = options
-  const sources =
-    after?.hasFirstLayout === true ? given.toSorted((a, b) => (a.name < b.name ? -1 : 1)) : given
-  const from = await begin(sources, options)
+  const { writer, write, selection } = options
+  if (options.isContinued !== true) await write(writer.begin())
   const partitions: ExportedPartition[] = []
   const progress: Progress = { doneBytes: 0, records: 0, uncommittedRecords: 0 }
   const { merge } = options
   const inOrder =
     sources.length > 1 && merge !== undefined ? [mergedSource(sources, merge)] : sources
-  for (const [index, source] of inOrder.entries()) {
-    if (index < from) continue
-    const isResumed = after !== undefined && index === from
-    const selection = isResumed ? selectionAfter(options.selection, after) : options.selection
+  for (const source of inOrder) {
     const names = inOrder === sources ? [source.name] : sources.map(({ name }) => name)
     const maxRecords = Math.min(options.maxRecords, options.maxTotal - progress.records)
     const run = new PartitionExport(source, { ...options, maxRecords }, names, progress)
@@ -91,27 +86,6 @@ export async function exportRecords(
   }
   await write(writer.end())
   return { partitions, isComplete: true, uncommittedRecords: progress.uncommittedRecords }
-}
-
-/** The first source that is not in the file already. */
-async function begin(
-  sources: readonly RecordSource[],
-  { writer, write, after, isLabelled }: ExportOptions,
-): Promise<number> {
-  if (after === undefined) {
-    await write(writer.begin())
-    return 0
-  }
-  if (!isLabelled && after.partition === undefined) return 0
-  const from = isLabelled ? sources.findIndex(({ name }) => name === after.partition) : -1
-  if (from >= 0) return from
-  throw new InvalidArgumentError(
-    `the file holds records of ${after.partition ?? 'one partition'}, which is not among those to export`,
-  )
-}
-
-function selectionAfter(selection: SourceSelection, after: LastExported): SourceSelection {
-  return { ...selection, startAt: after.offset + 1n }
 }
 
 /** What all partitions have given so far. */
@@ -202,8 +176,8 @@ class PartitionExport {
   }
 
   #columnsOf(name: string): PartitionColumns | undefined {
-    const { isLabelled, after } = this.#options
-    if (after?.hasFirstLayout === true) return { partition: name }
+    const { isLabelled, hasFirstLayout } = this.#options
+    if (hasFirstLayout === true) return { partition: name }
     return isLabelled ? partitionColumnsOf(name) : undefined
   }
 

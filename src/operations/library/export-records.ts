@@ -21,7 +21,7 @@ export interface ExportOptions extends RecordsOptions {
   readonly format?: ExportFormat | undefined
   /** Overwrite the file if it exists. */
   readonly force?: boolean | undefined
-  /** Continue after the last record of the file; not with Parquet and `json`. */
+  /** Continue each partition after its last record in the file; not with Parquet and `json`. */
   readonly resume?: boolean | undefined
 }
 

@@ -209,7 +209,7 @@ export class RecordReader {
           offset: startOffset,
           hint: '--offset earliest and --offset latest are always valid',
         },
-      )
+      ).withNearest(this.nearest(startOffset))
     }
     let start = startOffset ?? logStartOffset
     // All records before it are older: the time index has the largest time so far.

@@ -186,7 +186,7 @@ function refuseRemoteStart(
     file: dir,
     offset,
     hint: `${REMOTE_HINT}; --offset ${remote.localLogStartOffset} is the first one on this disk`,
-  })
+  }).withNearest(offset < remote.logStartOffset ? remote.logStartOffset : offset)
 }
 
 /** While the walk waits for a thread, so that its end is noticed. */

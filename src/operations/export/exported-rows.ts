@@ -1,0 +1,218 @@
+import { hash } from 'node:crypto'
+import { InvalidArgumentError } from '../../errors.ts'
+import { csvHeader, type Delimiter } from './csv.ts'
+import type { ExportFile } from './file.ts'
+import { partitionNameOf } from './partition-name.ts'
+
+/** A record as a file has it. The texts serve to compare it, and are undefined for a very large one. */
+export interface ExportedRow {
+  readonly offset: bigint
+  readonly timestamp: bigint
+  /** A hash of its timestamp type, key, value and headers, which depend on the encodings and decoders of the export. */
+  readonly content: string | undefined
+  /** Its leader epoch, producer and sequence. */
+  readonly origin: string | undefined
+}
+
+/** What an export writes. */
+export interface RowLayout {
+  /** Undefined for ndjson. */
+  readonly delimiter: Delimiter | undefined
+  readonly isLabelled: boolean
+}
+
+/** The name of the partition in a file whose rows name none. */
+export const UNLABELLED = ''
+export const MAX_COMPARED_BYTES = 4 * 1024 * 1024
+
+const NEWLINE = 0x0a
+const QUOTE = 0x22
+const PIECE_BYTES = 1024 * 1024
+/** The fields up to the timestamp fit into it. */
+const HEAD_BYTES = 1024
+
+/** The fields before the offset. `name` is the one field of the first release. */
+const JSON_TEXT = /"(?:[^"\\]|\\.)*"/.source
+const JSON_LABEL = new RegExp(
+  `^\\{(?:"topic":(?<topic>${JSON_TEXT}),"partition":(?<partition>\\d+|null),|"partition":(?<name>${JSON_TEXT}),)?"offset":`,
+)
+const CSV_LABEL = /^(?<topic>[^,\t"]*|"(?:[^"]|"")*")[,\t](?<partition>\d*)[,\t]/
+const FIRST_CSV_LABEL = /^(?<name>[^,"]*|"(?:[^"]|"")*"),/
+const NO_LABEL = /^/
+
+const OFFSET_AND_TIMESTAMP = /^(?:\{"offset":)?(\d+)[,\t](?:"timestamp":)?(-?\d+)/
+const JSON_REST = /^(.*),"partitionLeaderEpoch":(.*)\n$/s
+const CSV_REST = /^(.*)((?:[,\t][\w-]*){7})(?:[,\t]\w*){2}\n$/s
+
+/** Reads a row that has no label; undefined if it is none. */
+export function parseRow(bytes: Buffer, { delimiter }: RowLayout): ExportedRow | undefined {
+  const text = bytes.toString('latin1')
+  const [head = '', offset, timestamp] = OFFSET_AND_TIMESTAMP.exec(text) ?? []
+  if (offset === undefined || timestamp === undefined) return undefined
+  const rest = bytes.length < MAX_COMPARED_BYTES ? text.slice(head.length) : ''
+  const [, content, origin] = (delimiter === undefined ? JSON_REST : CSV_REST).exec(rest) ?? []
+  return {
+    offset: BigInt(offset),
+    timestamp: BigInt(timestamp),
+    content: content && hash('sha256', content),
+    origin,
+  }
+}
+
+/** The rows of an ndjson, csv or tsv file that is to be continued. */
+export class ExportedRows {
+  /** The last row of each partition, by its name. */
+  readonly last = new Map<string, ExportedRow>()
+  /** The position after the last whole row; 0 if there is none. */
+  readonly endPosition: number
+  /**
+   * The file has the layout of the first release, in which it is continued: one field `partition` holds the name of the
+   * directory, and the partitions follow each other in the order of these names.
+   */
+  hasFirstLayout = false
+  readonly #file: ExportFile
+  readonly #layout: RowLayout
+  readonly #label: RegExp
+
+  /** Reads the whole file. Throws InvalidArgumentError if it is not an export in this layout. */
+  constructor(file: ExportFile, layout: RowLayout) {
+    this.#file = file
+    this.#layout = layout
+    this.#label = this.#labelPattern()
+    const places = new Map<string, readonly [start: number, end: number]>()
+    let endPosition = 0
+    const lastLineEnd = this.#scan((name, start, end) =>
+      places.set(name, [start, (endPosition = end)]),
+    )
+    if (lastLineEnd !== endPosition) throw this.#notOurs()
+    this.endPosition = endPosition
+    for (const [name, [start, end]] of places) this.last.set(name, this.#rowAt(start, end))
+  }
+
+  /** The rows that have these offsets, by the names of their partitions. */
+  find(offsets: ReadonlyMap<string, bigint>): ReadonlyMap<string, ExportedRow> {
+    const found = new Map<string, ExportedRow>()
+    if (offsets.size === 0) return found
+    const { delimiter = ',' } = this.#layout
+    const wanted = new Map(
+      Array.from(offsets, ([name, offset]) => [name, Buffer.from(`${offset}${delimiter}`)]),
+    )
+    this.#scan((name, start, end, head, at) => {
+      const text = wanted.get(name)
+      if (text !== undefined && hasAt(head, at, text)) found.set(name, this.#rowAt(start, end))
+    })
+    return found
+  }
+
+  #labelPattern(): RegExp {
+    const { delimiter, isLabelled } = this.#layout
+    const header = delimiter === undefined ? Buffer.from('{"') : csvHeader(isLabelled, delimiter)
+    const begin = this.#file.bytesAt(0, header.length)
+    if (
+      delimiter !== undefined &&
+      isLabelled &&
+      hasAt(begin, 0, header.subarray('topic,'.length))
+    ) {
+      return FIRST_CSV_LABEL
+    }
+    // An unfinished file may end anywhere, and after a power failure its first row may be zeros.
+    const isChecked =
+      this.#file.isNew || (delimiter !== undefined && begin.length === header.length)
+    if (isChecked && !hasAt(header, 0, begin)) throw this.#notOurs()
+    if (delimiter === undefined) return JSON_LABEL
+    return isLabelled ? CSV_LABEL : NO_LABEL
+  }
+
+  /**
+   * Visits each row without its label. Its first bytes are in `head`, from `at` on.
+   * @returns the end of the last line that is not the header
+   */
+  #scan(
+    visit: (name: string, start: number, end: number, head: Buffer, at: number) => void,
+  ): number {
+    const isCsv = this.#layout.delimiter !== undefined
+    let label: Label | undefined
+    let lastLineEnd = 0
+    forEachLine(this.#file, isCsv, (start, end, head, at) => {
+      if (isCsv && start === 0) return
+      lastLineEnd = end
+      if (label === undefined || !hasAt(head, at, label.bytes)) {
+        label = this.#labelOf(head.toString('utf8', at, at + Math.min(end - start, HEAD_BYTES)))
+      }
+      if (label === undefined) return
+      visit(label.name, start + label.bytes.length, end, head, at + label.bytes.length)
+    })
+    return lastLineEnd
+  }
+
+  #labelOf(head: string): Label | undefined {
+    const match = this.#label.exec(head)
+    if (match === null) return undefined
+    const { topic, partition, name } = match.groups ?? {}
+    const valueOf = (field: string | undefined): unknown => {
+      if (field === undefined) return undefined
+      return this.#layout.delimiter === undefined ? JSON.parse(field) : cellText(field)
+    }
+    this.hasFirstLayout = name !== undefined
+    return {
+      name: partitionNameOf(valueOf(topic), valueOf(partition ?? name)) ?? UNLABELLED,
+      bytes: Buffer.from(match[0]),
+    }
+  }
+
+  #rowAt(start: number, end: number): ExportedRow {
+    const bytes = this.#file.bytesAt(start, Math.min(end - start, MAX_COMPARED_BYTES))
+    const row = parseRow(bytes, this.#layout)
+    if (row === undefined) throw this.#notOurs()
+    return row
+  }
+
+  #notOurs(): InvalidArgumentError {
+    const { path } = this.#file
+    return new InvalidArgumentError(`${path} is not an export of these partitions in this format`, {
+      file: path,
+      hint: '--force starts again',
+    })
+  }
+}
+
+/** How the rows of a partition begin. */
+interface Label {
+  readonly name: string
+  readonly bytes: Buffer
+}
+
+/** A topic may begin with `-`, before which `--escape-formulas` puts an apostrophe. */
+function cellText(cell: string): string {
+  const text = cell.startsWith('"') ? cell.slice(1, -1).replaceAll('""', '"') : cell
+  return text.replace(/^'(?=[=+@-])/, '')
+}
+
+function hasAt(bytes: Buffer, at: number, part: Buffer): boolean {
+  for (let i = 0; i < part.length; i++) if (bytes[at + i] !== part[i]) return false
+  return true
+}
+
+/** Visits each whole line. In csv, a line end inside quotes does not count. */
+function forEachLine(
+  file: ExportFile,
+  isCsv: boolean,
+  visit: (start: number, end: number, head: Buffer, at: number) => void,
+): void {
+  let start = 0
+  let isQuoted = false
+  for (let position = 0; position < file.size; position += PIECE_BYTES) {
+    const piece = file.bytesAt(position, PIECE_BYTES)
+    for (let i = 0; i < piece.length; i++) {
+      if (isCsv) {
+        // A quote inside is doubled, so it toggles this twice.
+        if (piece[i] === QUOTE) isQuoted = !isQuoted
+        if (piece[i] !== NEWLINE || isQuoted) continue
+      } else if ((i = piece.indexOf(NEWLINE, i)) < 0) break
+      const end = position + i + 1
+      if (start >= position) visit(start, end, piece, start - position)
+      else visit(start, end, file.bytesAt(start, HEAD_BYTES), 0)
+      start = end
+    }
+  }
+}
