@@ -5,6 +5,8 @@ import { parseTime } from '../cli/flags/parse.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { KafkatsError } from '../errors.ts'
 import type { Source } from '../operations/locate/source.ts'
+import type { Absence } from '../operations/locate/absence.ts'
+import type { MissingOffsets } from '../operations/locate/missing-offsets.ts'
 import { inspectToEnd } from '../operations/summary/inspect.ts'
 import {
   hasUnreadStart,
@@ -78,11 +80,14 @@ prints a list of objects, each with "partition".`
     const connection = connectionInsteadOf(argv, flags)
     const outcomes =
       connection === undefined
-        ? await this.outcomes(source, (partition, label) =>
-            inspectToEnd(partition, (log) => {
-              if (hasUnreadStart(log)) unread.add(label)
-              return offsetsOf(log, flags.timestamp)
-            }),
+        ? await this.outcomes(
+            source,
+            (partition, label) =>
+              inspectToEnd(partition, (log) => {
+                if (hasUnreadStart(log)) unread.add(label)
+                return offsetsOf(log, flags.timestamp)
+              }),
+            absencesFor,
           )
         : await this.#ofCluster(connection, source, flags.timestamp)
     for (const name of unread) {
@@ -120,6 +125,15 @@ prints a list of objects, each with "partition".`
         : { partition, result },
     )
   }
+}
+
+/** The first record of a time may have been in a gap right before the one that was found. */
+function absencesFor(
+  missing: MissingOffsets,
+  { found }: PartitionOffsets,
+): (Absence | undefined)[] {
+  const before = found && missing.before(found.offset)
+  return [missing.atStart(), before?.where === 'between' ? before : undefined, missing.atEnd()]
 }
 
 function parseTarget(text: string): bigint {

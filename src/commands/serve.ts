@@ -197,6 +197,7 @@ The users file has one name:password or name:verifier on each line.`
     }
     // The others are served, so that is no failure of this command.
     for (const { error } of refused) this.reportError(error, EXIT.ok)
+    for (const loss of from.losses.errors.splice(0)) this.reportError(loss, EXIT.ok)
     printText('stderr', adoptionText(adoption, this.width))
   }
 }

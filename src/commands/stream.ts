@@ -84,6 +84,10 @@ An incomplete last batch counts as damage unless it is being written.`
     source.noteDamage()
     source.noteLeftOut()
     const plan = planStream(partition, { offset, maxBytes, segment })
+    if (segment === undefined && offset !== 'latest') {
+      const range = { from: typeof offset === 'bigint' ? offset : undefined, to: plan.lastSegment }
+      source.losses.check(partition, (missing) => missing.within(range))
+    }
     if (plan.firstOffset < plan.offset) {
       this.note(`offset ${plan.offset} is inside a batch, which begins with ${plan.firstOffset}`)
     }

@@ -1,13 +1,24 @@
-import { cpSync, readFileSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { batchesIn } from '../../src/records/batches.ts'
 import { MAGIC_POSITION, RECORD_BATCH_OVERHEAD, SIZE_POSITION } from '../../src/records/layout.ts'
 import { diskFileSystem, logFileName, segmentBases } from '../../src/storage/index.ts'
+import { shellQuoted } from '../../src/text/shell-quoted.ts'
+import { copyFixture } from '../support/fixtures.ts'
+import { unpackedFixture } from '../support/folders/unpacked.ts'
 import { followPrintedHints } from '../support/folders/hints.ts'
 import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { type Named, outcomeOf, READERS, Refusal, rootWith } from '../support/readers.ts'
+import { type Named, outcomeOf, READERS, Refusal, rootWith, runLine } from '../support/readers.ts'
 import { copyAsBroker } from '../support/folders/replicas.ts'
 
 /** Changes the bytes of a segment. @param starts the positions of its batches */
@@ -154,3 +165,121 @@ describe.each(Object.entries(DAMAGES))('%s', (damage, [which, harm, reporters]) 
     expect(await followPrintedHints(harmed(which, harm))).toEqual([])
   })
 })
+
+/** The files of a segment, whose name ends as a pattern says. */
+const filesOf = (dir: string, base: bigint, suffix = /./): string[] =>
+  readdirSync(dir)
+    .filter((name) => name.startsWith(logFileName(base).slice(0, 20)) && suffix.test(name))
+    .map((name) => join(dir, name))
+
+const without = (base: bigint, suffix?: RegExp) => (dir: string) => {
+  for (const path of filesOf(dir, base, suffix)) rmSync(path)
+}
+
+const cutAfterFirstBatch = (base: bigint) => (dir: string) => {
+  const path = join(dir, logFileName(base))
+  const [first] = batchesIn(readFileSync(path))
+  truncateSync(path, first?.sizeInBytes)
+}
+
+async function changed(change: (dir: string) => unknown): Promise<string> {
+  const root = copyFixture(intact)
+  await change(join(root, `${TOPIC}-0`))
+  return root
+}
+
+const GAP_READERS = `${WALKERS.replace(' redact', '')} adopt stream`
+const EDGE_READERS = `${GAP_READERS} epochs offsets producers`
+/** These count the findings, or show them in a page. */
+const COUNTERS = 'info info() report'
+
+/** Each has the offsets that are lost, and the readers that must name them. */
+const LOSSES: Readonly<Record<string, readonly [(dir: string) => void, string, string]>> = {
+  'a lost first log': [without(0n, /log$/), '0 to 449', EDGE_READERS],
+  'a lost first segment': [without(0n), '0 to 449', EDGE_READERS],
+  'a lost middle log': [without(900n, /log$/), '900 to 1349', GAP_READERS],
+  'a lost middle segment': [without(900n), '900 to 1349', GAP_READERS],
+  'a lost last log': [without(1800n, /log$/), '1800 to 1999', EDGE_READERS],
+  'a lost last segment': [without(1800n), '1800 to 1999', EDGE_READERS],
+  'a middle segment cut at a batch': [cutAfterFirstBatch(900n), '950 to 1349', GAP_READERS],
+  'a last segment cut at a batch': [cutAfterFirstBatch(1800n), '1850 to 1999', EDGE_READERS],
+  'a lost directory': [(dir) => rmSync(dir, { recursive: true }), '0 to 1999', EDGE_READERS],
+}
+
+describe.each(Object.entries(LOSSES))('%s', async (loss, [change, offsets, reporters]) => {
+  const root = await changed(change)
+  const before = folderState(root)
+
+  it.each(Object.entries(READERS).filter(([name]) => reporters.split(' ').includes(name)))(
+    '%s',
+    async (name, reader) => {
+      const named =
+        loss === 'a lost directory' && name === 'copy' ? { paths: [root] } : namedFor(name, root)
+      const outcome = await outcomeOf(reader, named)
+      expect(outcome, String(outcome)).toMatchObject({ exitStatus: 3 })
+      const isNamed = !COUNTERS.split(' ').includes(name)
+      expect(String(outcome).replace(/\s+/g, ' ')).toContain(isNamed ? offsets : '')
+      expect(folderState(root)).toEqual(before)
+    },
+  )
+})
+
+const after = (command: string) =>
+  changed(async (dir) => {
+    const run = await runLine(command.replace('DIR', shellQuoted(dir)))
+    expect(run.exitStatus, run.output).toBe(0)
+  })
+
+/** Each gives a log directory and a topic from which offsets were removed on purpose. */
+const REMOVALS: Readonly<Record<string, () => Promise<readonly [string, string]>>> = {
+  retention: async () => [
+    await after(
+      'retain DIR --config retention.ms=-1 --config retention.bytes=100000 --yes --no-backup',
+    ),
+    TOPIC,
+  ],
+  erase: async () => [
+    await after('erase DIR --offset 400 --until-offset 1400 --grep . --yes --no-backup'),
+    TOPIC,
+  ],
+  'a broker that is deleting': async () => [
+    await changed((dir) => {
+      for (const path of filesOf(dir, 0n)) renameSync(path, `${path}.deleted`)
+    }),
+    TOPIC,
+  ],
+  compaction: () => Promise.resolve([copyFixture('broker-4.1.0'), 'compacted']),
+  DeleteRecords: () => Promise.resolve([copyFixture('broker-4.1.0'), 'trimmed']),
+  tiering: () =>
+    Promise.resolve([
+      join(unpackedFixture('tiered/aiven-plain'), 'aiven-plain/broker-1'),
+      'orders',
+    ]),
+}
+
+it.each(Object.entries(REMOVALS))('%s is no loss to any reader', async (_, make) => {
+  const [root, topic] = await make()
+  for (const [name, reader] of Object.entries(READERS)) {
+    if (!EDGE_READERS.split(' ').includes(name)) continue
+    const named =
+      name === 'copy'
+        ? { paths: [join(root, `${topic}-0`)] }
+        : { paths: [root], topic, partition: 0 }
+    const outcome = await outcomeOf(reader, named)
+    expect(outcome, `${name}: ${String(outcome)}`).toBeTypeOf('number')
+  }
+  expect(
+    (await runLine(`read ${shellQuoted(root)} --topic ${topic} --count`)).stderr,
+  ).not.toContain('lost')
+})
+
+it.each(['read', 'export', 'stats', 'segments', 'dump', 'verify'])(
+  'segments that are named by hand are no loss to %s',
+  async (command) => {
+    const dir = join(await changed(without(900n)), `${TOPIC}-0`)
+    const logs = [450n, 1350n].map((base) => shellQuoted(join(dir, logFileName(base))))
+    const { exitStatus, stderr } = await runLine(`${command} ${logs.join(' ')}`)
+    expect(exitStatus).toBe(0)
+    expect(stderr).not.toContain('lost')
+  },
+)

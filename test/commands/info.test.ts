@@ -41,7 +41,7 @@ it('a partition, and what is wrong with it', async () => {
 
 it.each([
   ['flip-mid-segment', { error: 2, warning: 0 }, 3, 'offsets 175 to 179 are lost'],
-  ['missing-middle-log', { error: 1, warning: 2 }, 3, '160.log is missing'],
+  ['missing-middle-log', { error: 2, warning: 2 }, 3, '160.log is missing'],
   ['torn-tail', { error: 0, warning: 1 }, 0, 'incomplete batch'],
 ])('what verify finds in %s', async (name, found, exitStatus, problem) => {
   const run = await runCommand(Info, [join(FIXTURES, 'damaged', name, 'before/ledger-0'), '--json'])

@@ -23,7 +23,10 @@ function alone(folder: string): string {
 async function redacted(folder: string): Promise<string> {
   const output = temporaryFolder()
   const run = await runCommand(Redact, [folder, '-o', output, '--secret', 'tests'])
-  expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
+  expect(run.exitStatus).toBe(0)
+  expect(run.stderr).toMatch(
+    folder.includes('missing-middle-log') ? /^Note: offsets 160 to 317 are lost/ : /^$/,
+  )
   return join(output, basename(folder))
 }
 

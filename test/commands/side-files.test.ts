@@ -86,7 +86,8 @@ test('an index without its log hides neither its partition nor the root', async 
   rmSync(join(root, 'orders-none-0', first))
   for (const command of [Segments, Stats]) {
     const { stdout, stderr, exitStatus } = await runCommand(command, [root, '--json'])
-    expect({ stderr, exitStatus }).toEqual({ stderr: '', exitStatus: 0 })
+    expect(stderr).toContain('offsets 0 to 449 are lost')
+    expect(exitStatus).toBe(3)
     const partitions = (JSON.parse(stdout) as { partition: string }[]).map(
       ({ partition }) => partition,
     )

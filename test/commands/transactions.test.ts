@@ -202,7 +202,7 @@ describe('an open transaction beside __transaction_state', () => {
       renameSync(copyFixture(`broker-4.1.0/${name}`), join(root, name))
     }
     writeFileSync(join(root, 'replication-offset-checkpoint'), '')
-    truncateSync(join(root, 'payments-0/00000000000000002640.log'), 78)
+    await runCommand(Truncate, [join(root, 'payments-0'), '--to-offset', '2641', '--no-backup'])
     const state = join(root, '__transaction_state-0')
     await runCommand(Truncate, [state, '--to-offset', String(end), '--no-backup'])
     return join(root, 'payments-0')

@@ -77,6 +77,9 @@ describe.each(TIERED_SETS)('%s', (name) => {
     const without = new TieredSet(name)
     for (const n of [0, 1, 2])
       rmSync(without.path(`broker-1/__remote_log_metadata-${n}`), { recursive: true })
+    // The checkpoints would prove that those partitions are lost.
+    rmSync(without.path('broker-1/recovery-point-offset-checkpoint'))
+    rmSync(without.path('broker-1/replication-offset-checkpoint'))
     await expectTruth(['--remote', set.bucket], without)
   })
 

@@ -184,6 +184,7 @@ export abstract class BaseCommand<T = void> extends Command {
   }
 
   protected override async finally(error: Error | undefined): Promise<unknown> {
+    for (const loss of this.#source?.losses.errors ?? []) this.reportError(loss)
     const failure = this.#source?.failure
     if (failure !== undefined && this.#worst === EXIT.ok && !this.outlivesFailures)
       this.reportError(failure)

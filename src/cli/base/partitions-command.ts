@@ -1,4 +1,6 @@
 import { Args, type Interfaces } from '@oclif/core'
+import type { Absence } from '../../operations/locate/absence.ts'
+import type { MissingOffsets } from '../../operations/locate/missing-offsets.ts'
 import type { PartitionPath } from '../../operations/locate/resolve-path.ts'
 import type { Source } from '../../operations/locate/source.ts'
 import type { Inspected } from '../../operations/summary/inspect.ts'
@@ -34,7 +36,10 @@ export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
 
   protected override readonly showsAllReplicas = true
 
-  /** Asks each partition in turn. In a list, a failing partition does not stop the others. */
+  /**
+   * Asks each partition in turn. In a list, a failing partition does not stop the others.
+   * @param absences the missing offsets that bear on a result; by default those at the two ends of the log
+   */
   protected async outcomes(
     source: Source,
     ask: (
@@ -42,11 +47,15 @@ export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
       label: string,
       count: number,
     ) => Inspected<R> | Promise<Inspected<R>>,
+    absences: (missing: MissingOffsets, result: R) => readonly (Absence | undefined)[] = (
+      missing,
+    ) => [missing.atStart(), missing.atEnd()],
   ): Promise<readonly PartitionOutcome<R>[]> {
     const outcomes: PartitionOutcome<R>[] = []
     source.noteDamage()
     source.noteAbsent()
     const all = source.partitions()
+    source.checkLostLogs()
     const nameOf = rowNamer(
       source,
       all.map(({ shown }) => shown),
@@ -58,6 +67,7 @@ export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
         const { result, damage } = await ask(partition, row.partition, all.length)
         outcomes.push({ ...name, result })
         if (damage !== undefined) this.reportError(damage)
+        source.losses.check(partition, (missing) => absences(missing, result))
       } catch (error) {
         outcomes.push({ ...name, ...this.failed(partition.name, error, source.isList) })
       }

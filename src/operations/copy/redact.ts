@@ -50,6 +50,10 @@ export function redactSource(
   for (const { partition, segment } of logs) if (segment !== undefined) source.noteWhole(partition)
   source.noteLeftOut()
   const partitions = logs.map(({ partition }) => partition)
+  source.checkLostLogs()
+  for (const partition of partitions) source.losses.check(partition)
+  // A redacted copy is meant to have the damage of its source.
+  for (const { message } of source.losses.errors.splice(0)) source.note(message)
   return copyEach(partitions, { path, flag: '--output' }, signal, (partition, to) =>
     walkToEnd(redactPartition(partition, to, redaction), { signal }),
   )

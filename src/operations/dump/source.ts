@@ -1,4 +1,5 @@
 import { dirname, resolve } from 'node:path'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { dataRootOf, type FileSystem, hasLiveWriter } from '../../storage/index.ts'
 import { dumpTargets } from '../locate/file-target.ts'
 import { findSegments, mapPaths, type SegmentFiles } from '../locate/segment-files.ts'
@@ -26,10 +27,11 @@ export interface SourceDumpOptions extends Omit<FileDumpOptions, 'isBeingWritten
 
 /** All files of a source in a format. */
 export function* dumpSource(
-  { fs, logPaths }: Source,
+  source: Source,
   format: DumpFormat,
   { decoder, separator, ...options }: SourceDumpOptions,
 ): Generator<DumpPiece | DumpFailure, void, void> {
+  const { fs, logPaths } = source
   let isFirst = true
   for (const path of logPaths) {
     for (const target of (yield* orFailure(() => dumpTargets(fs, path))) ?? []) {
@@ -45,6 +47,8 @@ export function* dumpSource(
       }
     }
   }
+  // A path that cannot be resolved was reported above.
+  ifReadable(() => source.checkChosenLogs())
 }
 
 /** The indexes of one segment. Each call of a function reads the files again, entry by entry. */

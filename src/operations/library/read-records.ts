@@ -14,7 +14,7 @@ import {
 } from '../read/record-json.ts'
 import type { SelectedBatch } from '../read/record-pass.ts'
 import { recordCallOf, recordRequestOf, type RecordsOptions } from './record-selection.ts'
-import { passFailure, sourceOfCall } from './source.ts'
+import { passFailure, passLosses, sourceOfCall } from './source.ts'
 
 /** Bytes in the chosen encoding. Under `utf8`, bytes that are not UTF-8 come as `{ base64 }`. */
 type EncodedBytes = string | { readonly base64: string } | null
@@ -53,7 +53,7 @@ export type RecordOf<O> = O extends
 
 /**
  * The records of partition directories, segments or log directories, one partition after the other. One batch is in memory at a
- * time, and leaving the loop closes the files. At damage it throws after the records before it.
+ * time, and leaving the loop closes the files. At damage it throws after the records before it, and for lost offsets after the last record.
  *
  * With a decoder, keys or values come decoded. One that cannot be decoded stays as it is, and `onNote` is told.
  */
@@ -72,6 +72,7 @@ export async function* readRecords<O extends RecordsOptions = RecordsOptions>(
       }
     }
     passFailure(source, call)
+    passLosses(source, call)
   } catch (error) {
     throw error instanceof KafkatsError ? source.shownError(error) : error
   } finally {

@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { CorruptBatchError, InvalidArgumentError } from '../../errors.ts'
 import { decodingOf, type DecodingOptions } from '../decode/decoding.ts'
 import type { Source } from '../locate/source.ts'
 import { parseCondition } from '../read/condition-syntax.ts'
@@ -45,7 +45,7 @@ interface RecordRequest {
   readonly encodings: Encodings
   readonly isLabelled: boolean
   readonly skipDamaged: boolean
-  readonly onNote: (text: string) => void
+  readonly onNote: (text: string, isDamage?: boolean) => void
 }
 
 /** With `skipDamaged`, a damaged object is noted like a damaged batch. */
@@ -65,7 +65,11 @@ export async function recordRequestOf(
 ): Promise<RecordRequest> {
   const { key, where, encoding = 'utf8', skipDamaged = false } = options
   const { ignoreCase, latestPerKey, signal } = options
-  const onNote = (text: string): void => source.note(text)
+  // Without skipDamaged, lost offsets are the only damage that does not end the reading.
+  const onNote = (text: string, isDamage = false): void => {
+    if (isDamage && !skipDamaged) source.losses.errors.push(new CorruptBatchError(text))
+    else source.note(text)
+  }
   for (const part of ['key', 'value'] as const) {
     if (options[`${part}Schema`] === undefined || options[`${part}Decoder`] !== undefined) continue
     throw new InvalidArgumentError(`the option ${part}Schema needs the option ${part}Decoder`)

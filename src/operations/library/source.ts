@@ -55,6 +55,14 @@ export function passFailure(
   if (failure !== undefined && !isDealtWith) passErrors([failure], { onError })
 }
 
+/** Reports the offsets that are lost, after all that is left of the logs was delivered. */
+export function passLosses(source: OpenedSource, { onDamage }: Call): void {
+  passErrors(
+    source.losses.errors.map((each) => source.shownError(each)),
+    { onError: onDamage },
+  )
+}
+
 /** Runs an operation on the source of a call. It rejects if a store has failed a read, unless `onError` takes that. */
 export async function withSource<T>(
   call: Call & Pick<SummaryOptions, 'onError'>,
@@ -71,6 +79,7 @@ export async function withSource<T>(
   try {
     const result = await work(source, onError)
     if (!hasErrors) passFailure(source, { ...call, onError })
+    passLosses(source, call)
     return result
   } catch (error) {
     throw error instanceof KafkatsError ? source.shownError(error) : error

@@ -14,10 +14,10 @@ export interface Absence {
 }
 
 const REASONS = {
-  'log-start': 'they are below the log start offset, or in remote storage',
+  'log-start': 'the local log begins after them',
   compaction: 'the log is compacted there',
   index: 'an index names them, and no segment has them',
-  epochs: 'the leader epochs begin before the first segment, and retention would have moved them',
+  epochs: 'the leader epochs begin before the first segment, which retention does not leave behind',
   'epochs-alone':
     'the leader epochs begin before the first segment, as they also do with tiered storage',
   policy: 'no segment has them, and the topic is not compacted',
@@ -26,14 +26,15 @@ const REASONS = {
   gap: 'no segment has them, and nothing shows whether compaction has removed them',
   closed: 'the log had reached them when it was closed or flushed',
   'cut-in-batch': 'the log was closed after them, as it also is after a truncation inside a batch',
-  'high-watermark': 'the checkpointed high watermark says that they were committed',
-  directory: "its log is gone, and the log directory's checkpoints show that it had them",
+  'high-watermark': 'the checkpointed high watermark counts them as committed',
+  directory: 'its whole log is gone, though retention may have removed its start before',
 } as const
 
 /** Such as `offsets 5 to 9 are lost from orders-0: …`. */
 export function absenceText({ from, to, fate, evidence }: Absence, name?: string): string {
   const what = fate === 'unknown' ? 'possibly lost' : fate
-  return `${offsetsAre(from, to - 1n, what)}${name === undefined ? '' : ` from ${name}`}: ${reasonOf({ evidence })}`
+  const reason = to - from > 1n ? REASONS[evidence] : REASONS[evidence].replaceAll('them', 'it')
+  return `${offsetsAre(from, to - 1n, what)}${name === undefined ? '' : ` from ${name}`}: ${reason}`
 }
 
 export function reasonOf({ evidence }: Pick<Absence, 'evidence'>): string {
@@ -64,15 +65,4 @@ export function lossError({ shown, fs }: Shown, absence: Absence): KafkatsError 
     hint,
     kafkaError: undefined,
   })
-}
-
-/** Returns an error for each proven loss, and notes what is unknown. */
-export function lossErrors(
-  partition: Shown,
-  absences: readonly Absence[],
-  onNote: (text: string) => void,
-): KafkatsError[] {
-  for (const each of absences)
-    if (each.fate === 'unknown') onNote(absenceText(each, partition.shown))
-  return absences.filter(({ fate }) => fate === 'lost').map((each) => lossError(partition, each))
 }

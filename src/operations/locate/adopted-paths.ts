@@ -6,7 +6,7 @@ import {
   STRAY_FOLDER_SUFFIX,
 } from '../../storage/index.ts'
 import type { DataRootPath } from './resolve-path.ts'
-import type { Source } from './source.ts'
+import { partitionsAt, type Source } from './source.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 import { lossError } from './absence.ts'
 import { MissingOffsets } from './missing-offsets.ts'
@@ -49,12 +49,21 @@ export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths 
   const stale = taken
     .flatMap(({ replicas }) => replicas)
     .filter((each) => each.keptStartOffset > each.logStartOffset)
+  if (!acceptLoss) checkLosses(source, (dir) => named.has(dir) && !instead.has(dir))
   return {
     fs: source.fs,
     dirs: dirs.map((dir) => instead.get(dir) ?? dir),
     clusters: source.layouts,
     logStarts: new Map(stale.map((each) => [each.path.dir, each.keptStartOffset])),
   }
+}
+
+/** The new log directory has other checkpoints, so it may not show what its source has lost. */
+function checkLosses(source: Source, isAdopted: (dir: string) => boolean): void {
+  source.checkLostLogs()
+  for (const each of source.best().flatMap(partitionsAt))
+    if (isAdopted(each.shown) && each.hasLog && each.topic !== METADATA_TOPIC)
+      source.losses.check(each)
 }
 
 /**

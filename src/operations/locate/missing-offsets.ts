@@ -7,6 +7,7 @@ import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import {
   type ConfigProperties,
+  hasLiveWriter,
   isLivePartitionFolder,
   logFileName,
   offsetIndexFileName,
@@ -54,6 +55,8 @@ export class MissingOffsets {
   readonly #options: MissingOffsetsOptions
   readonly #topic: string
   readonly #former: FormerLog
+  /** The segments of this range are empty up to the last, which was probed. */
+  #probed = { from: -1n, to: -1n, isRewritten: false }
   #knownPolicy: 'compact' | 'delete' | 'unknown' | undefined
 
   constructor({ fs, dir, node }: LogPlace, options: MissingOffsetsOptions = {}) {
@@ -68,15 +71,12 @@ export class MissingOffsets {
    * @param ends from a caller that has walked the segments; otherwise the last batches of each are read
    */
   within(range: Parameters<typeof reportedPart>[1] = {}, ends?: SegmentEnds): Absence[] {
-    const { fs, dir, bases } = this.#former
+    const { bases } = this.#former
     const after = bases.map((base, at) => {
       const to = bases[at + 1]
       if (range.to !== undefined && base >= range.to) return undefined
       const from = ends?.get(base)
-      if (to === undefined) {
-        const end = from ?? segmentEndOf(fs, dir, base)?.nextOffset
-        return end === undefined ? undefined : this.atEnd(end)
-      }
+      if (to === undefined) return this.atEnd(from)
       if (to <= (range.from ?? 0n)) return undefined
       return ends === undefined ? this.before(to) : this.between({ from: from ?? to, to })
     })
@@ -113,9 +113,11 @@ export class MissingOffsets {
    * The offsets after the last intact batch, if the log was once longer.
    * @param isDamaged the caller has found damaged bytes after that batch
    */
-  atEnd(logEndOffset: bigint, isDamaged = false): Absence | undefined {
+  atEnd(logEndOffset = this.#readEnd(), isDamaged = false): Absence | undefined {
+    if (logEndOffset === undefined) return undefined
     if (this.#endOf(this.#former, logEndOffset, isDamaged) === undefined) return undefined
     const former = new FormerLog(this.#log)
+    if (hasLiveWriter(former.fs, former.dir, former.root?.root)) return undefined
     const last = former.bases.at(-1)
     if (isDamaged || last === undefined) return this.#endOf(former, logEndOffset, true)
     const end = segmentEndOf(former.fs, former.dir, last)
@@ -140,6 +142,12 @@ export class MissingOffsets {
     const isEmptied = this.#segmentOf(from) === from && !this.#isIndexed({ from, to })
     const mayBe = this.#policy === 'compact' || isEmptied || this.#isRewrittenBefore(from)
     return mayBe ? 'possible' : undefined
+  }
+
+  #readEnd(): bigint | undefined {
+    const { fs, dir, bases } = this.#former
+    const last = bases.at(-1)
+    return last === undefined ? undefined : segmentEndOf(fs, dir, last)?.nextOffset
   }
 
   #judgeGap(gap: OffsetSpan, isInReplica: boolean): Verdict {
@@ -170,7 +178,14 @@ export class MissingOffsets {
   #isRewrittenFrom(offset: bigint): boolean {
     const { lastRewritten } = this.#options
     if (lastRewritten !== undefined) return lastRewritten >= offset
-    return isRewrittenSegment(this.#former.fs, this.#former.dir, offset)
+    if (offset < this.#probed.from || offset > this.#probed.to) {
+      const { fs, dir, bases } = this.#former
+      const hasBatches = (base: bigint): boolean =>
+        fs.stat(join(dir, logFileName(base)))?.size !== 0
+      const to = bases.find((base) => base >= offset && hasBatches(base)) ?? bases.at(-1) ?? offset
+      this.#probed = { from: offset, to, isRewritten: isRewrittenSegment(fs, dir, to) }
+    }
+    return this.#probed.isRewritten
   }
 
   #isRewrittenBefore(offset: bigint): boolean {
@@ -204,18 +219,14 @@ export class MissingOffsets {
 
   /** Retention removes the indexes of a segment, and its leader epochs. If they are still there, the log began earlier. */
   #startOf(former: FormerLog): Absence | undefined {
-    const { fs, dir, node } = this.#log
+    const { fs, dir } = this.#log
     const { logStartOffset, lostBases, root } = former
     const [to = 0n] = former.bases
     // The leader epochs in a bucket are as old as its segments, so they do not show what retention has removed since.
     if (to <= logStartOffset || fs.mounts?.remotePartOf(dir) !== undefined) return undefined
     const indexed = highest(logStartOffset, lostBases[0] ?? to)
     const listed = highest(logStartOffset, former.epochs[0]?.startOffset ?? to)
-    const isListed =
-      listed < indexed &&
-      listed < to &&
-      !isTiered(new Map(Object.entries(this.#options.config ?? {}))) &&
-      remoteOffsetsOf(node, dir) === undefined
+    const isListed = listed < indexed && listed < to && !this.#hasRemoteOffsets
     const range = { from: isListed ? listed : indexed, to, where: 'start' } as const
     if (indexed < to) return { ...range, ...lost('index') }
     if (!isListed) return undefined
@@ -223,6 +234,14 @@ export class MissingOffsets {
     const isCheckpointed =
       root !== undefined && isLivePartitionFolder(basename(dir)) && this.#topic !== METADATA_TOPIC
     return { ...range, ...(isCheckpointed ? lost('epochs') : unknown('epochs-alone')) }
+  }
+
+  /** A given config overrules what the checkpoints suggest, but not the metadata log. */
+  get #hasRemoteOffsets(): boolean {
+    const { config = {} } = this.#options
+    const tiering = remoteOffsetsOf(this.#log.node, this.#log.dir)
+    if (!('remote.storage.enable' in config)) return tiering !== undefined
+    return tiering?.isCertain === true || isTiered(new Map(Object.entries(config)))
   }
 
   /** A follower that is behind has nothing that names a later offset. */

@@ -21,6 +21,8 @@ import {
   segmentOf,
   shownOn,
 } from './resolve-path.ts'
+import { LossReport, lostLogErrors } from './loss-report.ts'
+import type { SegmentEnds } from './missing-offsets.ts'
 import { ClusterPaths } from './cluster-paths.ts'
 import { groupByCluster, resolvePaths } from './clusters.ts'
 import {
@@ -77,6 +79,7 @@ export class Source implements TopicChoice {
   readonly allReplicas: boolean
   /** The flags with which another command reaches the same buckets. */
   readonly remoteFlags: readonly string[] = []
+  #losses = new LossReport((text) => this.note(text))
   readonly #onNote: SourceOptions['onNote']
   readonly #takesLost: boolean
   readonly #namedTopics: SourceOptions['namedTopics']
@@ -265,6 +268,7 @@ export class Source implements TopicChoice {
     }
     const other = new Source(fs, paths, { ...own, ...options })
     other.#named = this.named
+    other.#losses = this.#losses
     other.#clusters = this.clusters
     return other
   }
@@ -325,6 +329,27 @@ export class Source implements TopicChoice {
       .filter((each) => !here.has(each.name) && isChosen(this, each))
     this.#noteAll(absenceNotes([...new Map(absent.map((each) => [each.name, each])).values()]))
     this.#noteAll(roots.flatMap((root) => mirrorNotes(this.fs, root, this.topic)))
+  }
+
+  /** What is proven to be lost of the chosen logs, as far as an operation has asked. */
+  get losses(): LossReport {
+    return this.#losses
+  }
+
+  /** Adds the chosen partitions whose whole log is gone to {@link losses}. */
+  checkLostLogs(isWanted = (each: TopicPartition): boolean => isChosen(this, each)): void {
+    this.losses.errors.push(...lostLogErrors(this, isWanted))
+  }
+
+  /**
+   * Adds what each chosen directory has lost to {@link losses}, for those who work on its files.
+   * @param ends what a walk has found out, by absolute directory
+   */
+  checkChosenLogs(ends?: ReadonlyMap<string, SegmentEnds>): void {
+    const whole = this.chosen.filter(({ kind }) => kind !== 'file').flatMap(partitionsAt)
+    this.checkLostLogs()
+    for (const each of whole)
+      this.losses.check(each, (missing) => missing.within({}, ends?.get(each.dir)))
   }
 
   /** Notes the log directories inside a mirror, for those who take everything else of it. */
@@ -409,6 +434,10 @@ export class Source implements TopicChoice {
       lostPartitions(this).some(({ path }) => isChosen(this, path))
     )
       return
+    const isWanted = (each: TopicPartition): boolean => isChosen(this, each)
+    const [lost] =
+      this.topic === undefined || found.some(isWanted) ? [] : lostLogErrors(this, isWanted)
+    if (lost !== undefined) throw lost
     requireChosen(this, found, this.paths.join(', '))
   }
 }

@@ -1,5 +1,6 @@
 import { CorruptBatchError, InvalidArgumentError, type KafkatsError } from '../../errors.ts'
 import { diskFileSystem } from '../../storage/index.ts'
+import { FROM_ANY_REPLICA } from '../hints.ts'
 import { Source, type SourceOptions } from '../locate/source.ts'
 import type { MountedPaths, MountOptions } from './mounted-paths.ts'
 import { isInStore, isOrdinary, refuseOtherArchive, refuseOtherUrl } from './store-paths.ts'
@@ -44,7 +45,10 @@ export class OpenedSource extends Source {
       const hint = this.replicaHint(error)
       if (hint !== undefined && error.hint?.includes(hint) !== true)
         Object.assign(error, {
-          hint: error.hint === undefined ? hint : `${error.hint}; ${hint}`,
+          hint:
+            error.hint === undefined || error.hint.includes(FROM_ANY_REPLICA)
+              ? hint
+              : `${error.hint}; ${hint}`,
         })
     }
     return this.mounted?.shownError(error) ?? error

@@ -53,10 +53,12 @@ export function derivedSource(
 
 /** The records of each chosen partition or segment. @param threads for searches in them */
 export function sourcesOf(source: Source, threads?: SearchThreads): RecordSource[] {
+  const logs = source.logs()
+  source.checkLostLogs()
   const replicaHint: ReplicaHint = (error) => source.replicaHint(error)
-  return source
-    .logs()
-    .map(({ partition, segment }) => folderSource(partition, segment, threads, replicaHint))
+  return logs.map(({ partition, segment }) =>
+    folderSource(partition, segment, threads, replicaHint),
+  )
 }
 
 /** @param segment base offset of the one segment to read */

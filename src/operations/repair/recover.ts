@@ -4,7 +4,10 @@ import {
   segmentBases,
   type VerifiedLogs,
 } from '../../storage/index.ts'
-import type { RepairResult, RepairTarget } from './result.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { absenceText } from '../locate/absence.ts'
+import { MissingOffsets } from '../locate/missing-offsets.ts'
+import type { RepairFinding, RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome, type RepairWork } from './run.ts'
 import { notLoaded } from '../loading/not-loaded.ts'
 import { isRefusal } from '../loading/refusal.ts'
@@ -35,11 +38,29 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
   const { verifiedLogs } = threads
   const uncheckedBelow = firstChecked(options.fs, target.dir, recoveryPoint)
   try {
+    const losses = lossFindings(target, options)
     const result = runRepair(target, options, recoveryWork(target, options, verifiedLogs))
-    return { ...result, ...(uncheckedBelow !== undefined && { uncheckedBelow }) }
+    return {
+      ...result,
+      findings: [...result.findings, ...losses],
+      ...(losses.length > 0 && { isStillDamaged: true }),
+      ...(uncheckedBelow !== undefined && { uncheckedBelow }),
+    }
   } finally {
     threads.close()
   }
+}
+
+/** Recovery brings no lost offsets back, and removes the evidence of those at the two ends of the log. */
+function lossFindings(target: RepairTarget, { fs, config }: RecoverOptions): RepairFinding[] {
+  const absences =
+    ifReadable(() => new MissingOffsets({ ...target, fs }, { config }).within()) ?? []
+  return absences
+    .filter(({ fate, evidence }) => fate === 'lost' || evidence === 'high-watermark')
+    .map((absence) => ({
+      file: target.shown,
+      message: `${absenceText(absence)}; only --from can bring them back`,
+    }))
 }
 
 /** Opens the log as after a crash, and closes it. */

@@ -30,6 +30,8 @@ export interface StreamPlan {
   readonly firstOffset: bigint
   /** Excluded. */
   readonly logEndOffset: bigint
+  /** The base offset of the segment in which `maxBytes` ends the stream, if it does. */
+  readonly lastSegment?: bigint | undefined
   readonly ranges: readonly StreamRange[]
   readonly bytes: number
   /** What ends the stream: damage, or an incomplete last batch, which is not damage while a process writes. */
@@ -75,6 +77,7 @@ export function planStream(partition: PartitionPath, selection: StreamSelection 
   const ranges: StreamRange[] = []
   let bytes = 0
   let end: StreamPlan['end']
+  let lastSegment: bigint | undefined
   const bases = segmentBases(context.fs, context.dir)
   for (const base of bases) {
     if (base < start.segment || (segment !== undefined && base !== segment)) continue
@@ -84,13 +87,25 @@ export function planStream(partition: PartitionPath, selection: StreamSelection 
     if (length > 0) ranges.push({ path: valid.path, position, length })
     bytes += length
     // Nothing after the limit belongs to the stream.
-    if (bytes >= limit) break
+    if (bytes >= limit) {
+      lastSegment = base
+      break
+    }
     if (valid.end === undefined) continue
     end = valid.end
     break
   }
   const { firstOffset } = start
-  return { fs, offset, firstOffset, logEndOffset, ranges, bytes, ...(end !== undefined && { end }) }
+  return {
+    fs,
+    offset,
+    firstOffset,
+    logEndOffset,
+    ranges,
+    bytes,
+    lastSegment,
+    ...(end !== undefined && { end }),
+  }
 }
 
 /** The one log that a source names. Throws InvalidArgumentError for several, NotAPartitionError for a path that holds no batches. */

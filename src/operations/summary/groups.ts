@@ -105,7 +105,21 @@ export async function listGroups(
     onNote?.(`${unreadable} ${records} of a newer Kafka, or not valid`)
   }
   passErrors(found.errors, options)
-  return groupsReading(found.groups, [source])
+  const groups = groupsReading(found.groups, [source])
+  checkLosses(source, groups)
+  return groups
+}
+
+/** A loss in the topics of the coordinators hides commits, and one at the end of a log makes its lag wrong. */
+function checkLosses(source: Source, groups: readonly GroupSummary[]): void {
+  const read = new Set(
+    groups.flatMap(({ offsets }) => offsets.map((it) => `${it.topic}-${it.partition}`)),
+  )
+  source.checkLostLogs(keepsGroups)
+  for (const each of livePartitions(source.node())) {
+    if (keepsGroups(each)) source.losses.check(each)
+    else if (read.has(each.name)) source.losses.check(each, (missing) => [missing.atEnd()])
+  }
 }
 
 /** The groups that read a chosen partition, with their offsets and lag there. All groups if no topic is chosen. */

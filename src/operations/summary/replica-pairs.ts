@@ -50,6 +50,7 @@ export async function diffOf(
     try {
       const walk = countedAfter(done, diffReplicas(source.fs, pair.a, pair.b))
       const diff = await walkToEnd(walk, { ...options, totalBytes })
+      for (const each of [pair.a, pair.b]) source.losses.check(each)
       if (!areRoots) return diff
       partitions.push({ partition, ...diff })
     } catch (error) {

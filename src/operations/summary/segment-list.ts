@@ -46,6 +46,17 @@ export function segmentsOfSource(source: Source): {
   return { segments, isList, errors }
 }
 
+/** Where the intact segments end that a summary has walked, by absolute directory. */
+export class WalkedEnds extends Map<string, Map<bigint, bigint>> {
+  add({ folder, baseOffset }: SegmentFiles, lastOffset: bigint | null): void {
+    const ends = this.get(resolve(folder)) ?? new Map<bigint, bigint>()
+    this.set(
+      resolve(folder),
+      ends.set(baseOffset, lastOffset === null ? baseOffset : lastOffset + 1n),
+    )
+  }
+}
+
 /** A row for each segment, from the headers of its batches. */
 export async function listSegments(
   source: Source,
@@ -54,6 +65,7 @@ export async function listSegments(
   const { segments, isList, errors } = segmentsOfSource(source)
   const totalBytes = segments.reduce((sum, { size }) => sum + size, 0)
   const byFolder = new Map<string, SegmentStats[]>()
+  const ends = new WalkedEnds()
   let done = 0
   for (const segment of segments) {
     try {
@@ -63,6 +75,7 @@ export async function listSegments(
       rows.push(stats)
       byFolder.set(segment.folder, rows)
       if (error !== undefined) errors.push(error)
+      else ends.add(segment, stats.lastOffset)
     } catch (error) {
       // One segment that cannot be read costs its own row.
       if (!(error instanceof KafkatsError)) throw error
@@ -70,6 +83,7 @@ export async function listSegments(
     }
     done += segment.size
   }
+  source.checkChosenLogs(ends)
   const nameOf = rowNamer(source, [...byFolder.keys()])
   const results = [...byFolder].map(([folder, rows]) => ({
     ...nameOf(folder),

@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os'
 import type { Source } from '../locate/source.ts'
 import { countedAfter, type OperationOptions, walkToEnd } from '../operation.ts'
-import { segmentsOfSource, type SegmentSummaries } from './segment-list.ts'
+import { segmentsOfSource, type SegmentSummaries, WalkedEnds } from './segment-list.ts'
 import { sumInThreads } from './stats-threads.ts'
 import { type PartitionStats, segmentSums, StatsSums } from './stats.ts'
 import { rowNamer } from './row-names.ts'
@@ -19,6 +19,7 @@ export async function statsOf(
   const totalBytes = [...left.values()].reduce((sum, { size }) => sum + size, 0)
   const { threads = totalBytes < THREADS_FROM_BYTES ? 1 : availableParallelism() } = options
   const partitions = new Map(segments.map(({ folder }) => [folder, new StatsSums()]))
+  const ends = new WalkedEnds()
   let done = 0
   // Threads take the undamaged logs. The order in which their sums arrive makes no difference.
   if (threads > 1 && source.allowsThreads) {
@@ -28,18 +29,22 @@ export async function statsOf(
         const segment = left.get(path)
         if (state === undefined || segment === undefined) return
         partitions.get(segment.folder)?.merge(state)
+        ends.add(segment, state.lastOffset)
         left.delete(path)
         done += segment.size
       },
       onProgress: (doneBytes) => options.onProgress?.({ doneBytes, totalBytes }),
     })
   }
-  for (const { folder, log, size } of left.values()) {
-    const walk = segmentSums(source.fs, log, partitions.get(folder) ?? new StatsSums())
+  for (const segment of left.values()) {
+    const sums = partitions.get(segment.folder) ?? new StatsSums()
+    const walk = segmentSums(source.fs, segment.log, sums)
     const error = await walkToEnd(countedAfter(done, walk), { ...options, totalBytes })
     if (error !== undefined) errors.push(error)
-    done += size
+    else ends.add(segment, sums.lastOffset)
+    done += segment.size
   }
+  source.checkChosenLogs(ends)
   const nameOf = rowNamer(source, [...partitions.keys()])
   const results = [...partitions].map(([folder, sums]) => {
     const name = nameOf(folder)

@@ -94,6 +94,8 @@ export class StatsSums {
   nullValues = 0
   firstTimestamp: bigint | null = null
   lastTimestamp: bigint | null = null
+  /** Of the segment that was added last; null if that is empty. */
+  lastOffset: bigint | null = null
   readonly rate = newRate()
   readonly batchBytes = newSizes()
   readonly recordBytes = newSizes()
@@ -156,6 +158,7 @@ export class StatsSums {
       counts: { segments, bytes, batches, records, controlRecords, nullKeys, nullValues },
       firstTimestamp: this.firstTimestamp,
       lastTimestamp: this.lastTimestamp,
+      lastOffset: this.lastOffset,
       rate: this.rate,
       sizes: { batchBytes, recordBytes, keyBytes, valueBytes },
       keys: this.keys.state(),
@@ -207,6 +210,7 @@ export interface StatsState {
       number
     >
   >
+  readonly lastOffset: bigint | null
   readonly firstTimestamp: bigint | null
   readonly lastTimestamp: bigint | null
   readonly rate: RateSums
@@ -228,6 +232,7 @@ export function* segmentSums(
   path: string,
   sums: StatsSums,
 ): Generator<number, KafkatsError | undefined, void> {
+  sums.lastOffset = null
   const { size, damage } = yield* walkSegmentAt(fileSystem, path, 'checked', (at) =>
     addBatch(sums, at.whole(at.batch)),
   )
@@ -255,6 +260,7 @@ function addBatch(sums: StatsSums, batch: Batch): void {
     codec.uncompressedBytes += batch.isCompressed ? uncompressed : bytes
   }
   sums.batches++
+  sums.lastOffset = batch.lastOffset
   if (!batch.isControl) addRate(sums.rate, batch.maxTimestamp, sums.records - before)
   addSize(sums.batchBytes, batch.sizeInBytes)
   codec.batches++

@@ -8,7 +8,9 @@ import type { PartitionPath } from '../locate/resolve-path.ts'
 import { livePartitions, type NodePaths } from '../locate/nodes.ts'
 import { placementNotes } from '../../internal-topics/placement/notes.ts'
 import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
-import type { Source } from '../locate/source.ts'
+import type { SegmentEnds } from '../locate/missing-offsets.ts'
+import type { LossReport } from '../locate/loss-report.ts'
+import { isChosen, type Source } from '../locate/source.ts'
 import { countedAfter, passErrors, type SummaryOptions, walkToEnd } from '../operation.ts'
 import { walkSegment } from '../scan/segment-walk.ts'
 import { RecordCount, TimeSpan } from './record-count.ts'
@@ -73,7 +75,15 @@ export async function listTopics(
   const isAll = source.topic === undefined
   source.notedNode()
   if (!isAll) source.noteAbsent()
-  const walk = topicsOf(source.chosenNode(), { count: !fast, internal: internal || !isAll })
+  const walk = topicsOf(source.chosenNode(), {
+    count: !fast,
+    internal: internal || !isAll,
+    losses: source.losses,
+  })
+  if (!fast)
+    source.checkLostLogs(
+      (each) => isChosen(source, each) && (internal || !isAll || !isKafkasOwn(each.topic)),
+    )
   const found = await walkToEnd(walk, options)
   for (const text of isAll ? found.notes : []) onNote?.(source.shown(text))
   passErrors(found.errors, options)
@@ -99,6 +109,7 @@ export function* topicsOf(
   options: {
     readonly count: boolean
     readonly internal: boolean
+    readonly losses?: LossReport
     readonly onRecords?: (topic: string, timestamp: bigint, records: number) => void
   },
 ): Generator<number, TopicsOfRoot, void> {
@@ -134,8 +145,11 @@ export function* topicsOf(
       try {
         const log = openToInspect(partition)
         try {
-          for (const bytes of addPartition(totals, log, { count, onBatch, errors }))
-            yield done + bytes
+          const ends = yield* countedAfter(
+            done,
+            addPartition(totals, log, { count, onBatch, errors }),
+          )
+          if (count) options.losses?.check(partition, (missing) => missing.within({}, ends))
           done += log.sizeInBytes
         } finally {
           log.close()
@@ -160,29 +174,34 @@ function* addPartition(
     onBatch,
     errors,
   }: { readonly count: boolean; readonly onBatch: OnBatch; readonly errors: KafkatsError[] },
-): Generator<number, void, void> {
+): Generator<number, SegmentEnds, void> {
+  const ends = new Map<bigint, bigint>()
   totals.bytes += log.sizeInBytes
   totals.segments += log.segments.length
   totals.leaderEpoch = Math.max(totals.leaderEpoch, log.leaderEpochs.latestEpoch ?? -1)
-  if (!count) return
+  if (!count) return ends
   const counted = new RecordCount(log.logStartOffset, totals.span)
   const { segments } = log
   let bytes = 0
   for (const segment of segments) {
     const isFollowed = (): boolean => segment !== segments.at(-1)
+    let lastOffset = segment.baseOffset - 1n
     const walk = walkSegment(
       segment.file,
       { read: 'headers', end: segment.size, isFollowed },
       (at) => {
+        lastOffset = at.batch.lastOffset
         const records = counted.add(at.batch, at)
         if (records > 0) onBatch(at.batch.maxTimestamp, records)
       },
     )
     const end = yield* countedAfter(bytes, walk)
     if (end?.kind === 'damage') errors.push(end.error)
+    else ends.set(segment.baseOffset, lastOffset + 1n)
     yield (bytes += segment.size)
   }
   totals.records += BigInt(counted.records)
+  return ends
 }
 
 function summaryOf(

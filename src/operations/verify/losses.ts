@@ -29,6 +29,8 @@ export function reportLosses(
   const { partition, gaps, logEndOffset, isEndKnown, isEndDamaged, isTooDeep } = report
   const { suffix } = parsePartitionFolder(partition) ?? {}
   if (isTooDeep || suffix === '-delete' || suffix === '-stray') return
+  // Without checkpoints there is nothing to add to the finding on a damaged last batch.
+  const isEndReported = log.node === undefined && isEndDamaged && report.tailBytes === 0
   // A broker may have deleted the partition since it was walked.
   const absences = ifReadable(() => {
     const missing = new MissingOffsets(log)
@@ -36,7 +38,7 @@ export function reportLosses(
       // The start of the metadata log is checked against its snapshots.
       partition === METADATA_FOLDER ? undefined : missing.atStart(),
       ...gaps.map((gap) => missing.between(gap)),
-      isEndKnown ? missing.atEnd(logEndOffset, isEndDamaged) : undefined,
+      isEndKnown && !isEndReported ? missing.atEnd(logEndOffset, isEndDamaged) : undefined,
     ]
   })
   for (const absence of absences?.flatMap((each) => reportedPart(each)) ?? []) {
