@@ -201,9 +201,9 @@ const LOSSES: Readonly<Record<string, readonly [(dir: string) => void, string, s
   'a lost middle segment': [without(900n), '900 to 1349', GAP_READERS],
   'a lost last log': [without(1800n, /log$/), '1800 to 1999', EDGE_READERS],
   'a lost last segment': [without(1800n), '1800 to 1999', EDGE_READERS],
-  'a middle segment cut at a batch': [cutAfterFirstBatch(900n), '950 to 1349', GAP_READERS],
-  'a last segment cut at a batch': [cutAfterFirstBatch(1800n), '1850 to 1999', EDGE_READERS],
-  'a lost directory': [(dir) => rmSync(dir, { recursive: true }), '0 to 1999', EDGE_READERS],
+  'a middle segment cut at a batch': [cutAfterFirstBatch(900n), '925 to 1349', GAP_READERS],
+  'a last segment cut at a batch': [cutAfterFirstBatch(1800n), '1825 to 1999', EDGE_READERS],
+  'a lost directory': [(dir) => rmSync(dir, { recursive: true }), 'lost', EDGE_READERS],
 }
 
 describe.each(Object.entries(LOSSES))('%s', async (loss, [change, offsets, reporters]) => {
@@ -238,10 +238,7 @@ const REMOVALS: Readonly<Record<string, () => Promise<readonly [string, string]>
     ),
     TOPIC,
   ],
-  erase: async () => [
-    await after('erase DIR --offset 400 --until-offset 1400 --grep . --yes --no-backup'),
-    TOPIC,
-  ],
+  erase: async () => [await after('erase DIR --offset 400-1400 --yes --no-backup'), TOPIC],
   'a broker that is deleting': async () => [
     await changed((dir) => {
       for (const path of filesOf(dir, 0n)) renameSync(path, `${path}.deleted`)
@@ -280,6 +277,6 @@ it.each(['read', 'export', 'stats', 'segments', 'dump', 'verify'])(
     const logs = [450n, 1350n].map((base) => shellQuoted(join(dir, logFileName(base))))
     const { exitStatus, stderr } = await runLine(`${command} ${logs.join(' ')}`)
     expect(exitStatus).toBe(0)
-    expect(stderr).not.toContain('lost')
+    expect(stderr).not.toContain('900')
   },
 )

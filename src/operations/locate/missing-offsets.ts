@@ -233,7 +233,9 @@ export class MissingOffsets {
     // Only the checkpoints of a log directory rule out tiered storage, and a snapshot may replace the start of the metadata log.
     const isCheckpointed =
       root !== undefined && isLivePartitionFolder(basename(dir)) && this.#topic !== METADATA_TOPIC
-    return { ...range, ...(isCheckpointed ? lost('epochs') : unknown('epochs-alone')) }
+    // Loading removes the snapshot at the log start, and the renamed files that would show a deletion.
+    const isProven = isCheckpointed && former.snapshots.includes(to)
+    return { ...range, ...(isProven ? lost('epochs') : unknown('epochs-alone')) }
   }
 
   /** A given config overrules what the checkpoints suggest, but not the metadata log. */

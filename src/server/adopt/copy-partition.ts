@@ -1,16 +1,20 @@
 import { linkSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { randomUuid } from '../../bytes/uuid.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import {
   asideName,
   diskFileSystem,
   type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,
+  LeaderEpochs,
   LOG_SUFFIX,
   offsetOfFileName,
   parseFileName,
   PARTITION_METADATA_NAME,
+  segmentBases,
   STRAY_FOLDER_SUFFIX,
+  SwapView,
   writePartitionMetadata,
 } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
@@ -58,6 +62,12 @@ export function* copyFiles(
       continue
     copyFile(fs, join(from, name), join(aside, name))
   }
+  // Earlier epochs, as tiered storage keeps them, would look like those of a lost segment.
+  const [firstBase = 0n] = segmentBases(SwapView.over(fs, aside), aside)
+  const epochs = join(aside, LEADER_EPOCH_CHECKPOINT_NAME)
+  const [first] = ifReadable(() => LeaderEpochs.read(fs, epochs).entries) ?? []
+  if (first !== undefined && first.startOffset < firstBase)
+    LeaderEpochs.open(fs, epochs).truncateFromStart(firstBase)
   writePartitionMetadata(fs, join(aside, PARTITION_METADATA_NAME), {
     version: 0,
     topicId: options.topicId,

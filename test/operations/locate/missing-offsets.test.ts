@@ -7,7 +7,12 @@ import Recover from '../../../src/commands/recover.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { readRecords } from '../../../src/operations/index.ts'
 import { MissingOffsets } from '../../../src/operations/locate/missing-offsets.ts'
-import { CLEAN_SHUTDOWN_NAME, diskFileSystem, logFileName } from '../../../src/storage/index.ts'
+import {
+  CLEAN_SHUTDOWN_NAME,
+  diskFileSystem,
+  Log,
+  logFileName,
+} from '../../../src/storage/index.ts'
 import { copyFixture, PARTITIONS } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { threeNodes } from '../../support/folders/three-nodes.ts'
@@ -49,6 +54,13 @@ describe('the verdict', () => {
     [1800n, '.log', 'lost 1800-2000'],
   ])('outside a log directory, without %s%s, is %s', (base, suffix, verdict) => {
     expect(verdictsOn(without(alone(), base, suffix))).toEqual([verdict])
+  })
+
+  it('leaves a start open with which the log has been loaded since', () => {
+    const dir = without(inBroker(), 0n)
+    expect(verdictsOn(dir)).toEqual(['lost 0-450'])
+    Log.open(dir).close()
+    expect(verdictsOn(dir)).toEqual(['unknown 0-450'])
   })
 
   it('needs an index for a loss among compacted segments', () => {
