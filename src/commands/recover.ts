@@ -110,7 +110,7 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
           : refillEach(source, copies, options, observers),
       from && 'Repair the rest?',
     )
-    if ([results].flat().some((result) => 'isStillDamaged' in result))
+    if (from !== undefined && [results].flat().some((result) => 'isStillDamaged' in result))
       this.setExitStatus(EXIT.corrupt)
     for (const text of startNotes(source, results)) this.note(text)
     return results

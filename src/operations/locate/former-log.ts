@@ -33,6 +33,8 @@ export interface LogPlace {
   readonly dir: string
   /** By default that of the log directory around it. */
   readonly node?: NodeLayout | undefined
+  /** Other replicas show that the offsets below it were deleted. */
+  readonly keptStartOffset?: bigint | undefined
 }
 
 /** What the indexes of a segment say of its log. */
@@ -75,7 +77,7 @@ export class FormerLog {
   #largestBytes: number | undefined
   #last: { readonly base: bigint; readonly segment: FormerSegment } | undefined
 
-  constructor({ fs, dir, node }: LogPlace, readCheckpoint = cachedCheckpoint) {
+  constructor({ fs, dir, node, keptStartOffset }: LogPlace, readCheckpoint = cachedCheckpoint) {
     this.root = readRootState(fs, dir, (_, path) => readCheckpoint(fs, path, node))
     const cleaned =
       this.root && readCheckpoint(fs, join(this.root.root, CLEANER_OFFSET_CHECKPOINT_NAME), node)
@@ -89,7 +91,7 @@ export class FormerLog {
     const [firstBase = 0n] = this.bases
     // Retention renames a segment's files first, and a crash may come before any other file tells of it.
     const retainedFrom = deleted.some((base) => base < firstBase) ? firstBase : 0n
-    this.logStartOffset = highest(retainedFrom, this.root?.logStartOffset)
+    this.logStartOffset = highest(retainedFrom, this.root?.logStartOffset, keptStartOffset)
     this.lostBases = offsetsOf(names, OFFSET_INDEX_SUFFIX).filter((base) => !known.has(base))
     this.snapshots = offsetsOf(names, SNAPSHOT_SUFFIX)
   }

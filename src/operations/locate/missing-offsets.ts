@@ -59,8 +59,8 @@ export class MissingOffsets {
   #probed = { from: -1n, to: -1n, isRewritten: false }
   #knownPolicy: 'compact' | 'delete' | 'unknown' | undefined
 
-  constructor({ fs, dir, node }: LogPlace, options: MissingOffsetsOptions = {}) {
-    this.#log = { fs, dir: resolve(dir), node: node ?? nodeAround(fs, dir) }
+  constructor({ fs, dir, node, keptStartOffset }: LogPlace, options: MissingOffsetsOptions = {}) {
+    this.#log = { fs, dir: resolve(dir), node: node ?? nodeAround(fs, dir), keptStartOffset }
     this.#options = options
     this.#topic = parsePartitionFolder(basename(this.#log.dir))?.topic ?? ''
     this.#former = new FormerLog(this.#log, lastReadCheckpoint)

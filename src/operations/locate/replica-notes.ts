@@ -2,9 +2,10 @@ import { dirname } from 'node:path'
 import { groupBy } from '../../collections/group-by.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { topicIdIn } from '../../storage/index.ts'
-import { areLevel, type PartitionReplicas, type Replica } from './replicas.ts'
+import { areLevel, lacksOffsets, type PartitionReplicas, type Replica } from './replicas.ts'
 import type { PartitionPath, ResolvedPath } from './resolve-path.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
@@ -88,7 +89,12 @@ function erasureNotes(all: readonly PartitionReplicas[], node: ClusterLayout): s
     if (best.isr === 'out' && inSync.length > 0 && inSync.every(differs)) stale.push(best)
     else if (node.compactionOf(topic) === undefined) {
       const alike = replicas.filter((each) => spanTheSame(each, best) && each.isPassedOver !== true)
-      smaller.push(...alike.filter(({ bytes }) => bytes < best.bytes))
+      smaller.push(
+        ...alike.filter(
+          (each) =>
+            each.bytes < best.bytes && ifReadable(() => lacksOffsets(each, [best])) !== true,
+        ),
+      )
       larger.push(...alike.filter(({ bytes }) => bytes > best.bytes))
     }
   }

@@ -128,7 +128,7 @@ export function areLevel(a: Replica, b: Replica): boolean {
 }
 
 /** A proven loss always counts. A gap of unknown cause and a segment that is cut short count if a rival is larger. */
-function lacksOffsets({ path, bytes }: Replica, rivals: readonly Replica[]): boolean {
+export function lacksOffsets({ path, bytes }: Replica, rivals: readonly Replica[]): boolean {
   const { fs, dir } = path
   // The search would fetch the end of every segment in tiered storage.
   if (fs.mounts?.remotePartOf(dir) !== undefined) return false

@@ -5,9 +5,9 @@ import {
   type VerifiedLogs,
 } from '../../storage/index.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
-import { absenceText } from '../locate/absence.ts'
+import { type Absence, absenceText } from '../locate/absence.ts'
 import { MissingOffsets } from '../locate/missing-offsets.ts'
-import type { RepairFinding, RepairResult, RepairTarget } from './result.ts'
+import type { RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome, type RepairWork } from './run.ts'
 import { notLoaded } from '../loading/not-loaded.ts'
 import { isRefusal } from '../loading/refusal.ts'
@@ -38,12 +38,16 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
   const { verifiedLogs } = threads
   const uncheckedBelow = firstChecked(options.fs, target.dir, recoveryPoint)
   try {
-    const losses = lossFindings(target, options)
+    const losses = lossesOf(target, options)
+    const findings = losses.map((each) => ({
+      file: target.shown,
+      message: `${absenceText(each)}; recovery does not bring records back, but --from can`,
+    }))
     const result = runRepair(target, options, recoveryWork(target, options, verifiedLogs))
     return {
       ...result,
-      findings: [...result.findings, ...losses],
-      ...(losses.length > 0 && { isStillDamaged: true }),
+      findings: [...result.findings, ...findings],
+      ...(losses.some(({ where }) => where !== 'end') && { isStillDamaged: true }),
       ...(uncheckedBelow !== undefined && { uncheckedBelow }),
     }
   } finally {
@@ -52,15 +56,11 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
 }
 
 /** Recovery brings no lost offsets back, and removes the evidence of those at the two ends of the log. */
-function lossFindings(target: RepairTarget, { fs, config }: RecoverOptions): RepairFinding[] {
-  const absences =
-    ifReadable(() => new MissingOffsets({ ...target, fs }, { config }).within()) ?? []
-  return absences
-    .filter(({ fate, evidence }) => fate === 'lost' || evidence === 'high-watermark')
-    .map((absence) => ({
-      file: target.shown,
-      message: `${absenceText(absence)}; only --from can bring them back`,
-    }))
+function lossesOf(target: RepairTarget, { fs, config }: RecoverOptions): Absence[] {
+  const absences = ifReadable(() => new MissingOffsets({ ...target, fs }, { config }).within())
+  return (
+    absences?.filter(({ fate, evidence }) => fate === 'lost' || evidence === 'high-watermark') ?? []
+  )
 }
 
 /** Opens the log as after a crash, and closes it. */

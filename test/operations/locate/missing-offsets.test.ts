@@ -138,6 +138,14 @@ describe('a reader', () => {
     expect(lossesIn(stderr)).toBe('900-1349')
   })
 
+  it('of a cluster takes an intact replica, and suspects no erasure', async () => {
+    const disks = threeNodes()
+    without(join(disks, 'node-1/quiet-0'), 80n)
+    const run = await runCommand(Read, [disks, '--topic=quiet', '--count'])
+    expect(run).toMatchObject({ exitStatus: 0, stdout: '300\n' })
+    expect(run.stderr).not.toContain('erased')
+  })
+
   it('finishes an export', async () => {
     const file = join(temporaryFolder(), 'out.ndjson')
     expect((await runCommand(Export, [dir, '-o', file])).exitStatus).toBe(3)
@@ -157,7 +165,9 @@ describe('a reader', () => {
   })
 
   it('of the plan of a recovery learns what that cannot bring back', async () => {
-    const run = await runCommand(Recover, [without(inBroker(), 900n), '--dry-run'])
+    const harmed = without(inBroker(), 900n)
+    expect((await runCommand(Recover, [harmed])).exitStatus).toBe(0)
+    const run = await runCommand(Recover, [harmed, '--dry-run'])
     expect(run.stdout.replace(/\s+/g, ' ')).toContain('offsets 900 to 1349 are lost')
     expect(run.exitStatus).toBe(3)
   })
