@@ -75,7 +75,7 @@ const PERMISSION_HINT =
   'give it the same owner and permissions as the files beside it, or run this command as a user who may read it'
 /** What to do about a damaged snapshot of the metadata. */
 export const FROM_CONTROLLER_HINT =
-  'copy the newest .checkpoint file from another controller; without one, "kafkats adopt" makes a new log directory of the partitions'
+  '"kafkats recover --from REPLICA" copies a snapshot from another node; without one, "kafkats adopt" makes a new log directory of the partitions'
 
 /** Every code with its severity and what to do; docs/verify.md explains each. */
 export const FINDING_KINDS = {
@@ -221,7 +221,7 @@ export const FINDING_KINDS = {
   'K18-metadata-start': fatal(FROM_CONTROLLER_HINT),
   'K19-shared-topic-id': error(),
   'K20-metadata-snapshot': fatal(),
-  'K21-snapshot-cut': error(FROM_CONTROLLER_HINT),
+  'K21-snapshot-cut': error(),
   'K22-metadata-records': fatal(),
   'K23-metadata-gap': error(),
   'K24-not-in-metadata': error(),
@@ -231,6 +231,11 @@ export const FINDING_KINDS = {
   'K28-expired': info(EXPIRY_HINT),
   'K29-remote-not-checked': info(REMOTE_HINT),
   'K30-other-directory': info('name all log directories of the node, to check them together'),
+  'K31-metadata-history': error(),
+  'K32-voters-behind': error(),
+  'K33-metadata-refused': warning(),
+  'K34-topic-config': fatal(),
+  'K35-config-too-old': info(),
   'K40-replica-lost': error(REBUILD_HINT),
   'K41-maybe-in-sync': warning(REBUILD_HINT),
   'R1-remote-gap': error(),

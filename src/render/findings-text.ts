@@ -170,7 +170,7 @@ function summaryLine(result: PrintedVerification, width: number): string {
   return wrap(`${parts.join(', ')} in ${formatDuration(result.seconds * 1000)}`, width)
 }
 
-/** Empty if the verdict says it already, or if something could not be read. */
+/** Empty if the verdict says it already, if something could not be read, or if it depends on the node's role or release. */
 function startVerdict(
   findings: readonly Finding[],
   { hasMetadata, nodeCount = 1 }: { readonly hasMetadata: boolean; readonly nodeCount?: number },
@@ -178,6 +178,11 @@ function startVerdict(
   if (findings.some(({ severity, code }) => severity === 'fatal' || code === UNREADABLE)) {
     return ''
   }
+  const has = (...codes: Finding['code'][]): boolean =>
+    findings.some(({ code }) => codes.includes(code))
+  if (has('K31-metadata-history', 'K32-voters-behind'))
+    return 'Do not start these nodes: their metadata logs disagree.'
+  if (has('K33-metadata-refused', 'K35-config-too-old')) return ''
   const isLossy = findings.some(({ severity }) => severity === 'error')
   if (nodeCount > 1) {
     return `Each of these ${nodeCount} nodes can start on its own log directories${isLossy ? ', but records may be lost' : ''}.`

@@ -37,6 +37,7 @@ const OF_PARTITIONS: Readonly<Partial<Record<FindingCode, (names: string) => str
 const OF_DIRECTORY: ReadonlySet<FindingCode> = new Set([
   'N11-not-checked',
   'K28-expired',
+  'K35-config-too-old',
   'K30-other-directory',
 ] as const)
 

@@ -87,6 +87,10 @@ export class AccessControlList {
     return this.#revision
   }
 
+  has(id: string): boolean {
+    return this.#byId.has(id)
+  }
+
   values(): IterableIterator<AccessControlEntryRecord> {
     return this.#byId.values()
   }

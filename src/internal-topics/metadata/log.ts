@@ -16,7 +16,7 @@ import type { NewerRecords } from './newer-records.ts'
 import { MetadataReplay, unusableRecord } from './replay.ts'
 import type { MetadataState } from './state.ts'
 import { QUORUM_STATE_NAME, readQuorumState, type QuorumState } from './quorum-state.ts'
-import { snapshotsIn } from './snapshot-files.ts'
+import { type SnapshotFile, snapshotsIn } from './snapshot-files.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** The directory of the metadata log in a log directory. */
@@ -70,6 +70,8 @@ interface ReadOptions {
   readonly withoutQuorumState?: boolean
   /** The base offset of a segment: it and later ones are left out. */
   readonly before?: bigint
+  /** The name of the log's directory, for a copy that was renamed. */
+  readonly folder?: string
 }
 
 /**
@@ -91,7 +93,7 @@ export function* readMetadataLogInSteps(
   root: string,
   options: ReadOptions = {},
 ): Steps<MetadataLog | undefined> {
-  const dir = join(root, METADATA_FOLDER)
+  const dir = join(root, options.folder ?? METADATA_FOLDER)
   if (fs.stat(dir)?.isDirectory !== true) return undefined
   const { before } = options
   const segments = segmentBases(fs, dir).filter((base) => before === undefined || base < before)
@@ -116,30 +118,31 @@ export function* readMetadataLogInSteps(
     )
   }
   const replay = new MetadataReplay({ hint: HINT })
-  let snapshotOffset: bigint | undefined
-  const bootstrapValues: Buffer[] = []
-  if (snapshot !== undefined) {
-    const isBootstrap = snapshot.offset === 0n
-    yield* readSnapshot(fs, snapshot.file, replay, isBootstrap ? bootstrapValues : undefined)
-    replay.lastEpoch = snapshot.epoch
-    snapshotOffset = snapshot.offset
-  }
+  const snapshotOffset = snapshot?.offset
+  const bootstrapValues = snapshot === undefined ? [] : yield* readSnapshot(fs, snapshot, replay)
   const endOffset = yield* readSegments(fs, dir, segments, snapshotOffset ?? 0n, replay)
   if (endOffset === 0n) ensureNew(fs, dir, quorumState)
+  return logOf(replay, { dir, endOffset, quorumState, snapshotOffset, bootstrapValues })
+}
+
+/** Completes what the files say with what a replay has gathered. */
+export function logOf(
+  replay: MetadataReplay,
+  files: Pick<
+    MetadataLog,
+    'dir' | 'endOffset' | 'quorumState' | 'snapshotOffset' | 'bootstrapValues'
+  >,
+): MetadataLog {
   const { lastTimestamp, votersValue } = replay
   const { kraftVersion } = replay.state
   const hasVoters = kraftVersion > 0 && votersValue !== undefined
   return {
-    dir,
+    ...files,
     state: replay.state,
-    endOffset,
     lastEpoch: replay.lastEpoch,
     hasOpenTransaction: replay.hasOpenTransaction,
-    voters: replay.voters.length > 0 ? replay.voters : (quorumState?.voters ?? []),
-    quorumState,
-    snapshotOffset,
+    voters: replay.voters.length > 0 ? replay.voters : (files.quorumState?.voters ?? []),
     snapshotStart: { lastTimestamp, quorum: hasVoters ? { kraftVersion, votersValue } : undefined },
-    bootstrapValues,
     newerRecords: replay.newerRecords,
   }
 }
@@ -188,18 +191,18 @@ function ensureNew(fs: FileSystem, dir: string, quorumState: QuorumState | undef
 
 /**
  * Snapshots get their name when they are complete: one that is not valid, or has no footer, is damaged.
- * @param values collects the metadata records instead of replaying them
+ * @returns the metadata records of the snapshot at offset 0, which are not replayed
  */
-function* readSnapshot(
+export function* readSnapshot(
   fs: FileSystem,
-  path: string,
+  { file: path, offset, epoch }: SnapshotFile,
   replay: MetadataReplay,
-  values?: Buffer[],
-): Steps<void> {
+): Steps<readonly Buffer[]> {
+  const values: Buffer[] = []
   let hasFooter = false
   const end = yield* walkMetadataFileInSteps(fs, path, 0n, function* (batch) {
     hasFooter = isSnapshotFooter(batch)
-    if (batch.isControl || values === undefined) return yield* replay.addInSteps(batch)
+    if (batch.isControl || offset > 0n) return yield* replay.addInSteps(batch)
     for (const { value } of batch.records()) if (value !== null) values.push(Buffer.from(value))
   })
   const fault = end.fault ?? (hasFooter ? undefined : new Error('it has no footer'))
@@ -211,6 +214,8 @@ function* readSnapshot(
       cause: fault,
     })
   }
+  replay.lastEpoch = epoch
+  return values
 }
 
 /** @returns the offset after the last valid record */

@@ -9,7 +9,7 @@ import {
   type MetaProperties,
   readMetaProperties,
 } from '../../storage/index.ts'
-import type { MetadataImage } from './image.ts'
+import type { ConfigValues, MetadataImage } from './image.ts'
 import { imageOfLog, METADATA_FOLDER, type MetadataLog, readMetadataLog } from './log.ts'
 import type { NewerRecords } from './newer-records.ts'
 import { QUORUM_STATE_NAME, readQuorumState } from './quorum-state.ts'
@@ -34,6 +34,8 @@ export interface ReadableMetadata {
   readonly notes: readonly string[]
   /** Why the log itself cannot be read. */
   readonly error: KafkatsError | undefined
+  /** By topic, the configs in a log that ZooKeeper has outdated. */
+  readonly formerConfigs?: ReadonlyMap<string, ConfigValues>
 }
 
 /**
@@ -51,7 +53,11 @@ export function readMetadata(
 }
 
 /** The same for those who never write: what is damaged is left out. */
-export function readReadableMetadata(root: string, fs: FileSystem): ReadableMetadata {
+export function readReadableMetadata(
+  root: string,
+  fs: FileSystem,
+  known?: MetadataLog,
+): ReadableMetadata {
   const path = join(root, META_PROPERTIES_NAME)
   const notes = metadataFileNotes(root, fs)
   const properties =
@@ -59,7 +65,7 @@ export function readReadableMetadata(root: string, fs: FileSystem): ReadableMeta
       ? readMetaProperties(fs, path)
       : undefined
   try {
-    const log = readMetadataLog(fs, root, { withoutQuorumState: true })
+    const log = known ?? readMetadataLog(fs, root, { withoutQuorumState: true })
     return { found: foundIn(log, properties), notes, error: undefined }
   } catch (error) {
     if (!(error instanceof KafkatsError)) throw error

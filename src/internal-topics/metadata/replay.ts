@@ -8,6 +8,7 @@ import { messageOf } from '../../platform/system-errors.ts'
 import { readKraftControl } from './kraft-control.ts'
 import { NewerRecords } from './newer-records.ts'
 import { MetadataState } from './state.ts'
+import { refusalOf } from './refusals.ts'
 
 const RECORDS_PER_STEP = 200
 
@@ -24,6 +25,11 @@ export class MetadataReplay {
   voters: readonly number[] = []
   /** Records that a newer Kafka wrote; the state leaves out what is unknown in them. */
   readonly newerRecords = new NewerRecords()
+  /** The first record at which a controller of Kafka ends, although a reader can go on. */
+  refusal: KafkatsError | undefined
+  /** The offset of the last batch that creates a partition. */
+  lastCreationOffset = -1n
+  #refused: string | undefined
   readonly #hint: string | undefined
   readonly #skipsUnusable: boolean
   #open: MetadataRecord[] | undefined
@@ -75,8 +81,12 @@ export class MetadataReplay {
           const value = this.#open === undefined ? record.value : Buffer.from(record.value)
           const { record: known, newer } = readAnyMetadataRecord(value)
           if (newer !== undefined) this.newerRecords.add(newer)
+          if (known?.type === 'PartitionRecord') this.lastCreationOffset = batch.baseOffset
+          if (known !== undefined) this.#checkMarker(known)
           if (known?.type === 'EndTransactionRecord') yield* this.endTransaction()
           else if (known !== undefined) this.#replay(known)
+          if (this.#refused !== undefined)
+            this.refusal ??= unusableRecord(batch, record.offset, new Error(this.#refused))
         }
       } catch (error) {
         if (!this.#skipsUnusable) throw unusableRecord(batch, record.offset, error, this.#hint)
@@ -91,11 +101,24 @@ export class MetadataReplay {
     for (const [i, record] of records.entries()) {
       if (i % RECORDS_PER_STEP === 0) yield
       try {
-        this.state.replay(record)
+        this.#apply(record)
       } catch (error) {
         if (!this.#skipsUnusable) throw error
       }
     }
+  }
+
+  #apply(record: MetadataRecord): void {
+    this.#refused ??= refusalOf(this.state, record)
+    this.state.replay(record)
+  }
+
+  /** Kafka: controller/OffsetControlManager.java */
+  #checkMarker({ type }: MetadataRecord): void {
+    if (this.hasOpenTransaction) {
+      if (type === 'BeginTransactionRecord') this.#refused ??= 'a transaction begins inside another'
+    } else if (type === 'EndTransactionRecord' || type === 'AbortTransactionRecord')
+      this.#refused ??= 'a transaction ends that has not begun'
   }
 
   #replay(record: MetadataRecord): void {
@@ -107,7 +130,7 @@ export class MetadataReplay {
         this.#open = undefined
         return
       default:
-        if (this.#open === undefined) this.state.replay(record)
+        if (this.#open === undefined) this.#apply(record)
         else this.#open.push(record)
     }
   }

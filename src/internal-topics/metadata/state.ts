@@ -288,6 +288,10 @@ export class MetadataState {
     partitions.set(record.partitionId, mergePartition(before, record))
   }
 
+  topicIdOf(name: string): string | undefined {
+    return this.#topicIds.get(name)
+  }
+
   /** Brokers that hold a replica of anything. */
   replicaBrokers(): Set<number> {
     const found = new Set<number>()

@@ -1,35 +1,38 @@
 import { type FileSystem, STRAY_FOLDER_SUFFIX } from '../../storage/index.ts'
 import type { PartitionState } from '../metadata/partition-state.ts'
-import { type ReadableMetadata, readReadableMetadata } from '../metadata/read-metadata-image.ts'
+import type { ReadableMetadata } from '../metadata/read-metadata-image.ts'
 import { logDirectoryAt } from './directories.ts'
 import { NodeLayout, type Whereabouts } from './node-layout.ts'
 
 export interface ClusterLayoutOptions {
   readonly fs: FileSystem
-  /** Gives the log directories that have a metadata log, with the newest log first. */
-  readonly newestFirst: () => readonly string[]
+  /** Gives the metadata that counts; undefined if no directory has a metadata log. */
+  readonly choose: () => ChosenMetadata | undefined
   /** Gives the directory of the best replica of each partition of a topic. */
   readonly bestOf: (topic: string) => readonly string[]
 }
 
-interface MetadataCopy {
+export interface ChosenMetadata {
+  /** The log directory. */
   readonly dir: string
   readonly metadata: ReadableMetadata
+  /** Sentences on copies that are damaged or have another history. */
+  readonly notes: readonly string[]
 }
 
-/** The log directories of several nodes, seen as one node without an id that has the newest metadata that can be read. */
+/** The log directories of several nodes, seen as one node without an id that has the newest metadata. */
 export class ClusterLayout extends NodeLayout {
   readonly nodeIds: readonly number[]
   readonly bestOf: ClusterLayoutOptions['bestOf']
-  readonly #newestFirst: ClusterLayoutOptions['newestFirst']
-  #tried: MetadataCopy[] | undefined
+  readonly #choose: ClusterLayoutOptions['choose']
+  #chosen: ChosenMetadata | undefined
 
-  constructor(paths: readonly string[], { fs, newestFirst, bestOf }: ClusterLayoutOptions) {
+  constructor(paths: readonly string[], { fs, choose, bestOf }: ClusterLayoutOptions) {
     super(paths, { fs })
     const ids = paths.flatMap((path) => logDirectoryAt(fs, path).meta?.nodeId ?? [])
     this.nodeIds = [...new Set(ids)].sort((a, b) => a - b)
     this.bestOf = bestOf
-    this.#newestFirst = newestFirst
+    this.#choose = choose
   }
 
   override get nodeId(): undefined {
@@ -44,13 +47,8 @@ export class ClusterLayout extends NodeLayout {
     return this.#taken?.metadata ?? super.metadata
   }
 
-  /** One sentence for each metadata log that was passed over because it is damaged. */
   get metadataNotes(): readonly string[] {
-    return this.#copies().flatMap(({ dir, metadata: { error } }) =>
-      error === undefined || dir === this.metadataDir
-        ? []
-        : `the metadata log of ${dir} cannot be read (${error.message}); that of ${this.metadataDir} is taken, and may be older`,
-    )
+    return this.#taken?.notes ?? []
   }
 
   override strayPartitions(): readonly string[] {
@@ -64,20 +62,7 @@ export class ClusterLayout extends NodeLayout {
     return { kind: 'missing', directory: undefined, isReplaced: false }
   }
 
-  get #taken(): MetadataCopy | undefined {
-    const copies = this.#copies()
-    return copies.find(({ metadata }) => metadata.found !== undefined) ?? copies[0]
-  }
-
-  /** The metadata logs up to the first that can be read. */
-  #copies(): readonly MetadataCopy[] {
-    if (this.#tried !== undefined) return this.#tried
-    const tried: MetadataCopy[] = []
-    for (const dir of this.#newestFirst()) {
-      const metadata = readReadableMetadata(dir, this.fs)
-      tried.push({ dir, metadata })
-      if (metadata.found !== undefined) break
-    }
-    return (this.#tried = tried)
+  get #taken(): ChosenMetadata | undefined {
+    return (this.#chosen ??= this.#choose())
   }
 }

@@ -19,6 +19,7 @@ import type { MetadataState, TopicState } from '../metadata/state.ts'
 import { cleanedTopics, type Compaction, compactionOf } from './compaction.ts'
 import { directoriesNear, ifReadable, type LogDirectory, logDirectoryAt } from './directories.ts'
 import { type ConfigLayers, TopicConfigs } from './topic-configs.ts'
+import { unlessRolledBack } from './zookeeper.ts'
 
 /** Where a partition is that the metadata log has, and that the named log directories do not have. */
 export type Whereabouts =
@@ -84,7 +85,8 @@ export class NodeLayout {
 
   readonly #metadata = once(() => {
     const dir = this.#metadataDir()
-    return dir === undefined ? NO_METADATA : readReadableMetadata(dir, this.fs)
+    if (dir === undefined) return NO_METADATA
+    return unlessRolledBack(readReadableMetadata(dir, this.fs), this.fs, this.#paths)
   })
 
   readonly #state = once(() => {
@@ -127,7 +129,8 @@ export class NodeLayout {
 
   /** The configs that were set for a topic; undefined as for {@link topic}. */
   configsOf(topic: string): ConfigValues | undefined {
-    if (this.topic(topic) === undefined) return undefined
+    if (this.topic(topic) === undefined)
+      return this.#stateOf === undefined ? this.metadata.formerConfigs?.get(topic) : undefined
     return this.#state()?.topicConfigs.get(topic) ?? new Map()
   }
 

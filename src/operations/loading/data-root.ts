@@ -15,7 +15,6 @@ import {
   parsePartitionFolder,
   readRootCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
-  readMetaProperties,
   readProperties,
 } from '../../storage/index.ts'
 import { checkBootstrap, checkMetadataFiles } from './metadata-files.ts'
@@ -24,6 +23,8 @@ import type { PlacedRoot } from './placement.ts'
 import { tryLoading } from './trial.ts'
 import { type FindingReporter, reportDenied } from '../finding.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
+import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
+import { checkTopicConfigs } from './metadata-configs.ts'
 
 /** What keeps a broker from starting on a log directory, apart from its partitions. */
 
@@ -45,13 +46,6 @@ export function metaProblem(meta: MetaProperties, isKraft: boolean): string | un
   const id = parseUuid(directoryId)
   if (id === undefined) return `Unable to read directory.id as a Uuid: ${directoryId}`
   return isReservedUuid(id) ? `Invalid reserved directory ID ${directoryId}` : undefined
-}
-
-/** Whether ZooKeeper held the metadata of a log directory; false if its `meta.properties` cannot be read. */
-export function isOfZooKeeper(fs: FileSystem, root: string): boolean {
-  const path = join(root, META_PROPERTIES_NAME)
-  if (!fs.exists(path) || corruptionOf(fs, path, readMetaProperties) !== undefined) return false
-  return readMetaProperties(fs, path).version === 0
 }
 
 export function hasPartitions(fs: FileSystem, root: string): boolean {
@@ -116,6 +110,7 @@ export function checkClusterFiles(
   reporter: FindingReporter,
 ): void {
   const { dir } = root
+  if (root.metadata === undefined && isOfZooKeeper(fs, dir)) return
   const metadata = join(dir, METADATA_FOLDER)
   const quorumState = join(metadata, QUORUM_STATE_NAME)
   try {
@@ -132,7 +127,9 @@ export function checkClusterFiles(
   }
   if (root.metadata !== undefined) {
     checkMetadataFiles(fs, metadata, reporter)
-    checkMetadataLog(root.metadata, { dir, nodeId: root.meta?.nodeId }, reporter)
+    const node = { dir, nodeId: root.meta?.nodeId }
+    checkMetadataLog(root.metadata, node, reporter)
+    checkTopicConfigs(root.metadata, node, reporter)
   }
   checkBootstrap(fs, join(dir, BOOTSTRAP_NAME), reporter)
 }

@@ -40,10 +40,22 @@ export function checkMetadataFiles(fs: FileSystem, dir: string, reporter: Findin
     reporter.report('N6-foreign-name', { file: join(dir, name) }, message)
   }
   reportMacOsFiles(reporter, dirname(dir), macOsFiles)
-  const newest = newestSnapshot(fs, dir)
-  checkStart(fs, dir, newest, reporter)
-  if (newest !== undefined) checkSnapshot(fs, newest.file, reporter)
+  checkSnapshots(fs, dir, reporter)
   checkTopicId(fs, dir, reporter)
+}
+
+/** Checks that the metadata log has the snapshot that it needs, and that a broker can load the newest. */
+export function checkSnapshots(fs: FileSystem, dir: string, reporter: FindingReporter): void {
+  if (lacksStart(fs, dir)) {
+    const [start] = segmentBases(fs, dir)
+    reporter.report(
+      'K18-metadata-start',
+      { file: dir, offset: start },
+      `a broker does not start (Inconsistent snapshot state): the metadata log begins at offset ${start}, and no snapshot holds what came before`,
+    )
+  }
+  const newest = newestSnapshot(fs, dir)
+  if (newest !== undefined) checkSnapshot(fs, newest.file, reporter)
 }
 
 /** One that cannot be read is reported with the partition. */
@@ -65,11 +77,12 @@ export function newestSnapshot(fs: FileSystem, dir: string): SnapshotFile | unde
 
 /** The whole snapshots in a partition directory, from the oldest. Only that of the metadata log has any. */
 export function soundSnapshots(fs: FileSystem, dir: string): readonly SnapshotFile[] {
-  const isSound = (path: string): boolean => {
-    const { failure, hasFooter } = readRecords(fs, path, { checksums: true })
-    return failure === undefined && hasFooter
-  }
-  return snapshotsIn(fs, dir).filter(({ file }) => isSound(file))
+  return snapshotsIn(fs, dir).filter(({ file }) => isSoundSnapshot(fs, file))
+}
+
+export function isSoundSnapshot(fs: FileSystem, path: string): boolean {
+  const { failure, hasFooter } = readRecords(fs, path, { checksums: true })
+  return failure === undefined && hasFooter
 }
 
 /** Also one that is being written or deleted. */
@@ -77,19 +90,9 @@ function isSnapshotName(name: string): boolean {
   return ['', '.part', '.deleted'].some((more) => name.endsWith(KRAFT_SNAPSHOT_SUFFIX + more))
 }
 
-function checkStart(
-  fs: FileSystem,
-  dir: string,
-  newest: SnapshotFile | undefined,
-  reporter: FindingReporter,
-): void {
-  const [start = 0n] = segmentBases(fs, dir)
-  if (start <= 0n || (newest !== undefined && newest.offset >= start)) return
-  reporter.report(
-    'K18-metadata-start',
-    { file: dir, offset: start },
-    `a broker does not start (Inconsistent snapshot state): the metadata log begins at offset ${start}, and no snapshot holds what came before`,
-  )
+/** Whether the metadata log begins after its newest snapshot, or above offset 0 without one. */
+export function lacksStart(fs: FileSystem, dir: string): boolean {
+  return (segmentBases(fs, dir)[0] ?? 0n) > (newestSnapshot(fs, dir)?.offset ?? 0n)
 }
 
 /** Reads a snapshot as a broker does: it believes the offsets, and takes one that was cut off for a whole one. */
@@ -102,15 +105,14 @@ function checkSnapshot(fs: FileSystem, path: string, reporter: FindingReporter):
       'K20-metadata-snapshot',
       { file: path, position: failure?.position },
       `a broker does not start, because it cannot load the newest metadata snapshot: ${why}`,
-      isSpare(fs, dirname(path))
-        ? 'move the snapshot out of the directory, because the log has the same records'
-        : FROM_CONTROLLER_HINT,
+      snapshotCure(fs, dirname(path)),
     )
   } else if (!hasFooter) {
     reporter.report(
       'K21-snapshot-cut',
       { file: path },
       `${basename(path)} is incomplete: a broker would load what is left, and rename the partitions of all other topics as strays`,
+      snapshotCure(fs, dirname(path)),
     )
   }
 }
@@ -119,6 +121,7 @@ function checkSnapshot(fs: FileSystem, path: string, reporter: FindingReporter):
 export function problemWith(snapshot: MetadataRecords): string | undefined {
   const { replay, hasHeader, hasFooter, failure } = snapshot
   if (failure !== undefined) return failure.message
+  if (replay.refusal !== undefined) return replay.refusal.message
   if (!hasHeader) return 'it does not begin with a header (No value present)'
   return hasFooter || replay.state.features.has(METADATA_VERSION_FEATURE)
     ? undefined
@@ -149,21 +152,25 @@ export function heldBySnapshot(fs: FileSystem, dir: string): bigint | undefined 
   return basename(dir) === METADATA_FOLDER ? soundSnapshots(fs, dir).at(-1)?.offset : undefined
 }
 
-/** Whether the log holds everything that its newest snapshot has: it is whole, and begins at or below the snapshot before. */
-function isSpare(fs: FileSystem, dir: string): boolean {
-  const before = snapshotsIn(fs, dir).at(-2)
-  const isSound = before === undefined || soundSnapshots(fs, dir).at(-1)?.file === before.file
+function snapshotCure(fs: FileSystem, dir: string): string {
+  const [newest, before] = snapshotsIn(fs, dir).toReversed()
+  const isSound = before === undefined || isSoundSnapshot(fs, before.file)
+  return isSound && isSpare(fs, dir, before?.offset ?? 0n, newest?.offset ?? 0n)
+    ? 'move the snapshot out of the directory, because the log has the same records'
+    : FROM_CONTROLLER_HINT
+}
+
+/** Whether the log has all records from the snapshot at offset `from` to that at offset `to`, with no damage before them. */
+export function isSpare(fs: FileSystem, dir: string, from: bigint, to: bigint): boolean {
   const bases = segmentBases(fs, dir)
-  const [first] = bases
-  if (!isSound || first === undefined || first > (before?.offset ?? 0n)) return false
-  let next = first
-  return bases.every((base) => {
-    const path = join(dir, logFileName(base))
-    const { endOffset, fault } = walkMetadataFile(fs, path, base, () => undefined)
-    const follows = base === next
-    next = endOffset
-    return follows && fault === undefined
-  })
+  let [next] = bases
+  if (next === undefined || next > from) return false
+  for (const base of bases) {
+    if (base !== next) break
+    next = walkMetadataFile(fs, join(dir, logFileName(base)), base, () => undefined).endOffset
+  }
+  // The snapshot at offset 0 names the first voters, which only a first leader writes to the log.
+  return next >= to && next > 0n
 }
 
 /** What a file of metadata holds. */

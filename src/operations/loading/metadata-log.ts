@@ -27,6 +27,7 @@ import type { TopicIdSource } from '../locate/topic-ids.ts'
 import { newestSnapshot, problemWith, readRecords } from './metadata-files.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 
 /** What a broker knows when it has loaded the metadata log of a log directory. */
 export interface LoadedMetadata {
@@ -39,6 +40,8 @@ export interface LoadedMetadata {
   readonly gap: MetadataGap | undefined
   /** Why a broker cannot apply all records of the newest snapshot or the log. */
   readonly failure: KafkatsError | undefined
+  /** No partition is created after the batch of the failure, so a truncation there makes no stray of another topic. */
+  readonly isFailureLast: boolean
   /** The log is damaged, and a broker cuts it there. */
   readonly isCut: boolean
 }
@@ -59,13 +62,13 @@ interface MetadataGap {
 
 /**
  * Reads the newest snapshot and what follows it in the log, up to the first damage: there a broker cuts the log. Missing offsets do not end it, as
- * a broker does not look for them. Undefined without a metadata log.
+ * a broker does not look for them. Undefined without a metadata log, and for a broker of ZooKeeper.
  *
  * Kafka: KafkaMetadataLog, MetadataLoader
  */
 export function loadMetadata(fs: FileSystem, root: string): LoadedMetadata | undefined {
   const dir = join(root, METADATA_FOLDER)
-  if (fs.stat(dir)?.isDirectory !== true) return undefined
+  if (fs.stat(dir)?.isDirectory !== true || isOfZooKeeper(fs, root)) return undefined
   const snapshot = newestSnapshot(fs, dir)
   const read = snapshot && readRecords(fs, snapshot.file, { checksums: true })
   const replay = read?.replay ?? new MetadataReplay()
@@ -80,8 +83,12 @@ export function loadMetadata(fs: FileSystem, root: string): LoadedMetadata | und
     topics: new Map(Array.from(state.topics.values(), (topic) => [topic.name, topic])),
     voters: replay.voters.length > 0 ? replay.voters : votersOf(fs, dir),
     gap,
-    failure,
+    failure: replay.refusal ?? failure,
     isCut,
+    isFailureLast:
+      replay.refusal?.offset !== undefined &&
+      failure === undefined &&
+      replay.lastCreationOffset <= replay.refusal.offset,
   }
 }
 
@@ -201,7 +208,7 @@ export function topicIdsInLogs(fs: FileSystem): TopicIdSource {
  * @param nodeId of the log directory: a node that is no controller fetches again what it lacks
  */
 export function checkMetadataLog(
-  { state, voters, gap, failure }: LoadedMetadata,
+  { state, voters, gap, failure, isFailureLast }: LoadedMetadata,
   root: { readonly dir: string; readonly nodeId: number | undefined },
   reporter: FindingReporter,
 ): void {
@@ -218,7 +225,9 @@ export function checkMetadataLog(
       'K22-metadata-records',
       { file, position, offset },
       `a broker does not start, because it cannot apply the metadata: ${reason}`,
-      cure,
+      isFailureLast && gap === undefined
+        ? `"kafkats truncate ${shellQuoted(join(dir, METADATA_FOLDER))} --to-offset ${shellQuoted(String(offset))}" removes the record and all later changes; do so on every node that has the record`
+        : cure,
     )
   } else if (gap !== undefined) {
     const { file, position, offset, end } = gap
@@ -227,6 +236,14 @@ export function checkMetadataLog(
       { file, position, offset },
       `part of the metadata log is missing, and no snapshot covers it: ${offsetsAre(offset, end - 1n, 'gone')}`,
       cure,
+    )
+  } else if (failure !== undefined) {
+    const { file = join(dir, METADATA_FOLDER), position, offset } = failure
+    reporter.report(
+      'K33-metadata-refused',
+      { file, position, offset },
+      `this node is no voter, but a controller would not start with its copy of the metadata: ${failure.message}`,
+      'run verify on the log directories of the controllers',
     )
   }
 }

@@ -1,16 +1,14 @@
 import { dirname, resolve } from 'node:path'
-import { highest } from '../../collections/highest.ts'
 import { groupBy } from '../../collections/group-by.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
 import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { isDeletedTopic } from './known-deletions.ts'
 import { groupByNode, type NodePaths } from './nodes.ts'
 import { type PartitionReplicas, type PlacedPartition, ranked, rankReplicas } from './replicas.ts'
 import { currentPartitions, type DataRootPath, type PartitionPath } from './resolve-path.ts'
+import { MetadataChoice } from './metadata-choice.ts'
 
 /** The log directories of several nodes of one cluster. The replicas of a topic are ranked when they are first asked for. */
 export class ClusterPaths {
@@ -20,6 +18,7 @@ export class ClusterPaths {
   readonly layout: ClusterLayout
   readonly #byTopic: ReadonlyMap<string, readonly PlacedPartition[]>
   readonly #ranked = new Map<string, readonly PartitionReplicas[]>()
+  #choice: MetadataChoice | undefined
 
   constructor(roots: readonly DataRootPath[], fs: FileSystem) {
     this.roots = roots
@@ -28,7 +27,7 @@ export class ClusterPaths {
       roots.map(({ dir }) => dir),
       {
         fs,
-        newestFirst: () => this.#metadataDirs(),
+        choose: () => this.metadataChoice.chosen(),
         bestOf: (topic) => this.replicas(topic).flatMap(({ best }) => best?.path.dir ?? []),
       },
     )
@@ -41,6 +40,20 @@ export class ClusterPaths {
     this.#byTopic = groupBy(placed, ({ path }) => path.topic)
   }
 
+  get metadataChoice(): MetadataChoice {
+    const paths = this.#byTopic.get(METADATA_TOPIC)?.map(({ path }) => path) ?? []
+    return (this.#choice ??= new MetadataChoice(paths, this.roots))
+  }
+
+  /** Throws if the newest metadata is lost, unless its node shows that the replicas of these partitions are of current topics. */
+  requireMetadataFor(partitions: readonly PartitionReplicas[]): void {
+    const { loss, copies } = this.metadataChoice
+    const isCurrent = ({ replicas }: PartitionReplicas): boolean =>
+      replicas.some(({ brokerId }) => brokerId === copies[0]?.meta?.nodeId) &&
+      !replicas.some(({ isOfOtherTopic }) => isOfOtherTopic)
+    if (loss !== undefined && !partitions.every(isCurrent)) throw loss
+  }
+
   /** The replicas of each partition of a topic, or of all topics, in the order of topics and numbers. */
   replicas(topic?: string): readonly PartitionReplicas[] {
     if (topic === undefined)
@@ -49,6 +62,7 @@ export class ClusterPaths {
     if (found === undefined) {
       const known = topic === METADATA_TOPIC ? undefined : this.layout.topic(topic)
       found = rankReplicas(this.#byTopic.get(topic) ?? [], known)
+      if (topic === METADATA_TOPIC) found = found.map((each) => this.#withChosenHistory(each))
       this.#ranked.set(topic, found)
     }
     return found
@@ -57,7 +71,9 @@ export class ClusterPaths {
   /** Whether even the best replica is left from a topic that is known to be deleted. */
   isDeleted({ best }: PartitionReplicas): boolean {
     if (best?.topicId === undefined || best.path.topic === METADATA_TOPIC) return false
-    return isDeletedTopic(best.topicId, this.layout, this.nodes)
+    // A topic that only another history has was never deleted.
+    const earlier = this.metadataChoice.conflicts.size === 0 ? this.nodes : []
+    return isDeletedTopic(best.topicId, this.layout, earlier)
   }
 
   /** The replicas of the partition whose best replica is at a path, or has a file there. */
@@ -76,17 +92,9 @@ export class ClusterPaths {
     }
   }
 
-  /** A node that has just fetched a snapshot has no batch that tells its epoch. */
-  #metadataDirs(): readonly string[] {
-    const logs = (this.replicas(METADATA_TOPIC)[0]?.replicas ?? []).map((replica) => {
-      const { fs, dir } = replica.path
-      const { epoch = -1, offset = 0n } = ifReadable(() => snapshotsIn(fs, dir))?.at(-1) ?? {}
-      return {
-        root: dirname(dir),
-        epoch: Math.max(epoch, replica.lastEpoch),
-        offset: highest(offset, replica.logEndOffset),
-      }
-    })
-    return ranked(logs, [({ epoch }) => epoch, ({ offset }) => offset]).map(({ root }) => root)
+  #withChosenHistory(found: PartitionReplicas): PartitionReplicas {
+    const others = new Set(Array.from(this.metadataChoice.conflicts.keys(), ({ path }) => path.dir))
+    const replicas = ranked(found.replicas, [({ path }) => Number(!others.has(path.dir))])
+    return { ...found, replicas, best: found.best && replicas[0] }
   }
 }

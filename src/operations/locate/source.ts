@@ -409,6 +409,7 @@ export class Source implements TopicChoice {
 
   #noteChoice(cluster: ClusterPaths): void {
     if (this.allReplicas) return
+    cluster.requireMetadataFor(this.#replicasIn(cluster))
     const { layout } = cluster
     const byFate = groupBy(this.#replicasIn(cluster), (each) => this.#leavesOut(cluster, each))
     this.#noteOnce([

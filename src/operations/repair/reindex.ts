@@ -1,5 +1,5 @@
 import { remedyFor, directRemedyFor, missingTopicIdHint, salvageHint } from '../loading/remedy.ts'
-import { isOfZooKeeper } from '../loading/data-root.ts'
+import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { isRefusal, RepairRefusedError } from '../loading/refusal.ts'
 import { tryLoading } from '../loading/trial.ts'
 import { WITHOUT_LOG_START } from '../finding.ts'

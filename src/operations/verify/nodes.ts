@@ -3,7 +3,7 @@ import { groupBy } from '../../collections/group-by.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
-import { isOfZooKeeper } from '../loading/data-root.ts'
+import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import type { DataRootPath } from '../locate/resolve-path.ts'
 import type { Source } from '../locate/source.ts'
 

@@ -314,6 +314,8 @@ class VerifyRun {
         sharedIdHint(this.#options.fileSystem, [dir, namesake.dir], topicId),
       )
     }
+    // The topic may have been created again since.
+    if (suffix === '-delete') return
     const key = `${this.#nodeOf(dirname(dir))} ${topic}`
     const known = this.#topicIds.get(key)
     if (known === undefined) this.#topicIds.set(key, { id: topicId, dir })

@@ -5,7 +5,7 @@ import { groupBy } from '../../collections/group-by.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { isDataRoot } from '../../storage/index.ts'
 import { type Finding, isAtLeast } from '../finding.ts'
-import { isOfZooKeeper } from '../loading/data-root.ts'
+import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { partitionsAt, type Source } from '../locate/source.ts'
 import type { OpenedSource } from '../mount/open-source.ts'
 import { type OperationOptions, walkToEnd } from '../operation.ts'
@@ -18,6 +18,7 @@ import { verify, type VerifyTotals } from './run.ts'
 import { verifyInThreads } from './threads.ts'
 import { checkTopicPlacement } from './topic-placement.ts'
 import { verifiedNodes } from './nodes.ts'
+import { checkMetadataCopies } from './metadata-copies.ts'
 
 const CHECKED_APART =
   'the log directories are copies or belong to different clusters, so each is checked by itself; one broker cannot start with all of them'
@@ -78,6 +79,7 @@ export async function verifySource(
       : verify(paths, { ...common, fileSystem: fs })
   const totals = await walkToEnd(walk, { ...options, totalBytes, ready })
   checkTopicPlacement(source, onFinding)
+  if (source.topic === undefined) checkMetadataCopies(source, onFinding)
   if (buckets !== undefined) await walkToEnd(buckets.verify({ deep, onFinding }), { signal, ready })
   return { ok, ...totals, seconds: Math.round(performance.now() - startedAt) / 1000 }
 }

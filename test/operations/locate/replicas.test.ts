@@ -159,15 +159,15 @@ it.each(['future', 'stray', 'delete'])('takes no %s directory', (suffix) => {
   expect(taken()).toEqual(['b2/keyed-0'])
 })
 
-it('takes the newest metadata that can be read', () => {
+it('takes the newest metadata, even if it is damaged', () => {
   const [older = '', newer = ''] = [1, 2].map((id) => addMetadata(broker(id, { epochs: [0] })))
   const bytes = readFileSync(older)
   writeFileSync(older, bytes.subarray(0, [...batchesIn(bytes)].at(-1)?.place.position))
   expect(sourceOf().node().node.metadataDir).toBe(join(top, 'b2'))
   flip(bytes)
   writeFileSync(newer, bytes)
-  expect(sourceOf().node().node.metadataDir).toBe(join(top, 'b1'))
-  expect(notes).toContain('may be older')
+  expect(sourceOf().node().node.metadataDir).toBe(join(top, 'b2'))
+  expect(notes).toContain('other files hold the same records')
 })
 
 it('finds the disks of brokers in their volumes, and behind links', () => {

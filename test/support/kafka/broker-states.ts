@@ -3,7 +3,7 @@ import { FILE_NAMES, ROOT_FOLDERS } from './broker-states/folders.ts'
 import { META_PROPERTIES, TWO_ROOTS } from './broker-states/identities.ts'
 import { LOGS } from './broker-states/logs.ts'
 import { CHECKPOINTS, SIDE_FILES } from './broker-states/side-files.ts'
-import { METADATA_LOGS } from './broker-states/metadata-log.ts'
+import { METADATA_LOGS, METADATA_RECORDS } from './broker-states/metadata-log.ts'
 import { SNAPSHOTS } from './broker-states/snapshots.ts'
 
 export { type BrokerState, makeRoot } from './broker-states/changes.ts'
@@ -16,6 +16,7 @@ export const BROKER_STATES: readonly BrokerState[] = [
   ...SIDE_FILES,
   ...SNAPSHOTS,
   ...METADATA_LOGS,
+  ...METADATA_RECORDS,
   ...CHECKPOINTS,
   ...LOGS,
 ]

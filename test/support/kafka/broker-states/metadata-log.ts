@@ -1,9 +1,12 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { walkMetadataFile } from '../../../../src/internal-topics/metadata/file.ts'
-import { readMetadataRecord } from '../../../../src/protocol/metadata-record.ts'
+import {
+  readMetadataRecord,
+  writeMetadataRecord,
+} from '../../../../src/protocol/metadata-record.ts'
 import type { Batch } from '../../../../src/records/batch.ts'
-import { diskFileSystem } from '../../../../src/storage/index.ts'
+import { diskFileSystem, logFileName, segmentBases } from '../../../../src/storage/index.ts'
 import {
   all,
   type BrokerState,
@@ -16,6 +19,9 @@ import {
   yes,
 } from './changes.ts'
 import { snapshot } from './snapshots.ts'
+import { metadataBatch } from '../../../../src/internal-topics/metadata/kraft-control.ts'
+import { readMetadataLog } from '../../../../src/internal-topics/metadata/log.ts'
+import type { MetadataRecord } from '../../../../src/protocol/messages/metadata-records.ts'
 
 /** Takes the first batch with a record of a type out of the metadata log: its offsets are missing then. */
 export const without =
@@ -42,6 +48,88 @@ function typesIn(batch: Batch): readonly string[] {
     value === null ? '' : readMetadataRecord(value).type,
   )
 }
+
+/** Appends one batch to the metadata log, in its last epoch unless another is given. */
+export const appended =
+  (records: readonly MetadataRecord[], epoch?: number): Change =>
+  (root) => {
+    const log = readMetadataLog(diskFileSystem, root)
+    if (log === undefined) throw new Error(`${root} has no metadata log`)
+    const place = {
+      baseOffset: log.endOffset,
+      epoch: epoch ?? log.lastEpoch,
+      timestamp: log.snapshotStart.lastTimestamp ?? 0n,
+    }
+    const values = records.map((record) =>
+      writeMetadataRecord(record, record.type === 'PartitionRecord' ? 1 : 0),
+    )
+    const active = logFileName(segmentBases(diskFileSystem, log.dir).at(-1) ?? 0n)
+    appendFileSync(join(log.dir, active), metadataBatch(place, values))
+  }
+
+export const NEW_ID = 'bmV3LXRvcGljLWlkLTAwMA'
+export const topicRecord = (name: string): MetadataRecord => ({
+  type: 'TopicRecord',
+  value: { name, topicId: NEW_ID },
+})
+export const config = (
+  name: string,
+  value: string,
+  resourceName = 'keyed',
+  resourceType = 2,
+): Change =>
+  appended([{ type: 'ConfigRecord', value: { resourceType, resourceName, name, value } }])
+const BEGIN: MetadataRecord = { type: 'BeginTransactionRecord', value: { name: null } }
+const END: MetadataRecord = { type: 'EndTransactionRecord', value: {} }
+export const partitionRecord = (directories: readonly string[]): MetadataRecord => ({
+  type: 'PartitionRecord',
+  value: {
+    ...{ topicId: NEW_ID, partitionId: 0, replicas: [1], isr: [1], leader: 1, directories },
+    ...{ leaderEpoch: 0, partitionEpoch: 0, leaderRecoveryState: 0, addingReplicas: [] },
+    ...{ removingReplicas: [], eligibleLeaderReplicas: null, lastKnownElr: null },
+  },
+})
+
+/** Intact batches with records that Kafka may refuse. */
+export const METADATA_RECORDS: readonly BrokerState[] = [
+  no('metadata with a second topic of one name', appended([topicRecord('keyed')])),
+  no('metadata with that topic in a transaction', appended([BEGIN, topicRecord('keyed'), END])),
+  no(
+    'metadata with two directories for a replica',
+    appended([topicRecord('new'), partitionRecord([NEW_ID, NEW_ID])]),
+  ),
+  no('metadata with nested transactions', appended([BEGIN, BEGIN, END])),
+  no('metadata with the end of no transaction', appended([END])),
+  yes('metadata with an open transaction', appended([BEGIN])),
+  no(
+    'metadata with the removal of an unknown ACL',
+    appended([{ type: 'RemoveAccessControlEntryRecord', value: { id: NEW_ID } }]),
+  ),
+  no(
+    'metadata with the removal of an unknown user',
+    appended([{ type: 'RemoveUserScramCredentialRecord', value: { name: 'u', mechanism: 1 } }]),
+  ),
+  no(
+    'metadata with the removal of an unknown broker',
+    appended([{ type: 'UnregisterBrokerRecord', value: { brokerId: 7, brokerEpoch: 1n } }]),
+  ),
+  no(
+    'metadata with producer ids that fall',
+    appended([
+      { type: 'ProducerIdsRecord', value: { brokerId: 1, brokerEpoch: 1n, nextProducerId: 5n } },
+    ]),
+  ),
+  no('metadata with a small segment.bytes', config('segment.bytes', '10000')),
+  no('metadata with a word for retention.ms', config('retention.ms', 'long')),
+  no('metadata with an unknown cleanup.policy', config('cleanup.policy', 'never')),
+  yes('metadata with a config that Kafka has dropped', config('message.format.version', '2.8')),
+  yes('metadata with a bad config of no topic', config('segment.bytes', '10000', 'absent')),
+  yes('metadata with a small log.segment.bytes', config('log.segment.bytes', '10000', '', 4)),
+  yes(
+    'metadata with compaction lags that contradict each other',
+    all(config('min.compaction.lag.ms', '9'), config('max.compaction.lag.ms', '5')),
+  ),
+]
 
 /** A broker does not look for missing offsets, but at what it can apply. */
 export const METADATA_LOGS: readonly BrokerState[] = [

@@ -1,0 +1,64 @@
+import { join } from 'node:path'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
+import { TOPIC_CONFIGS, topicConfigsAt } from '../../internal-topics/configs/topic-config-table.ts'
+import { type ConfigKey, parseConfigValue } from '../../internal-topics/configs/type.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
+import type { FindingReporter } from '../finding.ts'
+import { type LoadedMetadata, nodesIn } from './metadata-log.ts'
+
+/** `kafka-configs.sh` describes the topic first, on which a controller fails. */
+const THROUGH_CONTROLLERS =
+  "start the controllers with process.roles=controller, and delete the config with incrementalAlterConfigs of Java's Admin client and bootstrap.controllers"
+
+/**
+ * Reports topic configs with which a broker cannot open its logs. The release that will start is not known, but it is not older than
+ * metadata.version. A broker ignores unknown names, and does not compare configs with each other.
+ *
+ * Kafka: LogManager.fetchTopicConfigOverrides, LogConfig.fromProps
+ */
+export function checkTopicConfigs(
+  metadata: LoadedMetadata,
+  { dir, nodeId }: { readonly dir: string; readonly nodeId: number | undefined },
+  reporter: FindingReporter,
+): void {
+  const { state, topics, failure } = metadata
+  if (failure !== undefined) return
+  const current = topicConfigsAt(metadataLevel(state.features))
+  const place = { file: join(dir, METADATA_FOLDER) }
+  const isAlone = nodesIn(metadata).length === 1
+  for (const [topic, configs] of state.topicConfigs) {
+    const partitions = [...(topics.get(topic)?.partitions.values() ?? [])]
+    if (!partitions.some(({ replicas }) => nodeId === undefined || replicas.includes(nodeId)))
+      continue
+    for (const [name, text] of configs) {
+      const newest = TOPIC_CONFIGS.get(name)
+      const problem = problemWith(name, newest, text)
+      if (problem === undefined) continue
+      const hint = `"kafka-configs.sh --bootstrap-server HOST:PORT --alter --topic ${shellQuoted(topic)} --delete-config ${name}" removes it`
+      if (problemWith(name, current.get(name), text) === undefined) {
+        const release = newest?.earlier?.before ?? newest?.since
+        reporter.report(
+          'K35-config-too-old',
+          place,
+          `Kafka ${release} does not start with a config of topic ${topic}: ${problem}`,
+          `before you upgrade, ${hint}`,
+        )
+      } else {
+        reporter.report(
+          'K34-topic-config',
+          place,
+          `a broker does not start with a config of topic ${topic}: ${problem}`,
+          isAlone
+            ? `start "kafkats serve ${shellQuoted(dir)}", which tolerates it; then ${hint}`
+            : THROUGH_CONTROLLERS,
+        )
+      }
+    }
+  }
+}
+
+function problemWith(name: string, key: ConfigKey | undefined, text: string): string | undefined {
+  const parsed = key && parseConfigValue(name, key, text)
+  return parsed !== undefined && 'error' in parsed ? parsed.error : undefined
+}

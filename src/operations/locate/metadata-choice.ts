@@ -1,0 +1,155 @@
+import { dirname } from 'node:path'
+import { CorruptBatchError } from '../../errors.ts'
+import { METADATA_TOPIC, type MetadataLog } from '../../internal-topics/metadata/log.ts'
+import { readPiecedLog } from '../../internal-topics/metadata/pieced-log.ts'
+import { readReadableMetadata } from '../../internal-topics/metadata/read-metadata-image.ts'
+import type { ChosenMetadata } from '../../internal-topics/placement/cluster-layout.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { unlessRolledBack } from '../../internal-topics/placement/zookeeper.ts'
+import { topicIdIn } from '../../storage/index.ts'
+import { MetadataCopy, newestFirst } from './metadata-copy.ts'
+import { findConflict, findDivergence } from './metadata-history.ts'
+import { ranked } from './replicas.ts'
+import type { DataRootPath, PartitionPath } from './resolve-path.ts'
+
+/**
+ * Decides which copy of a cluster's metadata counts: the one with the highest last epoch and end offset, as in an election. A
+ * copy that is older never takes the place of a damaged one.
+ */
+export class MetadataChoice {
+  /** The best comes first. */
+  readonly copies: readonly MetadataCopy[]
+  /** The copies that have another history than the best, with the evidence. */
+  readonly conflicts: ReadonlyMap<MetadataCopy, string>
+  /** The contents of the best copy; undefined if it is empty, or has lost records that no other has. */
+  readonly log: MetadataLog | undefined
+  readonly #roots: readonly DataRootPath[]
+  #topicIds: ReadonlySet<string> | undefined
+
+  /** @param roots the log directories of the cluster that are at hand */
+  constructor(paths: readonly PartitionPath[], roots: readonly DataRootPath[]) {
+    this.#roots = roots
+    const byEnd = newestFirst(paths.map((path) => new MetadataCopy(path)))
+    const conflictsWith = (best: MetadataCopy): Map<MetadataCopy, string> => {
+      const conflicts = new Map<MetadataCopy, string>()
+      for (const copy of byEnd.filter((each) => each !== best)) {
+        const [newer, older] =
+          byEnd.indexOf(best) < byEnd.indexOf(copy) ? [best, copy] : [copy, best]
+        const why = findConflict(newer, older, (id) => this.isOnDisk(id))
+        if (why !== undefined) conflicts.set(copy, why)
+      }
+      return conflicts
+    }
+    const newest = firstIntactOfEqual(byEnd)
+    const rivals = newest === undefined ? new Map<MetadataCopy, string>() : conflictsWith(newest)
+    // A controller that came back empty soon has the highest epoch.
+    const isWiped =
+      rivals.size > 0 && newest?.contents.log !== undefined && !this.knowsDisks(newest)
+    const rival = isWiped ? [...rivals.keys()].find((copy) => this.knowsDisks(copy)) : undefined
+    const best = rival ?? newest
+    this.conflicts = rival === undefined ? rivals : conflictsWith(rival)
+    this.copies = ranked(byEnd, [
+      (copy) => Number(copy === best),
+      (copy) => Number(!this.conflicts.has(copy)),
+    ])
+    this.log = best?.contents.error === undefined ? best?.contents.log : this.#pieced(best)
+  }
+
+  /** Whether a partition directory has a topic id. */
+  isOnDisk(topicId: string): boolean {
+    return this.#idsOnDisk().has(topicId)
+  }
+
+  /** Whether a copy has the topic of some partition directory, or any topic if there are no such directories. */
+  knowsDisks({ contents }: MetadataCopy): boolean {
+    const ids = this.#idsOnDisk()
+    return [...(contents.log?.state.topics.keys() ?? [])].some(
+      (id) => ids.size === 0 || ids.has(id),
+    )
+  }
+
+  #idsOnDisk(): ReadonlySet<string> {
+    this.#topicIds ??= new Set(
+      this.#roots
+        .flatMap(({ partitions }) => partitions.filter(({ topic }) => topic !== METADATA_TOPIC))
+        .flatMap(({ fs, dir }) => topicIdIn(fs, dir) ?? []),
+    )
+    return this.#topicIds
+  }
+
+  /** Why there is no {@link log}, if an older copy can be read. */
+  get loss(): CorruptBatchError | undefined {
+    const [best] = this.copies
+    if (best?.contents.error === undefined || this.log !== undefined) return undefined
+    const older = this.copies.find(({ contents }) => contents.log !== undefined)
+    if (older === undefined) return undefined
+    const { message, file, position, offset } = best.contents.error
+    return new CorruptBatchError(`the newest metadata cannot be read: ${message}`, {
+      file,
+      position,
+      offset,
+      hint: `name a node with an intact copy too; to use the older metadata of ${older.path.shown}, which ends at offset ${older.endOffset} instead of ${best.endOffset}, move ${best.path.shown} away`,
+    })
+  }
+
+  get notes(): readonly string[] {
+    const [best] = this.copies
+    if (best === undefined) return []
+    const { shown } = best.path
+    const notes = Array.from(
+      this.conflicts,
+      ([{ path }, why]) =>
+        `the metadata of ${shown} is taken, and ${path.shown} has another history: ${why}`,
+    )
+    const { error } = best.contents
+    if (error === undefined) return notes
+    const outcome =
+      this.log === undefined ? 'no older copy is taken' : 'other files hold the same records'
+    return [...notes, `the newest metadata, in ${shown}, is damaged (${error.message}); ${outcome}`]
+  }
+
+  /** Undefined without a copy. */
+  chosen(): ChosenMetadata | undefined {
+    const [best] = this.copies
+    if (best === undefined) return undefined
+    const { fs } = best.path
+    const dir = dirname(best.path.dir)
+    const roots = this.#roots.map((root) => root.dir)
+    const metadata = unlessRolledBack(readReadableMetadata(dir, fs, this.log), fs, roots)
+    return { dir, metadata, notes: this.notes }
+  }
+
+  /** The contents of a damaged copy, from the newest intact snapshot and the intact batches of all copies that agree with it. */
+  #pieced(best: MetadataCopy): MetadataLog | undefined {
+    const related = this.copies.filter((copy) => !this.conflicts.has(copy))
+    // Snapshots are committed, but the log of an older epoch may end in other records just where the best copy is damaged.
+    const dirs = related
+      .slice(1)
+      .filter(
+        (copy) =>
+          copy.lastEpoch === best.lastEpoch || best.findBatch(copy.logEndOffset - 1n) !== undefined,
+      )
+      .filter((copy) => findDivergence(best, copy) === undefined)
+      .map(({ path }) => path.dir)
+    const { fs, dir } = best.path
+    const snapshots = ranked(
+      related.flatMap((copy) => copy.snapshots),
+      [({ offset }) => offset],
+    )
+    for (const snapshot of [...snapshots, undefined]) {
+      const log = ifReadable(() => readPiecedLog(fs, [dir, ...dirs], snapshot, best.endOffset))
+      if (log !== undefined)
+        return log.endOffset > 0n && log.endOffset >= best.endOffset ? log : undefined
+    }
+    return undefined
+  }
+}
+
+/** The first copy, or an intact one with the same end. */
+function firstIntactOfEqual(copies: readonly MetadataCopy[]): MetadataCopy | undefined {
+  const [first] = copies
+  const equal = copies.filter(
+    ({ lastEpoch, endOffset }) => lastEpoch === first?.lastEpoch && endOffset === first.endOffset,
+  )
+  return equal.find(({ contents }) => contents.error === undefined) ?? first
+}

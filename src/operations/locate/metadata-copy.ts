@@ -1,0 +1,88 @@
+import { basename, dirname } from 'node:path'
+import { highest } from '../../collections/highest.ts'
+import { KafkatsError } from '../../errors.ts'
+import { type MetadataLog, readMetadataLog } from '../../internal-topics/metadata/log.ts'
+import { type SnapshotFile, snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
+import { ifReadable, logDirectoryAt } from '../../internal-topics/placement/directories.ts'
+import type { Batch } from '../../records/batch.ts'
+import type { MetaProperties } from '../../storage/index.ts'
+import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
+import { extentOf } from './replica-extent.ts'
+import type { PartitionPath } from './resolve-path.ts'
+import { ranked } from './replicas.ts'
+
+interface CopyContents {
+  /** Undefined if the copy is damaged or empty. */
+  readonly log?: MetadataLog | undefined
+  readonly error?: KafkatsError
+}
+
+/** One node's metadata log together with its snapshots. */
+export class MetadataCopy {
+  readonly path: PartitionPath
+  /** Undefined outside of a log directory. */
+  readonly meta: MetaProperties | undefined
+  /** From the oldest. */
+  readonly snapshots: readonly SnapshotFile[]
+  readonly logStartOffset: bigint
+  readonly logEndOffset: bigint
+  /** The newest snapshot counts here and in `endOffset`, because a node that has just fetched one has no batch. */
+  readonly lastEpoch: number
+  readonly endOffset: bigint
+  #contents: CopyContents | undefined
+
+  constructor(path: PartitionPath) {
+    const { fs, dir } = path
+    const { logStartOffset, logEndOffset, lastEpoch } = extentOf(path)
+    this.path = path
+    this.meta = logDirectoryAt(fs, dirname(dir)).meta
+    this.snapshots = ifReadable(() => snapshotsIn(fs, dir)) ?? []
+    this.logStartOffset = logStartOffset
+    this.logEndOffset = logEndOffset
+    const { epoch = 0, offset } = this.snapshots.at(-1) ?? {}
+    this.lastEpoch = Math.max(epoch, lastEpoch)
+    this.endOffset = highest(logEndOffset, offset)
+  }
+
+  get contents(): CopyContents {
+    return (this.#contents ??= this.#read())
+  }
+
+  /** The intact batches from the one that holds an offset on. Each is valid until the next. */
+  *batchesFrom(startOffset: bigint): Generator<Batch, void, void> {
+    const { fs, dir } = this.path
+    for (const event of new PartitionWalk(readOnlyContext(fs, dir), { read: 'whole', startOffset }))
+      if (event.kind === 'batch') yield event.batch
+  }
+
+  /** Undefined if no intact batch holds the offset. */
+  findBatch(offset: bigint): { crc: number; epoch: number; timestamp: bigint } | undefined {
+    return ifReadable(() => {
+      for (const { baseOffset, crc, partitionLeaderEpoch, maxTimestamp } of this.batchesFrom(
+        offset,
+      ))
+        return baseOffset > offset
+          ? undefined
+          : { crc, epoch: partitionLeaderEpoch, timestamp: maxTimestamp }
+      return undefined
+    })
+  }
+
+  #read(): CopyContents {
+    const { fs, dir } = this.path
+    try {
+      const log = readMetadataLog(fs, dirname(dir), {
+        withoutQuorumState: true,
+        folder: basename(dir),
+      })
+      return log?.endOffset === 0n ? {} : { log }
+    } catch (error) {
+      if (error instanceof KafkatsError) return { error }
+      throw error
+    }
+  }
+}
+
+export function newestFirst(copies: readonly MetadataCopy[]): MetadataCopy[] {
+  return ranked(copies, [({ lastEpoch }) => lastEpoch, ({ endOffset }) => endOffset])
+}

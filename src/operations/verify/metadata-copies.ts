@@ -1,0 +1,89 @@
+import { dirname, join } from 'node:path'
+import { METADATA_FOLDER, type MetadataLog } from '../../internal-topics/metadata/log.ts'
+import { quorumOf } from '../../internal-topics/metadata/quorum.ts'
+import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
+import { type FileSystem, META_PROPERTIES_NAME } from '../../storage/index.ts'
+import { type Finding, FindingReporter } from '../finding.ts'
+import type { ClusterPaths } from '../locate/cluster-paths.ts'
+import type { MetadataCopy } from '../locate/metadata-copy.ts'
+import type { DataRootPath } from '../locate/resolve-path.ts'
+import type { Source } from '../locate/source.ts'
+
+/** Reports copies of the metadata that are each intact, and with which a cluster would still lose committed changes. */
+export function checkMetadataCopies(source: Source, onFinding: (finding: Finding) => void): void {
+  const reporter = new FindingReporter(onFinding)
+  for (const cluster of source.clusters) checkCluster(source.fs, cluster, reporter)
+}
+
+function checkCluster(fs: FileSystem, cluster: ClusterPaths, reporter: FindingReporter): void {
+  const choice = cluster.metadataChoice
+  const {
+    copies: [best],
+    conflicts,
+    log,
+  } = choice
+  if (best === undefined || log === undefined || isOfZooKeeper(fs, dirname(best.path.dir))) return
+  const lackedBy = (copy: MetadataCopy | undefined): string[] =>
+    [...log.state.topics.values()]
+      .filter(
+        ({ topicId }) =>
+          copy?.contents.log?.state.topics.has(topicId) !== true && choice.isOnDisk(topicId),
+      )
+      .map(({ name }) => name)
+  for (const [copy, why] of conflicts) {
+    const { dir, shown } = copy.path
+    if (isOfZooKeeper(fs, dirname(dir))) continue
+    const lacked = copy.contents.error === undefined ? lackedBy(copy) : []
+    reporter.report(
+      'K31-metadata-history',
+      { file: shown },
+      `the metadata log has another history than ${best.path.shown}: ${why}${lacked.length === 0 ? '' : `; ${straysText(lacked)}`}`,
+      choice.knowsDisks(copy)
+        ? `choose one history, which "kafkats metadata" of each directory shows, and give it to all nodes; to give up this one: ${replacementHint(dirname(shown), best, log)}`
+        : replacementHint(dirname(shown), best, log),
+    )
+  }
+  const behind = cluster.nodes.flatMap(({ node: { nodeId = -1 }, roots }) => {
+    if (!log.voters.includes(nodeId)) return []
+    const copy = choice.copies.find(({ meta }) => meta?.nodeId === nodeId)
+    const root =
+      copy === undefined
+        ? roots.find((each) => isNew(fs, each, log))?.shown
+        : dirname(copy.path.shown)
+    const lacked = copy?.contents.error === undefined ? lackedBy(copy) : []
+    return root === undefined || lacked.length === 0 ? [] : [{ nodeId, root, copy, lacked }]
+  })
+  if (new Set(behind.map(({ nodeId }) => nodeId)).size * 2 <= log.voters.length) return
+  for (const { root, copy, lacked } of behind) {
+    if (copy !== undefined && conflicts.has(copy)) continue
+    reporter.report(
+      'K32-voters-behind',
+      { file: join(root, METADATA_FOLDER) },
+      `a majority of the voters lacks committed metadata that ${best.path.shown} has, and may elect this one; ${straysText(lacked)}`,
+      replacementHint(root, best, log),
+    )
+  }
+}
+
+/** Whether a log directory was only formatted, and is not an empty disk of a node whose metadata log was not named. */
+function isNew(fs: FileSystem, { dir, partitions }: DataRootPath, { state }: MetadataLog): boolean {
+  const { nodeId = -1, directoryId = '' } = logDirectoryAt(fs, dir).meta ?? {}
+  return (
+    partitions.length === 0 && state.brokers.get(nodeId)?.logDirs.includes(directoryId) !== true
+  )
+}
+
+function straysText(topics: readonly string[]): string {
+  return `with this copy, brokers would rename the partitions of ${namesText(topics)} as strays`
+}
+
+function replacementHint(root: string, best: MetadataCopy, log: MetadataLog): string {
+  const { nodeId, directoryId } = logDirectoryAt(best.path.fs, root).meta ?? {}
+  const asVoter = quorumOf(log).voters.find(({ id }) => id === nodeId)?.directoryId ?? directoryId
+  const hint = `before any node starts, replace the whole directory with a copy of ${best.path.shown}, and keep the old one outside the log directory`
+  return asVoter === directoryId
+    ? hint
+    : `${hint}; set directory.id=${asVoter} in ${join(root, META_PROPERTIES_NAME)}, because the quorum knows the voter by that id`
+}
