@@ -15,6 +15,7 @@ import { isRoutine } from './routine.ts'
 import { RepairThreads } from './threads.ts'
 import { ValidFiles } from './valid-files.ts'
 import { withWriter } from './writer-pass.ts'
+import { refuseUnusableSnapshot } from './metadata-snapshots.ts'
 
 export interface RecoverOptions extends RepairOptions {
   /** Offsets below it are trusted; by default the log directory's recovery point, else 0. */
@@ -85,6 +86,7 @@ export function recoveryWork(
   return {
     command: 'recover',
     plan: (fs) => {
+      refuseUnusableSnapshot(fs, target)
       try {
         return recover(fs)
       } catch (error) {

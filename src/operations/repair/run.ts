@@ -46,6 +46,7 @@ import {
 import { isRoutine, type RoutineContext } from './routine.ts'
 import { hasRemoteOffsets } from './tiered.ts'
 import { removedRecords } from './removed-records.ts'
+import { refuseLostStart } from './metadata-snapshots.ts'
 
 /** Of the files of a log directory with an offset for each partition. */
 const CHECKPOINT_SUFFIX = '-checkpoint'
@@ -158,10 +159,11 @@ export function runRepair(
     findings: found,
     state,
   } = work.plan(overlay)
+  refuseLostStart({ before: fs, after: overlay }, target)
   const recordsRemoved =
     loaded === undefined || isWanted === true
       ? undefined
-      : lostRecords(fs, loaded, heldBySnapshot(fs, target.dir)).records
+      : lostRecords(fs, loaded, heldBySnapshot(overlay, target.dir)).records
   if (!dryRun) {
     ensureLossAccepted([{ dir: target.shown, records: recordsRemoved ?? 0 }], options.acceptLoss)
   }

@@ -18,6 +18,8 @@ import { targetTiering } from './tiered.ts'
 import type { Tiering } from '../../internal-topics/placement/tiering.ts'
 import { knownEpochs } from '../scan/header-check.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
+import { removeLaterSnapshots } from './metadata-snapshots.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 
 /** The point at which a log is to be cut. */
 export type TruncateGoal =
@@ -51,6 +53,10 @@ export function truncatePartition(
       const { log } = writer
       const { loadFindings: loaded, logStartOffset: logStartOffsetBefore, logEndOffset } = log
       const openBefore = log.producerState.ongoingTransactions()
+      // Snapshots go first, because a crash must not leave one beyond the log end.
+      const removed = removeLaterSnapshots(fs, target, ({ offset, epoch }) =>
+        goal.kind === 'to-epoch' ? epoch > goal.epoch : !movesStart && offset > goal.offset,
+      )
       const notes = movesStart
         ? moveStart(fs, log, target, goal.offset, writer.root)
         : cutEnd(
@@ -67,7 +73,7 @@ export function truncatePartition(
       ) {
         log.assignEpochStartOffset(last.epoch, logEndOffset)
       }
-      notes.push(...reopened(target, log, openBefore))
+      notes.push(...removed, ...reopened(target, log, openBefore))
       if (tiering !== undefined)
         notes.push(...remoteConsequences(target, log, tiering, logEndOffset))
       if (writer.root !== undefined) adjustCheckpoints(fs, writer.root, log, tiering !== undefined)
@@ -79,7 +85,9 @@ export function truncatePartition(
         findings: notes,
         isWanted,
         isNeedless:
-          log.logStartOffset === logStartOffsetBefore && log.logEndOffset === logEndOffset,
+          removed.length === 0 &&
+          log.logStartOffset === logStartOffsetBefore &&
+          log.logEndOffset === logEndOffset,
       }
     })
   }
@@ -203,12 +211,13 @@ function moveStart(
 ): RepairFinding[] {
   const replicated = root === undefined ? undefined : readRootState(fs, log.dir)?.highWatermark
   log.updateHighWatermark(replicated ?? log.logEndOffset)
-  if (root !== undefined) {
+  const isMetadata = basename(log.dir) === METADATA_FOLDER
+  if (root !== undefined && !isMetadata) {
     if (log.deleteRecords(offset)) return []
     return [{ file: target.shown, message: `the log already starts at ${log.logStartOffset}` }]
   }
   if (offset > log.logEndOffset) log.deleteRecords(offset) // which refuses it
-  // Without a log directory, a log start inside a segment is not stored anywhere.
+  // Without a log directory, and for the metadata log, a log start inside a segment is not stored anywhere.
   const bases = log.segments.map(({ baseOffset }) => baseOffset)
   const start = bases.findLast((base) => base <= offset) ?? log.logStartOffset
   log.deleteRecords(start)
@@ -217,7 +226,7 @@ function moveStart(
   return [
     {
       file: target.shown,
-      message: `the log starts at ${log.logStartOffset}, with the segment that contains offset ${offset}, because only a log directory can record a later start offset`,
+      message: `the log starts at ${log.logStartOffset}, with the segment that contains offset ${offset}, because ${isMetadata ? 'the metadata log cannot' : 'only a log directory can'} record a later start offset`,
     },
   ]
 }

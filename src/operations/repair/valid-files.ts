@@ -25,8 +25,8 @@ export class ValidFiles {
 
   has({ path, sizeBefore, sizeAfter }: FileChange, context: RoutineContext): boolean {
     const { kind, baseOffset } = parseFileName(basename(path)) ?? {}
-    if (kind === undefined || kind === 'log' || sizeBefore === undefined || sizeAfter === undefined)
-      return false
+    if (kind === undefined || kind === 'log' || kind === 'kraft-snapshot') return false
+    if (sizeBefore === undefined || sizeAfter === undefined) return false
     const dir = dirname(path)
     // A log that needs recovery anyway is not read a second time.
     if (!(this.#isClosed ??= isClosed(dir, context))) return false

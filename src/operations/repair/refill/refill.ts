@@ -27,6 +27,7 @@ import { type LostDirectory, planRebuild } from './rebuild.ts'
 import { RefilledSegment } from './refilled-segment.ts'
 import { Replica } from './replica.ts'
 import { refilledRanges, refillFindings, refuseIncomplete, refuseUnrelated } from './report.ts'
+import { mendSnapshots } from '../metadata-snapshots.ts'
 
 /**
  * Replaces the damaged and missing batches of a partition by those of other logs, and then recovers it from the first segment that
@@ -79,7 +80,7 @@ interface Refill {
 
 function carryOut(
   target: RepairTarget,
-  { log, plan }: Refill,
+  { log, others, plan }: Refill,
   options: RecoverOptions,
   before: Pick<RepairWork, 'planned' | 'createsDirectory'>,
 ): RepairResult {
@@ -104,9 +105,10 @@ function carryOut(
         overlay.place(log.logPath(segment.baseOffset), segment)
       }
       dropFalseEpochs(overlay, log, plan)
+      const mended = mendSnapshots(overlay, target, others)
       return {
         ...recovery.plan(overlay),
-        findings: refillFindings(target, plan),
+        findings: [...refillFindings(target, plan), ...mended],
         ...(plan.falseEpochs.length > 0 && { isStillDamaged: true }),
       }
     },
@@ -114,6 +116,7 @@ function carryOut(
       withLocks(fs, target, options, () => {
         replaceSegments(fs, log, segments, plan)
         dropFalseEpochs(fs, log, plan)
+        mendSnapshots(fs, target, others)
       })
       recovery.act(fs, changes)
     },

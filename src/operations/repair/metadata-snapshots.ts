@@ -1,0 +1,160 @@
+import assert from 'node:assert'
+import { basename, join } from 'node:path'
+import { CorruptSnapshotError, InvalidArgumentError } from '../../errors.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { type SnapshotFile, snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
+import { type FileSystem, replaceFile, segmentBases } from '../../storage/index.ts'
+import { FindingReporter } from '../finding.ts'
+import { checkSnapshots, isSoundSnapshot, isSpare, lacksStart } from '../loading/metadata-files.ts'
+import { RepairRefusedError } from '../loading/refusal.ts'
+import { MetadataCopy, newestFirst } from '../locate/metadata-copy.ts'
+import { findConflict, findDivergence } from '../locate/metadata-history.ts'
+import { ranked } from '../locate/replicas.ts'
+import { resolvePath } from '../locate/resolve-path.ts'
+import { type RepairFinding, type RepairTarget, shownPath } from './result.ts'
+
+/** Keeps the snapshots of a metadata log in step with a repair of its segments. Other partitions have no such snapshots. */
+
+interface OtherCopy extends RepairTarget {
+  readonly fs: FileSystem
+}
+
+/** Removes the snapshots of records that a truncation removes. Kafka would load the newest, and delete the whole log. */
+export function removeLaterSnapshots(
+  fs: FileSystem,
+  target: RepairTarget,
+  isLater: (snapshot: SnapshotFile) => boolean,
+): RepairFinding[] {
+  const later = snapshotsIn(fs, target.dir).filter(isLater)
+  return remove(
+    fs,
+    target,
+    later,
+    'the metadata snapshot is removed, because it holds truncated records',
+  )
+}
+
+/** Throws InvalidArgumentError if a plan leaves a metadata log without a snapshot of what came before its start. */
+export function refuseLostStart(
+  { before, after }: Record<'before' | 'after', FileSystem>,
+  { dir, shown }: RepairTarget,
+): void {
+  // A copy may have any name.
+  const isMetadata = basename(dir) === METADATA_FOLDER || snapshotsIn(before, dir).length > 0
+  if (!isMetadata || !lacksStart(after, dir) || lacksStart(before, dir)) return
+  const [start = 0n] = segmentBases(before, dir)
+  const offsets = snapshotsIn(before, dir)
+    .map(({ offset }) => offset)
+    .filter((offset) => offset >= start)
+  throw new InvalidArgumentError(
+    `nothing was changed, because the metadata log would begin at offset ${segmentBases(after, dir)[0]} without a snapshot of what came before, and Kafka would not start`,
+    {
+      file: shown,
+      hint: `the log may begin at offset ${offsets.at(-1) ?? 0} at the latest, and end at offset ${start === 0n ? 0 : offsets[0]} at the earliest`,
+    },
+  )
+}
+
+/** Throws RepairRefusedError if Kafka does not start with the snapshots of a metadata log. */
+export function refuseUnusableSnapshot(fs: FileSystem, { dir, shown }: RepairTarget): void {
+  if (basename(dir) !== METADATA_FOLDER) return
+  const refuse = new FindingReporter(({ severity, message, file, position, hint = '' }) => {
+    if (severity !== 'fatal') return
+    const reason = new CorruptSnapshotError(message, { file, position })
+    throw new RepairRefusedError(`${shown} was not changed`, reason, hint)
+  })
+  checkSnapshots(fs, shown, refuse)
+}
+
+/**
+ * Makes up for a newest snapshot that is damaged or lost, with one of another copy or with the log itself. Throws RepairRefusedError
+ * if neither has its records.
+ */
+export function mendSnapshots(
+  fs: FileSystem,
+  target: RepairTarget,
+  others: readonly OtherCopy[],
+): RepairFinding[] {
+  const { dir, shown } = target
+  const own = snapshotsIn(fs, dir)
+  const damaged = own.slice(own.findLastIndex(({ file }) => isSoundSnapshot(fs, file)) + 1)
+  if (damaged.length === 0 && (basename(dir) !== METADATA_FOLDER || !lacksStart(fs, dir))) return []
+  const needed = own.at(-1)?.offset ?? 0n
+  const findings: RepairFinding[] = []
+  const found = findSnapshot(fs, target, others, needed)
+  const path = found && join(dir, basename(found.file))
+  if (found !== undefined && path !== undefined) {
+    const { from, file } = found
+    replaceFile(fs, path, from.fs.readFile(file, from.fs.stat(file)?.size ?? 0))
+    findings.push({
+      file: shownPath(target, path),
+      message: `the metadata snapshot is copied from ${from.shown}`,
+    })
+  } else if (!isSpare(fs, dir, own.at(-damaged.length - 1)?.offset ?? 0n, needed)) {
+    throw new RepairRefusedError(
+      `${shown} was not changed`,
+      new CorruptSnapshotError(
+        'its newest metadata snapshot is damaged or lost, and no other copy has one that can take its place',
+        { file: damaged.at(-1)?.file ?? dir },
+      ),
+      'give --from another node of the cluster; without one, "kafkats adopt" makes a new log directory of the partitions',
+    )
+  }
+  const left = damaged.filter(({ file }) => file !== path)
+  return [
+    ...findings,
+    ...remove(
+      fs,
+      target,
+      left,
+      'the damaged metadata snapshot is removed, because other files hold its records',
+    ),
+  ]
+}
+
+/** An intact snapshot of the same history from which the log reaches `needed`. One beyond the log's end comes last, because Kafka then deletes the log. */
+function findSnapshot(
+  fs: FileSystem,
+  { dir }: RepairTarget,
+  others: readonly OtherCopy[],
+  needed: bigint,
+): (SnapshotFile & { readonly from: OtherCopy }) | undefined {
+  const own = copyAt(fs, dir)
+  const all = others.flatMap((from) => {
+    const other = copyAt(from.fs, from.dir)
+    const ids = new Set([own, other].flatMap(({ meta }) => meta?.clusterId ?? []))
+    const [newer = own, older = other] = newestFirst([own, other])
+    if (ids.size > 1 || findConflict(newer, older, () => false) !== undefined) return []
+    const common = findDivergence(own, other) ?? own.endOffset
+    return other.snapshots
+      .filter(
+        ({ offset }) =>
+          offset >= own.logStartOffset && (offset <= common || offset >= own.endOffset),
+      )
+      .map((snapshot) => ({ ...snapshot, from }))
+  })
+  return ranked(all, [
+    ({ offset }) => Number(offset <= own.endOffset),
+    ({ offset }) => offset,
+  ]).find(
+    ({ from, file, offset }) =>
+      isSoundSnapshot(from.fs, file) && (offset >= needed || isSpare(fs, dir, offset, needed)),
+  )
+}
+
+function copyAt(fs: FileSystem, dir: string): MetadataCopy {
+  const path = resolvePath(dir, fs)
+  assert(path.kind === 'partition', `${dir} is not a partition`)
+  return new MetadataCopy(path)
+}
+
+function remove(
+  fs: FileSystem,
+  target: RepairTarget,
+  snapshots: readonly SnapshotFile[],
+  message: string,
+): RepairFinding[] {
+  for (const { file } of snapshots.toReversed()) fs.remove(file)
+  if (snapshots.length > 0) fs.syncDirectory(target.dir)
+  return snapshots.map(({ file }) => ({ file: shownPath(target, file), message }))
+}
