@@ -5,12 +5,12 @@ import { topicFlags } from '../cli/flags/topic.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import {
   type ClusterMetadata,
-  metadataOfRoot,
   type MetadataSummary,
   summaryOfMetadata,
   withChosenPartitions,
 } from '../operations/summary/metadata.ts'
 import { metadataText } from '../render/summary/metadata.ts'
+import { storedMetadata } from '../operations/summary/stored-metadata.ts'
 
 export default class Metadata extends RootCommand<MetadataSummary> {
   static override enableJsonFlag = true
@@ -18,7 +18,8 @@ export default class Metadata extends RootCommand<MetadataSummary> {
     'Show the nodes and partitions of a cluster, as its controllers know them.'
   static override description = `Lists the controllers, the brokers, and each partition's leader, leader epoch, \
 replicas and in-sync replicas. It reads the metadata log, which the log directory of every broker and controller \
-has. It therefore shows the whole cluster as that node last knew it, even if nothing is running.
+has. It therefore shows the whole cluster as that node last knew it, even if nothing is running. For a cluster of several \
+nodes it adds the voters, and ranks the named copies of the metadata log by last epoch and end offset.
 
 --bootstrap-controller reads the committed metadata log from the controllers of a running cluster instead. \
 --bootstrap-server asks its brokers, which do not report listener names or broker epochs. The command is read-only.`
@@ -35,7 +36,7 @@ has. It therefore shows the whole cluster as that node last knew it, even if not
   static override strict = false
   static override args = {
     root: Args.string({
-      description: 'A log directory; the other log directories of the node may follow.',
+      description: 'A log directory or a copy of __cluster_metadata-0; others may follow.',
       ignoreStdin: true,
     }),
   }
@@ -56,7 +57,7 @@ has. It therefore shows the whole cluster as that node last knew it, even if not
       )
     }
     let summary: MetadataSummary
-    if (argv.length > 0) summary = this.#summaryOf(metadataOfRoot(source.notedNode()), internal)
+    if (argv.length > 0) summary = this.#summaryOf(storedMetadata(source), internal)
     else if (controllers !== undefined) {
       const { metadataOfControllers } = await import('../operations/cluster/summary/controllers.ts')
       const connection = connectionOf(controllers, flags, 'bootstrap-controller')

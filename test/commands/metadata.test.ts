@@ -24,6 +24,12 @@ it('shows nodes, and partitions with what is unusual about them', async () => {
   expect(stdout).toMatchInlineSnapshot(`
     "Cluster of unknown id, metadata.version 27 (4.1-IV1), metadata up to offset 2089 in epoch 2
 
+    The quorum is dynamic: the metadata log names the voters.
+
+    voter  directory id            listeners
+    ─────  ──────────────────────  ────────────────────────────
+      100  CA_vmAlSSIqDpdL7M1MVJg  CONTROLLER://127.0.0.1:29100
+
     node  role        state   rack   listeners
     ────  ──────────  ──────  ─────  ────────────────────────────
      100  controller                 CONTROLLER://127.0.0.1:29100

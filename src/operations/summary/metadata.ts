@@ -14,6 +14,7 @@ import {
 } from '../../storage/index.ts'
 import type { NodePaths } from '../locate/nodes.ts'
 import { isChosen, requireChosen, type TopicChoice } from '../locate/source.ts'
+import type { Quorum } from '../../internal-topics/metadata/quorum.ts'
 
 /** The metadata of a cluster, from a log directory or from its controllers. */
 export interface ClusterMetadata {
@@ -26,6 +27,24 @@ export interface ClusterMetadata {
   readonly state: MetadataState
   /** Records that a newer Kafka wrote; the state leaves out what is unknown in them. */
   readonly newerRecords: NewerRecords
+  /** Absent for a running cluster. */
+  readonly stored?: Pick<MetadataSummary, 'quorum' | 'copies'>
+}
+
+/** One node's metadata log with its snapshots. */
+export interface MetadataCopySummary {
+  readonly path: string
+  /** Null outside of a log directory. */
+  readonly nodeId: number | null
+  readonly lastEpoch: number
+  /** The offset after the last record of the log or the newest snapshot. */
+  readonly endOffset: bigint
+  /** Where the newest snapshot ends; null without one. */
+  readonly snapshotOffset: bigint | null
+  /** Why the copy cannot be read by itself; null if it can. */
+  readonly damage: string | null
+  /** What shows that it has another history than the best copy; null if nothing does. */
+  readonly conflict: string | null
 }
 
 export interface ListenerSummary<Unknown = null> {
@@ -74,6 +93,10 @@ export interface MetadataSummary<Unknown = null> {
     readonly isLeader: boolean | null
     readonly listeners: readonly ListenerSummary<Unknown>[]
   }[]
+  /** Absent for a running cluster, like `copies`. */
+  readonly quorum?: Quorum
+  /** The best comes first, and all other fields are from it. */
+  readonly copies?: readonly MetadataCopySummary[]
   readonly brokers: readonly BrokerSummary<Unknown>[]
   readonly partitions: readonly PartitionSummary<Unknown>[]
 }
@@ -115,7 +138,7 @@ const LIST_TOPICS = '"kafkats topics" lists the topics of the directory'
 
 /** @param options.internal lists the topics that Kafka keeps for itself too */
 export function summaryOfMetadata(
-  { clusterId, leaderId, end, state }: ClusterMetadata,
+  { clusterId, leaderId, end, state, stored }: ClusterMetadata,
   options: { readonly internal: boolean },
 ): MetadataSummary<never> {
   const controllers = Array.from(state.controllers.values(), ({ controllerId: id, endPoints }) => ({
@@ -143,6 +166,7 @@ export function summaryOfMetadata(
     epoch: end.epoch,
     features: Object.fromEntries([...state.features].sort()),
     controllers: controllers.sort(byId),
+    ...stored,
     brokers: brokers.sort(byId),
     partitions: topics.flatMap(({ name, partitions }) =>
       [...partitions]

@@ -1,3 +1,5 @@
+import { basename, dirname } from 'node:path'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { levelName, METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
 import type {
   ListenerSummary,
@@ -49,7 +51,47 @@ export function metadataText(
     ...options,
   })
   const topics = partitions.length === 0 ? 'No topics.' : partitionTable
-  return `${[wrap(facts.join(', '), options.width ?? 80), nodeTable, topics].join('\n\n')}\n`
+  return `${[wrap(facts.join(', '), options.width ?? 80), ...quorumParts(metadata, options), nodeTable, topics].join('\n\n')}\n`
+}
+
+/** The voters and the ranked copies. The only node of a cluster needs neither. */
+function quorumParts(
+  { quorum, copies = [], brokers }: MetadataSummary,
+  options: { readonly width?: number; readonly color?: boolean },
+): string[] {
+  if (quorum === undefined) return []
+  const { kind, voters } = quorum
+  if (copies.length < 2 && new Set([...voters, ...brokers].map(({ id }) => id)).size < 2) return []
+  const isDynamic = kind === 'dynamic'
+  const voterTable = renderTable({
+    head: ['voter', ...(isDynamic ? ['directory id'] : []), 'listeners'],
+    align: ['right'],
+    rows: voters.map(({ id, directoryId, listeners }) => [
+      String(id),
+      ...(isDynamic ? [directoryId ?? ''] : []),
+      listenersText(listeners),
+    ]),
+    ...options,
+  })
+  const copyTable = renderTable({
+    head: ['copy', 'node', 'epoch', 'end', 'snapshot', ''],
+    align: ['left', 'right', 'right', 'right', 'right'],
+    rows: copies.map(
+      ({ path, nodeId, lastEpoch, endOffset, snapshotOffset, damage, conflict }, i) => [
+        basename(path) === METADATA_FOLDER ? dirname(path) : path,
+        ...[nodeId, lastEpoch, endOffset, snapshotOffset].map((each) => String(each ?? '')),
+        [i === 0 && 'best', damage !== null && 'damaged', conflict !== null && 'other history']
+          .filter(Boolean)
+          .join(', '),
+      ],
+    ),
+    ...options,
+  })
+  return [
+    `The quorum is ${kind}: ${isDynamic ? 'the metadata log' : 'controller.quorum.voters'} names the voters.`,
+    ...(voters.length > 0 ? [voterTable] : []),
+    ...(copies.length > 1 ? [copyTable] : []),
+  ]
 }
 
 function listenersText(listeners: readonly ListenerSummary[]): string {
