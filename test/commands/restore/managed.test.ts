@@ -49,7 +49,12 @@ describe.each([
   test.each([
     [{ [MARKER]: '9223372036854' }, COMPACT, COMPACT, /^$/],
     [{ [MARKER]: '1000' }, COMPACT, COMPACT, /Compaction cannot be suspended/],
-    [{ 'retention.ms=-1': MONTH }, {}, { 'retention.ms': MONTH }, /Retention cannot be turned off/],
+    [
+      { 'retention.ms=-1': MONTH },
+      { 'retention.ms': '900000' },
+      { 'retention.ms': MONTH },
+      /cannot be turned off.*own value was 900000/s,
+    ],
     [{ 'retention.ms=-1': null }, {}, {}, /retention.ms of t is 604800000 instead of -1/],
     [{ 'cleanup.policy=compact': null }, COMPACT, OFF, /is delete instead of compact/],
   ])('is restored where the cluster stores %j', async (values, config, expected, note) => {

@@ -107,9 +107,14 @@ export class SuspendedTopic {
       after: withValuesOf(after, own, differing),
       ...(staysUncompacted && { replaced: {} }),
     }
+    // Where retention could not be turned off, no advice shows the topic's own limit.
+    const ownLimit = (name: string): string => {
+      const { was } = replaced[name] ?? {}
+      return typeof was === 'string' && was !== after[name] ? ` (its own value was ${was})` : ''
+    }
     return differing.map((name) => ({
       text: (topics) =>
-        `${name} of ${topics} is ${effective[name] ?? 'not set'} instead of ${after[name] ?? 'the default'}`,
+        `${name} of ${topics} is ${effective[name] ?? 'not set'} instead of ${after[name] ?? 'the default'}${ownLimit(name)}`,
       reason:
         reasons.get(name) ??
         (staysUncompacted && RETENTION.includes(name)
