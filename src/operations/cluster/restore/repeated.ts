@@ -57,7 +57,10 @@ export async function refuseRedelivery(
     }),
   )
   if (affected.length === 0) {
-    const [unread] = unknown.values()
+    // ACLs may hide the groups of other teams for good. The plan's note on deleted records covers those.
+    const unread = [...unknown.values()].find(
+      (each) => each.kafkaError !== 'GROUP_AUTHORIZATION_FAILED',
+    )
     if (unread !== undefined) throw unread
     return
   }
