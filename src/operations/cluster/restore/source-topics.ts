@@ -102,7 +102,7 @@ export function sourceTopics(
     const configs = recorded === 'unread' ? undefined : state && around?.node.configsOf(name)
     const isKnown = configs !== undefined && (recorded !== 'unknown' || configs.size > 0)
     const compaction =
-      state === undefined
+      configs === undefined
         ? compactionOf(name, { wasCleaned: !isReplaced && around?.node.wasCleaned(name) === true })
         : around?.node.compactionOf(name)
     if (compaction?.isGuess === true) {
