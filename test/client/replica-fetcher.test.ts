@@ -239,3 +239,28 @@ test('a replica asks a leader that is down every second', async () => {
   await vi.advanceTimersByTimeAsync(10_000)
   expect(send).toHaveBeenCalledTimes(10)
 })
+
+test('a throttled fetch is repeated, and is no failure', async () => {
+  const topicId = randomUuid()
+  const data = { partitionIndex: 0, errorCode: 0, highWatermark: 0n, records: null }
+  const send = vi
+    .fn()
+    .mockResolvedValueOnce({ responses: [], throttleTimeMs: 1 })
+    .mockResolvedValue({ responses: [{ topicId, partitions: [data] }] })
+  const log = Log.open(join(temporaryFolder(), 'orders-0'))
+  const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId, log })
+  copy.leader = 1
+  const following = new ReplicaFetcher({
+    cluster: { bootstrap: '', send, close: () => Promise.resolve() },
+    ...{ once: true, giveUpMs: 0, bytesPerSecond: undefined },
+    ...{ onBytes: () => undefined, onStale: () => undefined },
+  })
+  atEndOfTest(async () => {
+    await following.stop()
+    log.close()
+  })
+  following.add(copy, false)
+  following.refresh()
+  await expect.poll(() => following.isOver).toBe(true)
+  expect([following.failing(0).size, copy.highWatermark]).toEqual([0, 0n])
+})
