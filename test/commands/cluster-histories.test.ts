@@ -73,11 +73,12 @@ test('a segment that the best replica has lost is reported until the hint is fol
   history.removeSegment(3, 2)
   for (const argv of [[], ['--topic', 'orders']]) {
     const { stdout, exitStatus } = await runCommand(Verify, [dir, ...argv])
-    expect(stdout).toContain('no segment has offsets 2 to 4')
+    expect(stdout).toContain('offsets 2 to 4 are lost')
     expect(exitStatus).toBe(3)
   }
   const read = await runCommand(Read, [dir, '--topic', 'orders'])
-  expect(read.stderr).toContain('offsets 2 to 4 are in no segment')
+  expect(read.stderr).toContain('offsets 2 to 4 are lost')
+  expect(read.exitStatus).toBe(3)
 
   const adopted = join(temporaryFolder(), 'adopted')
   const { stderr, exitStatus } = await runCommand(Adopt, [dir, '--into', adopted])
@@ -87,17 +88,17 @@ test('a segment that the best replica has lost is reported until the hint is fol
   expect(await linesIn(adopted)).toEqual(history.ledger.map(lineOf).sort())
 })
 
-test.each<[string, string, (history: History) => void]>([
-  ['damaged', 'damaged', (h) => h.flip(2, 3)],
-  ['torn', 'damaged', (h) => truncateSync(h.segment(2, 3), 30)],
-  ['gone', 'complete', (h) => h.removeSegment(2, 3)],
+test.each<[string, (history: History) => void]>([
+  ['damaged', (h) => h.flip(2, 3)],
+  ['torn', (h) => truncateSync(h.segment(2, 3), 30)],
+  ['gone', (h) => h.removeSegment(2, 3)],
 ])(
   'a stale leader stays diverged if the only batch of its successor is %s',
-  async (_, state, afterwards) => {
+  async (_, afterwards) => {
     const { cluster } = await played({ ...SCRIPTS['a longer stale leader'], afterwards })
     rmSync(join(cluster.dir, 'broker3'), { recursive: true })
     expect(await judged(cluster.dir)).toMatchObject({
-      states: [`2 ${state} -7, 1 diverged@3/0 -0`],
+      states: ['2 damaged -7, 1 diverged@3/0 -0'],
       partitions: [{ unreadableOffsets: 2, replicas: [{ repairFrom: [] }, {}] }],
     })
     expect(await linesIn(cluster.dir)).toHaveLength(3)
