@@ -14,6 +14,7 @@ import { Source } from '../../src/operations/locate/source.ts'
 import { diskFileSystem, logFileName, segmentBases } from '../../src/storage/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
+import { appended } from '../support/kafka/broker-states/metadata-log.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
 
@@ -186,6 +187,12 @@ describe('a deleted topic', () => {
 
   test('does not take the place of a later topic of its name', () => {
     expect(topicsIn(without('node-1/reborn-0', 'node-2/reborn-0'))).not.toContain('reborn')
+  })
+
+  test('is not inferred from metadata with another history', () => {
+    const disks = threeNodes()
+    appended([{ type: 'NoOpRecord', value: {} }], 9)(join(disks, 'node-3'))
+    expect(topicsIn(disks)).toContain('late')
   })
 
   test('is not inferred from metadata that is older than the topic', () => {
