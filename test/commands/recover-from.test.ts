@@ -267,7 +267,7 @@ describe('refuses', () => {
     ['a commit marker', 17, []],
     ['records', 19, []],
     ['records of a compacted topic', 19, COMPACTED],
-  ])('what a mirror has written in place of %s', async (_, batches, config) => {
+  ])('what a mirror has written in place of %s', async (what, batches, config) => {
     const { parent, a, b, original } = pair({ segmentBytes: 300 })
     const missed = batchOf(a, batches)
     const later = storedBatches(a).slice(batches + 1)
@@ -279,8 +279,12 @@ describe('refuses', () => {
     rmSync(missed.path)
     await expectUntouched(a, [mirror, ...config], 3, 'no source can supply')
     const partly = copyOf(a)
-    await succeed(Recover, partly, '--from', mirror, '--accept-loss', ...config)
-    expect(storedBatches(partly).map(({ offset }) => offset)).not.toContain(missed.offset)
+    const run = await runCommand(Recover, [partly, '--from', mirror, '--accept-loss', ...config])
+    expect(run.exitStatus).toBe(0)
+    // The repair ends the transaction with a marker of its own, and says so.
+    const isMarker = what === 'a commit marker'
+    expect(storedBatches(partly).some(({ offset }) => offset === missed.offset)).toBe(isMarker)
+    expect(run.output.includes(`offset ${missed.offset} gets a marker`)).toBe(isMarker)
     await succeed(Recover, a, '--from', mirror, '--from', b, ...config)
     expect(logBytes(a)).toEqual(original)
   })

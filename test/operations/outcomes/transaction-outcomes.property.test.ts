@@ -6,6 +6,7 @@ import Read from '../../../src/commands/read.ts'
 import Recover from '../../../src/commands/recover.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
+import { copyFixture } from '../../support/fixtures.ts'
 import { committedOffsets, hole, makeHoles } from '../../support/folders/holes.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { runs } from '../../support/part.ts'
@@ -77,6 +78,8 @@ test('every intact record keeps its outcome while the indexes and snapshots are 
       const dir = written(steps)
       const offsets = makeHoles(dir, made)
       expect(await readAndSalvage(dir)).toEqual({ offsets, doubts: [] })
+      await runCommand(Recover, [dir, '--from', copyFixture(dir), '--accept-loss'])
+      expect(committedOffsets(dir)).toEqual(offsets)
     }),
     { numRuns: runs(15), endOnFailure: true },
   )

@@ -48,7 +48,7 @@ const problemsIn = (path: string) =>
   verified([path]).findings.filter(({ severity }) => severity !== 'info')
 
 test.each(part(fc.sample(hole, { seed: SEED, numRuns: 40 }), 14))(
-  'read, copy and salvage give the committed records that survived %j',
+  'read, copy and both repairs give the committed records that survived %j',
   async (made) => {
     const dir = copyFixture(PAYMENTS)
     const expected = makeHoles(dir, [made])
@@ -59,6 +59,9 @@ test.each(part(fc.sample(hole, { seed: SEED, numRuns: 40 }), 14))(
     expect(problemsIn(saved)).toEqual([])
     await runCommand(Copy, [dir, copy, '--skip-damaged'])
     expect(committedOffsets(copy)).toEqual(expected)
+    await runCommand(Recover, [dir, '--from', copyFixture(dir), '--accept-loss'])
+    expect(committedOffsets(dir)).toEqual(expected)
+    expect(problemsIn(dir).filter(({ code }) => !/^(N8|I1)/.test(code))).toEqual([])
   },
 )
 
@@ -121,6 +124,16 @@ describe('a page with two markers is zeroed', () => {
 })
 
 describe('a segment is lost', () => {
+  test('a replica that is found after the loss was accepted replaces the added markers', async () => {
+    const dir = remove(join(copyFixture('broker-4.1.0'), 'payments-0'), /0020\./)
+    const accept = () => runCommand(Recover, [dir, '--from', copyFixture(dir), '--accept-loss'])
+    expect((await accept()).output).toContain('in doubt')
+    expect((await accept()).output).not.toContain('gets a marker')
+    expect(committedOffsets(dir)).toEqual(without(0, 171))
+    await succeeds(Recover, dir, '--from', join(FIXTURES, PAYMENTS))
+    expect(committedOffsets(dir)).toEqual(COMMITTED)
+  })
+
   test('"transactions" takes the outcomes from its index', async () => {
     const dir = remove(copyFixture(PAYMENTS), /0020\.log/)
     const { stdout } = await runCommand(Transactions, [dir, '--all'])

@@ -50,7 +50,11 @@ export function planRefill(
   const examined = { log, former: log.former, survey, options }
   const holes = holesOf(examined).filter((hole) => !isCutInBatch(hole, others))
   const filler = new HoleFiller(examined, others, holes.filter(isDamage))
-  const all = holes.filter(isDamage).map((hole) => filler.fill(hole))
+  const all = holes.filter(isDamage).map((hole) => {
+    const fill = filler.fill(hole)
+    const replacesMarkers = hole.hasPlaceholders === true && fill.runs.length > 0
+    return replacesMarkers ? { ...fill, end: log.sizeOf(hole.segment) } : fill
+  })
   const lacking = OffsetSet.of(all.flatMap((fill) => fill.lacking)).ranges()
   const falseEpochs: PlacedBatch[] = []
   for (const batch of survey.doubtedEpochs) {

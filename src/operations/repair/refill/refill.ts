@@ -22,9 +22,10 @@ import type { RepairResult, RepairTarget } from '../result.ts'
 import { carryingDryRun, type RepairWork, runRepair } from '../run.ts'
 import { refuseRunningBrokers } from '../target.ts'
 import { withLocks } from '../writer-pass.ts'
+import { segmentsWithMarkers } from './lost-markers.ts'
 import { planRefill, type RefillPlan } from './plan.ts'
 import { type LostDirectory, planRebuild } from './rebuild.ts'
-import { RefilledSegment } from './refilled-segment.ts'
+import type { RefilledSegment } from './refilled-segment.ts'
 import { Replica } from './replica.ts'
 import { refilledRanges, refillFindings, refuseIncomplete, refuseUnrelated } from './report.ts'
 import { mendSnapshots } from '../metadata-snapshots.ts'
@@ -84,7 +85,7 @@ function carryOut(
   options: RecoverOptions,
   before: Pick<RepairWork, 'planned' | 'createsDirectory'>,
 ): RepairResult {
-  const segments = RefilledSegment.allOf(log, plan.fills)
+  const { segments, findings } = segmentsWithMarkers(log, plan)
   if (segments.length > 0) refuseUnsettled(options.fs, target, plan)
   refuseUnrelated(target, plan)
   if (!options.dryRun && options.acceptLoss !== true) refuseIncomplete(target, plan)
@@ -108,7 +109,7 @@ function carryOut(
       const mended = mendSnapshots(overlay, target, others)
       return {
         ...recovery.plan(overlay),
-        findings: [...refillFindings(target, plan), ...mended],
+        findings: [...refillFindings(target, plan), ...findings, ...mended],
         ...(plan.falseEpochs.length > 0 && { isStillDamaged: true }),
       }
     },

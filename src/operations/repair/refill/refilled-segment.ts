@@ -13,16 +13,26 @@ import type { Fill } from './hole-filler.ts'
 import type { Replica } from './replica.ts'
 
 /** Bytes of a `.log` file. */
-interface Piece {
+interface FilePiece {
   readonly replica: Replica
   readonly segment: bigint
   readonly position: number
   readonly bytes: number
   /** Absent for those of the log that is repaired, which nobody else may write to. */
   readonly crc?: number
+  /** A new batch divides the bytes that `crc` covers, after this piece or before it. */
+  readonly isContinued?: true
+  readonly isRest?: true
   /** Where they go. */
   readonly at: number
 }
+
+/** A batch that no file has. */
+interface NewPiece extends Pick<FilePiece, 'bytes' | 'at'> {
+  readonly batch: Buffer
+}
+
+type Piece = FilePiece | NewPiece
 
 /** The `.log` file that a segment gets, as pieces of files that exist. So a dry run reads it without keeping it in memory. */
 export class RefilledSegment implements FileContents {
@@ -70,12 +80,34 @@ export class RefilledSegment implements FileContents {
     return [...segments.values()]
   }
 
+  /** A segment as it is, up to a byte position. */
+  static upTo(log: Replica, base: bigint, end: number): RefilledSegment {
+    const segment = new RefilledSegment(base)
+    segment.#add({ replica: log, segment: base, position: 0, bytes: end })
+    return segment
+  }
+
+  /** Puts a batch between two others. */
+  insert(position: number, batch: Buffer): void {
+    const pieces = this.#pieces
+    const later = pieces.splice(countWhile(pieces.length, (i) => (pieces[i]?.at ?? 0) < position))
+    const around = pieces.at(-1)
+    if (around !== undefined && 'replica' in around && around.at + around.bytes > position) {
+      const [head, tail] = split(around, position - around.at)
+      pieces.splice(-1, 1, head)
+      later.unshift(tail)
+    }
+    this.size = position
+    this.fitsIndexes = false
+    for (const piece of [{ batch, bytes: batch.length }, ...later]) this.#add(piece)
+  }
+
   #addRun({ first: { replica, segment, position }, bytes, crc }: Run, isComplete: boolean): void {
     this.fitsIndexes &&= isComplete
     this.#add({ replica, segment, position, bytes, crc })
   }
 
-  #add(piece: Omit<Piece, 'at'>): void {
+  #add(piece: Omit<FilePiece, 'at'> | Omit<NewPiece, 'at'>): void {
     if (piece.bytes > 0) this.#pieces.push({ ...piece, at: this.size })
     this.size += piece.bytes
   }
@@ -91,6 +123,12 @@ export class RefilledSegment implements FileContents {
         piece !== undefined && done < length;
         piece = pieces[++index]
       ) {
+        const skipped = position + done - piece.at
+        const wanted = Math.min(length - done, piece.bytes - skipped)
+        if ('batch' in piece) {
+          done += piece.batch.copy(target, targetStart + done, skipped, skipped + wanted)
+          continue
+        }
         if (current?.piece !== piece) {
           current?.file.close()
           current = {
@@ -98,8 +136,6 @@ export class RefilledSegment implements FileContents {
             file: piece.replica.fs.open(piece.replica.logPath(piece.segment), 'read'),
           }
         }
-        const skipped = position + done - piece.at
-        const wanted = Math.min(length - done, piece.bytes - skipped)
         if (
           current.file.read(target, targetStart + done, wanted, piece.position + skipped) < wanted
         )
@@ -115,16 +151,21 @@ export class RefilledSegment implements FileContents {
   writeTo(file: OpenFile): void {
     const contents = this.open()
     const buffer = acquireIoBuffer()
+    let crc = 0
     try {
       for (const piece of this.#pieces) {
-        let crc = 0
+        if ('batch' in piece) {
+          file.write(piece.batch, piece.at)
+          continue
+        }
+        if (piece.isRest !== true) crc = 0
         for (let done = 0; done < piece.bytes; done += buffer.length) {
           const chunk = buffer.subarray(0, piece.bytes - done)
           contents.read(chunk, 0, chunk.length, piece.at + done)
           if (piece.crc !== undefined) crc = crc32c(chunk, crc)
           file.write(chunk, piece.at + done)
         }
-        if (crc !== (piece.crc ?? 0)) throw changed(piece)
+        if (piece.isContinued !== true && crc !== (piece.crc ?? 0)) throw changed(piece)
       }
     } finally {
       releaseIoBuffer(buffer)
@@ -133,7 +174,14 @@ export class RefilledSegment implements FileContents {
   }
 }
 
-function changed({ replica, segment }: Piece): StorageIoError {
+function split(piece: FilePiece, bytes: number): [FilePiece, FilePiece] {
+  return [
+    { ...piece, bytes, isContinued: true },
+    { ...piece, position: piece.position + bytes, bytes: piece.bytes - bytes, isRest: true },
+  ]
+}
+
+function changed({ replica, segment }: FilePiece): StorageIoError {
   return new StorageIoError(`${replica.shown} was changed while its batches were copied`, {
     file: replica.logPath(segment),
     hint: 'no segment was replaced; run the command again',

@@ -29,7 +29,7 @@ export function refilledRanges({ shown }: RepairTarget, { fills }: RefillPlan): 
 }
 
 export function refillFindings(target: RepairTarget, plan: RefillPlan): RepairFinding[] {
-  const { fills, lacking, spared, problems, hasTransactions } = plan
+  const { fills, spared, problems } = plan
   const copied = refilledRanges(target, plan).map(({ file, bytes, source, ...range }) => ({
     ...{ file, bytes },
     message: `${offsetsText([range])} from ${source}`,
@@ -41,11 +41,6 @@ export function refillFindings(target: RepairTarget, plan: RefillPlan): RepairFi
       message: `the damaged bytes at byte ${position} are left out`,
     }))
   const messages = [...problems, ...shortfalls(plan), ...sourceNotes(plan)]
-  if (lacking.length > 0 && hasTransactions) {
-    messages.push(
-      "if a transaction's marker is among the lacking offsets, its records share the outcome of the producer's next transaction",
-    )
-  }
   if (spared.length > 0) {
     const isGuess = spared.some(({ removal }) => removal === 'possible-compaction')
     const cure = isGuess

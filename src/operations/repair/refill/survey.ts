@@ -1,4 +1,5 @@
 import { MAX_INT64 } from '../../../bytes/limits.ts'
+import { isPlaceholder } from '../../../internal-topics/placement/mirror-directory.ts'
 import type { DamagedBytes, PlacedBatch, Replica } from './replica.ts'
 
 const MAX_DOUBTED_RUN = 16
@@ -20,6 +21,8 @@ export interface Gap {
   /** The nearest intact batches, in whatever segment. */
   readonly before: PlacedBatch | undefined
   after: PlacedBatch | undefined
+  /** The rest of the segment is markers that an earlier repair has put in the place of lost ones. */
+  readonly hasPlaceholders?: boolean
 }
 
 /** A batch next to a gap, whose offsets adjoin no other batch. Nothing in its own log would show that they are false. */
@@ -43,6 +46,8 @@ export class Survey {
   readonly #log: Replica
   #index = 0
   #last: PlacedBatch | undefined
+  /** The last batch, apart from markers that replace lost ones. */
+  #lastOriginal: PlacedBatch | undefined
   /** The epoch that the checkpoint has for the last batch. */
   #listed: number | undefined
   #sinceChange = 0
@@ -87,6 +92,7 @@ export class Survey {
     this.hasTransactions ||= batch.view.isTransactional
     this.first ??= batch
     this.#last = batch
+    if (!batch.view.isControl || !isPlaceholder(batch.view)) this.#lastOriginal = batch
   }
 
   #keepLone(): void {
@@ -117,6 +123,12 @@ export class Survey {
   }
 
   #addGap(where: Gap['where'], to: bigint): void {
+    const hasPlaceholders =
+      where === 'segment-end' &&
+      this.#damage === undefined &&
+      this.#last?.segment === this.#segment &&
+      this.#last !== this.#lastOriginal
+    if (hasPlaceholders) this.#last = this.#lastOriginal
     const [segment, before, damage] = [this.#segment, this.#last, this.#damage]
     const position = before?.segment === segment ? before.position + before.size : 0
     this.gaps.push({
@@ -124,6 +136,7 @@ export class Survey {
       isTail: damage?.kind === 'tail' && damage.position === position,
       before,
       after: undefined,
+      hasPlaceholders,
     })
     this.#damage = undefined
   }

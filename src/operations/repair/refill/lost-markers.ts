@@ -1,0 +1,98 @@
+import { countWhile } from '../../../collections/count-while.ts'
+import { ifReadable } from '../../../internal-topics/placement/directories.ts'
+import type { Batch } from '../../../records/batch.ts'
+import { readEndTransactionMarker } from '../../../records/control-record.ts'
+import { OverlayFileSystem } from '../../../storage/index.ts'
+import type { OffsetSpan } from '../../locate/missing-offsets.ts'
+import { doubtText, type LostMarker, markerBytes } from '../../outcomes/lost-marker.ts'
+import { TransactionOutcomes } from '../../outcomes/transaction-outcomes.ts'
+import type { RepairFinding } from '../result.ts'
+import type { RefillPlan } from './plan.ts'
+import { RefilledSegment } from './refilled-segment.ts'
+import { Replica } from './replica.ts'
+
+/** A marker that goes to a byte position of a refilled segment. */
+interface Insertion {
+  readonly marker: LostMarker
+  readonly segment: bigint
+  readonly position: number
+  readonly bytes: Buffer
+}
+
+/** The segments of a plan, with a replacement for each transaction marker among the offsets that no source has. */
+export function segmentsWithMarkers(
+  log: Replica,
+  { fills, lacking, hasTransactions }: RefillPlan,
+): { readonly segments: RefilledSegment[]; readonly findings: RepairFinding[] } {
+  const refilled = RefilledSegment.allOf(log, fills)
+  if (lacking.length === 0 || !hasTransactions) return { segments: refilled, findings: [] }
+  const fs = new OverlayFileSystem(log.fs)
+  for (const segment of refilled) fs.place(log.logPath(segment.baseOffset), segment)
+  const isLacking = ({ from, to }: OffsetSpan): boolean => {
+    const next = lacking[countWhile(lacking.length, (n) => (lacking[n]?.lastOffset ?? 0n) < from)]
+    return next !== undefined && next.firstOffset < to
+  }
+  const outcomes = new TransactionOutcomes(log, { repaired: { fs, isLacking } })
+  const { insertions, ends } = insertionsInto(new Replica(fs, log), outcomes)
+
+  const segments = new Map(refilled.map((segment) => [segment.baseOffset, segment]))
+  // The last comes first, so that the positions of the others stay right.
+  for (const { segment: base, position, bytes } of insertions.toReversed()) {
+    const segment = segments.get(base) ?? RefilledSegment.upTo(log, base, ends.get(base) ?? 0)
+    segments.set(base, segment)
+    segment.insert(position, bytes)
+  }
+  const messages = [
+    ...insertions.map(
+      ({ marker: { lastOffset, outcome, producerId, firstOffset } }) =>
+        `offset ${lastOffset} gets a marker to ${outcome} the transaction of producer ${producerId} from offset ${firstOffset}`,
+    ),
+    ...outcomes.doubts.map((doubt) => doubtText(doubt)),
+  ]
+  return {
+    segments: [...segments.values()].sort((a, b) => Number(a.baseOffset - b.baseOffset)),
+    findings: messages.map((message) => ({ file: log.shown, message })),
+  }
+}
+
+/** @returns also the byte position after the last batch of each segment, which a torn tail may follow */
+function insertionsInto(
+  log: Replica,
+  outcomes: TransactionOutcomes,
+): { readonly insertions: readonly Insertion[]; readonly ends: ReadonlyMap<bigint, number> } {
+  const ends = new Map<bigint, number>()
+  const insertions: Insertion[] = []
+  const coordinatorEpochs = new Map<bigint, number | undefined>()
+  let lastEpoch: number | undefined
+  const insert = (marker: LostMarker): void => {
+    const segment = log.bases.findLast((base) => base <= marker.lastOffset) ?? 0n
+    const position = ends.get(segment) ?? 0
+    const leader = log.listedEpoch(marker.lastOffset) ?? lastEpoch
+    const coordinator = coordinatorEpochs.get(marker.producerId)
+    insertions.push({
+      marker,
+      segment,
+      position,
+      bytes: markerBytes(marker, { leader, coordinator }),
+    })
+  }
+  for (const found of log.walk(0n)) {
+    if (found.kind !== 'batch') continue
+    const { view } = found
+    outcomes.lostBefore(found).forEach(insert)
+    // Recovery reports a marker that cannot be read.
+    ifReadable(() => {
+      outcomes.observe(view)
+      if (view.isControl) coordinatorEpochs.set(view.producerId, coordinatorEpochOf(view))
+    })
+    ends.set(found.segment, found.position + found.size)
+    lastEpoch = found.epoch
+  }
+  outcomes.lostAtEnd().forEach(insert)
+  return { insertions, ends }
+}
+
+function coordinatorEpochOf(batch: Batch): number | undefined {
+  const [record] = batch.records()
+  return record && readEndTransactionMarker(record, batch.place)?.coordinatorEpoch
+}
