@@ -4,6 +4,7 @@ import type { FileSystem, ProducerSnapshotEntry } from '../../storage/index.ts'
 import type { LogPlace } from '../locate/former-log.ts'
 import type { OffsetSpan } from '../locate/missing-offsets.ts'
 import {
+  type BatchOffsets,
   type CompletedTransaction,
   ongoingIn,
   OpenTransactions,
@@ -58,10 +59,10 @@ export class TransactionOutcomes {
     this.#isDamaged = true
   }
 
-  /** Takes in the next batch; a control batch must be whole. @returns the transaction that it ends, if any */
-  observe(batch: Batch): CompletedTransaction | undefined {
-    const completed = this.open.observe(batch)
-    if (this.open.byProducer.size > 0) this.#nextOffset = batch.lastOffset + 1n
+  /** See {@link OpenTransactions.observe}. */
+  observe(batch: Batch, offsets: BatchOffsets = batch): CompletedTransaction | undefined {
+    const completed = this.open.observe(batch, offsets)
+    if (this.open.byProducer.size > 0) this.#nextOffset = offsets.lastOffset + 1n
     this.#isDamaged = false
     return completed
   }

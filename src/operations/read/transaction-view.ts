@@ -3,6 +3,7 @@ import type { SegmentContext } from '../../storage/index.ts'
 import type { LogPlace } from '../locate/former-log.ts'
 import type { LostMarker, TransactionInDoubt } from '../outcomes/lost-marker.ts'
 import { type ProducersAt, TransactionOutcomes } from '../outcomes/transaction-outcomes.ts'
+import type { BatchOffsets } from '../scan/open-transactions.ts'
 import { PartitionWalk } from '../scan/partition-walk.ts'
 import { TransactionTracker } from '../scan/transaction-tracker.ts'
 import { isDamage } from './damage.ts'
@@ -44,6 +45,10 @@ export class TransactionView {
     this.#options = options
     this.#scan = this.#begin('headers')
     this.#observe()
+    if (!this.#scan.isChecked && this.#isHeldByDamage()) {
+      this.#beginChecked()
+      this.#observe()
+    }
     if (!options.follow) this.#addLost(this.#scan.outcomes.lostAtEnd())
     this.lastStableOffset = this.#scan.tracker.lastStableOffset
   }
@@ -61,6 +66,20 @@ export class TransactionView {
     }
   }
 
+  #beginChecked(): void {
+    this.close()
+    this.#scan = this.#begin('whole')
+  }
+
+  /** A damaged producer id looks like a transaction that never ends. */
+  #isHeldByDamage(): boolean {
+    const { context, start, highWatermark } = this.#options
+    const startOffset = this.#scan.tracker.lastStableOffset
+    if (startOffset < start.from || startOffset >= highWatermark) return false
+    const [first] = new PartitionWalk(context, { read: 'whole', startOffset })
+    return first?.kind === 'damage'
+  }
+
   #observe(): void {
     for (;;) {
       const { walker, outcomes, isChecked } = this.#scan
@@ -69,25 +88,22 @@ export class TransactionView {
       if (event === undefined || event.kind === 'tail') return
       if (event.kind === 'batch') {
         const isInOrder = isChecked || event.claim.lastOffset >= expected
-        if (isInOrder && this.#take(event.batch)) continue
+        if (isInOrder && this.#take(event.batch, event.claim)) continue
       } else if (event.kind !== 'damage') continue
       if (isChecked) outcomes.damaged()
-      else {
-        walker.close()
-        this.#scan = this.#begin('whole')
-      }
+      else this.#beginChecked()
     }
   }
 
   /** @returns false for a damaged batch, which reading comes upon too, and reports */
-  #take(header: Batch): boolean {
+  #take(header: Batch, offsets: BatchOffsets): boolean {
     const { walker, outcomes, tracker, isChecked } = this.#scan
     try {
-      const needsCheck = !isChecked && this.#mayBeginOrEnd(header)
+      const needsCheck = !isChecked && this.#mayBeMarker(header)
       const batch = needsCheck ? walker.whole(header) : header
       if (needsCheck && !batch.isValid()) return false
-      this.#addLost(outcomes.lostBefore(batch))
-      const completed = outcomes.observe(batch)
+      this.#addLost(outcomes.lostBefore(offsets))
+      const completed = outcomes.observe(batch, offsets)
       if (completed !== undefined) tracker.add(completed)
       return true
     } catch (error) {
@@ -96,11 +112,11 @@ export class TransactionView {
     }
   }
 
-  /** Whether a batch may begin or end a transaction. A marker with damaged attributes still has its size. */
-  #mayBeginOrEnd(batch: Batch): boolean {
-    const open = this.#scan.outcomes.open.byProducer
-    if (batch.isControl || (open.size > 0 && batch.sizeInBytes === MARKER_BYTES)) return true
-    return batch.isTransactional && !open.has(batch.producerId)
+  /** A marker with damaged attributes still has its size. */
+  #mayBeMarker({ isControl, sizeInBytes }: Batch): boolean {
+    return (
+      isControl || (sizeInBytes === MARKER_BYTES && this.#scan.outcomes.open.byProducer.size > 0)
+    )
   }
 
   #addLost(markers: readonly LostMarker[]): void {

@@ -13,6 +13,8 @@ export interface CompletedTransaction {
   readonly isMarkerLost?: true
 }
 
+export type BatchOffsets = Pick<Batch, 'baseOffset' | 'lastOffset'>
+
 export interface OngoingTransaction {
   readonly producerId: bigint
   readonly firstOffset: bigint
@@ -55,10 +57,15 @@ export class OpenTransactions {
     return this.#open
   }
 
-  /** Takes in the next batch; a control batch must be whole. @returns the transaction that it ends, if any */
-  observe(batch: Batch): CompletedTransaction | undefined {
+  /**
+   * Takes in the next batch; a control batch must be whole.
+   * @param offsets of the batch, from a caller that has read them already
+   * @returns the transaction that it ends, if any
+   */
+  observe(batch: Batch, offsets: BatchOffsets = batch): CompletedTransaction | undefined {
     if (!batch.isTransactional || !batch.hasProducerId) return undefined
-    const { producerId, producerEpoch, lastOffset } = batch
+    const { producerId, producerEpoch } = batch
+    const { lastOffset } = offsets
     const open = this.#open.get(producerId)
     if (batch.isControl) {
       const outcome = outcomeOf(batch)
@@ -67,7 +74,7 @@ export class OpenTransactions {
       return { producerId, firstOffset: open.firstOffset, lastOffset, outcome }
     }
     if (open === undefined) {
-      const firstOffset = batch.baseOffset
+      const firstOffset = offsets.baseOffset
       this.#open.set(producerId, { producerId, firstOffset, producerEpoch, lastOffset })
     } else {
       open.producerEpoch = producerEpoch

@@ -153,6 +153,14 @@ describe('a segment is lost', () => {
   })
 })
 
+test('a damaged producer id opens no transaction', async () => {
+  const dir = copyFixture(PAYMENTS)
+  const file = join(dir, logFileName(20n))
+  const producerIdOf44 = 2467 + 43
+  writeFileSync(file, readFileSync(file).fill(7, producerIdOf44, producerIdOf44 + 8))
+  expect((await read(dir, '--skip-damaged')).offsets).toEqual(without(44, 47))
+})
+
 test('the last marker of a segment without aborts was a commit', async () => {
   const dir = copyFixture(PAYMENTS)
   const file = join(dir, logFileName(2640n))
