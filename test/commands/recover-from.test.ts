@@ -284,7 +284,7 @@ describe('refuses', () => {
     // The repair ends the transaction with a marker of its own, and says so.
     const isMarker = what === 'a commit marker'
     expect(storedBatches(partly).some(({ offset }) => offset === missed.offset)).toBe(isMarker)
-    expect(run.output.includes(`offset ${missed.offset} gets a marker`)).toBe(isMarker)
+    expect(run.output.includes(`offset ${missed.offset} gets a marker to commit`)).toBe(isMarker)
     await succeed(Recover, a, '--from', mirror, '--from', b, ...config)
     expect(logBytes(a)).toEqual(original)
   })

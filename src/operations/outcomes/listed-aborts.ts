@@ -77,12 +77,32 @@ export class ListedAborts {
   }
 
   /** Whether an abort marker among some missing offsets would be listed. */
-  covers({ from, to }: OffsetSpan): boolean {
+  covers(span: OffsetSpan): boolean {
+    return this.#everySegment(span, (base) => this.#isComplete(base))
+  }
+
+  /**
+   * Whether nothing suggests that an index of some missing offsets is lost, although that is not proven: the whole log has no abort,
+   * or a lost segment has left its other indexes.
+   */
+  probablyCovers(span: OffsetSpan): boolean {
+    const lacksOnlyLog = (base: bigint): boolean =>
+      this.#former.lostBases.includes(base) && !this.#indexes.has(base)
+    if (this.#indexes.size === 0) return !this.#hasUnlistedAbort
+    return this.#everySegment(span, (base) => lacksOnlyLog(base) || this.#isComplete(base))
+  }
+
+  get #hasUnlistedAbort(): boolean {
+    return this.#former.bases.some((base) => this.#walk(base).hasUnlistedAbort)
+  }
+
+  /** False also if it is unknown which segment had some of the offsets. */
+  #everySegment({ from, to }: OffsetSpan, holds: (base: bigint) => boolean): boolean {
     // A snapshot may be all that is left of a segment.
     const starts = [...this.#bases, ...this.#former.snapshots].filter((at) => at > from && at < to)
     return [from, ...starts].every((offset) => {
       const base = this.#segmentOf(offset)
-      return this.#hasReached(base, offset) && this.#isComplete(base)
+      return this.#hasReached(base, offset) && holds(base)
     })
   }
 
@@ -109,7 +129,7 @@ export class ListedAborts {
     if (this.#indexes.has(base) && !isListed) return false
     if (this.#indexes.size > 0) return !this.#walk(base).hasUnlistedAbort
     const hasSideFiles = fs.exists(join(dir, offsetIndexFileName(base)))
-    return hasSideFiles && !bases.some((each) => this.#walk(each).hasUnlistedAbort)
+    return hasSideFiles && !this.#hasUnlistedAbort
   }
 
   #walk(base: bigint): Walked {

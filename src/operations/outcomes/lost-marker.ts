@@ -7,7 +7,7 @@ import type { CompletedTransaction } from '../scan/open-transactions.ts'
 /** The end of a transaction whose marker is lost. No intact batch and no other lost marker has its `lastOffset`. */
 export interface LostMarker extends CompletedTransaction {
   readonly producerEpoch: number
-  /** Nothing tells the outcome. It counts as an abort, so that no aborted record is taken for a committed one. */
+  /** Nothing proves the outcome. */
   readonly isInDoubt: boolean
 }
 
@@ -18,8 +18,8 @@ export interface TransactionInDoubt {
   /** Included. */
   readonly lastOffset: bigint
   /**
-   * A transaction that has ended among the missing offsets counts as aborted. One that may reach across them follows its producer's
-   * next marker, or stays open if there is none.
+   * A transaction that has ended among the missing offsets counts as aborted if an index seems to be lost there, and otherwise as
+   * committed. One that may reach across them follows its producer's next marker, or stays open if there is none.
    */
   readonly countsAs: 'committed' | 'aborted' | 'open'
 }

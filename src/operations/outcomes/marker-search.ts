@@ -171,8 +171,11 @@ export class MarkerSearch {
   #end({ transaction, openAt, endedBy }: Undecided, before?: bigint): void {
     const to = lowest(endedBy, before)
     const isInDoubt = !this.#isCovered({ from: openAt, to })
+    const isCommit = this.#missingIn({ from: openAt, to }).every((part) =>
+      this.#evidence.aborts.probablyCovers(part),
+    )
     const spans = this.#missingIn({ from: highest(openAt, transaction.lastOffset), to })
-    this.#ended.push({ transaction, outcome: isInDoubt ? 'abort' : 'commit', isInDoubt, spans })
+    this.#ended.push({ transaction, outcome: isCommit ? 'commit' : 'abort', isInDoubt, spans })
     this.#undecided.delete(transaction.producerId)
     this.#open.end(transaction.producerId)
   }
@@ -231,7 +234,7 @@ export class MarkerSearch {
       if (lastOffset === undefined) this.#doubt(transaction, 'open')
       else {
         markers.push({ ...transaction, lastOffset, outcome, isInDoubt })
-        if (isInDoubt) this.#doubt(transaction, 'aborted')
+        if (isInDoubt) this.#doubt(transaction, outcome === 'commit' ? 'committed' : 'aborted')
       }
     }
     return {

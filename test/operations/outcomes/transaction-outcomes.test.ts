@@ -124,6 +124,12 @@ describe('a page with two markers is zeroed', () => {
 })
 
 describe('a segment is lost', () => {
+  test('if it has left indexes, and none of aborts, its transactions are named and delivered', async () => {
+    const { offsets, notes } = await read(remove(copyFixture(PAYMENTS), /2640\.log/))
+    expect(offsets).toEqual(COMMITTED)
+    expect(notes).toMatch(/in doubt.*counts as committed/)
+  })
+
   test('a replica that is found after the loss was accepted replaces the added markers', async () => {
     const dir = remove(join(copyFixture('broker-4.1.0'), 'payments-0'), /0020\./)
     const accept = () => runCommand(Recover, [dir, '--from', copyFixture(dir), '--accept-loss'])
