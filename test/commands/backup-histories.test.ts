@@ -1,0 +1,19 @@
+import { expect, onTestFailed, test } from 'vitest'
+import { History } from '../support/backup-histories/history.ts'
+import { part } from '../support/part.ts'
+import { newStateDirectory } from '../support/restore.ts'
+
+const SEEDS = Array.from({ length: 200 }, (_, index) => index + 1)
+
+test.each(part(SEEDS, 50))(
+  'the backups and exports of history %i equal the ledger',
+  async (seed) => {
+    newStateDirectory()
+    const history = await History.start(seed)
+    onTestFailed(() => console.error(history.steps.join('\n')))
+    await history.play()
+    const { succeeded, compared } = history.counts
+    expect(compared).toBeGreaterThanOrEqual(3)
+    expect(compared).toBeGreaterThan(succeeded / 2)
+  },
+)
