@@ -104,7 +104,7 @@ export async function exportToFile(
   const file = ExportFile.open(path, { ...options, isResumable })
   let writtenBytes = 0
   try {
-    const { from, ...prepared } = await (format === 'parquet'
+    const { from, lastName, ...prepared } = await (format === 'parquet'
       ? parquetExport(sources, options)
       : textExport(sources, file, { ...options, format }))
     const { partitions, isComplete, uncommittedRecords } = await exportRecords(from, {
@@ -118,7 +118,10 @@ export async function exportToFile(
       },
     })
     const records = partitions.reduce((sum, each) => sum + each.records, 0)
-    const exported = { records, partitions, uncommittedRecords }
+    // As in earlier releases, the partitions that the file had finished are not listed, unless they have new records.
+    const resumedAt = partitions.findIndex(({ partition }) => partition === lastName)
+    const listed = partitions.filter((each, index) => index >= resumedAt || each.records > 0)
+    const exported = { records, partitions: listed, uncommittedRecords }
     const result = { file: path, format, bytes: file.size, ...exported }
     if (!isComplete) return { ...result, interrupted: true }
     file.commit()
@@ -159,6 +162,8 @@ interface PreparedExport extends Pick<
   'writer' | 'onProgress' | 'isContinued' | 'hasFirstLayout'
 > {
   readonly from: readonly RecordSource[]
+  /** The partition with which a continued file ends. */
+  readonly lastName?: string | undefined
 }
 
 async function textExport(
@@ -180,7 +185,8 @@ async function textExport(
   })
   // After the signal the export ends before its first record, whatever its sources are.
   const from = (await unlessAborted(resuming, signal)) ?? sources
-  return { writer, from, isContinued: file.size > 0, hasFirstLayout: rows.hasFirstLayout }
+  const { hasFirstLayout, lastName } = rows
+  return { writer, from, lastName, isContinued: file.size > 0, hasFirstLayout }
 }
 
 /** Where the types of decoded columns are wanted, the records are read twice. */
