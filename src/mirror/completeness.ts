@@ -53,6 +53,10 @@ export class Completeness {
     return this.#topics.get(topic)?.records
   }
 
+  wasComplete(topic: string): boolean {
+    return this.#of(topic).lastCompleteTimestamp !== null
+  }
+
   topicsThatAre(records: Records): string[] {
     return [...this.#topics.keys()].filter((topic) => this.recordsOf(topic) === records)
   }
@@ -117,11 +121,11 @@ export class Completeness {
   }
 
   /** Records that the cluster has deleted offsets that were not copied. */
-  addGap(topic: string): void {
+  addGap({ topic, log }: MirrorCopy): void {
     const isFirst = this.#of(topic).lastGapTimestamp === null
     this.#change(topic, { lastGapTimestamp: this.#now() })
     if (isFirst) this.#save()
-    if (this.#mayBeCompacted(topic)) this.#missTombstones(topic)
+    if (log.sizeInBytes > 0 && this.#mayBeCompacted(topic)) this.#missTombstones(topic)
   }
 
   /**

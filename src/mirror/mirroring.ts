@@ -300,6 +300,9 @@ export class Mirroring {
       // The commits were read before this catalog, so they are the last ones of the topics that it lacks.
       this.#writeCommits()
       this.#earlier.setAsideReplaced(topics)
+    } else {
+      const replaced = new Set(folder.replacedBy(topics).map(({ name }) => name))
+      if (replaced.size > 0) this.#commits?.forget(({ topic }) => replaced.has(topic))
     }
     for (const { name, aside, why } of folder.update(topics)) {
       this.#note(`${name} was renamed to ${aside}: ${why}`)
@@ -336,7 +339,8 @@ export class Mirroring {
         this.#removals.addRecords(name, offsetCount)
         this.#hasNewLogStart = true
       },
-      onGap: () => this.#completeness.addGap(topic),
+      wasComplete: () => this.#completeness.wasComplete(topic),
+      onGap: () => this.#completeness.addGap(copy),
       onCleaned: () => this.#completeness.addCleaned(copy),
       onCaughtUp: () => {
         if (this.#options.once !== true) this.#refreshSoon()

@@ -22,7 +22,9 @@ interface MirrorCopyOptions {
   readonly onNote: (text: string) => void
   /** Called with the number of offsets that the copy had, and removed because the cluster has deleted them. */
   readonly onRemoved: (offsetCount: bigint) => void
-  /** Called before the copy skips offsets that the cluster has deleted, while it keeps earlier ones. */
+  /** Whether the mirror has ever had all of the topic. What was deleted before that is no gap. */
+  readonly wasComplete: () => boolean
+  /** Called before a copy that keeps records skips offsets that the cluster has deleted. */
   readonly onGap: () => void
   /** Called before the copy skips offsets that the cluster has compacted away, while it has earlier ones. */
   readonly onCleaned: () => void
@@ -111,7 +113,12 @@ export class MirrorCopy extends PartitionCopy {
 
   override outOfRange(range: LeaderRange): void {
     const { log, name } = this
-    const { onNote, onGap } = this.#options
+    const { deletions, wasComplete, onNote, onGap } = this.#options
+    if (log.sizeInBytes === 0 && range.logStartOffset > log.logEndOffset && wasComplete()) {
+      // A replica takes an empty log at offset 0 for a new one, which has missed nothing.
+      if (log.logEndOffset === 0n) onNote(missedText(name, 0n, range.logStartOffset))
+      if (deletions.areKept) onGap()
+    }
     if (!this.#keepsRecords || range.logStartOffset <= log.logEndOffset) {
       this.#countRemoved(() => super.outOfRange(range))
       return

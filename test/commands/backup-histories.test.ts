@@ -4,8 +4,10 @@ import { part } from '../support/part.ts'
 import { newStateDirectory } from '../support/restore.ts'
 
 const SEEDS = Array.from({ length: 200 }, (_, index) => index + 1)
+/** Records of an added partition are deleted before the next mirror, and a topic returns with fewer partitions. */
+const FOUND = [3, 7]
 
-test.each(part(SEEDS, 50))(
+test.each([...new Set([...FOUND, ...part(SEEDS, 70)])])(
   'the backups and exports of history %i equal the ledger',
   async (seed) => {
     newStateDirectory()

@@ -193,7 +193,9 @@ export class History {
     )
     expect(run.stderr).not.toContain('This is unexpected')
     if (run.exitStatus === 0 && !isInterrupted) this.counts.succeeded++
-    return { ...run, isDisturbed: isInterrupted || (isDisturbed && lasts), isInterrupted }
+    // Without the response to CreateTopics, a restore cannot know who has created the topic.
+    const mayFail = lasts || (fault === 'close-after' && api === 'CreateTopics')
+    return { ...run, isDisturbed: isInterrupted || (isDisturbed && mayFail), isInterrupted }
   }
 
   async #mirror(mayFail: boolean): Promise<boolean> {
