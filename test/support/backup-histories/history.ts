@@ -251,6 +251,7 @@ export class History {
       const run = await this.#run(Restore, [this.#backup, '--yes'], target, mayFail ? APIS : [])
       if (hasFailed(run)) return false
       expect(await contentsOf(...target.flags)).toEqual(expected)
+      expect(run.stderr).not.toContain('Retention cannot be turned off')
       expect(await target.configs()).toEqual(CONFIG)
       return true
     }, true)

@@ -209,7 +209,8 @@ export class TargetTopic {
   #nowHas(asked: ConfigProperties, described: TopicConfigs | undefined): void {
     this.asked = asked
     this.isDescribed = described !== undefined
-    this.configs = described ?? { own: asked, effective: asked }
+    const defaults = without(this.configs.effective, Object.keys(this.configs.own))
+    this.configs = described ?? { own: asked, effective: { ...defaults, ...asked } }
     this.#validations.clear()
   }
 
