@@ -101,6 +101,26 @@ test.each(['1 2 3', '1 2', '3 1', '2 3'])('the nodes %s agree with the ledger', 
   await expectLedger(adopted)
 })
 
+test('an export that began with what only the stale node has continues', async () => {
+  const file = newPath('all.ndjson')
+  const begin = async (topic: string): Promise<string> => {
+    const rows = await stdoutOf(Export, join(untouched, 'node-3'), '--topic', topic)
+    const first = rows.slice(0, rows.indexOf('\n') + 1)
+    rmSync(file, { force: true })
+    writeFileSync(`${file}.partial`, first)
+    return first
+  }
+  const argv = [untouched, ...COMMITTED, '--output', file, '--resume']
+  const first = await begin('audit')
+  await succeeds(Export, ...argv)
+  const text = readFileSync(file, 'utf8')
+  expect(text.startsWith(first)).toBe(true)
+  expectRecords(text.slice(first.length))
+  await begin('gone')
+  expect((await runCommand(Export, argv)).stderr).toContain('name its topic')
+  expect(await succeeds(Export, ...argv, '--topic', 'gone')).toContain('49 records')
+})
+
 async function read(...argv: string[]): Promise<{ count: number; notes: string }> {
   const { stdout, stderr, exitStatus } = await runCommand(Read, [...argv, '--count'])
   expect(exitStatus, stderr).toBe(0)

@@ -33,7 +33,10 @@ export async function resumedSources(
   const others = [...rows.last.keys()].filter((label) => !byLabel.has(label))
   if (others.length > 0) {
     const text = `${path} holds records of ${namesText(others) || 'one partition'}, which ${others.length === 1 ? 'is' : 'are'} not among those to export`
-    if (others.length === rows.last.size) throw new InvalidArgumentError(text)
+    if (others.length === rows.last.size)
+      throw new InvalidArgumentError(text, {
+        hint: 'name its topic or partition to continue it, or start again with --force instead of --resume',
+      })
     onNote(text, false)
   }
 

@@ -1,4 +1,5 @@
 import { isSameConfig } from '../../../client/topic-admin.ts'
+import type { ConfigProperties } from '../../../storage/index.ts'
 import type { ReplacedConfig } from './journal.ts'
 import type { TargetTopic } from './target-topic.ts'
 import { CLAMPED_MS, hasPolicy, MARKER, RETENTION, temporaryConfigs } from './temporary-configs.ts'
@@ -12,6 +13,10 @@ export interface LeftConfigs {
   readonly guessed: readonly string[]
 }
 
+export function hasMarker(own: ConfigProperties): boolean {
+  return own[MARKER.name] === MARKER.value || Number(own[MARKER.name]) === CLAMPED_MS
+}
+
 /** A config that the operator has changed since is the operator's. */
 export function leftConfigs({ configs, earlier }: TargetTopic, needs: TopicNeeds): LeftConfigs {
   const { own, effective } = configs
@@ -20,7 +25,7 @@ export function leftConfigs({ configs, earlier }: TargetTopic, needs: TopicNeeds
   const known = new Map(
     Object.entries(earlier?.replaced ?? {}).filter(([name, { value }]) => isSet(name, value)),
   )
-  const isMarked = own[MARKER.name] === MARKER.value || Number(own[MARKER.name]) === CLAMPED_MS
+  const isMarked = hasMarker(own)
   const isInJournal = earlier?.isFinished === false
   const suspects = [
     ...(isMarked ? [[MARKER.name, MARKER.value] as const, ...temporaryConfigs(needs)] : []),

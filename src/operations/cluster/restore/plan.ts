@@ -30,6 +30,7 @@ import {
   topicFilter,
   type TopicSelection,
 } from './source-topics.ts'
+import { fullerReplicas, withDeletedTopics } from './stale-nodes.ts'
 import { refuseUnfit, targetNotes } from './target-checks.ts'
 import { readTargetCluster } from './target-cluster.ts'
 import { TargetTopic } from './target-topic.ts'
@@ -55,10 +56,11 @@ export interface RestorePlan {
 /** Reads the whole source and asks the cluster, and writes nothing but the hold. Throws as {@link planTopic}. */
 export async function planRestore(
   cluster: Cluster,
-  source: Source,
+  given: Source,
   options: PlanOptions & OperationOptions,
   hold: SourceHold,
 ): Promise<RestorePlan> {
+  const source = await withDeletedTopics(cluster, given, options)
   const onNote = (text: string): void => source.note(text)
   const around = nodeAroundSource(source)
   const isWanted = topicFilter(source, around, options)
@@ -83,6 +85,7 @@ export async function planRestore(
     chosen.flatMap(({ partitions }) => partitions),
     options,
   )
+  const fuller = fullerReplicas(source)
   const topics: TopicPlan[] = []
   const offsetsByTopic: TranslatedOffset[][] = []
   for (const [topic, target] of pairs) {
@@ -90,7 +93,7 @@ export async function planRestore(
       topic.isReplaced ? [] : (byPartition.get(nameOf({ topic: topic.name, partition })) ?? [])
     const positionsIn = (partition: number): bigint[] =>
       offsetsIn(partition).map(({ sourceOffset }) => sourceOffset)
-    const plan = await planTopic(topic, target, { ...options, positionsIn, onRead, onNote })
+    const plan = await planTopic(topic, target, { ...options, fuller, positionsIn, onRead, onNote })
     topics.push(plan)
     offsetsByTopic.push(translateOffsets(plan, offsetsIn, onNote))
   }

@@ -69,6 +69,7 @@ export function topicFilter(
 ): (topic: string) => boolean {
   const names = new Set([
     ...source.partitions().map(({ topic }) => topic),
+    ...source.replicas().map(({ topic }) => topic),
     ...(around?.node.topicNames ?? []),
   ])
   const leftOut = new Set(

@@ -1,11 +1,13 @@
 import type { ConfigProperties } from '../../../storage/index.ts'
+import type { PartitionPath } from '../../locate/resolve-path.ts'
+import type { RecordSource } from '../../read/record-source.ts'
 import { sourcesOfTopic } from '../topic-sources.ts'
-import { compareRecords } from './compare.ts'
+import { compareRecords, type Comparison } from './compare.ts'
 import { type ConfigPlan, planConfigs } from './configs.ts'
 import type { RestoredPartition } from './result.ts'
-import { type OnRead, SourceLog } from './source-log.ts'
+import { type OnRead, SourceLog, type SourceLogOptions } from './source-log.ts'
 import type { SourceTopic } from './source-topics.ts'
-import type { TargetTopic } from './target-topic.ts'
+import type { LogRange, TargetTopic } from './target-topic.ts'
 import { TopicNeeds } from './topic-needs.ts'
 
 export interface PartitionPlan extends RestoredPartition {
@@ -29,9 +31,13 @@ export interface TopicPlanOptions {
   readonly config: ConfigProperties
   /** The offsets at which groups stand in a partition. */
   readonly positionsIn: (partition: number) => readonly bigint[]
+  /** The other replicas from which an earlier restore may have taken a partition, by its directory. */
+  readonly fuller: ReadonlyMap<string, readonly PartitionPath[]>
   readonly onRead: OnRead
   readonly onNote: (text: string) => void
 }
+
+type ComparedPlan = PartitionPlan & Comparison
 
 const EMPTY = { logStartOffset: 0n, logEndOffset: 0n }
 
@@ -58,35 +64,27 @@ export async function planTopic(
   const partitions: PartitionPlan[] = []
   for (const [index, path] of source.partitions.entries()) {
     const { partition } = path
-    const { logStartOffset: baseOffset, logEndOffset } = ranges[index] ?? EMPTY
-    const log = await SourceLog.read(path, {
-      ...options,
-      needs,
-      positions: [baseOffset, sentUpTo.get(partition) ?? 0n, ...options.positionsIn(partition)],
-    })
-    const { records } = log
-    const present = Number(logEndOffset - baseOffset)
-    const recordsBefore = Math.min(present, records)
-    const reader = recordsBefore > 0 ? readers[partition] : undefined
-    const range = { startOffset: baseOffset, endOffset: baseOffset + BigInt(recordsBefore) }
-    const { equal = 0, differsAt } =
-      (reader &&
-        (await compareRecords(
-          reader,
-          log.batches(0, () => options.onRead(0)),
-          range,
-        ))) ??
-      {}
-    if (differsAt !== undefined) throw target.hasOtherRecords(partition, differsAt)
-    partitions.push({
-      partition,
-      records,
-      recordsBefore,
-      baseOffset,
-      log,
-      equal,
-      hasLaterRecords: present > records,
-    })
+    const range = ranges[index] ?? EMPTY
+    const positions = [
+      range.logStartOffset,
+      sentUpTo.get(partition) ?? 0n,
+      ...options.positionsIn(partition),
+    ]
+    const planFrom = (replica: PartitionPath): Promise<ComparedPlan> =>
+      planPartition(replica, readers[partition], range, { ...options, needs, positions })
+    let plan = await planFrom(path)
+    const fits = plan.differsAt === undefined && !plan.hasLaterRecords
+    for (const replica of fits ? [] : (options.fuller.get(path.dir) ?? [])) {
+      const other = await planFrom(replica)
+      if (other.differsAt !== undefined || other.equal <= plan.equal) continue
+      options.onNote(
+        `the restore of ${path.name} began with all records of ${replica.shown} and continues with them, although other replicas have removed some`,
+      )
+      plan = other
+      break
+    }
+    if (plan.differsAt !== undefined) throw target.hasOtherRecords(partition, plan.differsAt)
+    partitions.push(plan)
   }
   const configs = await planConfigs({
     ...{ source, target, needs },
@@ -95,4 +93,34 @@ export async function planTopic(
     hasBegun: partitions.some(({ recordsBefore }) => recordsBefore > 0),
   })
   return { source, target, partitions, needs, configs }
+}
+
+async function planPartition(
+  path: PartitionPath,
+  reader: RecordSource | undefined,
+  { logStartOffset: baseOffset, logEndOffset }: LogRange,
+  options: SourceLogOptions,
+): Promise<ComparedPlan> {
+  const log = await SourceLog.read(path, options)
+  const { records } = log
+  const present = Number(logEndOffset - baseOffset)
+  const recordsBefore = Math.min(present, records)
+  const range = { startOffset: baseOffset, endOffset: baseOffset + BigInt(recordsBefore) }
+  const comparison =
+    reader === undefined || recordsBefore === 0
+      ? { equal: 0, differsAt: undefined }
+      : await compareRecords(
+          reader,
+          log.batches(0, () => options.onRead(0)),
+          range,
+        )
+  return {
+    ...comparison,
+    partition: path.partition,
+    records,
+    recordsBefore,
+    baseOffset,
+    log,
+    hasLaterRecords: present > records,
+  }
 }

@@ -1,0 +1,54 @@
+/** Earlier releases restored what only a stale node has. Such a restore continues as it began. */
+import type { Cluster } from '../../../client/cluster.ts'
+import { listOffsets, LOG_END, LOG_START } from '../../../client/list-offsets.ts'
+import { configsIfDescribed } from '../../../client/topic-admin.ts'
+import { areLevel } from '../../locate/replicas.ts'
+import type { PartitionPath } from '../../locate/resolve-path.ts'
+import type { Source } from '../../locate/source.ts'
+import { readTopics } from '../summary/partitions.ts'
+import { hasMarker } from './left-configs.ts'
+import type { TopicSelection } from './source-topics.ts'
+
+/** The source with those of its deleted topics that get a new name, or whose restore has begun. */
+export async function withDeletedTopics(
+  cluster: Cluster,
+  source: Source,
+  { topics, renames }: TopicSelection,
+): Promise<Source> {
+  if (topics !== undefined) return source
+  const deleted = new Set(
+    source.clusters
+      .flatMap((each) => each.replicas().filter((found) => each.isDeleted(found)))
+      .map(({ topic }) => topic),
+  )
+  if (deleted.size === 0) return source
+  const namedTopics = [...renames.keys()]
+  const newNames = new Set(renames.values())
+  for (const { name, partitions } of (await readTopics(cluster)).topics) {
+    if (!deleted.has(name) || newNames.has(name)) continue
+    const places = partitions.map((_, partition) => ({ topic: name, partition }))
+    const ends = await listOffsets(cluster, places, [LOG_START, LOG_END])
+    const hasRecords = [...ends.values()].some(
+      (at) => typeof at === 'function' && at(LOG_END).offset > at(LOG_START).offset,
+    )
+    if (hasRecords || hasMarker((await configsIfDescribed(cluster, name))?.own ?? {}))
+      namedTopics.push(name)
+  }
+  return source.with({ namedTopics })
+}
+
+/** The replicas that end like a chosen one and may have records that it lacks, by the chosen one's directory. */
+export function fullerReplicas(source: Source): ReadonlyMap<string, readonly PartitionPath[]> {
+  return new Map(
+    source.replicas().flatMap(({ best, replicas }) => {
+      if (best === undefined) return []
+      const fuller = replicas.filter(
+        (each) =>
+          each.path.hasLog &&
+          areLevel(each, best) &&
+          (each.logStartOffset < best.keptStartOffset || each.bytes > best.bytes),
+      )
+      return [[best.path.dir, fuller.map(({ path }) => path)]]
+    }),
+  )
+}
