@@ -34,8 +34,10 @@ export interface ReadableMetadata {
   readonly notes: readonly string[]
   /** Why the log itself cannot be read. */
   readonly error: KafkatsError | undefined
-  /** By topic, the configs in a log that ZooKeeper has outdated. */
-  readonly formerConfigs?: ReadonlyMap<string, ConfigValues>
+  /** The configs in a log that ZooKeeper has outdated. */
+  readonly formerConfigs?: Readonly<
+    Record<'topicConfigs' | 'brokerConfigs', ReadonlyMap<string, ConfigValues>>
+  >
 }
 
 /**

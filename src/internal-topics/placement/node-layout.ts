@@ -129,14 +129,13 @@ export class NodeLayout {
 
   /** The configs that were set for a topic; undefined as for {@link topic}. */
   configsOf(topic: string): ConfigValues | undefined {
-    if (this.topic(topic) === undefined)
-      return this.#stateOf === undefined ? this.metadata.formerConfigs?.get(topic) : undefined
+    if (this.topic(topic) === undefined) return this.#formerConfigs?.topicConfigs.get(topic)
     return this.#state()?.topicConfigs.get(topic) ?? new Map()
   }
 
   /** The configs that hold for a topic on this node, with their origins. Of a topic that is not in the metadata log, only `given` is known. */
   effectiveConfigsOf(topic: string, given?: ConfigProperties): TopicConfigs {
-    return new TopicConfigs({ given, ...(this.topic(topic) && this.#layersOf(topic)) })
+    return new TopicConfigs({ given, ...(this.configsOf(topic) && this.#layersOf(topic)) })
   }
 
   /** Undefined if the topic is not compacted, or if nothing says so. */
@@ -213,8 +212,12 @@ export class NodeLayout {
     return registered.length > 1 || ![...this.#here().keys()].some(isCheckpointedFolder)
   }
 
+  get #formerConfigs(): ReadableMetadata['formerConfigs'] {
+    return this.#stateOf === undefined ? this.metadata.formerConfigs : undefined
+  }
+
   #layersOf(topic: string): ConfigLayers {
-    const byBroker = this.#state()?.brokerConfigs
+    const byBroker = (this.#state() ?? this.#formerConfigs)?.brokerConfigs
     return {
       configs: this.configsOf(topic),
       brokerConfigs: this.nodeId === undefined ? undefined : byBroker?.get(String(this.nodeId)),

@@ -25,7 +25,7 @@ export function isOfZooKeeper(fs: FileSystem, root: string, state?: MetadataStat
 
 /**
  * The metadata log mirrors ZooKeeper during a migration, so readers can use it. They cannot once a broker of ZooKeeper has a
- * partition that the log never had. Only the configs of the topics that are still there are kept then, because defaults might remove more.
+ * partition that the log never had. Only the configs of the brokers and of the remaining topics are kept then, because Kafka's defaults might remove more.
  */
 export function unlessRolledBack(
   metadata: ReadableMetadata,
@@ -34,18 +34,19 @@ export function unlessRolledBack(
 ): ReadableMetadata {
   if (metadata.found === undefined) return metadata
   const { state, image } = metadata.found
-  const formerConfigs = new Map<string, ReadonlyMap<string, string>>()
+  const topicConfigs = new Map<string, ReadonlyMap<string, string>>()
   let later: string | undefined
   for (const root of roots.filter((each) => isOfZooKeeper(fs, each, state))) {
     for (const name of ifReadable(() => fs.list(root))?.filter(isCheckpointedFolder) ?? []) {
       const { topic = '', partition = 0 } = parsePartitionFolder(name) ?? {}
       const id = topicIdIn(fs, join(root, name)) ?? image.topics.get(topic)?.topicId ?? ''
       if (state.topics.get(id)?.partitions.has(partition) === true)
-        formerConfigs.set(topic, state.topicConfigs.get(topic) ?? new Map())
+        topicConfigs.set(topic, state.topicConfigs.get(topic) ?? new Map())
       else if (!state.removedTopics.has(id)) later ??= name
     }
   }
   if (later === undefined) return metadata
   const note = `ZooKeeper has the metadata; the metadata log is left from a migration to KRaft, and does not know ${later}`
+  const formerConfigs = { topicConfigs, brokerConfigs: state.brokerConfigs }
   return { found: undefined, notes: [...metadata.notes, note], error: undefined, formerConfigs }
 }

@@ -76,10 +76,15 @@ export class ClusterPaths {
     return isDeletedTopic(best.topicId, this.layout, earlier)
   }
 
-  /** The replicas of the partition whose best replica is at a path, or has a file there. */
+  /** The replicas of the partition whose best replica is at a path, or has a file there. Undefined for metadata that none of them can repair. */
   replicasAround(path: string): PartitionReplicas | undefined {
     const dirs = [resolve(path), dirname(resolve(path))]
-    return [...this.#ranked.values()].flat().find(({ best }) => dirs.includes(best?.path.dir ?? ''))
+    const found = [...this.#ranked.values()]
+      .flat()
+      .find(({ best }) => dirs.includes(best?.path.dir ?? ''))
+    return found?.topic === METADATA_TOPIC && this.metadataChoice.loss !== undefined
+      ? undefined
+      : found
   }
 
   /** The cluster as one node that has only these of its current partitions. */

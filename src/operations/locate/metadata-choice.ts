@@ -29,7 +29,7 @@ export class MetadataChoice {
   /** @param roots the log directories of the cluster that are at hand */
   constructor(paths: readonly PartitionPath[], roots: readonly DataRootPath[]) {
     this.#roots = roots
-    const byEnd = newestFirst(paths.map((path) => new MetadataCopy(path)))
+    const byEnd = withLostEnds(newestFirst(paths.map((path) => new MetadataCopy(path))))
     const conflictsWith = (best: MetadataCopy): Map<MetadataCopy, string> => {
       const conflicts = new Map<MetadataCopy, string>()
       for (const copy of byEnd.filter((each) => each !== best)) {
@@ -143,6 +143,12 @@ export class MetadataChoice {
     }
     return undefined
   }
+}
+
+/** A copy stays the first if it is behind another only because it has lost its end. */
+function withLostEnds(copies: readonly MetadataCopy[]): readonly MetadataCopy[] {
+  const former = newestFirst(copies.map((copy) => copy.withLostEnd()))
+  return former[0]?.path === copies[0]?.path ? copies : former
 }
 
 /** The first copy, or an intact one with the same end. */

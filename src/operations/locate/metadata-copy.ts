@@ -1,11 +1,12 @@
 import { basename, dirname } from 'node:path'
 import { highest } from '../../collections/highest.ts'
-import { KafkatsError } from '../../errors.ts'
+import { CorruptBatchError, KafkatsError } from '../../errors.ts'
 import { type MetadataLog, readMetadataLog } from '../../internal-topics/metadata/log.ts'
 import { type SnapshotFile, snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
 import { ifReadable, logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { MetaProperties } from '../../storage/index.ts'
+import { knownEpochs } from '../scan/header-check.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 import { extentOf } from './replica-extent.ts'
 import type { PartitionPath } from './resolve-path.ts'
@@ -31,7 +32,7 @@ export class MetadataCopy {
   readonly endOffset: bigint
   #contents: CopyContents | undefined
 
-  constructor(path: PartitionPath) {
+  constructor(path: PartitionPath, former?: Pick<MetadataCopy, 'lastEpoch' | 'endOffset'>) {
     const { fs, dir } = path
     const { logStartOffset, logEndOffset, lastEpoch } = extentOf(path)
     this.path = path
@@ -40,12 +41,28 @@ export class MetadataCopy {
     this.logStartOffset = logStartOffset
     this.logEndOffset = logEndOffset
     const { epoch = 0, offset } = this.snapshots.at(-1) ?? {}
-    this.lastEpoch = Math.max(epoch, lastEpoch)
-    this.endOffset = highest(logEndOffset, offset)
+    this.lastEpoch = former?.lastEpoch ?? Math.max(epoch, lastEpoch)
+    this.endOffset = former?.endOffset ?? highest(logEndOffset, offset)
   }
 
   get contents(): CopyContents {
     return (this.#contents ??= this.#read())
+  }
+
+  /** The copy as damaged and with its former end, if its leader epochs prove that it was longer. */
+  withLostEnd(): MetadataCopy {
+    const { fs, dir } = this.path
+    // The last epoch may never have had a record.
+    const [previous, last] = knownEpochs(fs, dir).slice(-2)
+    if (previous === undefined || last === undefined || last.startOffset <= this.endOffset)
+      return this
+    const copy = new MetadataCopy(this.path, {
+      lastEpoch: previous.epoch,
+      endOffset: last.startOffset,
+    })
+    const message = `the metadata log ends at offset ${this.endOffset}, but its leader epoch ${last.epoch} began at ${last.startOffset}`
+    copy.#contents = { error: new CorruptBatchError(message, { file: dir }) }
+    return copy
   }
 
   /** The intact batches from the one that holds an offset on. Each is valid until the next. */

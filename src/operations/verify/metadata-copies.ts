@@ -25,23 +25,24 @@ function checkCluster(fs: FileSystem, cluster: ClusterPaths, reporter: FindingRe
     log,
   } = choice
   if (best === undefined || log === undefined || isOfZooKeeper(fs, dirname(best.path.dir))) return
-  const lackedBy = (copy: MetadataCopy | undefined): string[] =>
-    [...log.state.topics.values()]
+  const lackedBy = (known: MetadataLog | undefined, other = log): string[] =>
+    [...other.state.topics.values()]
       .filter(
-        ({ topicId }) =>
-          copy?.contents.log?.state.topics.has(topicId) !== true && choice.isOnDisk(topicId),
+        ({ topicId }) => known?.state.topics.has(topicId) !== true && choice.isOnDisk(topicId),
       )
       .map(({ name }) => name)
   for (const [copy, why] of conflicts) {
     const { dir, shown } = copy.path
     if (isOfZooKeeper(fs, dirname(dir))) continue
-    const lacked = copy.contents.error === undefined ? lackedBy(copy) : []
+    const lacked = copy.contents.error === undefined ? lackedBy(copy.contents.log) : []
+    const own = lackedBy(log, copy.contents.log)
+    const price = own.length === 0 ? '' : `, which makes strays of ${namesText(own)}`
     reporter.report(
       'K31-metadata-history',
       { file: shown },
       `the metadata log has another history than ${best.path.shown}: ${why}${lacked.length === 0 ? '' : `; ${straysText(lacked)}`}`,
       choice.knowsDisks(copy)
-        ? `choose one history, which "kafkats metadata" of each directory shows, and give it to all nodes; to give up this one: ${replacementHint(dirname(shown), best, log)}`
+        ? `choose one history, which "kafkats metadata" of each directory shows, and give it to all nodes; to give up this one${price}: ${replacementHint(dirname(shown), best, log)}`
         : replacementHint(dirname(shown), best, log),
     )
   }
@@ -52,7 +53,7 @@ function checkCluster(fs: FileSystem, cluster: ClusterPaths, reporter: FindingRe
       copy === undefined
         ? roots.find((each) => isNew(fs, each, log))?.shown
         : dirname(copy.path.shown)
-    const lacked = copy?.contents.error === undefined ? lackedBy(copy) : []
+    const lacked = copy?.contents.error === undefined ? lackedBy(copy?.contents.log) : []
     return root === undefined || lacked.length === 0 ? [] : [{ nodeId, root, copy, lacked }]
   })
   if (new Set(behind.map(({ nodeId }) => nodeId)).size * 2 <= log.voters.length) return

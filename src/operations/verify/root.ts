@@ -350,7 +350,8 @@ export class RootFiles implements PlacedRoot {
       checkStray(metadata, { dir, topicId }, this.meta?.nodeId, this.#reporter)
       return
     }
-    if (this.#fileSystem.exists(path)) return
+    // The id of the metadata log is fixed, and formatting does not write it.
+    if (partition === METADATA_FOLDER || this.#fileSystem.exists(path)) return
     // Topics of ZooKeeper's time have ids since 2.8, and then not all.
     if (this.#olderReleases !== undefined) {
       this.#withoutTopicId++

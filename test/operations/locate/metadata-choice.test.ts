@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest'
 import Metadata from '../../../src/commands/metadata.ts'
 import Read from '../../../src/commands/read.ts'
 import Reindex from '../../../src/commands/reindex.ts'
+import Retain from '../../../src/commands/retain.ts'
 import Truncate from '../../../src/commands/truncate.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { NodeLayout } from '../../../src/internal-topics/placement/node-layout.ts'
@@ -23,7 +24,7 @@ import {
   replace,
   write,
 } from '../../support/kafka/broker-states/changes.ts'
-import { appended } from '../../support/kafka/broker-states/metadata-log.ts'
+import { appended, config } from '../../support/kafka/broker-states/metadata-log.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 const spoil = (name: string): Change =>
@@ -58,6 +59,18 @@ describe('damage of the newest metadata', () => {
     expect(after.copies?.[0]?.damage).toContain('damaged')
   })
 
+  it('includes a lost end that puts it behind a stale copy', async () => {
+    const disks = threeNodes()
+    for (const name of readdirSync(join(disks, 'node-1', METADATA)))
+      if (parseInt(name) > 420) remove(`node-1/${METADATA}/${name}`)(disks)
+    const argv = [disks, '--topic', 'reborn', '--count']
+    expect(await runCommand(Read, argv)).toMatchObject({ stdout: '30\n', exitStatus: 0 })
+    remove('node-2')(disks)
+    const { exitStatus, stderr } = await runCommand(Read, argv)
+    expect(exitStatus).toBe(3)
+    expect(stderr).toContain('ends at offset 448 instead of 567')
+  })
+
   it('fails what depends on the lost records, until the copy is moved away', async () => {
     const disks = threeNodes()
     all(remove('node-2'), spoil('534.log'))(disks)
@@ -66,6 +79,7 @@ describe('damage of the newest metadata', () => {
     expect([await statusOf('reborn'), await statusOf('gone'), await statusOf('quiet')]).toEqual([
       3, 3, 0,
     ])
+    expect((await runCommand(Read, [disks, '--count'])).stderr).not.toContain('kafkats recover')
     const { exitStatus, stderr } = await runCommand(Metadata, [disks])
     expect(exitStatus).toBe(3)
     expect(stderr).toContain('ends at offset 448 instead of 570')
@@ -104,6 +118,7 @@ describe('the histories of copies', () => {
     expect(found.map(({ code }) => code)).toEqual(['K31-metadata-history', 'K31-metadata-history'])
     expect(found[0]?.message).toContain('from offset 445 on')
     expect(found[0]?.hint).toContain('choose one history')
+    expect(found[0]?.hint).toContain('makes strays of late and reborn')
   })
 
   it('lose topics if a majority of the voters is behind', async () => {
@@ -114,6 +129,12 @@ describe('the histories of copies', () => {
       [2, 3].map((id) => join(disks, `node-${id}`, METADATA)),
     )
   })
+})
+
+it('the metadata log needs no topic id, which a newly formatted voter lacks', async () => {
+  const root = join(threeNodes(), 'node-1')
+  remove(`${METADATA}/partition.metadata`)(root)
+  expect((await runCommand(Verify, [root, '--fail-on', 'warning'])).exitStatus).toBe(0)
 })
 
 it('metadata ranks bare copies of any name, and shows the voters', async () => {
@@ -144,10 +165,21 @@ describe('meta.properties of version 0', () => {
     expect((await runCommand(Verify, [data, '--fail-on', 'warning'])).exitStatus).toBe(0)
     const node = new NodeLayout([data], { fs: diskFileSystem })
     expect(node.strayPartitions()).toEqual([])
-    expect(node.metadata.formerConfigs?.size).toBe(1)
+    expect([node.configsOf('before'), node.configsOf('again')]).toEqual([new Map(), undefined])
     remove('again-0/partition.metadata')(data)
     await runCommand(Reindex, [join(data, 'again-0')])
     expect(existsSync(join(data, 'again-0/partition.metadata'))).toBe(false)
+  })
+
+  it('keeps the configs of a migration that was rolled back', async () => {
+    const data = unpackedFixture('directories/rolled-back-migration')
+    all(
+      config('retention.bytes', '0', 'before'),
+      config('log.cleanup.policy', 'compact', '', 4),
+    )(data)
+    const dir = join(data, 'before-0')
+    expect((await runCommand(Retain, [dir])).exitStatus).toBe(0)
+    expect((await runCommand(Read, [dir, '--count'])).stdout).toBe('5\n')
   })
 
   it('does not after a migration was completed', async () => {
