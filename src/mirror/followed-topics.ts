@@ -1,0 +1,232 @@
+import { type Catalog, type ClusterTopic, readSettings } from '../client/catalog.ts'
+import type { Cluster } from '../client/cluster.ts'
+import { refusal } from '../client/refusal.ts'
+import type { ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.ts'
+import { type KafkatsError, PartitionLockedError } from '../errors.ts'
+import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
+import { namesText } from '../internal-topics/placement/notes.ts'
+import type { CommitCopy } from './commits.ts'
+import { Completeness } from './completeness.ts'
+import type { Deletions } from './deletions.ts'
+import type { MirroredTopic, MirrorFolder } from './folder.ts'
+import { Holds } from './holds.ts'
+import { MirrorCopy } from './partition.ts'
+import { Removals } from './removals.ts'
+import { EarlierCopies } from './replaced.ts'
+import type { SelectedTopics, Selection } from './selection.ts'
+
+interface FollowedTopicsOptions {
+  readonly cluster: Cluster
+  readonly folder: MirrorFolder
+  readonly selection: Selection
+  readonly fetcher: ReplicaFetcher
+  readonly commits: CommitCopy | undefined
+  readonly deletions: Deletions
+  readonly now: () => number
+  readonly onNote: (text: string) => void
+  /** Called when a copy first reaches the high watermark. */
+  readonly onCaughtUp: () => void
+}
+
+/** Decides which topics of a mirror are copied, set aside or left as they are, and tells the fetcher. */
+export class FollowedTopics {
+  readonly completeness: Completeness
+  readonly #options: FollowedTopicsOptions
+  readonly #folder: MirrorFolder
+  readonly #copies = new Map<string, MirrorCopy>()
+  readonly #earlier: EarlierCopies
+  readonly #holds: Holds
+  #removals = new Removals()
+  #hasNewLogStart = false
+
+  constructor(options: FollowedTopicsOptions) {
+    const { folder } = options
+    this.#options = options
+    this.#folder = folder
+    this.#holds = new Holds(folder.root)
+    this.completeness = new Completeness(folder, this.#mirrored, options)
+    this.#earlier = new EarlierCopies({ ...options, completeness: this.completeness })
+  }
+
+  get copies(): readonly MirrorCopy[] {
+    return [...this.#copies.values()]
+  }
+
+  /** The names of the cluster's topics in the mirror. */
+  get #mirrored(): readonly string[] {
+    const names = [...this.#folder.image.topics.keys()]
+    return this.#options.selection.internal ? names : names.filter((name) => name !== OFFSETS_TOPIC)
+  }
+
+  /** Follows the chosen topics of a catalog. Throws BrokerRefusedError, BrokerUnreachableError. */
+  async update(
+    catalog: Catalog,
+    { isFirst, mayRepeat }: { readonly isFirst: boolean; readonly mayRepeat: () => boolean },
+  ): Promise<void> {
+    const { cluster } = this.#options
+    const { listed, unlisted } = await this.#options.selection.of(cluster, catalog, this.#mirrored)
+    const settings = await readSettings(
+      cluster,
+      listed.map(({ name }) => name),
+      mayRepeat,
+    )
+    const isDeleted = await this.#earlier.findDeleted(cluster, listed, this.#holds.refills)
+
+    // A restore takes its hold before it changes the cluster, so the holds are read after the cluster has answered.
+    this.heedHolds()
+    this.#holds.release((refill) => {
+      const topic = listed.find(({ name }) => name === refill.targetName)
+      if (topic?.topicId === refill.topicId && this.#options.deletions.areKept)
+        this.#earlier.setAsideRefilled(refill, isDeleted)
+      return topic !== undefined
+    })
+    const free = listed.filter((topic) => !this.#mustWait(topic))
+    this.#follow(free.map((topic) => ({ ...topic, settings: settings.get(topic.name) })))
+    this.#leaveOthers({ listed, unlisted }, isFirst)
+  }
+
+  async beforeResponse(): Promise<void> {
+    if (this.#hasNewLogStart) {
+      // A restore reads log start offsets from the checkpoint, which must not change long after its hold.
+      this.#hasNewLogStart = false
+      await this.#folder.logs.checkpoint()
+    }
+    this.heedHolds()
+  }
+
+  heedHolds(): void {
+    this.#holds.read()
+    this.#folder.suspendCompaction((topicId) => this.#holds.pathOf(topicId) !== undefined)
+    for (const { name, topic, topicId } of this.#copies.values()) {
+      if (!this.#holds.isInPlace(topicId)) continue
+      this.#drop(name)
+      this.completeness.leave(topic, 'held')
+    }
+  }
+
+  /** Whether copying a topic would append to the source of a restore what that has sent, or would move that source. */
+  #mustWait({ name, topicId }: ClusterTopic): boolean {
+    const ownId = this.#folder.image.topics.get(name)?.topicId
+    if (ownId === undefined) return false
+    return this.#holds.isInPlace(ownId) || (ownId !== topicId && this.#holdOn(name) !== undefined)
+  }
+
+  #holdOn(topic: string): string | undefined {
+    return this.#holds.pathOf(this.#folder.image.topics.get(topic)?.topicId ?? '')
+  }
+
+  #follow(topics: readonly MirroredTopic[]): void {
+    const folder = this.#folder
+    const added = new Set(
+      topics.filter(({ name, topicId }) => folder.image.topics.get(name)?.topicId !== topicId),
+    )
+    if (this.#options.deletions.areKept) {
+      // The commits were read before this catalog, so they are the last ones of the topics that it lacks.
+      this.writeCommits()
+      this.#earlier.setAsideReplaced(topics)
+    } else {
+      const replaced = new Set(folder.replacedBy(topics).map(({ name }) => name))
+      if (replaced.size > 0) this.#options.commits?.forget(({ topic }) => replaced.has(topic))
+    }
+    for (const { name, aside, why } of folder.update(topics)) {
+      this.#options.onNote(`${name} was renamed to ${aside}: ${why}`)
+    }
+    const others = new Set(this.#copies.keys())
+    for (const topic of topics) {
+      this.completeness.follow(topic, added.has(topic))
+      for (const [partition, { leader, leaderEpoch }] of topic.partitions.entries()) {
+        const copy = this.#copyOf(topic, partition)
+        others.delete(copy.name)
+        // A broker may answer with what it knew before.
+        if (leaderEpoch < copy.leaderEpoch) continue
+        copy.leader = leader
+        copy.leaderEpoch = leaderEpoch
+      }
+    }
+    for (const name of others) this.#drop(name)
+  }
+
+  #copyOf({ name: topic, topicId, isInternal }: ClusterTopic, partition: number): MirrorCopy {
+    const name = `${topic}-${partition}`
+    const known = this.#copies.get(name)
+    if (known?.topicId === topicId) return known
+    const copy: MirrorCopy = new MirrorCopy({
+      topic,
+      partition,
+      topicId,
+      log: this.#folder.log(topic, partition),
+      deletions: this.#options.deletions,
+      holds: this.#holds,
+      now: this.#options.now,
+      onNote: this.#options.onNote,
+      onRemoved: (offsetCount) => {
+        this.#removals.addRecords(name, offsetCount)
+        this.#hasNewLogStart = true
+      },
+      wasComplete: () => this.completeness.wasComplete(topic),
+      onGap: () => this.completeness.addGap(copy),
+      onCleaned: () => this.completeness.addCleaned(copy),
+      onCaughtUp: this.#options.onCaughtUp,
+    })
+    this.#copies.set(name, copy)
+    this.#options.fetcher.add(copy, isInternal)
+    return copy
+  }
+
+  #drop(name: string): void {
+    this.#copies.delete(name)
+    this.#options.fetcher.remove(name)
+  }
+
+  /** Records why each topic of the mirror that is not followed stays as it is. */
+  #leaveOthers({ listed, unlisted }: SelectedTopics, isFirst: boolean): void {
+    const followed = new Set(this.copies.map(({ topic }) => topic))
+    const chosen = new Set(listed.map(({ name }) => name))
+    for (const topic of this.#mirrored.filter((name) => !followed.has(name))) {
+      const why = chosen.has(topic) ? 'held' : (unlisted.get(topic) ?? 'left-out')
+      const isNews =
+        this.completeness.recordsOf(topic) !== why ||
+        (isFirst && this.#options.selection.names(topic))
+      if (why === 'deleted' && isNews)
+        this.#options.onNote(`the cluster has no topic ${topic} any more; its copy stays as it is`)
+      this.completeness.leave(topic, why)
+    }
+  }
+
+  writeCommits(): void {
+    for (const { group } of this.#options.commits?.write(this.#copies) ?? [])
+      this.#removals.addGroup(group)
+  }
+
+  noteRemovals(): void {
+    for (const text of this.#removals.notes(this.#options.deletions.areKept))
+      this.#options.onNote(text)
+    this.#removals = new Removals()
+  }
+
+  holdNotes(): string[] {
+    return this.#holds.notes(this.#folder.image.topics.values())
+  }
+
+  /** Why chosen topics that may have new records are not copied. */
+  leftTopics(): KafkatsError[] {
+    const refused = this.completeness.topicsThatAre('refused')
+    const held = this.completeness.topicsThatAre('held')
+    const errors: KafkatsError[] = []
+    if (refused.length > 0) {
+      errors.push(
+        refusal('TOPIC_AUTHORIZATION_FAILED', `the mirror no longer copies ${namesText(refused)}`, {
+          hint: 'allow the user to READ the topics, or choose others with --topic; for a topic that was deleted with its ACLs, allow DESCRIBE for one run',
+        }),
+      )
+    }
+    if (held.length > 0) {
+      errors.push(
+        new PartitionLockedError(
+          `the mirror does not copy ${namesText(held)} until the restore has finished`,
+        ),
+      )
+    }
+    return errors
+  }
+}
