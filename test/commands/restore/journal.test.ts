@@ -103,7 +103,6 @@ test('a dry run writes no journal', async () => {
 describe('a restored topic that was emptied', () => {
   test.each([
     ['g', true],
-    ['new', true],
     ['g', false],
   ])('is not delivered to the group %s again; with a journal: %s', async (group, hasJournal) => {
     const [dir, target] = [await smallBackup({}, 2), await newTarget()]
@@ -117,6 +116,16 @@ describe('a restored topic that was emptied', () => {
     expect([exitStatus, await target.values()]).toEqual([2, []])
     expect((await target.restore(dir, '--redeliver')).stdout).toContain('Restored 3 records')
     expect((await target.restore(dir)).stdout).toContain('Restored 0 records')
+  })
+
+  test('is filled again with a note for a group that the source does not have', async () => {
+    const [dir, target] = [await smallBackup(), await newTarget()]
+    await target.restore(dir)
+    await target.commit('new', 3n)
+    await target.purge('-1')
+    const { exitStatus, stderr } = await target.restore(dir)
+    expect(stderr).toContain('may get records a second time')
+    expect([exitStatus, await target.values()]).toEqual([0, ['a', 'b', 'c']])
   })
 
   test('is filled again if no group has read on, or from another source', async () => {

@@ -100,7 +100,7 @@ export async function planRestore(
   const offsets = offsetsByTopic.flat()
   refuseUnfit(topics, options.untilTimestamp !== undefined)
   const decided = await decideOffsets(cluster, offsets)
-  if (!options.redelivers) await refuseRedelivery(cluster, topics, decided)
+  if (!options.redelivers) refuseRedelivery(topics, decided)
   for (const text of [...targetNotes(topics), ...selfComparisonNotes(topics)]) onNote(text)
   const named = namesRoots(source) ? around : undefined
   if (named !== undefined && groups !== undefined) {

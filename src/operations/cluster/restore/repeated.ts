@@ -1,9 +1,7 @@
 /** A topic that retention has emptied looks like one that was never restored, although groups have read its records. */
-import type { Cluster } from '../../../client/cluster.ts'
 import { nameOf } from '../../../client/list-offsets.ts'
 import { InvalidArgumentError } from '../../../errors.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
-import { readGroups } from '../summary/groups.ts'
 import type { JournalEntry } from './journal.ts'
 import type { RestoredOffset } from './result.ts'
 import { isIncomplete, type TopicPlan } from './topic-plan.ts'
@@ -34,36 +32,23 @@ export function sentRecords({
 }
 
 /**
- * Throws InvalidArgumentError if a group of the cluster would get records that it has read after an earlier restore.
+ * Throws InvalidArgumentError if this restore would put a group before records that it has read after an earlier one. Other groups, and
+ * those of the original topic, get only the plan's note, because test suites empty and fill a topic in just that way.
  * @param offsets where this restore puts groups
  */
-export async function refuseRedelivery(
-  cluster: Cluster,
+export function refuseRedelivery(
   topics: readonly TopicPlan[],
   offsets: readonly RestoredOffset[],
-): Promise<void> {
-  const copies = new Map(topics.flatMap(earlierCopies))
-  if (copies.size === 0) return
-  const planned = new Map(offsets.map((each) => [`${nameOf(each)} ${each.groupId}`, each.offset]))
-  const { groups, unknown } = await readGroups(cluster, 'all')
-  const affected = groups.flatMap(({ groupId, positions }) =>
-    positions.flatMap((position) => {
-      const copy = copies.get(nameOf(position))
-      if (copy === undefined) return []
-      const { startOffset, endOffset, baseOffset, isGuess } = copy
-      const read = (position.offset < endOffset ? position.offset : endOffset) - startOffset
-      const next = planned.get(`${nameOf(position)} ${groupId}`) ?? baseOffset
-      return read > next - baseOffset ? [{ groupId, topic: position.topic, isGuess }] : []
-    }),
-  )
-  if (affected.length === 0) {
-    // ACLs may hide the groups of other teams for good. The plan's note on deleted records covers those.
-    const unread = [...unknown.values()].find(
-      (each) => each.kafkaError !== 'GROUP_AUTHORIZATION_FAILED',
-    )
-    if (unread !== undefined) throw unread
-    return
-  }
+): void {
+  const copies = new Map(topics.filter(({ target }) => !target.isOriginal).flatMap(earlierCopies))
+  const affected = offsets.flatMap(({ groupId, topic, partition, offset, offsetBefore }) => {
+    const copy = copies.get(nameOf({ topic, partition }))
+    if (copy === undefined || offsetBefore === null) return []
+    const { startOffset, endOffset, baseOffset, isGuess } = copy
+    const read = (offsetBefore < endOffset ? offsetBefore : endOffset) - startOffset
+    return read > offset - baseOffset ? [{ groupId, topic, isGuess }] : []
+  })
+  if (affected.length === 0) return
   const names = (field: 'groupId' | 'topic'): string[] => [
     ...new Set(affected.map((each) => each[field])),
   ]
@@ -82,7 +67,6 @@ function earlierCopies(plan: TopicPlan): (readonly [partition: string, EarlierCo
   // Without a journal, the sign is that every partition has had exactly as many records as the source.
   const isGuess =
     earlier === undefined &&
-    !target.isOriginal &&
     partitions.every(
       ({ baseOffset, recordsBefore, records }) => Number(baseOffset) + recordsBefore === records,
     )
