@@ -43,7 +43,7 @@ export class FollowedTopics {
     const { folder } = options
     this.#options = options
     this.#folder = folder
-    this.#holds = new Holds(folder.root)
+    this.#holds = new Holds(folder.root, options.onNote)
     this.completeness = new Completeness(folder, this.#mirrored, options)
     this.#earlier = new EarlierCopies({ ...options, completeness: this.completeness })
   }

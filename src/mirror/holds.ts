@@ -3,6 +3,7 @@ import type { TopicImage } from '../internal-topics/metadata/image.ts'
 import {
   hasLapsed,
   type HeldTopic,
+  HOLD_DAYS,
   type MirrorHold,
   readHolds,
   releaseTopics,
@@ -12,13 +13,15 @@ import { namesText } from '../internal-topics/placement/notes.ts'
 /** What restores ask of a mirror. Topics are named by their ids in the mirror. */
 export class Holds {
   readonly #root: string
+  readonly #onNote: (text: string) => void
   readonly #paths = new Map<string, string>()
   readonly #inPlace = new Set<string>()
   #finished: readonly MirrorHold[] = []
   /** A hold that cannot be read may concern any topic. */
   #unreadable: string | undefined
 
-  constructor(root: string) {
+  constructor(root: string, onNote: (text: string) => void) {
+    this.#onNote = onNote
     this.#root = root
   }
 
@@ -32,6 +35,11 @@ export class Holds {
     for (const hold of holds) {
       if (hasLapsed(hold)) {
         releaseTopics(hold, () => true)
+        if (hold.stage === 'writing') {
+          this.#onNote(
+            `the unfinished restore of ${namesText(hold.topics.map(({ targetName }) => targetName))} was not repeated for ${HOLD_DAYS} days, so the mirror no longer waits for it`,
+          )
+        }
         continue
       }
       for (const { topicId, isInPlace } of hold.topics) {

@@ -1,11 +1,13 @@
-import { cpSync, readdirSync, rmSync } from 'node:fs'
+import { cpSync, readdirSync, rmSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import Retain from '../../src/commands/retain.ts'
 import Verify from '../../src/commands/verify.ts'
+import { StorageIoError } from '../../src/errors.ts'
 import { earlierTopics } from '../../src/internal-topics/placement/mirror-directory.ts'
 import { readHolds, writeHold } from '../../src/internal-topics/placement/mirror-holds.ts'
 import { diskFileSystem } from '../../src/storage/index.ts'
+import { folderBytes } from '../support/folders/repaired.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { adminOf, put } from '../support/follower.ts'
 import { once } from '../support/mirrored.ts'
@@ -38,7 +40,9 @@ async function interruptRestore(
   api: 'Produce' | 'OffsetCommit',
 ) {
   const hook = target.broker.intercept(api, () => ({ error: 'TOPIC_AUTHORIZATION_FAILED' }))
-  expect((await target.restore(root)).exitStatus).toBe(1)
+  const { exitStatus, stderr } = await target.restore(root)
+  expect(exitStatus).toBe(1)
+  expect(stderr).toContain(`remove ${readHolds(root).holds[0]?.path}`)
   hook.remove()
 }
 
@@ -118,6 +122,61 @@ describe('a restore', () => {
       writeHold({ ...hold, stage: 'planning', owner: { ...hold.owner, pid: 2 ** 30 } })
     await once(live.broker, root)
     expect(holdsIn(root)).toEqual([])
+  })
+
+  it('that cannot continue is ended by one with --rename', async () => {
+    const { live, root, lose } = await mirrored(Infinity)
+    await lose('deleted')
+    await interruptRestore(live, root, 'Produce')
+    await put(live.bootstrap, ['other'])
+    expect((await live.restore(root)).stderr).toContain('--rename t=t-restored')
+    await live.restore(root, '--rename', 't=t-restored')
+    await once(live.broker, root)
+    expect([await live.values('t-restored'), await valuesIn(root)]).toEqual([VALUES, ['other']])
+  })
+
+  it('that was abandoned holds the mirror for a week', async () => {
+    const { live, root, lose } = await mirrored(Infinity)
+    await lose('deleted')
+    await interruptRestore(live, root, 'Produce')
+    const after = (days: number, elsewhere = {}) => {
+      const time = new Date(Date.now() - days * 86_400_000)
+      for (const hold of readHolds(root).holds) {
+        writeHold({ ...hold, owner: { ...hold.owner, ...elsewhere } })
+        utimesSync(hold.path, time, time)
+      }
+      return once(live.broker, root)
+    }
+    await expect(after(8)).rejects.toThrow('until the restore has finished')
+    await expect(after(6, { host: 'another host' })).rejects.toThrow('until the restore')
+    expect((await after(8)).notes.join()).toContain('no longer waits')
+    expect(await valuesIn(join(root, ...earlierTopics(diskFileSystem, root, 't')))).toEqual(VALUES)
+  })
+
+  it('fills the original topic again and again, and leaves a plain mirror as it was', async () => {
+    const { live, root } = await mirrored(0)
+    const before = folderBytes(root)
+    for (const end of [3n, 6n]) {
+      await live.commit('g', end)
+      await live.purge('-1')
+      expect((await live.restore(root)).stdout).toContain('Restored 3 records')
+    }
+    expect(folderBytes(root)).toEqual(before)
+  })
+
+  it('works from a mirror that it cannot write to', async () => {
+    const { live, root, lose } = await mirrored(Infinity)
+    await lose('deleted')
+    const open = diskFileSystem.open.bind(diskFileSystem)
+    const spy = vi.spyOn(diskFileSystem, 'open').mockImplementation((path, mode) => {
+      if (path.startsWith(root) && mode !== 'read') throw new StorageIoError('read-only')
+      return open(path, mode)
+    })
+    onTestFinished(() => spy.mockRestore())
+    expect(await (await newTarget()).restore(root)).toMatchObject({ exitStatus: 0, stderr: '' })
+    const { exitStatus, stderr } = await live.restore(root)
+    expect(stderr).toContain('do not run the mirror')
+    expect([exitStatus, await live.values()]).toEqual([0, VALUES])
   })
 
   it('that has left no hold is continued by the command in a note', async () => {

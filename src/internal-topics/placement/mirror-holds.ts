@@ -8,6 +8,8 @@ import {
 import { readMirrorFile } from './mirror-directory.ts'
 
 const HOLD_NAME = /^kafkats-mirror-hold-.+\.json$/
+export const HOLD_DAYS = 7
+const HOLD_MS = HOLD_DAYS * 86_400_000
 
 /** The offsets at which a restore has put records into a partition that had them before. They are decimal, for JSON. */
 export interface RefilledPartition {
@@ -29,8 +31,8 @@ export interface HeldTopic {
 export interface MirrorHold {
   readonly path: string
   /**
-   * `planning` ends with its process. `writing` lasts until this run or a later one has finished. `finished` tells the
-   * mirror of refilled partitions, and the mirror removes it.
+   * `planning` ends with its process. `writing` lasts until this run or a later one has finished, or it lapses.
+   * `finished` tells the mirror of refilled partitions, and the mirror removes it.
    */
   readonly stage: 'planning' | 'writing' | 'finished'
   readonly owner: LockOwner
@@ -65,9 +67,15 @@ function isHold(found: Partial<MirrorHold>): found is MirrorHold {
   )
 }
 
-/** Whether the restore has died before it wrote anything. */
+/**
+ * Whether the restore has died before it wrote anything, or was abandoned. Nobody repeats a drill whose cluster is gone,
+ * and the death of a process in another container cannot be seen.
+ */
 export function hasLapsed({ stage, owner, path }: MirrorHold): boolean {
-  return stage === 'planning' && isOwnerAlive(owner, path) === false
+  const isAlive = isOwnerAlive(owner, path)
+  if (stage === 'finished' || isAlive === true) return false
+  if (stage === 'planning' && isAlive === false) return true
+  return Date.now() - (fs.stat(path)?.mtimeMs ?? Infinity) > HOLD_MS
 }
 
 /** A hold without topics is removed. */

@@ -10,6 +10,7 @@ import {
 import {
   hasLapsed,
   type HeldTopic,
+  HOLD_DAYS,
   holdPath,
   type MirrorHold,
   readHolds,
@@ -17,7 +18,7 @@ import {
   writeHold,
 } from '../../../internal-topics/placement/mirror-holds.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
-import { diskFileSystem, hasLiveWriter, thisProcess } from '../../../storage/index.ts'
+import { diskFileSystem, hasLiveWriter, isOwnerAlive, thisProcess } from '../../../storage/index.ts'
 import { shellQuoted } from '../../../text/shell-quoted.ts'
 import type { Source } from '../../locate/source.ts'
 import type { RestoredOffset } from './result.ts'
@@ -28,6 +29,8 @@ interface HeldMirror {
   readonly root: string
   /** The mirror follows the cluster that the restore writes to. */
   readonly followsTarget: boolean
+  /** It has `--keep`, and would so have the records of a refilled partition twice. */
+  readonly keeps: boolean
   hold: MirrorHold
 }
 
@@ -71,7 +74,7 @@ export class SourceHold {
       }
       try {
         writeHold(hold)
-        this.#mirrors.push({ root, followsTarget, hold })
+        this.#mirrors.push({ root, followsTarget, keeps: (origin['keepMs'] ?? 0) !== 0, hold })
       } catch (error) {
         if (!(error instanceof StorageIoError)) throw error
         if (!followsTarget && !hasLiveWriter(diskFileSystem, root, root)) continue
@@ -101,32 +104,48 @@ export class SourceHold {
     }
   }
 
-  /** Releases the topics, also for earlier runs. One whose offsets are not all committed needs another run, and stays held. */
+  /**
+   * Releases the topics, also for earlier runs, which `--rename` may have replaced. One whose offsets are not all committed needs
+   * another run, and stays held.
+   */
   finish(offsets: readonly RestoredOffset[]): void {
     const open = new Set(
       offsets
         .filter(({ outcome }) => outcome === 'has-members' || outcome === 'failed')
         .map(({ topic }) => topic),
     )
-    for (const { root, hold } of this.#mirrors) {
-      const ids = new Map(hold.topics.map(({ targetName, topicId }) => [targetName, topicId]))
+    for (const { root, keeps, hold } of this.#mirrors) {
+      const ids = new Set(hold.topics.map(({ topicId }) => topicId))
       const isDone = ({ targetName }: HeldTopic): boolean => !open.has(targetName)
-      const topics = hold.topics.filter((each) => isDone(each) && each.refilled.length > 0)
+      const topics = hold.topics.filter((each) => keeps && isDone(each) && each.refilled.length > 0)
       writeHold({ ...hold, path: holdPath(root, randomUUID()), stage: 'finished', topics })
       for (const other of readHolds(root).holds) {
         if (hasLapsed(other)) releaseTopics(other, () => true)
         else if (other.path === hold.path) releaseTopics(other, isDone)
-        else if (other.stage === 'writing' && other.clusterId === hold.clusterId)
-          releaseTopics(other, ({ targetName, topicId }) => ids.get(targetName) === topicId)
+        else if (other.clusterId === hold.clusterId && wasInterrupted(other))
+          releaseTopics(other, ({ topicId }) => ids.has(topicId))
       }
     }
   }
 
-  /** Ends the hold of a run that has written nothing. */
+  /** Ends the hold of a run that has written nothing, and notes any other that stays. */
   close(): void {
-    for (const { hold } of this.#mirrors)
+    for (const { hold } of this.#mirrors) {
       if (hold.stage === 'planning') releaseTopics(hold, () => true)
+      else if (diskFileSystem.exists(hold.path)) {
+        const effect = hold.topics.some(({ isInPlace }) => isInPlace)
+          ? 'does not copy'
+          : 'removes nothing from'
+        this.#source.note(
+          `the mirror ${effect} the unfinished topics until this restore is repeated, or for ${HOLD_DAYS} days; to give the restore up, remove ${hold.path}`,
+        )
+      }
+    }
   }
+}
+
+function wasInterrupted({ stage, owner, path }: MirrorHold): boolean {
+  return stage !== 'finished' && (owner.pid === process.pid || isOwnerAlive(owner, path) !== true)
 }
 
 /** The partitions of the original topic that get records which they had at lower offsets. */
