@@ -55,7 +55,7 @@ export interface BrokerServices {
   readonly verification: TransactionVerification
   /** A mount: nothing may be written. */
   readonly readOnly: boolean
-  /** The directory is a backup, from which clients may delete no records. */
+  /** The directory is a backup, from which clients may delete no records or committed offsets. */
   readonly keepsRecords?: boolean
 }
 

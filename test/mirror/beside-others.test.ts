@@ -6,6 +6,8 @@ import Verify from '../../src/commands/verify.ts'
 import { StorageIoError } from '../../src/errors.ts'
 import { earlierTopics } from '../../src/internal-topics/placement/mirror-directory.ts'
 import { readHolds, writeHold } from '../../src/internal-topics/placement/mirror-holds.ts'
+import { OFFSET_DELETE_REQUEST } from '../../src/protocol/messages/offset-delete-request.ts'
+import { OFFSET_DELETE_RESPONSE } from '../../src/protocol/messages/offset-delete-response.ts'
 import { diskFileSystem } from '../../src/storage/index.ts'
 import { folderBytes } from '../support/folders/repaired.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
@@ -13,6 +15,7 @@ import { adminOf, put } from '../support/follower.ts'
 import { once } from '../support/mirrored.ts'
 import { newTarget, offsetsIn, recordsIn } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
+import { connected } from '../support/server/served.ts'
 
 const VALUES = ['a', 'b', 'c']
 const SMALL = { brokerConfig: { 'offsets.topic.num.partitions': '1' } }
@@ -225,4 +228,39 @@ it('a broker deletes nothing that a mirror keeps, and retain warns', async () =>
     '--dry-run',
   ])
   expect(stdout).toMatch(/this\s+mirror\s+keeps/)
+})
+
+it('a broker neither compacts a keeping mirror nor loses its offsets', async () => {
+  vi.setSystemTime(Date.now() - 30 * 86_400_000)
+  onTestFinished(() => void vi.useRealTimers())
+  const config = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0' }
+  const live = await newTarget({ topics: { t: { config } } })
+  await live.broker.seed(
+    't',
+    VALUES.map((value) => ({ key: 'k', value })),
+  )
+  await live.commit('g', 1n)
+  const { root } = await once(live.broker, temporaryFolder(), { keepMs: Infinity })
+  vi.useRealTimers()
+  const copy = temporaryFolder()
+  cpSync(root, copy, { recursive: true })
+  rmSync(join(copy, 'kafkats-mirror.json'))
+  const brokerConfig = {
+    ...SMALL.brokerConfig,
+    'log.cleaner.backoff.ms': '1',
+    'offsets.retention.check.interval.ms': '1',
+  }
+  const kept = await newTarget({ dir: root, brokerConfig })
+  const ordinary = await newTarget({ dir: copy, brokerConfig })
+  // A record that is a month younger closes the segment.
+  for (const { broker } of [kept, ordinary]) await broker.seed('t', [{ key: 'k', value: 'd' }])
+  await expect.poll(() => ordinary.values()).toEqual(['c', 'd'])
+  await expect.poll(() => ordinary.offsets()).toEqual([])
+  await expect((await adminOf(kept.bootstrap)).deleteGroups(['g'])).rejects.toThrow()
+  const client = await connected(kept.broker)
+  await client.call({ request: OFFSET_DELETE_REQUEST, response: OFFSET_DELETE_RESPONSE }, 0, {
+    groupId: 'g',
+    topics: [{ name: 't', partitions: [{ partitionIndex: 0 }] }],
+  })
+  expect([await kept.values(), await kept.offsets()]).toEqual([[...VALUES, 'd'], ['g 1']])
 })

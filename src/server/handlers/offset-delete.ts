@@ -14,7 +14,11 @@ import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 
 /** Kafka: core/server/KafkaApis.scala, handleOffsetDeleteRequest */
-export function offsetDeleteHandler({ groups, metadata }: BrokerServices): ApiHandler {
+export function offsetDeleteHandler({
+  groups,
+  metadata,
+  keepsRecords = false,
+}: BrokerServices): ApiHandler {
   return serveApi({
     api: APIS.OffsetDelete,
     request: OFFSET_DELETE_REQUEST,
@@ -31,6 +35,7 @@ export function offsetDeleteHandler({ groups, metadata }: BrokerServices): ApiHa
     if (!rights.may('delete', 'group', groupId)) {
       return { errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED, topics: [] }
     }
+    if (keepsRecords) return { errorCode: ERROR_CODES.POLICY_VIOLATION, topics: [] }
     const denied = new Set(
       yield* filterInSteps(topics, ({ name }) => !rights.may('read', 'topic', name)),
     )

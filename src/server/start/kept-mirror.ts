@@ -10,4 +10,4 @@ export const KEEPING_CONFIG: ConfigProperties = {
   'delete.topic.enable': 'false',
 }
 
-export const KEEPING_NOTE = `this mirror keeps what its cluster has deleted, so nothing expires or is compacted, and clients cannot delete records or topics; for an ordinary broker, serve a copy without ${MIRROR_NAME}`
+export const KEEPING_NOTE = `this mirror keeps what its cluster has deleted, so nothing expires or is compacted, and clients cannot delete records, topics or groups; for an ordinary broker, serve a copy without ${MIRROR_NAME}`
