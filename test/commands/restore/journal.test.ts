@@ -1,8 +1,9 @@
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { isAbsolute, join } from 'node:path'
+import { describe, expect, test, vi } from 'vitest'
 import { withCluster } from '../../../src/client/cluster.ts'
 import { alterTopicConfigs } from '../../../src/client/topic-admin.ts'
+import { Journal } from '../../../src/operations/cluster/restore/journal.ts'
 import { put } from '../../support/follower.ts'
 import { newStateDirectory, newTarget, smallBackup, writtenLog } from '../../support/restore.ts'
 import { forbid } from '../../support/server/managed.ts'
@@ -92,6 +93,12 @@ describe("a topic's own configs", () => {
     expect(stderr).toMatch(/may lose.*retention.ms=315360000000/)
     expect([exitStatus, await target.configs()]).toEqual([0, { ...OWN, ...OFF }])
   })
+})
+
+test('an empty HOME puts no journal into the working directory', () => {
+  newStateDirectory('')
+  vi.stubEnv('HOME', '')
+  expect(isAbsolute(new Journal('cluster', 't').path)).toBe(true)
 })
 
 test('a dry run writes no journal', async () => {

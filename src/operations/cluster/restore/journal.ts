@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { homedir } from 'node:os'
+import { homedir, userInfo } from 'node:os'
 import { dirname, isAbsolute, join } from 'node:path'
 import { InvalidInputError, StorageIoError } from '../../../errors.ts'
 import { diskFileSystem as fs, makeDurableDirectory, replaceFile } from '../../../storage/index.ts'
@@ -80,7 +80,7 @@ function stateDirectory(): string {
   const given = process.env['XDG_STATE_HOME'] ?? ''
   if (isAbsolute(given)) return given
   try {
-    return join(homedir(), '.local', 'state')
+    return join(homedir() || userInfo().homedir, '.local', 'state')
   } catch {
     // The user of a container may have neither HOME nor an account.
     return '/var/lib'
