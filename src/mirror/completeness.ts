@@ -72,7 +72,7 @@ export class Completeness {
       .map(({ topic }) => topic)
     if (unread.length === 0) return []
     return [
-      `the cluster does not describe the configs of ${namesText(unread)}, so they are not copied; that needs the ACL DESCRIBE_CONFIGS`,
+      `the cluster does not describe the configs of ${namesText(unread)}, so they are not copied; unless the cluster is failing, the user needs the ACL DESCRIBE_CONFIGS`,
     ]
   }
 

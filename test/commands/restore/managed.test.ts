@@ -22,6 +22,17 @@ describe.each([
   ['a new topic', {}],
   ['an existing topic', { t: {} }],
 ])('%s', (_, topics) => {
+  test.each(['forbids', 'ignores'])('gets no record if the cluster %s CreateTime', async (how) => {
+    const brokerConfig = { 'log.message.timestamp.type': 'LogAppendTime' }
+    const target = await newTarget({ topics, brokerConfig })
+    if (how === 'forbids') forbid(target.broker, /CreateTime/)
+    else rewriteConfigs({ 'message.timestamp.type=CreateTime': null })
+    const { exitStatus, stderr } = await target.restore(logOf(VALUES), '--retry-timeout', '1')
+    expect(stderr).toContain('LogAppendTime replaces the timestamps')
+    expect(stderr).toContain('t' in topics ? '--rename' : 'have the cluster allow')
+    expect([exitStatus, await target.values()]).toEqual([1, []])
+  })
+
   test.each([
     [
       /^(segment|flush)\.ms/,

@@ -154,8 +154,11 @@ export class TargetTopic {
   cannotSuspend(config: string, effect: string, reason: string | undefined): BrokerRefusedError {
     const { name } = this.#source
     const message = `no record was sent, because ${effect} of ${this.name}`
+    const remedy = this.existed
+      ? `restore it as a new topic with another ${config}, using --rename and --config`
+      : `have the cluster allow another ${config} for the topic`
     return new BrokerRefusedError(reason === undefined ? message : `${message}, and ${reason}`, {
-      hint: `restore it as a new topic with another ${config}, using --rename and --config, or leave it out with --exclude-topic ${name}`,
+      hint: `${remedy}, or leave it out with --exclude-topic ${name}`,
     })
   }
 
