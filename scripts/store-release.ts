@@ -5,13 +5,14 @@
  *   npm run store-release -- NAME [BUILD_DIR]
  */
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
-import { execFileSync, spawn } from 'node:child_process'
+import { execFile, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { promisify } from 'node:util'
 import type * as Server from '../src/server/index.ts'
 import {
   CODECS,
@@ -143,13 +144,22 @@ async function storeInterruptedRestore(): Promise<void> {
     dir: 'restoring',
     topics: { none: { config: OWN_CONFIGS } },
   })
-  const argv = [
-    bin,
-    'restore',
-    'plain/none-0',
-    '--bootstrap-server',
-    broker.bootstrapServers.join(),
-  ]
+  await killRestore('plain/none-0', broker)
+}
+
+/** The mirror `held` of the broker in `purged` has the hold of a restore that was killed. */
+async function storeHeldMirror(): Promise<void> {
+  const broker = await server.startBroker({ dir: 'purged', topics: { t: {} } })
+  await broker.seed('t', [{ value: 'a' }, { value: 'b' }])
+  const line = `mirror held --once --keep forever --bootstrap-server ${broker.bootstrapServers.join()}`
+  await promisify(execFile)(process.execPath, [bin, ...line.split(' ')])
+  await broker.reset()
+  await killRestore('held', broker)
+}
+
+/** Kills a restore at its first records, and closes the broker. */
+async function killRestore(source: string, broker: Server.Broker): Promise<void> {
+  const argv = [bin, 'restore', source, '--bootstrap-server', broker.bootstrapServers.join()]
   const env = { ...process.env, XDG_STATE_HOME: resolve('state') }
   const child = spawn(process.execPath, argv, { env, stdio: 'ignore' })
   broker.intercept('Produce', () => {
@@ -183,6 +193,7 @@ try {
   )
   await storeUsers()
   await storeInterruptedRestore()
+  await storeHeldMirror()
   await storeLogDirectory('stopped')
   await storeLogDirectory('killed')
   fs.cpSync('stopped', 'reset', { recursive: true })

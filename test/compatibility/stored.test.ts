@@ -12,10 +12,12 @@ import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import Restore from '../../src/commands/restore.ts'
 import Verify from '../../src/commands/verify.ts'
+import { readHolds, writeHold } from '../../src/internal-topics/placement/mirror-holds.ts'
 import { parseUsers, startBroker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { folderBytes } from '../support/folders/repaired.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { once } from '../support/mirrored.ts'
 import { newStateDirectory, newTarget } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -127,6 +129,22 @@ describe.each(readdirSync(STORED))('what the release in %s stored', (archive) =>
     expect(stdout).toContain(`retention.ms=${OWN_CONFIGS['retention.ms']}`)
     expect(await target.configs('none')).toEqual({ ...OWN_CONFIGS, 'retention.ms': '-1' })
     expect(await target.records('none')).toMatchObject(RECORDS)
+  })
+
+  test.skipIf(BEFORE_JOURNAL.includes(archive))('a mirror waits for its restore', async () => {
+    newStateDirectory(at('state'))
+    const root = at('held')
+    // A hold that is as old as the archive has lapsed.
+    for (const hold of readHolds(root).holds)
+      writeHold({ ...hold, owner: { ...hold.owner, pid: DEAD_PID } })
+    const target = await newTarget({ dir: at('purged') })
+    await expect(once(target.broker, root)).rejects.toThrow('until the restore has finished')
+    await target.restore(root)
+    await once(target.broker, root)
+    expect(await read(root, '--topic', 't')).toMatchObject([
+      { offset: 2, value: 'a' },
+      { offset: 3, value: 'b' },
+    ])
   })
 
   test('results of bench can be compared', async () => {
