@@ -237,7 +237,7 @@ it('a broker neither compacts a keeping mirror nor loses its offsets', async () 
   const live = await newTarget({ topics: { t: { config } } })
   await live.broker.seed(
     't',
-    VALUES.map((value) => ({ key: 'k', value })),
+    VALUES.map((value) => ({ key: 'k', value, timestamp: Date.now() })),
   )
   await live.commit('g', 1n)
   const { root } = await once(live.broker, temporaryFolder(), { keepMs: Infinity })
