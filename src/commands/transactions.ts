@@ -78,30 +78,28 @@ paths print a list of results, each with "partition".`
     const keep = this.jsonEnabled() || flags.all ? Infinity : SHOWN
 
     let [shown, without] = [0, 0]
-    const outcomes = await this.outcomes(
-      source,
-      async (partition, label, count) => {
-        const named = count > 1
-        const found = await this.#read(partition, keep)
-        if (named && found.open.length + found.completedCount === 0) without++
-        else {
-          const title = named ? `==> ${escapeLine(label)} <==\n` : ''
-          const text = transactionsText(found, { dir: partition.shown, color: this.color })
-          this.print(`${shown === 0 ? '' : '\n'}${title}${text}`)
-          shown++
-        }
-        if (found.tornTail !== undefined) {
-          const { message, file = '', position = 0 } = found.tornTail
-          this.note(`the log ends before its file does: ${message} (${file}, byte ${position})`)
-        }
-        for (const doubt of found.doubts) this.note(doubtText(doubt, partition.shown))
-        const { lastStableOffset, open, completed } = found
-        const isCoordinator = partition.topic === TRANSACTIONS_TOPIC
-        const ids = isCoordinator ? { transactionalIds: transactionalIdsOf(partition) } : {}
-        return { result: { lastStableOffset, open, completed, ...ids } }
-      },
-      (missing) => missing.within(),
-    )
+    const outcomes = await this.outcomes(source, async (partition, label, count) => {
+      const named = count > 1
+      const found = await this.#read(partition, keep)
+      if (named && found.open.length + found.completedCount === 0) without++
+      else {
+        const title = named ? `==> ${escapeLine(label)} <==\n` : ''
+        const text = transactionsText(found, { dir: partition.shown, color: this.color })
+        this.print(`${shown === 0 ? '' : '\n'}${title}${text}`)
+        shown++
+      }
+      if (found.tornTail !== undefined) {
+        const { message, file = '', position = 0 } = found.tornTail
+        this.note(`the log ends before its file does: ${message} (${file}, byte ${position})`)
+      }
+      for (const doubt of found.doubts) this.note(doubtText(doubt, partition.shown))
+      if (found.gaps.length > 0)
+        source.losses.check(partition, (missing) => found.gaps.map((gap) => missing.between(gap)))
+      const { lastStableOffset, open, completed } = found
+      const isCoordinator = partition.topic === TRANSACTIONS_TOPIC
+      const ids = isCoordinator ? { transactionalIds: transactionalIdsOf(partition) } : {}
+      return { result: { lastStableOffset, open, completed, ...ids } }
+    })
     if (without > 0) {
       const partitions = plural(without, 'partition has', 'partitions have')
       this.print(`${shown === 0 ? '' : '\n'}${partitions} no transactions.`)

@@ -13,6 +13,7 @@ import type { CompletedTransaction } from '../scan/open-transactions.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 import { type Inspected, inspectToEnd } from './inspect.ts'
 import { type CoordinatorView, coordinatorViews } from './transaction-coordinator.ts'
+import type { OffsetSpan } from '../locate/missing-offsets.ts'
 import { inspectLog } from '../locate/partition-log.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import { join } from 'node:path'
@@ -51,6 +52,8 @@ export interface TransactionOverview {
   /** The log ends inside a batch, and no process is writing it. */
   readonly tornTail: KafkatsError | undefined
   readonly doubts: readonly TransactionInDoubt[]
+  /** The offsets between segments that the walk did not find. */
+  readonly gaps: readonly OffsetSpan[]
 }
 
 /**
@@ -203,11 +206,11 @@ function* walk(
   fs: FileSystem,
   partition: PartitionPath,
   onCompleted: (transaction: CompletedTransaction) => void,
-): Generator<number, Pick<TransactionOverview, 'tornTail' | 'doubts'>, void> {
+): Generator<number, Pick<TransactionOverview, 'tornTail' | 'doubts' | 'gaps'>, void> {
   const walker = new PartitionWalk(
     readOnlyContext(fs, partition.dir),
     // Also what is below the log start, because a transaction may have started there.
-    { read: 'headers', startOffset: 0n },
+    { read: 'headers', startOffset: 0n, reportsGaps: true },
   )
   const outcomes = new TransactionOutcomes(partition, {
     start: producersAtLocalStart(fs, partition),
@@ -219,8 +222,10 @@ function* walk(
   }
   let tornTail: KafkatsError | undefined
   let bytes = 0
+  const gaps: OffsetSpan[] = []
   for (const event of walker) {
     if (event.kind === 'damage') throw event.error
+    if (event.kind === 'gap') gaps.push(event)
     if (event.kind === 'tail' && !hasLiveWriter(fs, partition.dir, partition.root))
       tornTail = event.error
     if (event.kind !== 'batch') continue
@@ -231,5 +236,5 @@ function* walk(
     if (completed !== undefined) onCompleted(completed)
     yield (bytes += batch.sizeInBytes)
   }
-  return { tornTail, doubts: outcomes.doubts }
+  return { tornTail, doubts: outcomes.doubts, gaps }
 }
