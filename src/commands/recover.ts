@@ -112,6 +112,9 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
     )
     if (from !== undefined && [results].flat().some((result) => 'isStillDamaged' in result))
       this.setExitStatus(EXIT.corrupt)
+    if (from === undefined) source.checkLostLogs()
+    if (options.dryRun) for (const loss of source.losses.errors) this.reportError(loss)
+    else source.losses.tolerate()
     for (const text of startNotes(source, results)) this.note(text)
     return results
   }

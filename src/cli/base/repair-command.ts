@@ -65,6 +65,12 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
     })
   }
 
+  /** Names lost offsets before a rewrite removes the evidence for them. */
+  protected noteLosses(source: Source): void {
+    source.checkChosenLogs()
+    source.losses.tolerate()
+  }
+
   protected layoutOf({ verbose }: Pick<RepairFlags, 'verbose'>): TextLength {
     return { width: this.width, isVerbose: verbose }
   }
@@ -109,6 +115,8 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
 interface PartitionRepair<R> {
   /** Throws if the command does not work on the partition, before anything is printed. */
   readonly refuse?: (target: RepairTarget, options: RepairOptions) => void
+  /** Its gaps cannot be told from lost offsets afterwards. */
+  readonly hidesLosses?: boolean
   /** The settings that decide, of those that are known. */
   readonly settings?: (target: RepairTarget, options: RepairOptions) => RepairOptions['config']
   readonly repair: (target: PartitionPath, options: RepairOptions) => R
@@ -131,7 +139,7 @@ export abstract class PartitionRepairCommand<R extends RepairResult> extends Rep
   protected async repairOne(
     path: string,
     flags: RepairFlags,
-    { refuse, settings, repair, text = repairText }: PartitionRepair<R>,
+    { refuse, hidesLosses = false, settings, repair, text = repairText }: PartitionRepair<R>,
   ): Promise<R> {
     const target = repairTarget(path)
     const given = this.optionsOf(flags)
@@ -139,6 +147,7 @@ export abstract class PartitionRepairCommand<R extends RepairResult> extends Rep
     const options = { ...given, config: known.applied }
     const layout = this.layoutOf(flags)
     refuse?.(target, options)
+    if (hidesLosses) this.noteLosses(this.sourceOf([path], {}, options))
     if (settings !== undefined) this.#printSettings(() => settings(target, options), known)
     if (!options.dryRun && options.acceptLoss !== true) {
       const plan = repair(target, { ...options, dryRun: true })

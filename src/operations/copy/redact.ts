@@ -53,7 +53,7 @@ export function redactSource(
   source.checkLostLogs()
   for (const partition of partitions) source.losses.check(partition)
   // A redacted copy is meant to have the damage of its source.
-  for (const { message } of source.losses.errors.splice(0)) source.note(message)
+  source.losses.tolerate()
   return copyEach(partitions, { path, flag: '--output' }, signal, (partition, to) =>
     walkToEnd(redactPartition(partition, to, redaction), { signal }),
   )

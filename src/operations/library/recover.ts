@@ -80,6 +80,8 @@ export async function recover(
     : withSource({ name: 'recover', path: from, options }, (copies) =>
         refillEach(source, copies, all, observers),
       ))
+  if (from === undefined) source.checkLostLogs()
+  source.losses.tolerate()
   if (onNote !== undefined) for (const text of startNotes(source, results)) onNote(text)
   return results
 }

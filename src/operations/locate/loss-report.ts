@@ -32,6 +32,11 @@ export class LossReport {
       else this.#onNote(absenceText(absence, partition.shown))
     }
   }
+
+  /** Turns the errors into notes, for a command whose work succeeds in spite of a loss. */
+  tolerate(): void {
+    for (const { message } of this.errors.splice(0)) this.#onNote(message)
+  }
 }
 
 /** An error for each wanted partition whose whole log is lost, as far as the replica that is read instead lacks its offsets. */

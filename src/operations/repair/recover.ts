@@ -2,6 +2,7 @@ import {
   type FileSystem,
   readRootState,
   segmentBases,
+  TXN_INDEX_SUFFIX,
   type VerifiedLogs,
 } from '../../storage/index.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
@@ -44,6 +45,13 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
       file: target.shown,
       message: `${absenceText(each)}; recovery does not bring records back, but --from can`,
     }))
+    if (losses.some(({ where }) => where === 'between') && hasAborts(options.fs, target.dir)) {
+      findings.push({
+        file: target.shown,
+        message:
+          'as in a broker, recovery can change the outcome of a transaction whose marker is lost; --from and --salvage keep it',
+      })
+    }
     const result = runRepair(target, options, recoveryWork(target, options, verifiedLogs))
     return {
       ...result,
@@ -62,6 +70,10 @@ function lossesOf(target: RepairTarget, { fs, config }: RecoverOptions): Absence
   return (
     absences?.filter(({ fate, evidence }) => fate === 'lost' || evidence === 'high-watermark') ?? []
   )
+}
+
+function hasAborts(fs: FileSystem, dir: string): boolean {
+  return fs.list(dir).some((name) => name.endsWith(TXN_INDEX_SUFFIX))
 }
 
 /** Opens the log as after a crash, and closes it. */

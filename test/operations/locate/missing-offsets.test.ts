@@ -1,11 +1,14 @@
 import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import Compact from '../../../src/commands/compact.ts'
+import Erase from '../../../src/commands/erase.ts'
 import Export from '../../../src/commands/export.ts'
 import Read from '../../../src/commands/read.ts'
 import Recover from '../../../src/commands/recover.ts'
+import Reindex from '../../../src/commands/reindex.ts'
 import Verify from '../../../src/commands/verify.ts'
-import { readRecords } from '../../../src/operations/index.ts'
+import { readRecords, recover } from '../../../src/operations/index.ts'
 import { MissingOffsets } from '../../../src/operations/locate/missing-offsets.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
@@ -170,5 +173,38 @@ describe('a reader', () => {
     const run = await runCommand(Recover, [harmed, '--dry-run'])
     expect(run.stdout.replace(/\s+/g, ' ')).toContain('offsets 900 to 1349 are lost')
     expect(run.exitStatus).toBe(3)
+  })
+})
+
+describe('a repair', () => {
+  it('names a loss before it removes the evidence', async () => {
+    const harmed = (): string => without(alone(), 900n, '.log')
+    for (const run of [
+      await runCommand(Compact, [harmed(), '--config=cleanup.policy=compact']),
+      await runCommand(Erase, [harmed(), '--offset=5']),
+      await runCommand(Reindex, [harmed()]),
+    ]) {
+      expect(run.stderr).toContain('offsets 900 to 1349 are lost')
+      expect(run.exitStatus).toBe(0)
+    }
+  })
+
+  it('of a log directory names a lost partition directory, and its plan fails', async () => {
+    const root = join(threeNodes(), 'node-1')
+    rmSync(join(root, 'orders-0'), { recursive: true })
+    const plan = await runCommand(Recover, [root, '--topic=orders', '--dry-run'])
+    const done = await runCommand(Recover, [root, '--topic=orders'])
+    const other = await runCommand(Recover, [root, '--topic=quiet', '--dry-run'])
+    const notes: string[] = []
+    await recover(root, { topic: 'orders', onNote: (text) => notes.push(text) })
+    for (const text of [plan.stderr, done.stderr, notes.join()])
+      expect(text).toContain('offsets 0 to 499 are lost')
+    expect([plan, done, other].map(({ exitStatus }) => exitStatus)).toEqual([3, 0, 0])
+  })
+
+  it('warns that recovery can change the outcomes beside a lost segment', async () => {
+    const dir = without(copyFixture('broker-4.1.0/payments-0'), 174n, '.log')
+    const { stdout } = await runCommand(Recover, [dir, '--dry-run'])
+    expect(stdout.replace(/\s+/g, ' ')).toContain('can change the outcome of a transaction')
   })
 })
