@@ -1,8 +1,9 @@
-import { basename, join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { countWhile } from '../../collections/count-while.ts'
 import { highest } from '../../collections/highest.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { MIRROR_NAME } from '../../internal-topics/placement/mirror-directory.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import {
@@ -160,7 +161,16 @@ export class MissingOffsets {
     // A cleaning that has not ended has rewritten segments above its checkpoint.
     const isDirty = this.#segmentOf(gap.from) >= (cleanedTo ?? 0n)
     if (isDirty && this.#isRewrittenBefore(gap.from)) return removed('compaction')
-    return cleanedTo !== undefined && snapshots.includes(from) ? lost('snapshot') : unknown('gap')
+    if (cleanedTo === undefined || !snapshots.includes(from)) return unknown('gap')
+    // A follower also leaves a snapshot where it stops, and its leader may compact the next offsets before it returns.
+    return from === cleanedTo || this.#isOnlyReplica ? lost('snapshot') : unknown('gap')
+  }
+
+  get #isOnlyReplica(): boolean {
+    const { fs, dir, node } = this.#log
+    const { partition = -1 } = parsePartitionFolder(basename(dir)) ?? {}
+    const replicas = node?.topic(this.#topic)?.partitions.get(partition)?.replicas
+    return replicas?.length === 1 && !fs.exists(join(dirname(dir), MIRROR_NAME))
   }
 
   /** Whether an index names offsets of a gap. The cleaner and `erase` remove or rebuild all indexes. */

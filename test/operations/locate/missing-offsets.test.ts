@@ -10,6 +10,7 @@ import Reindex from '../../../src/commands/reindex.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { readRecords, recover } from '../../../src/operations/index.ts'
 import { MissingOffsets } from '../../../src/operations/locate/missing-offsets.ts'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   diskFileSystem,
@@ -70,6 +71,22 @@ describe('the verdict', () => {
     const dir = join(threeNodes(), 'node-1/profiles-0')
     expect(verdictsOn(without(dir, 0n, '.log')).join()).toMatch(/^lost 0-\d+$/)
     expect(verdictsOn(without(inBroker('compacted-0'), 288n))).toEqual([])
+  })
+
+  it('leaves open what a leader may have compacted while its follower was stopped', () => {
+    const continued = (dir: string): string => {
+      const log = Log.open(dir, { now: () => 0n, config: { 'segment.ms': '1' } })
+      const batch = new BatchBuilder({ baseOffset: 70_000n, partitionLeaderEpoch: 9 })
+      batch.append(2n ** 42n, { key: Buffer.from('k'), value: Buffer.from('v') })
+      log.appendAsFollower(batch.build() ?? Buffer.alloc(0))
+      log.close()
+      return dir
+    }
+    const follower = continued(join(threeNodes(), 'node-1/profiles-0'))
+    expect(verdictsOn(follower)).toEqual(['unknown 505-70000'])
+    const withoutDirty = without(without(follower, 435n, '.log'), 435n, 'index')
+    expect(verdictsOn(withoutDirty)).toEqual(['lost 435-70000'])
+    expect(verdictsOn(continued(inBroker('compacted-0'))).join()).toMatch(/^lost \d+-70000$/)
   })
 
   it('calls a torn tail a loss only if another file contradicts it', async () => {
