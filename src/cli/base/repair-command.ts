@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os'
 import { dirname } from 'node:path'
 import { KafkatsError } from '../../errors.ts'
 import { RepairRefusedError } from '../../operations/loading/refusal.ts'
+import { LossReport } from '../../operations/locate/loss-report.ts'
 import type { PartitionPath } from '../../operations/locate/resolve-path.ts'
 import { Source, type SourceOptions } from '../../operations/locate/source.ts'
 import {
@@ -66,9 +67,10 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
   }
 
   /** Names lost offsets before a rewrite removes the evidence for them. */
-  protected noteLosses(source: Source): void {
-    source.checkChosenLogs()
-    source.losses.tolerate()
+  protected noteLosses(targets: readonly PartitionPath[]): void {
+    const losses = new LossReport((text) => this.note(text))
+    for (const target of targets) losses.check(target)
+    losses.tolerate()
   }
 
   protected layoutOf({ verbose }: Pick<RepairFlags, 'verbose'>): TextLength {
@@ -147,7 +149,7 @@ export abstract class PartitionRepairCommand<R extends RepairResult> extends Rep
     const options = { ...given, config: known.applied }
     const layout = this.layoutOf(flags)
     refuse?.(target, options)
-    if (hidesLosses) this.noteLosses(this.sourceOf([path], {}, options))
+    if (hidesLosses) this.noteLosses([target])
     if (settings !== undefined) this.#printSettings(() => settings(target, options), known)
     if (!options.dryRun && options.acceptLoss !== true) {
       const plan = repair(target, { ...options, dryRun: true })
