@@ -2,7 +2,8 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { countWhile } from '../../collections/count-while.ts'
 import { highest } from '../../collections/highest.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
+import { ifReadable, logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import { MIRROR_NAME } from '../../internal-topics/placement/mirror-directory.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
@@ -167,10 +168,23 @@ export class MissingOffsets {
   }
 
   get #isOnlyReplica(): boolean {
+    return this.#state?.replicas.length === 1
+  }
+
+  /** A replica that Kafka can elect has all offsets below its high watermark. */
+  get #isInSync(): boolean {
+    const { fs, dir } = this.#log
+    const { isr = [], eligibleLeaderReplicas = [] } = this.#state ?? {}
+    const { nodeId = -1 } = logDirectoryAt(fs, dirname(dir)).meta ?? {}
+    return this.#isOnlyReplica || [...isr, ...eligibleLeaderReplicas].includes(nodeId)
+  }
+
+  /** A mirror is a follower, although its own metadata log makes it the only replica. */
+  get #state(): PartitionState | undefined {
     const { fs, dir, node } = this.#log
     const { partition = -1 } = parsePartitionFolder(basename(dir)) ?? {}
-    const replicas = node?.topic(this.#topic)?.partitions.get(partition)?.replicas
-    return replicas?.length === 1 && !fs.exists(join(dirname(dir), MIRROR_NAME))
+    if (fs.exists(join(dirname(dir), MIRROR_NAME))) return undefined
+    return node?.topic(this.#topic)?.partitions.get(partition)
   }
 
   /** Whether an index names offsets of a gap. The cleaner and `erase` remove or rebuild all indexes. */
@@ -279,7 +293,7 @@ export class MissingOffsets {
     if (closedAt > end) {
       const isProven =
         isShown ||
-        (byBoth > end && !this.#looksCut(former, end, byBoth)) ||
+        (byBoth > end && (!this.#looksCut(former, end, byBoth) || this.#isInSync)) ||
         (!(cleanShutdown && flushed === end) && this.#hasProducerFrom(closedAt, end))
       return { ...range, ...(isProven ? lost('closed') : unknown('cut-in-batch')) }
     }
@@ -289,7 +303,7 @@ export class MissingOffsets {
   }
 
   /**
-   * A broker that cuts a log inside a batch removes the whole batch, and still closes the log at the offset that it was to be cut
+   * A follower that cuts a log inside a batch removes the whole batch, and still closes the log at the offset that it was to be cut
    * at. That leaves all files of the last segment and a snapshot at that offset, but none where a later segment began.
    *
    * Kafka: LocalLog.truncateTo

@@ -67,6 +67,10 @@ describe('the verdict', () => {
     expect(verdictsOn(dir)).toEqual(['unknown 0-450'])
   })
 
+  it('takes no end of an in-sync replica for a truncation inside a batch', () => {
+    expect(verdictsOn(without(inBroker('payments-0'), 2640n))).toEqual(['lost 2640-2642'])
+  })
+
   it('needs an index for a loss among compacted segments', () => {
     const dir = join(threeNodes(), 'node-1/profiles-0')
     expect(verdictsOn(without(dir, 0n, '.log')).join()).toMatch(/^lost 0-\d+$/)
