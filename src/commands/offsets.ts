@@ -130,10 +130,14 @@ prints a list of objects, each with "partition".`
 /** The first record of a time may have been in a gap right before the one that was found. */
 function absencesFor(
   missing: MissingOffsets,
-  { found }: PartitionOffsets,
+  { found, logEndOffset }: PartitionOffsets,
 ): (Absence | undefined)[] {
   const before = found && missing.before(found.offset)
-  return [missing.atStart(), before?.where === 'between' ? before : undefined, missing.atEnd()]
+  return [
+    missing.atStart(),
+    before?.where === 'between' ? before : undefined,
+    missing.atEnd(logEndOffset),
+  ]
 }
 
 function parseTarget(text: string): bigint {

@@ -19,6 +19,7 @@ import {
   readRootState,
   type RootState,
   SNAPSHOT_SUFFIX,
+  SWAP_SUFFIX,
   SwapView,
   TimeIndex,
   timeIndexFileName,
@@ -79,12 +80,13 @@ export class FormerLog {
 
   constructor({ fs, dir, node, keptStartOffset }: LogPlace, readCheckpoint = cachedCheckpoint) {
     this.root = readRootState(fs, dir, (_, path) => readCheckpoint(fs, path, node))
-    const cleaned =
-      this.root && readCheckpoint(fs, join(this.root.root, CLEANER_OFFSET_CHECKPOINT_NAME), node)
-    this.cleanedTo = cleaned?.get(checkpointedName(basename(dir)))
-    this.fs = SwapView.over(fs, dir)
+    const cleaner = this.root && join(this.root.root, CLEANER_OFFSET_CHECKPOINT_NAME)
+    if (cleaner !== undefined && fs.exists(cleaner))
+      this.cleanedTo = readCheckpoint(fs, cleaner, node).get(checkpointedName(basename(dir)))
+    const listed = fs.list(dir)
+    this.fs = listed.some((name) => name.endsWith(SWAP_SUFFIX)) ? SwapView.over(fs, dir) : fs
     this.dir = dir
-    const names = this.fs.list(dir)
+    const names = this.fs === fs ? listed : this.fs.list(dir)
     this.bases = offsetsOf(names, LOG_SUFFIX)
     const deleted = offsetsOf(names, DELETED_SUFFIX)
     const known = new Set([...this.bases, ...deleted])
