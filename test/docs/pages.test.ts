@@ -78,6 +78,8 @@ test.each([...PAGES, 'docs/library.md'])(
       'npm install --global "./$(npm pack --silent)"\n',
       // A test below runs these.
       SETUP,
+      // No test runs this tool of Kafka's, which needs a cluster that has lost its quorum.
+      'kafka-leader-election.sh --bootstrap-server HOST:PORT --election-type unclean --all-topic-partitions\n',
       // The same commands run on fixtures further down the page.
       'kafkats verify /data/orders-0              # what is wrong\nkafkats recover /data/orders-0 --dry-run   # what a broker would do about it\n',
     ]
