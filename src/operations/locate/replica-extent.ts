@@ -6,6 +6,7 @@ import { NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import { logFileName, LogSegment, segmentBases, type SegmentContext } from '../../storage/index.ts'
 import { HeaderCheck, knownEpochs } from '../scan/header-check.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
+import { MissingOffsets } from './missing-offsets.ts'
 import { type PartitionPath, rootStateOf } from './resolve-path.ts'
 
 /** How far the log of a replica reaches. */
@@ -66,7 +67,8 @@ function readExtent(partition: PartitionPath): ReplicaExtent {
   const known = highest(0n, bases.at(-1), state?.recoveryPoint, state?.highWatermark)
   const { last, end } = withoutFalseGap(tailOf(context, bases), known)
   const logEndOffset = highest(0n, last?.nextOffset, bases.at(-1))
-  const formerEndOffset = highest(logEndOffset, known)
+  const missing = known > logEndOffset ? new MissingOffsets(partition) : undefined
+  const formerEndOffset = missing?.atEnd(logEndOffset, end !== 'clean')?.to ?? logEndOffset
   // The checkpoint also lists epochs without records, so it counts only for offsets that the log is known to have had.
   const epochs = formerEndOffset > (last?.nextOffset ?? 0n) ? knownEpochs(fs, dir) : []
   // A log that was only cut ranks by its first lost offset, because a replica of that epoch may have more of its records.
