@@ -130,14 +130,10 @@ prints a list of objects, each with "partition".`
 /** The first record of a time may have been in a gap right before the one that was found. */
 function absencesFor(
   missing: MissingOffsets,
-  { found, logEndOffset }: PartitionOffsets,
+  { found }: PartitionOffsets,
 ): (Absence | undefined)[] {
   const before = found && missing.before(found.offset)
-  return [
-    missing.atStart(),
-    before?.where === 'between' ? before : undefined,
-    missing.atEnd(logEndOffset),
-  ]
+  return [missing.atStart(), before?.where === 'between' ? before : undefined, missing.atEnd()]
 }
 
 function parseTarget(text: string): bigint {

@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import Diff from '../../src/commands/diff.ts'
@@ -15,6 +15,11 @@ import Stream from '../../src/commands/stream.ts'
 import Topics from '../../src/commands/topics.ts'
 import Transactions from '../../src/commands/transactions.ts'
 import { startBroker } from '../../src/server/index.ts'
+import {
+  diskFileSystem,
+  readOffsetCheckpoint,
+  writeOffsetCheckpoint,
+} from '../../src/storage/index.ts'
 import { folderState } from '../support/folders/state.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -34,6 +39,12 @@ function copyRoot(): string {
   mkdirSync(root)
   for (const name of [PARTITION, 'keyed-0', '__cluster_metadata-0', ...ROOT_FILES]) {
     cpSync(join(FIXTURES, 'broker-4.1.0', name), join(root, name), { recursive: true })
+  }
+  // Their lines would prove that the other partitions are lost.
+  for (const name of ['recovery-point-offset-checkpoint', 'replication-offset-checkpoint']) {
+    const all = [...readOffsetCheckpoint(diskFileSystem, join(root, name))]
+    const kept = all.filter(([partition]) => existsSync(join(root, partition)))
+    writeOffsetCheckpoint(diskFileSystem, join(root, name), new Map(kept))
   }
   return root
 }
