@@ -5,6 +5,7 @@ import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
 import { ifReadable, logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import { MIRROR_NAME } from '../../internal-topics/placement/mirror-directory.ts'
+import { readMirrorState } from '../../internal-topics/placement/mirror-state.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import {
@@ -228,11 +229,15 @@ export class MissingOffsets {
   }
 
   #readPolicy(): 'compact' | 'delete' | 'unknown' {
-    const { fs, node = new NodeLayout([], { fs }) } = this.#log
+    const { fs, dir, node = new NodeLayout([], { fs }) } = this.#log
     const { config: given = {} } = this.#options
     const topic = this.#topic
     if (node.compactionOf(topic, given) !== undefined || node.wasCleaned(topic)) return 'compact'
-    return 'cleanup.policy' in given || node.configsOf(topic) !== undefined ? 'delete' : 'unknown'
+    if ('cleanup.policy' in given) return 'delete'
+    const mirrored = readMirrorState(fs, dirname(dir))?.topics.find((each) => each.topic === topic)
+    return node.configsOf(topic) === undefined || mirrored?.configs === 'unread'
+      ? 'unknown'
+      : 'delete'
   }
 
   /** The segments in a bucket are judged where they are joined. */

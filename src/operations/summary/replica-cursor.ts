@@ -66,6 +66,7 @@ export class ReplicaCursor {
         case 'tail':
           this.#tail(event.error)
           return
+        case 'gap':
         case 'corrected': // not asked for
         case 'passed': // only in a search
           break

@@ -71,6 +71,19 @@ describe('the verdict', () => {
     expect(verdictsOn(without(inBroker('payments-0'), 2640n))).toEqual(['lost 2640-2642'])
   })
 
+  it.each([
+    ['read', 'lost'],
+    ['unread', 'unknown'],
+  ])('on a gap in a mirror whose configs are %s is %s', (configs, fate) => {
+    const dir = without(inBroker(), 900n)
+    const times = { lastCompleteTimestamp: 0, lastGapTimestamp: null, startTimestamp: 0 }
+    const topic = { topic: 'orders-none', records: 'complete', configs, mayLackTombstones: false }
+    const state = { ...times, isComplete: true, unreadGroups: [], topics: [{ ...topic, ...times }] }
+    writeFileSync(join(dir, '../kafkats-mirror.json'), '{}')
+    writeFileSync(join(dir, '../kafkats-mirror-state.json'), JSON.stringify(state))
+    expect(verdictsOn(dir)).toEqual([`${fate} 900-1350`])
+  })
+
   it('needs an index for a loss among compacted segments', () => {
     const dir = join(threeNodes(), 'node-1/profiles-0')
     expect(verdictsOn(without(dir, 0n, '.log')).join()).toMatch(/^lost 0-\d+$/)
