@@ -276,7 +276,10 @@ test('topics, offsets, groups and metadata describe the running cluster', async 
   )
   expect(await json(Topics, ...ofEve)).toEqual([])
   expect(await json(Groups, ...ofEve)).toEqual([])
-  expect(await json(Metadata, ...ofEve)).toMatchObject({ endOffset: null, partitions: [] })
+  const refused = await runCommand(Metadata, [...ofEve, '--json'])
+  expect(refused.exitStatus).toBe(0)
+  expect(refused.stderr).toContain('its controllers [CLUSTER_AUTHORIZATION_FAILED]')
+  expect(JSON.parse(refused.stdout)).toMatchObject({ endOffset: null, partitions: [] })
 })
 
 test('an export has every record once although the leader is restarted', async () => {
