@@ -8,3 +8,8 @@ export function countWhile(length: number, isKept: (n: number) => boolean): numb
   }
   return low
 }
+
+/** How many of some rising offsets are not above one. */
+export function countUpTo(offsets: readonly bigint[], offset: bigint): number {
+  return countWhile(offsets.length, (n) => (offsets[n] ?? 0n) <= offset)
+}

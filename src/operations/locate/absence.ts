@@ -1,3 +1,4 @@
+import { highest, lowest } from '../../collections/highest.ts'
 import { CorruptBatchError, type KafkatsError } from '../../errors.ts'
 import { offsetsAre } from '../finding.ts'
 import { hintFor, REFILL_HINT } from '../hints.ts'
@@ -47,8 +48,8 @@ export function reportedPart(
   { from = 0n, to }: { readonly from?: bigint | undefined; readonly to?: bigint | undefined } = {},
 ): Absence[] {
   if (absence === undefined || absence.fate === 'removed') return []
-  const first = from > absence.from ? from : absence.from
-  const end = to !== undefined && to < absence.to ? to : absence.to
+  const first = highest(absence.from, from)
+  const end = lowest(absence.to, to)
   return first < end ? [{ ...absence, from: first, to: end }] : []
 }
 

@@ -1,5 +1,5 @@
 /** What the other nodes of a cluster show to be deleted, although a stale node still has it. */
-import { highest } from '../../collections/highest.ts'
+import { highest, lowest } from '../../collections/highest.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { knownEpochs } from '../scan/header-check.ts'
@@ -54,7 +54,7 @@ export function startAfterDeletions(replica: ReplicaLog, all: readonly ReplicaLo
     .filter((each) => each.lastEpoch >= lastEpoch && !(isr === 'in' && each.isr === 'out'))
     .map(requestedStart)
   const start = highest(0n, served, ...requested)
-  return highest(logStartOffset, start < logEndOffset ? start : logEndOffset)
+  return highest(logStartOffset, lowest(start, logEndOffset))
 }
 
 /** A replica's own retention removes whole segments, so a start inside of one comes from DeleteRecords or from the leader. */
@@ -66,5 +66,5 @@ function requestedStart({ firstBase, logStartOffset }: ReplicaLog): bigint {
 function recordedStart({ path, logStartOffset }: ReplicaLog): bigint {
   const [first] = knownEpochs(path.fs, path.dir)
   const start = highest(0n, rootStateOf(path)?.logStartOffset, first?.startOffset)
-  return start < logStartOffset ? start : logStartOffset
+  return lowest(start, logStartOffset)
 }

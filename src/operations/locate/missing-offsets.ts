@@ -1,6 +1,6 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { countWhile } from '../../collections/count-while.ts'
-import { highest } from '../../collections/highest.ts'
+import { countUpTo } from '../../collections/count-while.ts'
+import { highest, lowest } from '../../collections/highest.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
 import { ifReadable, logDirectoryAt } from '../../internal-topics/placement/directories.ts'
@@ -221,7 +221,7 @@ export class MissingOffsets {
 
   #segmentOf(offset: bigint): bigint {
     const { bases } = this.#former
-    return bases[countWhile(bases.length, (at) => (bases[at] ?? 0n) <= offset) - 1] ?? -1n
+    return bases[countUpTo(bases, offset) - 1] ?? -1n
   }
 
   get #policy(): 'compact' | 'delete' | 'unknown' {
@@ -283,7 +283,7 @@ export class MissingOffsets {
     const isDamaged = hasBadBytes || lostBase !== undefined
     const [flushed = 0n, committed = flushed] = [recoveryPoint ?? highWatermark, highWatermark]
     // One checkpoint alone may be a wrong line, so it proves a loss only together with other evidence.
-    const byBoth = flushed < committed ? flushed : committed
+    const byBoth = lowest(flushed, committed)
     const byOne = cleanShutdown ? flushed : highest(flushed, committed)
     const isCommitted = !cleanShutdown && committed > end
     const closedAt = highest(end, snapshot, byBoth)

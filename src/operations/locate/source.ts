@@ -429,15 +429,10 @@ export class Source implements TopicChoice {
   }
 
   #requireAmong(found: readonly TopicPartition[]): void {
-    if (
-      this.#takesLost &&
-      this.topic !== undefined &&
-      lostPartitions(this).some(({ path }) => isChosen(this, path))
-    )
-      return
     const isWanted = (each: TopicPartition): boolean => isChosen(this, each)
-    const [lost] =
-      this.topic === undefined || found.some(isWanted) ? [] : lostLogErrors(this, isWanted)
+    if (this.topic === undefined || found.some(isWanted)) return
+    if (this.#takesLost && lostPartitions(this).some(({ path }) => isWanted(path))) return
+    const [lost] = lostLogErrors(this, isWanted)
     if (lost !== undefined) throw lost
     requireChosen(this, found, this.paths.join(', '))
   }

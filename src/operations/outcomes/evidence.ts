@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { countUpTo } from '../../collections/count-while.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import {
   type ProducerSnapshotEntry,
@@ -9,7 +10,7 @@ import type { Absence } from '../locate/absence.ts'
 import { FormerLog, type LogPlace } from '../locate/former-log.ts'
 import { MissingOffsets, type OffsetSpan } from '../locate/missing-offsets.ts'
 import type { OngoingTransaction } from '../scan/open-transactions.ts'
-import { countUpTo, ListedAborts } from './listed-aborts.ts'
+import { ListedAborts } from './listed-aborts.ts'
 
 /** What the later producer snapshots say of a transaction. */
 export interface SnapshotBounds {

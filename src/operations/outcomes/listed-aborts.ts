@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { MAX_INT64 } from '../../bytes/limits.ts'
-import { countWhile } from '../../collections/count-while.ts'
+import { countUpTo, countWhile } from '../../collections/count-while.ts'
 import { groupBy } from '../../collections/group-by.ts'
 import { highest } from '../../collections/highest.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
@@ -174,9 +174,4 @@ export class ListedAborts {
     )
     return isSound ? entries : undefined
   }
-}
-
-/** How many of some rising offsets are not above one. */
-export function countUpTo(offsets: readonly bigint[], offset: bigint): number {
-  return countWhile(offsets.length, (n) => (offsets[n] ?? 0n) <= offset)
 }

@@ -1,7 +1,6 @@
 import { highest } from '../../../collections/highest.ts'
 import { logFileName } from '../../../storage/index.ts'
 import { absenceText } from '../../locate/absence.ts'
-import { FormerLog } from '../../locate/former-log.ts'
 import type { NodePaths } from '../../locate/nodes.ts'
 import { currentPartitions, type PartitionPath, rootStateOf } from '../../locate/resolve-path.ts'
 import { holesOf, isDamage } from '../../repair/refill/holes.ts'
@@ -14,7 +13,7 @@ export function damageIn(path: PartitionPath, onNote: (text: string) => void): R
   const { fs, name: partition } = path
   const log = new Replica(fs, path)
   // The checkpoints are read before the log, to which a broker may be appending.
-  const former = new FormerLog(log)
+  const { former } = log
   const holes = holesOf({ log, former, survey: new Survey(log), options: { fs, config: {} } })
   return holes.flatMap((hole) => {
     const { segment, position, end, from, to, where, isTail, absence } = hole

@@ -1,4 +1,4 @@
-import { highest } from '../../../collections/highest.ts'
+import { highest, lowest } from '../../../collections/highest.ts'
 import { MAX_INT64 } from '../../../bytes/limits.ts'
 import { ifReadable } from '../../../internal-topics/placement/directories.ts'
 import { targetCompaction } from '../compacted.ts'
@@ -151,7 +151,7 @@ export class HoleFiller {
     const cleanedTo = own <= hole.to && dirtyFrom < own ? dirtyFrom : own
     const ownEnd = highest(0n, this.#examined.survey.gaps.at(-1)?.from, this.#holes.at(-1)?.to)
     const { to: itsEnd } = this.#coverage.of(other)
-    const endOffset = ownEnd < itsEnd ? ownEnd : itsEnd
+    const endOffset = lowest(ownEnd, itsEnd)
     const key = `${cleanedTo} ${other.dir}`
     const keepsValues =
       this.#keepsValues.get(key) ??

@@ -1,6 +1,6 @@
 /** Proves that batches of a log which is compacted differently give no key another value. */
 import { createHash } from 'node:crypto'
-import { highest } from '../../../collections/highest.ts'
+import { highest, lowest } from '../../../collections/highest.ts'
 import { readControlRecordType } from '../../../records/control-record.ts'
 import type { OffsetSpan } from '../../locate/missing-offsets.ts'
 import type { PlacedBatch, Replica } from './replica.ts'
@@ -60,7 +60,7 @@ function* splicedBatches(
   { log, other, holes, endOffset }: Splice,
   start: bigint,
 ): Generator<PlacedBatch, void> {
-  const within = (offset: bigint): bigint => highest(start, offset < endOffset ? offset : endOffset)
+  const within = (offset: bigint): bigint => highest(start, lowest(offset, endOffset))
   let next = start
   for (const { from, to } of holes) {
     yield* log.batches(next, within(from))

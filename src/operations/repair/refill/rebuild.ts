@@ -1,7 +1,7 @@
 /** Plans a partition directory of which nothing is left that would tell its log from another. */
 import { basename, dirname, join } from 'node:path'
 import { MAX_INT32 } from '../../../bytes/limits.ts'
-import { highest } from '../../../collections/highest.ts'
+import { highest, lowest } from '../../../collections/highest.ts'
 import { LossNotAcceptedError } from '../../../errors.ts'
 import {
   CLEANED_SUFFIX,
@@ -227,8 +227,4 @@ function noCopy(path: PartitionPath, problems: readonly string[]): LossNotAccept
     file: path.shown,
     hint: 'add a --from that names a replica, a mirror or a backup of this partition',
   })
-}
-
-function lowest(a: bigint, b: bigint): bigint {
-  return a < b ? a : b
 }

@@ -1,6 +1,7 @@
 import { readRootState } from '../../../storage/index.ts'
 import { shellQuoted } from '../../../text/shell-quoted.ts'
 import { type Finding, FindingReporter, isAtLeast } from '../../finding.ts'
+import { resultOf } from '../../operation.ts'
 import { reportLosses } from '../../verify/losses.ts'
 import { verifyPartition } from '../../verify/partition.ts'
 import { hasWork, type RepairResult, type RepairTarget } from '../result.ts'
@@ -40,9 +41,7 @@ function firstError(target: RepairTarget, options: RepairOptions): Finding | und
     mayLackTimeIndexes: true,
   }
   const walk = verifyPartition(fs, { dir, deep: false, load: false, root }, reporter)
-  let step = walk.next()
-  while (step.done !== true) step = walk.next()
-  reportLosses({ fs, dir, node }, step.value, reporter)
+  reportLosses({ fs, dir, node }, resultOf(walk), reporter)
   reporter.flush()
   return error
 }
