@@ -38,6 +38,7 @@ export type ErrorCode =
   | 'KAFKATS_LOG_CLOSED'
   | 'KAFKATS_LOSS_NOT_ACCEPTED'
   | 'KAFKATS_STORAGE_IO'
+  | 'KAFKATS_RESOURCE_UNAVAILABLE'
   | 'KAFKATS_STORE'
   | 'KAFKATS_INVALID_REQUEST'
   | 'KAFKATS_MALFORMED_MESSAGE'
@@ -198,6 +199,11 @@ export class UnsupportedCompressionError extends KafkatsError {
       ...options,
     })
   }
+}
+
+/** The library of a codec does not load on this machine. The batch may be intact. */
+export class CodecUnavailableError extends UnsupportedCompressionError {
+  override readonly name = 'UnsupportedCompressionError'
 }
 
 /** A payload does not decompress with the codec its batch names. Kafka: KafkaException. */
@@ -387,6 +393,13 @@ export class LossNotAcceptedError extends KafkatsError {
 export class StorageIoError extends KafkatsError {
   constructor(message: string, options: KafkatsErrorOptions = {}) {
     super('KAFKATS_STORAGE_IO', message, { kafkaError: 'KAFKA_STORAGE_ERROR', ...options })
+  }
+}
+
+/** The machine has no memory, thread or descriptor for the work. The data may be intact. */
+export class ResourceUnavailableError extends KafkatsError {
+  constructor(message: string, options: KafkatsErrorOptions = {}) {
+    super('KAFKATS_RESOURCE_UNAVAILABLE', message, options)
   }
 }
 

@@ -14,7 +14,15 @@ const SRC = join(ROOT, 'src')
 const MIN_EXAMPLES = 2
 
 /** The layers that know nothing of the log. Every layer above them may import them. */
-const BASE = ['errors.ts', 'error-codes.ts', 'platform', 'concurrency', 'collections', 'text']
+const BASE = [
+  'errors.ts',
+  'machine-failure.ts',
+  'error-codes.ts',
+  'platform',
+  'concurrency',
+  'collections',
+  'text',
+]
 /** The engine, with what it stands on. */
 const ENGINE = [...BASE, 'bytes', 'records', 'storage']
 /** The engine, and the formats of what Kafka keeps in its internal topics. */
@@ -24,11 +32,12 @@ const FORMATS = [...ENGINE, 'protocol', 'internal-topics']
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'error-codes.ts': [],
   'errors.ts': ['error-codes.ts'],
+  'machine-failure.ts': ['errors.ts', 'platform'],
   platform: [],
   collections: ['platform'],
   concurrency: ['platform', 'collections'],
   bytes: ['errors.ts', 'platform'],
-  text: ['errors.ts', 'platform', 'bytes'],
+  text: ['errors.ts', 'machine-failure.ts', 'platform', 'bytes'],
   records: [...BASE, 'bytes'],
   // Who gets which partition: for the broker, and to look at.
   assignors: ['collections', 'bytes'],

@@ -16,6 +16,7 @@ import {
   UnsupportedReleaseError,
   UnsupportedVersionError,
 } from '../errors.ts'
+import { isMachineFailure } from '../machine-failure.ts'
 import { isDamage } from '../operations/read/damage.ts'
 import { paint } from '../render/color.ts'
 import { wrap, wrapHint } from '../render/wrap.ts'
@@ -46,6 +47,7 @@ const DATA_ERRORS = [
  */
 export function exitStatusFor(error: unknown): ExitStatus {
   if (error instanceof Errors.CLIError) return error.oclif.exit === 1 ? EXIT.failed : EXIT.usage
+  if (isMachineFailure(error)) return EXIT.failed
   if (error instanceof InvalidArgumentError || error instanceof InvalidConfigError) {
     // An error that names a line is about the input, and the command line was right.
     return 'lineNumber' in error ? EXIT.failed : EXIT.usage

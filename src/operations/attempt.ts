@@ -1,11 +1,12 @@
-import { KafkatsError } from '../errors.ts'
+import type { KafkatsError } from '../errors.ts'
+import { isDataError } from '../machine-failure.ts'
 
 /** What `work` returns; an error of the data is put into `errors` instead, and other work continues. */
 export function attempt<T>(errors: KafkatsError[], work: () => T): T | undefined {
   try {
     return work()
   } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
+    if (!isDataError(error)) throw error
     errors.push(error)
     return undefined
   }

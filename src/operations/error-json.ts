@@ -1,4 +1,5 @@
 import { KafkatsError } from '../errors.ts'
+import { machineFailureOf } from '../machine-failure.ts'
 import { isSystemError, messageOf, systemErrorReason } from '../platform/system-errors.ts'
 import { hintFor } from './hints.ts'
 
@@ -41,6 +42,8 @@ export function errorJsonOf(error: unknown): ErrorJson {
       ...(error.path !== undefined && { file: error.path }),
     }
   }
+  const failure = machineFailureOf(error)
+  if (failure !== undefined) return errorJsonOf(failure)
   return {
     code: 'KAFKATS_INTERNAL',
     message:

@@ -35,6 +35,7 @@ const CAUSES: Readonly<Record<string, readonly [reason: string, hint?: string]>>
     'too many files are open in the whole system',
     "Raise the system's limit on open files.",
   ],
+  ENOMEM: ['there is not enough memory', 'Free memory, or raise the memory limit of the process.'],
   EIO: ['the device reported an error', 'Check the disk and the system log.'],
   EBUSY: ['it is in use', 'Stop what uses it, and try again.'],
   ENAMETOOLONG: ['the name is too long', 'Use a shorter path.'],

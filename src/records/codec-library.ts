@@ -1,26 +1,27 @@
 import { createRequire } from 'node:module'
 import { loadPackage, resolvePackage } from '../platform/lazy-packages.ts'
-import { UnsupportedCompressionError } from '../errors.ts'
+import { CodecUnavailableError } from '../errors.ts'
+import { throwIfMachineFailure } from '../machine-failure.ts'
 
 const require = createRequire(import.meta.url)
 /** `require` looks a loaded module up by its path, which takes longer than to decompress a small batch. */
 const libraries = new Map<string, unknown>()
 
-/** The path of a codec's package, or of a file beside its entry. Throws {@link UnsupportedCompressionError}. */
+/** The path of a codec's package, or of a file beside its entry. Throws {@link CodecUnavailableError}. */
 export function resolveCodecLibrary(name: string): string {
-  return attempt(name, () => resolvePackage(name))
+  return loadingCodec(name, () => resolvePackage(name))
 }
 
 /**
  * Loads the package (or absolute path) of a codec, synchronously and only once. Called on first use: most logs hold
- * one codec, and each native library costs start-up time. Throws {@link UnsupportedCompressionError} if the package
+ * one codec, and each native library costs start-up time. Throws {@link CodecUnavailableError} if the package
  * has no binary for this platform.
  */
 export function loadCodecLibrary(name: string): unknown {
   if (!libraries.has(name))
     libraries.set(
       name,
-      attempt(name, () => loadPackage(name)),
+      loadingCodec(name, () => loadPackage(name)),
     )
   return libraries.get(name)
 }
@@ -33,19 +34,22 @@ export function loadOwnCodecModule(path: string): unknown {
   const shared = require.cache[path]
   Reflect.deleteProperty(require.cache, path)
   try {
-    return attempt(path, () => loadPackage(path))
+    return loadingCodec(path, () => loadPackage(path))
   } finally {
     if (shared === undefined) Reflect.deleteProperty(require.cache, path)
     else require.cache[path] = shared
   }
 }
 
-function attempt<T>(name: string, load: () => T): T {
+/** Runs a step of loading the library `name`, and throws {@link CodecUnavailableError} if it fails. */
+export function loadingCodec<T>(name: string, load: () => T): T {
   try {
     return load()
   } catch (cause) {
-    throw new UnsupportedCompressionError(`the codec library ${name} does not load here`, {
-      hint: 'Install kafkats with its dependencies for this platform and architecture.',
+    if (cause instanceof CodecUnavailableError) throw cause
+    throwIfMachineFailure(cause)
+    throw new CodecUnavailableError(`the codec library ${name} does not load here`, {
+      hint: 'Install kafkats on this platform with its optional dependencies (npm install --include=optional).',
       cause,
     })
   }

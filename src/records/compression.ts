@@ -138,11 +138,11 @@ export function decompress(
   const output = new DecompressedOutput(maxBytes, place, maxPieces)
   try {
     CODECS[type].read(bytes, magic, output)
+    return output.join()
   } catch (cause) {
     if (cause instanceof KafkatsError) throw cause
     throw output.broken(type, 'the stream does not decompress', cause)
   }
-  return output.join()
 }
 
 function checkMagic(type: CompressionType, magic: number, place: Place): void {

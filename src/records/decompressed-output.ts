@@ -1,5 +1,11 @@
 import { asBuffer } from '../bytes/views.ts'
-import { CompressionFailedError, DecompressedTooLargeError, type Place } from '../errors.ts'
+import {
+  CompressionFailedError,
+  DecompressedTooLargeError,
+  type KafkatsError,
+  type Place,
+} from '../errors.ts'
+import { machineFailureOf } from '../machine-failure.ts'
 
 /** A piece takes some hundred bytes beside its own, so this many are joined if they are small. */
 const JOINED_PIECES = 1000
@@ -98,8 +104,11 @@ export class DecompressedOutput {
     )
   }
 
-  /** The error for input that is not a stream of `codec`. */
-  broken(codec: string, message: string, cause?: unknown): CompressionFailedError {
-    return new CompressionFailedError(`${codec}: ${message}`, { ...this.#place, cause })
+  /** The error for input that is not a stream of `codec`, unless `cause` is a failure of the machine. */
+  broken(codec: string, message: string, cause?: unknown): KafkatsError {
+    return (
+      machineFailureOf(cause) ??
+      new CompressionFailedError(`${codec}: ${message}`, { ...this.#place, cause })
+    )
   }
 }

@@ -192,8 +192,6 @@ function readBlock(
   at: number,
   output: DecompressedOutput,
 ): Buffer {
-  // A missing library is not a broken block.
-  lz4()
   try {
     return readLz4Block(data, maxBlockBytes)
   } catch (cause) {

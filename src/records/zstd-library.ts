@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import * as zlib from 'node:zlib'
-import type { KafkatsError } from '../errors.ts'
+import { type KafkatsError, ResourceUnavailableError } from '../errors.ts'
 import { errorCodeOf } from '../platform/system-errors.ts'
-import { loadOwnCodecModule, resolveCodecLibrary } from './codec-library.ts'
+import { loadingCodec, loadOwnCodecModule, resolveCodecLibrary } from './codec-library.ts'
 
 /** The two calls that {@link writeZstd} and {@link readZstd} need, synchronous. */
 export interface ZstdLibrary {
@@ -72,6 +72,9 @@ interface WasmModule {
   _ZSTD_decompress(to: number, room: number, from: number, bytes: number): number
 }
 
+const WASM_PACKAGE = '@bokuweb/zstd-wasm'
+/** ZSTD_error_memory_allocation. */
+const ERROR_NO_MEMORY = -64
 /** ZSTD_error_dstSize_tooSmall. */
 const ERROR_NO_ROOM = -70
 /** First guess of a content size; the heap of a WebAssembly module never shrinks again. */
@@ -80,12 +83,13 @@ const GROWTH = 4
 
 /** zstd in WebAssembly: no native part, for platforms whose node:zlib has no zstd. */
 export function wasmZstd(): ZstdLibrary {
-  const module = loadWasm()
+  const module = loadingCodec(WASM_PACKAGE, loadWasm)
   return {
     compress: (bytes, level) => {
       const room = module._ZSTD_compressBound(bytes.length)
       return withMemory(module, bytes, room, (to, from) => {
         const size = module._ZSTD_compress(to, room, from, bytes.length, level)
+        if (size === ERROR_NO_MEMORY) throw noMemory()
         if (module._ZSTD_isError(size) !== 0)
           throw new Error(`zstd cannot compress: error ${-size}`)
         return copyOut(module, to, size)
@@ -99,6 +103,7 @@ export function wasmZstd(): ZstdLibrary {
           const size = module._ZSTD_decompress(to, room, from, frame.length)
           if (module._ZSTD_isError(size) === 0) return copyOut(module, to, size)
           if (size === ERROR_NO_ROOM) return undefined
+          if (size === ERROR_NO_MEMORY) throw noMemory()
           throw broken(`it is broken (zstd error ${-size})`)
         })
         if (content !== undefined || room === maxBytes) return content
@@ -114,7 +119,7 @@ export function wasmZstd(): ZstdLibrary {
  * holds one instance, and a program that uses the package too would replace ours under our hands: so it is loaded for us alone.
  */
 function loadWasm(): WasmModule {
-  const folder = dirname(resolveCodecLibrary('@bokuweb/zstd-wasm'))
+  const folder = dirname(resolveCodecLibrary(WASM_PACKAGE))
   const glue = loadOwnCodecModule(join(folder, 'zstd.js')) as { Module: WasmModule }
   const bytes = readFileSync(join(folder, 'zstd.wasm'))
   const { WebAssembly: wasm } = globalThis as unknown as { WebAssembly: WebAssemblyGlobal }
@@ -137,13 +142,17 @@ function withMemory<T>(
   const from = module._malloc(Math.max(1, input.length))
   const to = module._malloc(Math.max(1, room))
   try {
-    if (to === 0 || from === 0) throw new Error(`zstd has no memory for ${room} bytes`)
+    if (to === 0 || from === 0) throw noMemory()
     module.HEAPU8.set(input, from)
     return use(to, from)
   } finally {
     module._free(from)
     module._free(to)
   }
+}
+
+function noMemory(): ResourceUnavailableError {
+  return new ResourceUnavailableError('there is not enough memory for zstd')
 }
 
 function copyOut(module: WasmModule, address: number, size: number): Buffer {

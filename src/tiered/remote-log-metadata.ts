@@ -6,7 +6,8 @@
  */
 import { join } from 'node:path'
 import { parseUuid } from '../bytes/uuid.ts'
-import { KafkatsError, StoreError } from '../errors.ts'
+import { StoreError } from '../errors.ts'
+import { isDataError } from '../machine-failure.ts'
 import type { RemoteLogRecord } from '../protocol/messages/remote-log-records.ts'
 import { readFramedRecord, REMOTE_LOG_CODECS } from '../protocol/metadata-record.ts'
 import { partitionForKey } from '../records/murmur2.ts'
@@ -101,7 +102,7 @@ export class RemoteLogMetadata {
       }
       return segments
     } catch (error) {
-      if (!(error instanceof KafkatsError) || error instanceof StoreError) throw error
+      if (!isDataError(error) || error instanceof StoreError) throw error
       return new Map() // damaged, so the manifests decide
     } finally {
       log?.close()

@@ -1,5 +1,6 @@
 import { int64At } from '../../bytes/int64.ts'
-import { CorruptBatchError, KafkatsError } from '../../errors.ts'
+import { CorruptBatchError, type KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2, MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import {
@@ -85,7 +86,7 @@ export function* walkMetadataFileInSteps(
       try {
         batch = soundBatch(scanner, endOffset, gapsBelow)
       } catch (error) {
-        if (!(error instanceof KafkatsError)) throw error
+        if (!isDataError(error)) throw error
         return { endOffset, position, fault: error, ...judged(file, position, endOffset, budget) }
       }
       if (batch === undefined) {

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { randomUuid } from '../../bytes/uuid.ts'
-import { CorruptCheckpointError, KafkatsError } from '../../errors.ts'
+import { CorruptCheckpointError, type KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import {
   damageOf,
   diskFileSystem,
@@ -70,7 +71,7 @@ export function readReadableMetadata(
     const log = known ?? readMetadataLog(fs, root, { withoutQuorumState: true })
     return { found: foundIn(log, properties), notes, error: undefined }
   } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
+    if (!isDataError(error)) throw error
     return { found: undefined, notes, error }
   }
 }

@@ -1,5 +1,5 @@
 import { basename, dirname, join, relative, resolve } from 'node:path'
-import { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import {
   type FileSystem,
   META_PROPERTIES_NAME,
@@ -85,7 +85,7 @@ export function ifReadable<T>(read: () => T): T | undefined {
   try {
     return read()
   } catch (error) {
-    if (error instanceof KafkatsError) return undefined
+    if (isDataError(error)) return undefined
     throw error
   }
 }

@@ -1,5 +1,6 @@
 import { statSync } from 'node:fs'
 import { InvalidArgumentError, InvalidInputError } from '../../errors.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
 import { messageOf } from '../../platform/system-errors.ts'
 import { diskFileSystem, type FileSystem } from '../../storage/index.ts'
@@ -127,6 +128,7 @@ async function decoderOfFile(
   try {
     decode = await compile(await source(undefined, ''))
   } catch (cause) {
+    throwIfMachineFailure(cause)
     throw new InvalidArgumentError(`${file} cannot be used as a schema: ${messageOf(cause)}`, {
       file,
       cause,

@@ -7,6 +7,7 @@ import type { RecordHeader } from '../../records/record.ts'
 import { messageOf } from '../../platform/system-errors.ts'
 import { DecodedRecord } from './decoded-record.ts'
 import { SchemaRegistryError } from './registry-error.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 
 /** What the function of a decoder module gets beside the bytes. */
 export interface DecoderContext {
@@ -165,6 +166,7 @@ class DecodedPass implements SourcePass {
   #failed({ offset }: DecodedRecord, part: Part, error: unknown): void {
     // The record is not at fault, and a search without it would give a wrong result.
     if (error instanceof SchemaRegistryError) throw error
+    throwIfMachineFailure(error)
     this.#problem ??= `the ${part} at offset ${offset} of ${this.#source.name} cannot be decoded, and is left as it is, as others may be: ${messageOf(error)}`
   }
 

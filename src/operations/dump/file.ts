@@ -1,6 +1,12 @@
 import { basename, dirname, resolve } from 'node:path'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { CorruptBatchError, CorruptIndexError, KafkatsError, StorageIoError } from '../../errors.ts'
+import {
+  CorruptBatchError,
+  CorruptIndexError,
+  type KafkatsError,
+  StorageIoError,
+} from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { type FileSystem, parseFileName, parsePartitionFolder } from '../../storage/index.ts'
 import type { IndexType } from '../locate/segment-index.ts'
 import { dumpEntries, indexUse } from './entries.ts'
@@ -69,7 +75,7 @@ export function* dumpPieces(
       yield* dumpOthers(fs, target, format, options)
     }
   } catch (error) {
-    if (!(error instanceof KafkatsError) || error instanceof StorageIoError) throw error
+    if (!isDataError(error) || error instanceof StorageIoError) throw error
     yield { kind: 'problem', error }
   }
 }
@@ -104,7 +110,7 @@ function* dumpBatches(
     try {
       for (const piece of format.batch(item, target, options)) yield text(piece)
     } catch (error) {
-      if (!(error instanceof KafkatsError)) throw error
+      if (!isDataError(error)) throw error
       if (skipDamaged && !asKafka) {
         yield* shallow(format.batch({ ...item, valid: false }, target, { ...options, deep: false }))
       }

@@ -1,5 +1,6 @@
 import { Readable } from 'node:stream'
 import { InvalidInputError } from '../../errors.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 import { type DateOrder, YearLastDates } from './dates.ts'
 import type { ImportDecisions } from './decisions.ts'
 import { type FileOptions, FileRecords, parquetFromPipe } from './file-records.ts'
@@ -209,7 +210,8 @@ async function hasRecord(
     for await (const group of records.groups()) {
       for (const record of group) if (isSought(record)) return true
     }
-  } catch {
+  } catch (error) {
+    throwIfMachineFailure(error)
     // The import itself ends there, too, and reports it.
   }
   return false

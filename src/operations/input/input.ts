@@ -2,6 +2,7 @@ import { closeSync, createReadStream, fstatSync, openSync, ReadStream } from 'no
 import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { InvalidArgumentError, InvalidInputError } from '../../errors.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 import { messageOf } from '../../platform/system-errors.ts'
 import { isGzip } from '../../text/text-file.ts'
 
@@ -98,6 +99,7 @@ async function* unzipped(source: ReadAhead, name: string): AsyncGenerator<Buffer
   try {
     yield* gunzip as AsyncIterable<Buffer>
   } catch (cause) {
+    throwIfMachineFailure(cause)
     const message = `${name} is compressed with gzip and cannot be decompressed: ${messageOf(cause)}`
     throw new InvalidInputError(message, { file: name, cause })
   }

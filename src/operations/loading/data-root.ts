@@ -1,5 +1,5 @@
 import { basename, dirname, join } from 'node:path'
-import { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { formatUuid, isReservedUuid, parseUuid } from '../../bytes/uuid.ts'
 import { QUORUM_STATE_NAME, readQuorumState } from '../../internal-topics/metadata/quorum-state.ts'
 import { rightFolderName } from '../../internal-topics/folder-name.ts'
@@ -116,7 +116,7 @@ export function checkClusterFiles(
   try {
     if (fs.exists(quorumState)) readQuorumState(fs, quorumState)
   } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
+    if (!isDataError(error)) throw error
     if (!reportDenied(reporter, quorumState, error)) {
       reporter.report(
         'K16-quorum-state',

@@ -1,5 +1,6 @@
 import { basename, join, resolve } from 'node:path'
 import { StorageIoError } from '../../errors.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 import {
   deletableByTime,
   type FileSystem,
@@ -71,6 +72,7 @@ function settingsOf(fs: FileSystem, dir: string): TopicSettings {
   try {
     state = isFolder(fs, metadata) ? `${metadata}\n${fingerprint(fs, metadata)}` : ''
   } catch (error) {
+    throwIfMachineFailure(error)
     if (!(error instanceof StorageIoError)) throw error
     state = ''
   }

@@ -1,5 +1,6 @@
 import { basename, dirname, join } from 'node:path'
-import { KafkatsError } from '../../errors.ts'
+import type { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { walkMetadataFile } from '../../internal-topics/metadata/file.ts'
 import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
 import { isSnapshotFooter, isSnapshotHeader } from '../../internal-topics/metadata/kraft-control.ts'
@@ -210,7 +211,7 @@ export function readRecords(
       file.close()
     }
   } catch (error) {
-    if (error instanceof KafkatsError) return result(error)
+    if (isDataError(error)) return result(error)
     throw error
   }
 }

@@ -1,6 +1,7 @@
 import { join, resolve } from 'node:path'
 import { MAX_INT64 } from '../../bytes/limits.ts'
 import { CorruptSnapshotError, KafkatsError } from '../../errors.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 import type { KnownTopics } from '../../internal-topics/folder-name.ts'
 import { isHeldBySnapshot, walkMetadataFile } from '../../internal-topics/metadata/file.ts'
 import {
@@ -163,6 +164,7 @@ function replayLog(
     }
     return { gap, failure: undefined, isCut }
   } catch (error) {
+    throwIfMachineFailure(error)
     if (isPermissionDenied(error)) throw error
     // What cannot be read is reported with its partition.
     if (osErrorCode(error) !== undefined) return { gap, failure: undefined, isCut }

@@ -5,11 +5,12 @@ import {
   PartitionLockedError,
   StorageIoError,
 } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { osErrorCode } from '../../storage/index.ts'
 
 /** Whether an error means that a directory cannot be loaded, rather than that it is locked or was named wrongly. */
 export function isRefusal(error: unknown): error is KafkatsError {
-  if (!(error instanceof KafkatsError)) return false
+  if (!isDataError(error)) return false
   if (
     error instanceof PartitionLockedError ||
     error instanceof NotAPartitionError ||

@@ -10,6 +10,7 @@ import {
   StorageIoError,
   UnsupportedVersionError,
 } from '../../errors.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 import {
   type FileSystem,
   Log,
@@ -100,6 +101,7 @@ function load(
     const changesLogs = overlay.changes().some((change) => change.path.endsWith(LOG_SUFFIX))
     return { refusal: undefined, logStartOffset, logEndOffset, lost, early, changesLogs }
   } catch (error) {
+    throwIfMachineFailure(error)
     return isRefusal(error) ? { refusal: error } : undefined
   } finally {
     log?.close()

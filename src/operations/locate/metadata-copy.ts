@@ -1,6 +1,7 @@
 import { basename, dirname } from 'node:path'
 import { highest } from '../../collections/highest.ts'
-import { CorruptBatchError, KafkatsError } from '../../errors.ts'
+import { CorruptBatchError, type KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { type MetadataLog, readMetadataLog } from '../../internal-topics/metadata/log.ts'
 import { type SnapshotFile, snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
 import { ifReadable, logDirectoryAt } from '../../internal-topics/placement/directories.ts'
@@ -94,7 +95,7 @@ export class MetadataCopy {
       })
       return log?.endOffset === 0n ? {} : { log }
     } catch (error) {
-      if (error instanceof KafkatsError) return { error }
+      if (isDataError(error)) return { error }
       throw error
     }
   }

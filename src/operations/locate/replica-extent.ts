@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { highest } from '../../collections/highest.ts'
-import { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import { logFileName, LogSegment, segmentBases, type SegmentContext } from '../../storage/index.ts'
@@ -53,7 +53,7 @@ export function extentOf(partition: PartitionPath): ReplicaExtent {
   try {
     return readExtent(partition)
   } catch (error) {
-    if (error instanceof KafkatsError) return NO_EXTENT
+    if (isDataError(error)) return NO_EXTENT
     throw error
   }
 }

@@ -6,9 +6,11 @@ import {
   type KafkatsError,
   UnsupportedCompressionError,
 } from '../../errors.ts'
+import { isMachineFailure } from '../../machine-failure.ts'
 
 /** What a damaged batch throws when its records are read. */
 export function isDamage(error: unknown): error is KafkatsError {
+  if (isMachineFailure(error)) return false
   return (
     error instanceof CorruptBatchError ||
     error instanceof CorruptObjectError ||

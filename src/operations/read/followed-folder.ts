@@ -1,6 +1,7 @@
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { NotAPartitionError, StorageIoError } from '../../errors.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 import { LOG_OVERHEAD_BYTES, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { diskFileSystem, LOG_SUFFIX } from '../../storage/index.ts'
 import type { ReadEvent, SelectedBatch, SourcePass } from './record-pass.ts'
@@ -64,6 +65,7 @@ export class FollowedFolder implements SourcePass {
     try {
       event = this.#pass.next() as ReadEvent | undefined
     } catch (error) {
+      throwIfMachineFailure(error)
       // A file that became shorter, or is gone. The next refresh opens the directory again, once.
       if (!(error instanceof StorageIoError) || this.#hasFailed) throw error
       this.#hasFailed = true
@@ -131,6 +133,7 @@ export class FollowedFolder implements SourcePass {
     try {
       opened = this.#open(wanted)
     } catch (error) {
+      throwIfMachineFailure(error)
       // It may be deleted or created right now.
       if (!(error instanceof StorageIoError) && !(error instanceof NotAPartitionError)) throw error
       return
@@ -172,7 +175,8 @@ function newestSegment(dir: string): NewestSegment | undefined {
   try {
     const name = diskFileSystem.list(dir).findLast((each) => each.endsWith(LOG_SUFFIX))
     return name === undefined ? undefined : { name, file: statSync(join(dir, name)).ino }
-  } catch {
+  } catch (error) {
+    throwIfMachineFailure(error)
     return undefined
   }
 }
@@ -187,7 +191,8 @@ function hasBatch(dir: string, { segment, position, header }: SeenBatch): boolea
     } finally {
       file.close()
     }
-  } catch {
+  } catch (error) {
+    throwIfMachineFailure(error)
     return false
   }
 }

@@ -17,6 +17,7 @@ import { RepairThreads } from './threads.ts'
 import { ValidFiles } from './valid-files.ts'
 import { withWriter } from './writer-pass.ts'
 import { refuseUnusableSnapshot } from './metadata-snapshots.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 
 export interface RecoverOptions extends RepairOptions {
   /** Offsets below it are trusted; by default the log directory's recovery point, else 0. */
@@ -127,7 +128,8 @@ function firstChecked(fs: FileSystem, dir: string, recoveryPoint: bigint): bigin
 export function rootsRecoveryPoint(fs: FileSystem, dir: string): bigint {
   try {
     return readRootState(fs, dir)?.recoveryPoint ?? 0n
-  } catch {
+  } catch (error) {
+    throwIfMachineFailure(error)
     return 0n
   }
 }

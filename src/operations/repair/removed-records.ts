@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { type FileSystem, logFileName, segmentBases } from '../../storage/index.ts'
 import { RecordReader } from '../read/record-reader.ts'
 import type { RemovedRecords } from './result.ts'
@@ -53,7 +53,7 @@ function countRecords(
     }
     return count
   } catch (error) {
-    if (error instanceof KafkatsError) return null
+    if (isDataError(error)) return null
     throw error
   } finally {
     pass?.close()

@@ -1,6 +1,6 @@
 import { basename, dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import {
   DEFAULT_PRODUCER_ID_EXPIRATION_MS,
   DELETED_SUFFIX,
@@ -95,7 +95,7 @@ function readable<T>(read: () => T): T | undefined {
   try {
     return read()
   } catch (error) {
-    if (error instanceof KafkatsError) return undefined
+    if (isDataError(error)) return undefined
     throw error
   }
 }

@@ -1,5 +1,6 @@
 import { basename, join, resolve } from 'node:path'
-import { KafkatsError, StorageIoError } from '../../errors.ts'
+import { StorageIoError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { refuseStrangerInDataRoot } from '../locate/foreign-folder.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAX_OFFSET_DELTA, PARTITION_LEADER_EPOCH_POSITION } from '../../records/layout.ts'
@@ -354,7 +355,7 @@ class Salvage {
       this.#log?.appendAsFollower(bytes)
       return undefined
     } catch (error) {
-      if (!(error instanceof KafkatsError)) throw error
+      if (!isDataError(error)) throw error
       if (error instanceof StorageIoError && osErrorCode(error) !== undefined) throw error
       return error.message
     }

@@ -1,5 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import {
   type FileSystem,
@@ -93,7 +93,7 @@ function* offsetRanges(fs: FileSystem, path: string): Generator<OffsetRange, voi
       yield { first: batch.baseOffset, last: batch.lastOffset }
     }
   } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
+    if (!isDataError(error)) throw error
   }
 }
 

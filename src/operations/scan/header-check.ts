@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
@@ -210,7 +210,7 @@ export function knownEpochs(fs: FileSystem, dir: string): readonly EpochEntry[] 
   try {
     return LeaderEpochs.read(fs, join(dir, LEADER_EPOCH_CHECKPOINT_NAME)).entries
   } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
+    if (!isDataError(error)) throw error
     return []
   }
 }

@@ -5,6 +5,7 @@ import {
   StorageIoError,
   UnsupportedCompressionError,
 } from '../../errors.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAX_INT64 } from '../../bytes/limits.ts'
 import { MAX_OFFSET_DELTA, SIZE_POSITION } from '../../records/layout.ts'
@@ -192,6 +193,7 @@ export class PartitionWalk {
       const indexed = segment.offsetIndex.lookup(startOffset, true).offset
       return segment.translateOffset(indexed)?.position ?? 0
     } catch (error) {
+      throwIfMachineFailure(error)
       if (error instanceof CorruptBatchError || error instanceof UnsupportedCompressionError) {
         return 0
       }

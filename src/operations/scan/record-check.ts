@@ -2,8 +2,8 @@ import {
   CompressionFailedError,
   CorruptBatchError,
   DecompressedTooLargeError,
-  KafkatsError,
 } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { NO_TIMESTAMP, type Batch } from '../../records/batch.ts'
 import { COMPRESSION_TYPES, DEFAULT_MAX_DECOMPRESSED_BYTES } from '../../records/compression.ts'
 import { readControlRecordType, readEndTransactionMarker } from '../../records/control-record.ts'
@@ -145,7 +145,7 @@ export function verifyControlBatch(batch: Batch, file: string, reporter: Finding
       say('L18-control-batch', `a transaction marker has ${records} records`)
     }
   } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
+    if (!isDataError(error)) throw error
     say('L18-control-batch', error.message)
   }
 }
@@ -161,7 +161,7 @@ export function verifyRecords(batch: Batch, file: string, reporter: FindingRepor
     if (batch instanceof RecordBatch) return verifyV2Records(batch, say)
     return verifyLegacyRecords(batch, say)
   } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
+    if (!isDataError(error)) throw error
     if (error instanceof DecompressedTooLargeError) say('L11-not-decoded', error.message)
     else if (error instanceof CompressionFailedError) say('L11-decompression', error.message)
     else if (isWrapper(batch)) say('L21-inner-message', error.message)

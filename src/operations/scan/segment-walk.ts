@@ -1,5 +1,6 @@
 import { basename, dirname } from 'node:path'
-import { CorruptBatchError, CorruptIndexError, KafkatsError } from '../../errors.ts'
+import { CorruptBatchError, CorruptIndexError, type KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { batchAt, offsetAfter } from '../../records/batches.ts'
 import { MAGIC_VALUE_V2, MAX_OFFSET_DELTA, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import {
@@ -52,7 +53,7 @@ export function* walkSegment(
       error: fault.problem.error,
     }
   } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
+    if (!isDataError(error)) throw error
     return { kind: 'damage', error }
   } finally {
     walk.close()

@@ -1,4 +1,4 @@
-import { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { livePartitions, needDataRoot } from '../locate/nodes.ts'
 import { type PartitionPath, resolvePath } from '../locate/resolve-path.ts'
@@ -59,7 +59,7 @@ function readableIds(partition: PartitionPath): (readonly TransactionalId[])[] {
   try {
     return [transactionalIdsOf(partition)]
   } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
+    if (!isDataError(error)) throw error
     return []
   }
 }

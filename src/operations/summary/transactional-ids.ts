@@ -1,7 +1,8 @@
 import { TRANSACTION_STATES } from '../../internal-topics/transaction-states.ts'
 import { readTransactionRecord } from '../../protocol/coordinator-record.ts'
 import type { TransactionLogValue } from '../../protocol/messages/transaction-log-value.ts'
-import { KafkatsError } from '../../errors.ts'
+import type { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import { intactBatches } from '../locate/intact-batches.ts'
 
@@ -59,6 +60,6 @@ function replay(
     if (value === null) found.delete(key.transactionalId)
     else found.set(key.transactionalId, value)
   } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
+    if (!isDataError(error)) throw error
   }
 }

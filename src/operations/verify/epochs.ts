@@ -1,4 +1,4 @@
-import { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import {
   encodeCheckpoint,
   type EpochEntry,
@@ -40,7 +40,7 @@ export class EpochCheck {
     try {
       this.#entries = this.#rising(this.#read(fileSystem))
     } catch (error) {
-      if (!(error instanceof KafkatsError)) throw error
+      if (!isDataError(error)) throw error
       if (reportDenied(reporter, path, error)) return
       reporter.report('E1-format', { file: path }, error.message, REINDEX)
     }

@@ -1,4 +1,4 @@
-import { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import {
   readEndTransactionMarker,
@@ -469,7 +469,7 @@ function readMarker(
       return marker === undefined ? undefined : { marker, timestamp: record.timestamp }
     }
   } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error // the check of control batches reports it
+    if (!isDataError(error)) throw error // the check of control batches reports it
   }
   return undefined
 }

@@ -14,7 +14,8 @@ import {
   RECOVERY_POINT_CHECKPOINT_NAME,
 } from '../../storage/index.ts'
 import { runToCompletion } from '../../concurrency/steps.ts'
-import { KafkatsError } from '../../errors.ts'
+import type { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { isPartOfLog } from './copy-partition.ts'
 import type { Source } from './source.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
@@ -48,7 +49,7 @@ export function tryLogs(
     try {
       return { ...source, records: recordsLost(source, { config, cleanShutdown }) }
     } catch (error) {
-      if (onRefused === undefined || !(error instanceof KafkatsError)) throw error
+      if (onRefused === undefined || !isDataError(error)) throw error
       onRefused(source, error)
       return []
     }

@@ -1,5 +1,5 @@
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { readGroupRecord, readTransactionRecord } from '../../protocol/coordinator-record.ts'
 import type { LogManager, ManagedLog } from '../../storage/index.ts'
 import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
@@ -48,7 +48,7 @@ function keysOf({ topic, log }: ManagedLog): readonly string[] {
       if (keys.size >= KEYS) break
     }
   } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
+    if (!isDataError(error)) throw error
   }
   return [...keys]
 }

@@ -1,4 +1,4 @@
-import { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type {
   FileStat,
@@ -42,7 +42,7 @@ function* recoveredView(disk: FileSystem, dir: string, options: LogOptions): Ste
     return new RecoveredView(fs, disk)
   } catch (error) {
     log?.abandon()
-    if (!(error instanceof KafkatsError)) throw error
+    if (!isDataError(error)) throw error
     return disk
   }
 }

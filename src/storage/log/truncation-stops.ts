@@ -1,4 +1,4 @@
-import { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import type { LogState } from './state.ts'
 
@@ -38,6 +38,6 @@ function* stopsInside(segment: LogSegment, offset: bigint, bytes: number): Gener
     }
   } catch (error) {
     // Damage in what is cut off does not hinder the cut.
-    if (!(error instanceof KafkatsError)) throw error
+    if (!isDataError(error)) throw error
   }
 }

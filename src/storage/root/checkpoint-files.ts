@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { KafkatsError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import {
   readOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
@@ -20,7 +20,7 @@ export function readRootCheckpoint(
   try {
     return readOffsetCheckpoint(fs, path)
   } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
+    if (!isDataError(error)) throw error
     return new Map()
   }
 }

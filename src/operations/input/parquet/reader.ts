@@ -2,6 +2,7 @@ import { type FileMetaData, parquetSchema, type SchemaTree } from 'hyparquet'
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { InvalidInputError, KafkatsError } from '../../../errors.ts'
+import { isMachineFailure } from '../../../machine-failure.ts'
 import { messageOf } from '../../../platform/system-errors.ts'
 import { JsonValue } from '../../decode/json-text.ts'
 import { MAX_COLUMNS } from '../limits.ts'
@@ -78,7 +79,8 @@ function refuseOtherFile(path: string, size: number, read: ReadBytes): void {
 /** The errors of the library are about the file. */
 function unreadable(path: string, error: unknown): unknown {
   if (error instanceof InvalidInputError || error instanceof InvalidLineError) return error
-  const isDamage = error instanceof RangeError || error instanceof TypeError
+  const isDamage =
+    (error instanceof RangeError || error instanceof TypeError) && !isMachineFailure(error)
   const reason = isDamage ? `it is damaged (${error.message})` : messageOf(error)
   return new InvalidInputError(`${path} cannot be read as Parquet: ${reason}`, {
     file: path,

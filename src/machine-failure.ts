@@ -1,0 +1,63 @@
+/**
+ * Decides whether an error is a failure of the machine: a codec that does not load, or a lack of memory, threads or
+ * descriptors. Such an error says nothing about the data, so a `catch` asks here before it concludes damage or absence.
+ */
+import { CodecUnavailableError, KafkatsError, ResourceUnavailableError } from './errors.ts'
+import {
+  errorCodeOf,
+  messageOf,
+  systemErrorHint,
+  systemErrorReason,
+} from './platform/system-errors.ts'
+
+const MEMORY_CODES: readonly unknown[] = [
+  'ENOMEM',
+  'ERR_MEMORY_ALLOCATION_FAILED',
+  'ERR_WORKER_OUT_OF_MEMORY',
+  'ERR_ZLIB_INITIALIZATION_FAILED',
+  'Z_MEM_ERROR',
+  'ZSTD_error_memory_allocation',
+]
+const OTHER_CODES: readonly unknown[] = ['EMFILE', 'ENFILE', 'ERR_WORKER_INIT_FAILED']
+/** JavaScript engines give a failed allocation no code. */
+const ALLOCATION_FAILED =
+  /^(Array buffer allocation failed|Out of memory|WebAssembly\.[\w.]+\(\): (Out of memory|could not allocate|Unable to grow))/
+
+/** Whether the machine has caused an error, of kafkats or of anybody else. */
+export function isMachineFailure(error: unknown): boolean {
+  if (error instanceof CodecUnavailableError || error instanceof ResourceUnavailableError)
+    return true
+  if (error instanceof KafkatsError) return isMachineFailure(error.cause)
+  return isOutOfMemory(error) || OTHER_CODES.includes(errorCodeOf(error))
+}
+
+/** Whether kafkats has raised an error about the data or its file, so that a caller may report that and continue. */
+export function isDataError(error: unknown): error is KafkatsError {
+  return error instanceof KafkatsError && !isMachineFailure(error)
+}
+
+/** A failure of the machine as an error that names its cause; undefined for any other error. */
+export function machineFailureOf(cause: unknown): KafkatsError | undefined {
+  if (!isMachineFailure(cause)) return undefined
+  if (cause instanceof KafkatsError) return cause
+  if (errorCodeOf(cause) === 'ERR_WORKER_INIT_FAILED') {
+    const hint = 'Raise the limits on threads and open files (ulimit -u, ulimit -n).'
+    return new ResourceUnavailableError(`no thread can be started (${messageOf(cause)})`, {
+      hint,
+      cause,
+    })
+  }
+  const kind = isOutOfMemory(cause) ? { code: 'ENOMEM' } : cause
+  const message = `${systemErrorReason(kind)} (${messageOf(cause)})`
+  return new ResourceUnavailableError(message, { hint: systemErrorHint(kind), cause })
+}
+
+/** Begins a `catch` that blames the data for whatever else was thrown. */
+export function throwIfMachineFailure(error: unknown): void {
+  const failure = machineFailureOf(error)
+  if (failure !== undefined) throw failure
+}
+
+function isOutOfMemory(error: unknown): boolean {
+  return MEMORY_CODES.includes(errorCodeOf(error)) || ALLOCATION_FAILED.test(messageOf(error))
+}
