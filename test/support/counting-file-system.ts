@@ -3,8 +3,16 @@ import type { FileSystem, OpenFile, OpenMode } from '../../src/storage/files/fil
 
 /** The disk, and how much was read of it: work that does not depend on how busy the machine is. */
 export class CountingFileSystem {
+  /** Both count reads of open files. */
   bytesRead = 0
   reads = 0
+  /** The calls that take a path, in order. */
+  readonly calls: { readonly name: string; readonly path: string }[] = []
+
+  /** How often a directory was listed. */
+  get listings(): number {
+    return this.calls.filter(({ name }) => name === 'list' || name === 'entries').length
+  }
 
   /** The file system to hand over. */
   get fs(): FileSystem {
@@ -12,9 +20,12 @@ export class CountingFileSystem {
       this.#counted(diskFileSystem.open(path, mode))
     return new Proxy(diskFileSystem, {
       get: (target, name) => {
-        if (name === 'open') return open
-        const value: unknown = Reflect.get(target, name)
-        return typeof value === 'function' ? (value.bind(target) as unknown) : value
+        const value: unknown = name === 'open' ? open : Reflect.get(target, name)
+        if (typeof value !== 'function') return value
+        return (path: string, ...rest: unknown[]): unknown => {
+          this.calls.push({ name: String(name), path })
+          return Reflect.apply(value, target, [path, ...rest])
+        }
       },
     })
   }
