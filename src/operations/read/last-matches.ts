@@ -1,3 +1,5 @@
+import { OffsetOutOfRangeError } from '../../errors.ts'
+import { SegmentsChanged } from '../../storage/index.ts'
 import { isDamage } from './damage.ts'
 import type { SourcePass } from './record-pass.ts'
 import type { RecordSource, SourceSelection } from './record-source.ts'
@@ -34,14 +36,52 @@ export async function lastOffsets(
   source: RecordSource,
   selection: SourceSelection,
 ): Promise<readonly bigint[]> {
-  const { last = 0 } = selection
+  const { last = 0, startAt = 'earliest', startTimestamp } = selection
   if (last === 0) return []
+  const isBackward = !isWhole(selection) && startAt === 'earliest' && startTimestamp === undefined
+  const found = isBackward ? await searchBackward(source, selection, last) : undefined
+  return found ?? (await search(source, selection, last)).offsets
+}
+
+/** Searches ever earlier ranges. Undefined if damage or a change of the log leaves it in doubt that they fit together. */
+async function searchBackward(
+  source: RecordSource,
+  selection: SourceSelection,
+  last: number,
+): Promise<readonly bigint[] | undefined> {
+  let found: readonly bigint[] = []
+  let { endOffset } = selection
+  try {
+    for (const startAt of source.backwardStarts?.(selection) ?? []) {
+      const range = await search(source, { ...selection, startAt, endOffset }, last - found.length)
+      if (range.hasDamage) return undefined
+      found = range.offsets.concat(found)
+      if (found.length === last) return found
+      endOffset = startAt
+    }
+  } catch (error) {
+    if (error instanceof OffsetOutOfRangeError || error instanceof SegmentsChanged) return undefined
+    throw error
+  }
+  if (endOffset === selection.endOffset) return undefined
+  const rest = await search(source, { ...selection, endOffset }, last - found.length)
+  return rest.hasDamage ? undefined : rest.offsets.concat(found)
+}
+
+/** Finds the last selected offsets in one pass. */
+async function search(
+  source: RecordSource,
+  selection: SourceSelection,
+  last: number,
+): Promise<{ readonly offsets: readonly bigint[]; readonly hasDamage: boolean }> {
   const own = isWhole(selection) ? last : undefined
   const pass = await source.open({ ...selection, last: own, follow: false })
   const offsets: bigint[] = []
+  let hasDamage = false
   try {
     for (let event = await pass.next(); event !== undefined; event = await pass.next()) {
       if (event.kind === 'tail') break
+      hasDamage ||= event.kind === 'damage'
       if (event.kind !== 'batch') continue
       try {
         for (const { offset } of event.records()) offsets.push(offset)
@@ -54,5 +94,5 @@ export async function lastOffsets(
   } finally {
     pass.close()
   }
-  return offsets.slice(-last)
+  return { offsets: offsets.slice(-last), hasDamage }
 }

@@ -1,18 +1,12 @@
+import { MAX_INT64 } from '../../bytes/limits.ts'
+import { highest, lowest } from '../../collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
-import type { PartitionWalk } from '../scan/partition-walk.ts'
+import { PartitionWalk } from '../scan/partition-walk.ts'
+import { backwardStarts, type ListedLog } from './backward-starts.ts'
 import { isDamage } from './damage.ts'
 import type { Selection } from './record-pass.ts'
 import type { TransactionView } from './transaction-view.ts'
-
-/** The log to count in. */
-export interface CountableLog {
-  readonly logStartOffset: bigint
-  /** Base offsets of the segments, rising. */
-  readonly bases: readonly bigint[]
-  /** A walk over the headers of one segment; `toSegment` is the base of the next one. */
-  walk(startOffset: bigint, fromSegment: bigint, toSegment: bigint | undefined): PartitionWalk
-}
 
 /** Which records count. */
 export interface CountedRecords {
@@ -24,41 +18,52 @@ export interface CountedRecords {
 }
 
 /**
- * The offset of the first of the last `selection.last` records, the log start if there are fewer. Counts from the last
- * segment backwards; headers are enough for most batches.
+ * The offset of the first of the last `selection.last` records, the log start if there are fewer. Counts from the last segment
+ * backwards, and in each an ever larger part of its end; headers are enough for most batches.
  */
-export function startOfLastRecords(log: CountableLog, counted: CountedRecords): bigint {
-  const { logStartOffset, bases } = log
+export function startOfLastRecords(log: ListedLog, counted: CountedRecords): bigint {
+  const { context, logStartOffset, bases } = log
   let wanted = counted.selection.last ?? 0
   if (wanted === 0) return counted.endOffset
   for (let i = bases.length - 1; i >= 0; i--) {
-    const fromSegment = bases[i] ?? 0n
-    const toSegment = bases[i + 1]
-    if (toSegment !== undefined && toSegment <= logStartOffset) break
-    const startOffset = fromSegment > logStartOffset ? fromSegment : logStartOffset
-    const walk = (): PartitionWalk => log.walk(startOffset, fromSegment, toSegment)
+    const [base = 0n, toSegment = MAX_INT64] = bases.slice(i, i + 2)
+    if (toSegment <= logStartOffset) break
+    if (base >= counted.endOffset) continue
+    const first = highest(base, logStartOffset)
+    const endOffset = lowest(toSegment, counted.endOffset)
+    const starts = backwardStarts(log, { startOffset: first, endOffset, count: wanted })
     let count = 0
-    visitCounts(walk(), startOffset, counted, (batchCount) => {
-      count += batchCount
-      return false
-    })
-    if (count < wanted) {
-      wanted -= count
-      continue
-    }
-    let before = count - wanted
-    let found = logStartOffset
-    visitCounts(walk(), startOffset, counted, (batchCount, offsetOf) => {
-      if (before >= batchCount) {
-        before -= batchCount
+    for (const startOffset of [...starts, first]) {
+      const walk = (): PartitionWalk =>
+        new PartitionWalk(context, { read: 'headers', bases, startOffset, toSegment })
+      count = 0
+      visitCounts(walk(), startOffset, counted, (batchCount) => {
+        count += batchCount
         return false
-      }
-      found = offsetOf(before)
-      return true
-    })
-    return found
+      })
+      if (count >= wanted)
+        return offsetAt(walk(), startOffset, counted, count - wanted) ?? logStartOffset
+    }
+    wanted -= count
   }
   return logStartOffset
+}
+
+/** The offset of the record that has `index` counted records before it. */
+function offsetAt(
+  walk: PartitionWalk,
+  startOffset: bigint,
+  counted: CountedRecords,
+  index: number,
+): bigint | undefined {
+  let before = index
+  let found: bigint | undefined
+  visitCounts(walk, startOffset, counted, (batchCount, offsetOf) => {
+    if (before < batchCount) found = offsetOf(before)
+    before -= batchCount
+    return found !== undefined
+  })
+  return found
 }
 
 /** Calls `visit` with the number of records of each batch that count, until it returns true. Closes the walk. */

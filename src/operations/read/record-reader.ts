@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { highest, lowest } from '../../collections/highest.ts'
 import { CorruptIndexError, CorruptSnapshotError, OffsetOutOfRangeError } from '../../errors.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import {
@@ -23,6 +24,7 @@ import {
   type PartitionWalkOptions,
   readOnlyContext,
 } from '../scan/partition-walk.ts'
+import { backwardStarts, type ListedLog } from './backward-starts.ts'
 import { isDamage } from './damage.ts'
 import { IndexedAborts } from './indexed-aborts.ts'
 import { startOfLastRecords } from './last-records.ts'
@@ -97,13 +99,12 @@ export class RecordReader {
     readonly read: 'whole' | 'headers'
     readonly startOffset: bigint
     readonly fromSegment?: bigint | undefined
-    readonly toSegment?: bigint | undefined
     readonly follow?: boolean | undefined
     readonly corrects?: boolean | undefined
     readonly passes?: PartitionWalkOptions['passes']
   }): PartitionWalk {
     const fromSegment = options.fromSegment ?? this.#segment
-    const toSegment = options.toSegment ?? this.#toSegment
+    const toSegment = this.#toSegment
     return new PartitionWalk(this.#context, {
       read: options.read,
       startOffset: options.startOffset,
@@ -217,7 +218,7 @@ export class RecordReader {
       start = this.offsetForTimestamp(startTimestamp) ?? logEndOffset
     }
     const follow = selection.follow === true
-    const viewTransactions = (): TransactionView => this.#viewTransactions(start, follow)
+    const viewTransactions = (): TransactionView => this.#viewTransactions(start, selection)
     const transactions = selection.isolation === 'read_committed' ? viewTransactions() : undefined
     try {
       if (selection.last !== undefined) start = this.#startOfLast(selection, transactions)
@@ -272,31 +273,50 @@ export class RecordReader {
     })
   }
 
-  #startOfLast(selection: Selection, transactions: TransactionView | undefined): bigint {
+  #listed(): ListedLog {
     const { logStartOffset, logEndOffset } = this
-    const log = {
-      logStartOffset,
-      bases: this.#bases,
-      walk: (startOffset: bigint, fromSegment: bigint, toSegment: bigint | undefined) =>
-        this.#walker({ read: 'headers', startOffset, fromSegment, toSegment }),
-    }
-    const last = smallest(selection.endOffset, transactions?.lastStableOffset)
-    const endOffset = smallest(last, logEndOffset) ?? logEndOffset
-    return startOfLastRecords(log, { selection, endOffset, transactions })
+    const context = this.#context
+    return { context, bases: segmentBases(context.fs, context.dir), logStartOffset, logEndOffset }
   }
 
-  #viewTransactions(startOffset: bigint, follow: boolean): TransactionView {
+  /** See {@link backwardStarts}. */
+  backwardStarts({ last = 1, endOffset, isolation }: Selection): Iterable<bigint> {
+    return backwardStarts(this.#listed(), {
+      startOffset: this.logStartOffset,
+      endOffset: this.nearest(endOffset ?? this.logEndOffset),
+      count: last,
+      // Each pass follows the transactions from a producer snapshot, and those lie between segments.
+      isBySegment: isolation === 'read_committed',
+    })
+  }
+
+  #startOfLast(selection: Selection, transactions: TransactionView | undefined): bigint {
+    const stable = transactions?.lastStableOffset
+    const endOffset = lowest(this.logEndOffset, selection.endOffset, stable)
+    const start = startOfLastRecords(this.#listed(), { selection, endOffset, transactions })
+    // Counting may have led the view to batches that contradict the snapshot with which it began.
+    return transactions?.lastStableOffset === stable
+      ? start
+      : this.#startOfLast(selection, transactions)
+  }
+
+  #viewTransactions(startOffset: bigint, { last, follow = false }: Selection): TransactionView {
     // Segments that take requests are not walked twice: their transaction indexes are believed.
     const remoteEnd =
       this.#remotePart?.localLogStartOffset ??
       (this.#context.fs.mounts?.isOverNetwork(this.dir) === true ? this.highWatermark : 0n)
-    const start = this.#newestSnapshot(remoteEnd > startOffset ? remoteEnd : startOffset)
+    const isFromEnd = last !== undefined && remoteEnd === 0n
+    const start = this.#newestSnapshot(
+      isFromEnd ? this.highWatermark : highest(remoteEnd, startOffset),
+    )
+    const isIndexed = !isFromEnd && start.from > startOffset
     return new TransactionView({
       context: this.#context,
       node: this.#options.node,
       start,
       follow,
-      before: start.from > startOffset ? new IndexedAborts(this.#context, start.from) : undefined,
+      earlierStart: isFromEnd ? (offset) => this.#newestSnapshot(offset) : undefined,
+      before: isIndexed ? new IndexedAborts(this.#context, start.from) : undefined,
       highWatermark: this.#partitionHighWatermark,
       checkpoint: this.#options.highWatermark,
     })

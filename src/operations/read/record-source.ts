@@ -25,6 +25,8 @@ export interface RecordSource extends PartitionName {
   readonly sizeInBytes: number | undefined
   /** `open` counts `last` among the selected records; see `openSelected`, which others need for it. */
   readonly selectsLast?: boolean | undefined
+  /** Falling offsets at which a search for the last selected records can begin. Without them it begins at the log start. */
+  readonly backwardStarts?: ((selection: SourceSelection) => Iterable<bigint>) | undefined
   /** The directory, if it is one. */
   readonly folder?: PartitionPath | undefined
   /** What the log directory or the remote storage records; the first segment may begin later. */
@@ -46,9 +48,9 @@ export function derivedSource(
   from: RecordSource,
   own: Pick<RecordSource, 'open' | 'selectsLast'>,
 ): RecordSource {
-  const { name, topic, partition, folder, sizeInBytes } = from
+  const { name, topic, partition, folder, sizeInBytes, backwardStarts } = from
   const isBeingWritten = (): boolean => from.isBeingWritten()
-  return { name, topic, partition, folder, sizeInBytes, isBeingWritten, ...own }
+  return { name, topic, partition, folder, sizeInBytes, backwardStarts, isBeingWritten, ...own }
 }
 
 /** The records of each chosen partition or segment. @param threads for searches in them */
@@ -79,6 +81,10 @@ export function folderSource(
         return reopeningPass((offset) => openFolder(folder, selection, offset))
       if (selection.follow !== true) return openFolder(folder, selection).pass
       return new FollowedFolder(dir, (startOffset) => openFolder(folder, selection, startOffset))
+    },
+    backwardStarts: (selection) => {
+      const logStartOffset = rootStateOf(partition)?.logStartOffset
+      return new RecordReader(dir, { fs, logStartOffset, segment }).backwardStarts(selection)
     },
     isBeingWritten: () => hasLiveWriter(fs, dir, root),
     folder: partition,

@@ -1,3 +1,4 @@
+import { lowest } from '../../collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { SegmentContext } from '../../storage/index.ts'
 import type { LogPlace } from '../locate/former-log.ts'
@@ -16,6 +17,8 @@ export interface TransactionViewOptions {
   readonly context: SegmentContext
   readonly node: LogPlace['node']
   readonly start: ProducersAt
+  /** The state at or below an offset. With it the walk begins again further back when an earlier transaction matters. */
+  readonly earlierStart: ((offset: bigint) => ProducersAt) | undefined
   readonly follow: boolean
   /** For the batches before the walk, if it begins later than the reader does. */
   readonly before: IndexedAborts | undefined
@@ -36,21 +39,42 @@ interface Scan {
  * again with all checks if it meets damage, because a header next to damage may be false.
  */
 export class TransactionView {
-  readonly #options: TransactionViewOptions
+  #options: TransactionViewOptions
   #scan: Scan
   #namedDoubts = 0
-  lastStableOffset: bigint
+  lastStableOffset = 0n
 
   constructor(options: TransactionViewOptions) {
     this.#options = options
     this.#scan = this.#begin('headers')
+    this.#walkToEnd()
+  }
+
+  #walkToEnd(): void {
     this.#observe()
     if (!this.#scan.isChecked && this.#isHeldByDamage()) {
       this.#beginChecked()
       this.#observe()
     }
-    if (!options.follow) this.#addLost(this.#scan.outcomes.lostAtEnd())
+    if (!this.#options.follow) this.#addLost(this.#scan.outcomes.lostAtEnd())
     this.lastStableOffset = this.#scan.tracker.lastStableOffset
+    this.#include(this.lastStableOffset)
+  }
+
+  /** Each new walk covers at least twice the offsets of the one before, so that the work stays linear. */
+  #include(offset: bigint): void {
+    const {
+      start: { from },
+      earlierStart,
+      highWatermark,
+    } = this.#options
+    if (earlierStart === undefined || offset >= from) return
+    const start = earlierStart(lowest(offset, from - (highWatermark - from)))
+    if (start.from >= from) return
+    this.#options = { ...this.#options, start }
+    this.close()
+    this.#scan = this.#begin('headers')
+    this.#walkToEnd()
   }
 
   #begin(read: 'headers' | 'whole'): Scan {
@@ -142,11 +166,12 @@ export class TransactionView {
   }
 
   isAborted(batch: Batch): boolean {
+    if (batch.isTransactional) this.#include(batch.baseOffset)
     return this.#scan.tracker.isAborted(batch) || this.#options.before?.isAborted(batch) === true
   }
 
   isCommitted(batch: Batch): boolean {
-    return this.#scan.tracker.isCommitted(batch) && this.#options.before?.isAborted(batch) !== true
+    return !this.isAborted(batch) && this.#scan.tracker.isCommitted(batch)
   }
 
   close(): void {

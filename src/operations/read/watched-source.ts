@@ -12,9 +12,9 @@ export function watchedSource(
     const waiting = event && onEvent(event)
     return waiting instanceof Promise ? waiting.then(() => event) : event
   }
-  const { name, topic, partition, folder, selectsLast } = source
+  const { name, topic, partition, folder, selectsLast, backwardStarts } = source
   return {
-    ...{ name, topic, partition, folder, selectsLast },
+    ...{ name, topic, partition, folder, selectsLast, backwardStarts },
     isBeingWritten: () => source.isBeingWritten(),
     // `derivedSource` asks for the size at once, which in a bucket can take many requests.
     get sizeInBytes() {

@@ -84,6 +84,8 @@ export interface PartitionWalkOptions {
   /** Whether the caller knows that the offsets of a batch are false. @param expected the offset after the batch before */
   readonly isMisplaced?:
     ((claim: BatchClaim, place: BatchPlace, expected: bigint) => boolean) | undefined
+  /** The base offsets of all segments, from a caller that makes many walks. By default the directory is listed. */
+  readonly bases?: readonly bigint[] | undefined
   /** Segment to begin in, by its base offset; the one that holds `startOffset` by default. */
   readonly fromSegment?: bigint
   /** Segments from this base offset on are left out. */
@@ -148,7 +150,7 @@ export class PartitionWalk {
   constructor(context: SegmentContext, options: PartitionWalkOptions) {
     this.#context = context
     this.#options = options
-    this.#bases = segmentBases(context.fs, context.dir)
+    this.#bases = options.bases ?? segmentBases(context.fs, context.dir)
     if (this.#bases.length === 0) {
       throw new NotAPartitionError(`${context.dir} holds no .log file`, { file: context.dir })
     }
@@ -430,11 +432,7 @@ export class PartitionWalk {
   #advance(): boolean {
     this.#closeLog()
     if (this.#options.follow === true) {
-      const added = segmentBases(this.#context.fs, this.#context.dir).filter(
-        (base) => base > this.#newest,
-      )
-      if (added.length > 0) this.#closeCheck()
-      this.#bases = [...this.#bases, ...added]
+      if (this.#isLast) this.#addNewSegments()
       if (this.#openSegment().file.size() > this.#position) return true
     }
     const next = this.#bases[this.#index + 1]
@@ -449,8 +447,12 @@ export class PartitionWalk {
     return true
   }
 
-  get #newest(): bigint {
-    return this.#bases.at(-1) ?? -1n
+  #addNewSegments(): void {
+    const { fs, dir } = this.#context
+    const added = segmentBases(fs, dir).filter((base) => base > this.#base)
+    if (added.length === 0) return
+    this.#closeCheck()
+    this.#bases = [...this.#bases, ...added]
   }
 
   #closeLog(): void {

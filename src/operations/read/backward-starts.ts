@@ -1,0 +1,69 @@
+import { join } from 'node:path'
+import { countWhile } from '../../collections/count-while.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { logFileName, LogSegment, type SegmentContext } from '../../storage/index.ts'
+
+/** Reading fewer bytes than these saves less than another attempt costs. */
+const FIRST_BYTES = 256 * 1024
+const GROWTH = 8n
+
+export interface ListedLog {
+  readonly context: SegmentContext
+  /** Base offsets of the segments, rising. */
+  readonly bases: readonly bigint[]
+  readonly logStartOffset: bigint
+  readonly logEndOffset: bigint
+}
+
+export interface BackwardSearch {
+  readonly startOffset: bigint
+  readonly endOffset: bigint
+  /** How many records are sought. */
+  readonly count: number
+  /** Only the base offsets of segments are returned. */
+  readonly isBySegment?: boolean
+}
+
+/**
+ * Offsets above `startOffset`, ever further from `endOffset`, at which a search for the last records can begin. Each is in an offset
+ * index or begins a segment, so a segment without an index is searched in one piece. A wrong index costs only time.
+ */
+export function* backwardStarts(
+  log: ListedLog,
+  { startOffset, endOffset, count, isBySegment = false }: BackwardSearch,
+): Generator<bigint, void, void> {
+  if (endOffset - BigInt(count) <= startOffset) return
+  let distance = BigInt(count) + offsetsInFirstBytes(log, endOffset - 1n)
+  while (endOffset - distance > startOffset) {
+    const offset = endOffset - distance
+    const base = log.bases[segmentIndexOf(log, offset)] ?? startOffset
+    const start = isBySegment ? base : indexedOffset(log.context, base, offset)
+    if (start <= startOffset) return
+    yield start
+    distance = (endOffset - start) * GROWTH
+  }
+}
+
+function segmentIndexOf({ bases }: ListedLog, offset: bigint): number {
+  return countWhile(bases.length, (index) => (bases[index] ?? 0n) <= offset) - 1
+}
+
+/** The estimate is the average of the segment that holds `offset`. */
+function offsetsInFirstBytes(log: ListedLog, offset: bigint): bigint {
+  const { fs, dir } = log.context
+  const index = segmentIndexOf(log, offset)
+  const [base = 0n, end = log.logEndOffset] = log.bases.slice(index, index + 2)
+  const size = fs.stat(join(dir, logFileName(base)))?.size ?? 0
+  return ((end - base) * BigInt(FIRST_BYTES)) / BigInt(size + 1)
+}
+
+/** The offset of the last index entry at or below `offset`, or else the base offset. */
+function indexedOffset(context: SegmentContext, base: bigint, offset: bigint): bigint {
+  const segment = LogSegment.open(context, base)
+  try {
+    const found = ifReadable(() => segment.offsetIndex.lookup(offset, true).offset) ?? base
+    return found > base && found <= offset ? found : base
+  } finally {
+    segment.closeHandles()
+  }
+}
