@@ -1,5 +1,5 @@
 import { fstatSync } from 'node:fs'
-import type { Decoding } from '../operations/read/folder-sources.ts'
+import type { Decoding } from '../operations/read/record-search.ts'
 import { sizeOfSources } from '../operations/read/record-source.ts'
 import { watchedSource } from '../operations/read/watched-source.ts'
 import { isWholeRange } from './flags/range.ts'

@@ -78,7 +78,6 @@ export class RecordPrinter {
       if (this.#output.closed || this.#printed >= maxTotal) break
     }
     await this.#output.end()
-    selection.filter?.noteFindings((text) => this.#options.onNote(text, false))
   }
 
   /** True if more may come. */

@@ -1,18 +1,17 @@
 import { Flags } from '@oclif/core'
 import { EXIT } from '../cli/base/base-command.ts'
-import { ReadingCommand } from '../cli/base/reading-command.ts'
+import { RecordsCommand } from '../cli/base/records-command.ts'
 import { withSkipHint } from '../cli/errors.ts'
-import { clusterFlags, consumerOf, needOneTarget } from '../cli/flags/cluster.ts'
+import { clusterFlags } from '../cli/flags/cluster.ts'
 import { columnFlags, columnsOf } from '../cli/flags/columns.ts'
-import { encodingFlags, encodingsOf } from '../cli/flags/common.ts'
+import { encodingFlags } from '../cli/flags/common.ts'
 import { decoderFlags, decodersOf } from '../cli/flags/value-decoder.ts'
-import { filterFlags, filterOf, recordArgs } from '../cli/flags/filter.ts'
+import { filterFlags, recordArgs } from '../cli/flags/filter.ts'
 import { Output } from '../cli/output.ts'
 import { yieldToEventLoop, withProgress } from '../cli/progress.ts'
-import { isStdoutPiped, withReadProgress } from '../cli/read-progress.ts'
-import { emptyRangeNote, isWholeRange, rangeFlags, selectionOf } from '../cli/flags/range.ts'
+import { isStdoutPiped } from '../cli/read-progress.ts'
+import { isWholeRange, rangeFlags } from '../cli/flags/range.ts'
 import { InvalidArgumentError, NotAPartitionError } from '../errors.ts'
-import { decodingOf } from '../operations/decode/decoding.ts'
 import {
   EXPORT_FORMATS,
   exportToFile,
@@ -21,9 +20,7 @@ import {
   type ExportResult,
 } from '../operations/export/destination.ts'
 import { importCommandNote } from '../operations/input/import-command.ts'
-import { type Decoding, withFolderSources } from '../operations/read/folder-sources.ts'
 import { type RecordSource, sizeOfSources } from '../operations/read/record-source.ts'
-import { searching } from '../operations/read/searched-sources.ts'
 import { exportText, uncommittedNote } from '../render/export-text.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
 import { withSignal } from '../cli/signals.ts'
@@ -37,7 +34,7 @@ function withOutputHint(error: Error): Error {
   return Object.assign(error, { hint: `--output ${shellQuoted(file)} writes to it` })
 }
 
-export default class Export extends ReadingCommand<ExportResult | undefined> {
+export default class Export extends RecordsCommand<ExportResult | undefined> {
   static override enableJsonFlag = true
   static override summary = 'Write records to a Parquet, CSV, TSV or JSON file.'
   static override description = `Writes the records of a partition, a log directory, or a topic of a running \
@@ -102,16 +99,12 @@ continues after the damage.`
   override async run(): Promise<ExportResult | undefined> {
     const { argv, flags, metadata } = await this.parse(Export)
     const source = await this.open(argv, flags, { skipsDamage: flags['skip-damaged'] === true })
-    const { target, isolation } = await consumerOf(flags, metadata)
-    needOneTarget(argv.length, target)
-    const empty = emptyRangeNote(flags)
-    if (empty !== undefined) this.note(empty)
+    const request = await this.requestOf(source, { argv, flags, metadata })
     const { output: path, resume, force } = flags
     const format = flags.format ?? formatOfOutput(path)
     if (path === undefined && this.jsonEnabled()) {
       throw new InvalidArgumentError('--json and the records cannot share stdout: give --output')
     }
-    const encodings = encodingsOf(flags)
     const columns = columnsOf(flags, format)
     if (format === 'parquet' && (flags.key ?? flags.header) === undefined)
       this.noteUnused(
@@ -119,26 +112,14 @@ continues after the damage.`
         'on Parquet; --value-as and --key-as choose its types',
       )
     const options = {
+      ...request.options,
       format,
       parquet: columns.parquet,
       escapeFormulas: flags['escape-formulas'],
-      encodings,
-      selection: { ...selectionOf(flags), isolation, filter: filterOf(flags, encodings) },
       isLabelled: source.isList,
       merge: flags.merge,
-      maxRecords: flags['max-records'] ?? Infinity,
-      maxTotal: flags['max-messages'] ?? Infinity,
-      skipDamaged: flags['skip-damaged'],
       yieldToEventLoop,
-      onNote: (text: string, isDamage: boolean): void => {
-        if (isDamage) this.setExitStatus(EXIT.corrupt)
-        this.note(text)
-      },
     }
-    const decoders = await decodingOf(decodersOf({ ...flags, ...columns.decoders }), (text) =>
-      this.note(text),
-    )
-    const decoding = searching(decoders, { ...options, latestPerKey: flags['latest-per-key'] })
     const importNote = importCommandNote(path, options, decodersOf(flags))
     const isHidden = path === undefined && (process.stdout.isTTY || isStdoutPiped())
     // The export itself does not see the pass that chooses the latest or the last records.
@@ -168,18 +149,8 @@ continues after the damage.`
       this.#noteAtEnd(result.uncommittedRecords, importNote)
       return result
     }
-    const search: typeof run = async (sources) => {
-      const result = await run(sources)
-      options.selection.filter?.noteFindings((text) => this.note(text))
-      return result
-    }
+    const decoders = decodersOf({ ...flags, ...columns.decoders })
     const progress = { text: 'Exporting', isHidden: isHidden || !hasFirstPass }
-    return withReadProgress(progress, flags, async (watched) => {
-      const searched: Decoding = (stored) => decoding(watched(stored))
-      if (target === undefined)
-        return withFolderSources(source, { ...options, decoding: searched }, search)
-      const { withTopicSources } = await import('../operations/cluster/topic-sources.ts')
-      return withTopicSources(target, (sources) => search(searched(sources)))
-    })
+    return this.withRecords(request, { decoders, progress }, run)
   }
 }

@@ -1,31 +1,27 @@
 import { Flags } from '@oclif/core'
-import { EXIT } from '../cli/base/base-command.ts'
-import { ReadingCommand } from '../cli/base/reading-command.ts'
+import { RecordsCommand } from '../cli/base/records-command.ts'
 import { withSkipHint } from '../cli/errors.ts'
-import { clusterFlags, consumerOf, needOneTarget } from '../cli/flags/cluster.ts'
-import { encodingFlags, encodingsOf } from '../cli/flags/common.ts'
+import { clusterFlags } from '../cli/flags/cluster.ts'
+import { encodingFlags } from '../cli/flags/common.ts'
 import { decoderFlag } from '../cli/flags/decoder.ts'
 import { decoderFlags, decodersOf } from '../cli/flags/value-decoder.ts'
-import { filterFlags, filterOf, recordArgs } from '../cli/flags/filter.ts'
-import { emptyRangeNote, rangeFlags, selectionOf } from '../cli/flags/range.ts'
+import { filterFlags, recordArgs } from '../cli/flags/filter.ts'
+import { rangeFlags } from '../cli/flags/range.ts'
 import { transactionNotes } from '../cli/kcat-notes.ts'
 import { yieldToEventLoop } from '../cli/progress.ts'
-import { isStdoutPiped, withReadProgress } from '../cli/read-progress.ts'
+import { isStdoutPiped } from '../cli/read-progress.ts'
 import { RecordPrinter } from '../cli/record-printer.ts'
 import { InvalidArgumentError, type KafkatsError } from '../errors.ts'
-import { decodingOf } from '../operations/decode/decoding.ts'
 import { countRecords } from '../operations/read/count.ts'
 import { withDecoder } from '../operations/read/decoder-choice.ts'
-import { type Decoding, withFolderSources } from '../operations/read/folder-sources.ts'
 import { mergedSource } from '../operations/read/merge.ts'
 import type { PartitionName } from '../operations/read/record-pass.ts'
 import type { RecordSource, TopicChanges } from '../operations/read/record-source.ts'
-import { searching } from '../operations/read/searched-sources.ts'
 import { watchedSource } from '../operations/read/watched-source.ts'
 import { RECORD_FORMATS, recordFormat, type RecordFormat } from '../render/record-format.ts'
 import { replicaFlags } from '../cli/flags/topic.ts'
 
-export default class Read extends ReadingCommand {
+export default class Read extends RecordsCommand {
   static override summary = 'Print the records of a partition.'
   static override description = `Prints records in offset order, from the log start offset to the log end. PATH is a \
 partition directory, a .log file, or a log directory. The command is read-only, and a broker may be running. With \
@@ -106,19 +102,16 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
         { hint: 'read that without --follow, and then follow the directory of the broker' },
       )
     }
-    const { target, isolation } = await consumerOf(flags, metadata)
-    needOneTarget(argv.length, target)
-    const empty = emptyRangeNote(flags)
-    if (empty !== undefined) this.note(empty)
+    const request = await this.requestOf(named, { argv, flags, metadata })
+    const { target } = request
+    const { encodings, selection } = request.options
     const format = flags.format ?? (flags.template === undefined ? 'text' : 'template')
     if (target !== undefined && format === 'batches') {
       throw new InvalidArgumentError('--format batches shows files, which a cluster does not')
     }
-    const encodings = encodingsOf(flags)
-    const filter = filterOf(flags, encodings)
-    const latestPerKey = flags['latest-per-key']
     const isFiltered =
-      latestPerKey || (filter ?? flags.timestamp ?? flags['until-timestamp']) !== undefined
+      flags['latest-per-key'] ||
+      (selection.filter ?? flags.timestamp ?? flags['until-timestamp']) !== undefined
     const formatOf = (place: PartitionName, label?: string): RecordFormat => {
       const own = withDecoder(encodings, flags.decoder, place.topic)
       return recordFormat(format, flags.template, { place, encodings: own, label, isFiltered })
@@ -126,28 +119,11 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
     // An invalid template is refused before anything is opened.
     formatOf({ name: '', topic: target?.topic ?? '', partition: 0 })
     const options = {
-      selection: { ...selectionOf(flags), isolation, filter, follow: flags.follow },
-      maxRecords: flags['max-records'] ?? Infinity,
-      maxTotal: flags['max-messages'] ?? Infinity,
-      skipDamaged: flags['skip-damaged'],
+      ...request.options,
       onError: (error: KafkatsError): void => {
         this.reportError(withSkipHint(error))
       },
-      onNote: (text: string, isDamage: boolean): void => {
-        if (isDamage) this.setExitStatus(EXIT.corrupt)
-        this.note(text)
-      },
     }
-    const search = searching(await decodingOf(decodersOf(flags), (text) => this.note(text)), {
-      ...options,
-      latestPerKey,
-      printedWith: (topic) => withDecoder(encodings, flags.decoder, topic).decoder,
-    })
-    const noteBatch = transactionNotes(isolation, this.otherTools)
-    const decoding: Decoding = (stored) =>
-      search(
-        noteBatch === undefined ? stored : stored.map((source) => watchedSource(source, noteBatch)),
-      )
     const print = async (
       sources: readonly RecordSource[],
       changes?: TopicChanges,
@@ -156,7 +132,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       const order = flags.merge ?? (flags.follow ? 'time' : undefined)
       const isMerged = !isOne && order !== undefined
       const mayGrow = flags.follow && changes !== undefined && flags.partition === undefined
-      const added = (): readonly RecordSource[] => decoding(changes?.added() ?? [])
+      const added = (): readonly RecordSource[] => changes?.added() ?? []
       const inOrder =
         isMerged || mayGrow ? [mergedSource(sources, order ?? 'time', added)] : sources
       if (flags.count) {
@@ -186,12 +162,16 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       text: flags.count ? 'Counting' : 'Reading',
       isHidden: flags.follow || !(flags.count || hasRoom),
     }
-    return withReadProgress(progress, flags, async (watched) => {
-      const searched: Decoding = (stored) => decoding(watched(stored))
-      if (target === undefined)
-        return withFolderSources(named, { ...options, decoding: searched }, print)
-      const { withTopicSources } = await import('../operations/cluster/topic-sources.ts')
-      return withTopicSources(target, (sources, changes) => print(searched(sources), changes))
-    })
+    const noteBatch = transactionNotes(selection.isolation, this.otherTools)
+    return this.withRecords(
+      request,
+      {
+        decoders: decodersOf(flags),
+        progress,
+        printedWith: (topic) => withDecoder(encodings, flags.decoder, topic).decoder,
+        watched: noteBatch && ((stored) => stored.map((it) => watchedSource(it, noteBatch))),
+      },
+      print,
+    )
   }
 }

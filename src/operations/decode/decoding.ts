@@ -1,4 +1,4 @@
-import type { Decoding } from '../read/folder-sources.ts'
+import type { Decoding } from '../read/record-search.ts'
 import { decoderOf } from './decoder.ts'
 import { decodedSource, type DecoderFactory } from './source.ts'
 

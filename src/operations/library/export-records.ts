@@ -9,7 +9,6 @@ import {
 } from '../export/destination.ts'
 import { parseS3Url, refuseStore } from '../mount/store-paths.ts'
 import { yieldToEventLoop } from '../operation.ts'
-import { withFolderSources } from '../read/folder-sources.ts'
 import { checkChoice } from './options.ts'
 import { recordCallOf, recordRequestOf, type RecordsOptions } from './record-selection.ts'
 import { withSource } from './source.ts'
@@ -46,8 +45,8 @@ export async function exportRecords(
     throw new InvalidArgumentError('latestPerKey and resume exclude each other')
   if (parseS3Url(output) !== undefined) refuseStore(output)
   const result = await withSource(recordCallOf('exportRecords', path, options), async (source) => {
-    const request = await recordRequestOf(source, options)
-    const exported = await withFolderSources(source, request, (sources) =>
+    const { search, ...request } = await recordRequestOf(source, options)
+    return search.runOnFiles(source, (sources) =>
       exportToFile(sources, {
         ...request,
         ...{ path: output, format, force, resume, signal, yieldToEventLoop },
@@ -57,8 +56,6 @@ export async function exportRecords(
         onProgress: (doneBytes) => onProgress?.({ doneBytes, totalBytes: undefined }),
       }),
     )
-    request.selection.filter?.noteFindings(request.onNote)
-    return exported
   })
   if (result.interrupted === true) signal?.throwIfAborted()
   return result

@@ -4,7 +4,6 @@ import { parseJsonExact } from '../../text/exact-json.ts'
 import type { Source } from '../locate/source.ts'
 import { yieldToEventLoop } from '../operation.ts'
 import { consume } from '../read/consume.ts'
-import { selectedSources } from '../read/folder-sources.ts'
 import { openSelected } from '../read/last-matches.ts'
 import {
   encodeBytes,
@@ -84,7 +83,7 @@ async function* batchesOf(
   named: Source,
   options: RecordsOptions,
 ): AsyncGenerator<readonly DecodedRecordJson[], void, void> {
-  const { decoding, selection, encodings, isLabelled, ...reading } = await recordRequestOf(
+  const { search, selection, encodings, isLabelled, ...reading } = await recordRequestOf(
     named,
     options,
   )
@@ -95,7 +94,7 @@ async function* batchesOf(
     onProgress?.({ doneBytes: (doneBytes += bytes), totalBytes: undefined })
     return true
   }
-  for (const source of selectedSources(named, decoding)) {
+  for (const source of search.eachIn(named)) {
     const place = isLabelled ? partitionColumnsOf(source.name) : {}
     const found: DecodedRecordJson[] = []
     // Stopping the pass at each batch lets the caller set the pace.
@@ -113,7 +112,6 @@ async function* batchesOf(
       pass.close()
     }
   }
-  selection.filter?.noteFindings(reading.onNote)
 }
 
 function jsonOf(

@@ -3,10 +3,9 @@ import { decodingOf, type DecodingOptions } from '../decode/decoding.ts'
 import type { Source } from '../locate/source.ts'
 import { parseCondition } from '../read/condition-syntax.ts'
 import { NO_FILTER, RecordFilter, wantedText } from '../read/filter.ts'
-import type { Decoding } from '../read/folder-sources.ts'
 import type { Encodings } from '../read/record-json.ts'
 import type { SourceSelection } from '../read/record-source.ts'
-import { searching } from '../read/searched-sources.ts'
+import { RecordSearch } from '../read/record-search.ts'
 import { checkChoice, type FunctionName } from './options.ts'
 import type { Call, ReadingOptions } from './source.ts'
 
@@ -40,7 +39,7 @@ export interface RecordsOptions extends ReadingOptions, DecodingOptions {
 
 /** What `readRecords` and `exportRecords` make of their arguments. */
 interface RecordRequest {
-  readonly decoding: Decoding
+  readonly search: RecordSearch
   readonly selection: SourceSelection
   readonly encodings: Encodings
   readonly isLabelled: boolean
@@ -92,10 +91,17 @@ export async function recordRequestOf(
       conditions: where === undefined ? [] : [parseCondition(where, { ignoreCase, onNote })],
     }),
   }
-  const search = { selection, latestPerKey, skipDamaged, onNote, signal }
-  const decoding = searching(await decodingOf(options, onNote), search)
+  const decoding = await decodingOf(options, onNote)
+  const search = new RecordSearch({
+    decoding,
+    selection,
+    latestPerKey,
+    skipDamaged,
+    onNote,
+    signal,
+  })
   const encodings = { key: encoding, value: encoding }
-  return { decoding, selection, encodings, isLabelled: source.isList, skipDamaged, onNote }
+  return { search, selection, encodings, isLabelled: source.isList, skipDamaged, onNote }
 }
 
 /** A program without types may pass a number. */

@@ -48,6 +48,5 @@ export async function countRecords(
     }
     total += Math.min(count, maxRecords)
   }
-  selection.filter?.noteFindings((text) => void options.onNote(text, false))
   return total
 }

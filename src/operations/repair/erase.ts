@@ -9,7 +9,7 @@ import { type RepairOptions, type RepairOutcome, runRepair } from './run.ts'
 import { refuseTiered } from './tiered.ts'
 import { lowerCleanerCheckpoint, withWriter } from './writer-pass.ts'
 import { folderSource, type RecordSource } from '../read/record-source.ts'
-import { searching } from '../read/searched-sources.ts'
+import { RecordSearch } from '../read/record-search.ts'
 import { targetCompaction } from './compacted.ts'
 import {
   emptyBatchNotes,
@@ -91,11 +91,16 @@ export async function prepareErasures(
   const settingsOf = topicSettings(given.fs)
   const { filter } = selection
   const { decoded, onNote } = reading
-  const search = { selection: { filter, includesDeleted: true }, skipDamaged: false, onNote }
+  const search = new RecordSearch({
+    decoding: decoded,
+    selection: { filter, includesDeleted: true },
+    skipDamaged: false,
+    onNote,
+  })
   const logs = targets.filter(
     ({ dir }) => segmentBases(SwapView.over(given.fs, dir), dir).length > 0,
   )
-  const sources = searching(decoded, search)(logs.map((target) => folderSource(target)))
+  const sources = search.sourcesOf(logs.map((target) => folderSource(target)))
   const erasures: PartitionErasure[] = []
   let isAllUnparsed = true
   let hasMatches = false
@@ -112,7 +117,7 @@ export async function prepareErasures(
     })
   }
   // The results themselves say that no value is JSON.
-  if (!isAllUnparsed) filter?.noteFindings(onNote)
+  if (!isAllUnparsed) search.noteFindings()
   await refuseSlips(sources, selection, hasMatches)
   return erasures
 }

@@ -1,36 +1,88 @@
 import { decoderOfTopic, type InternalDecoder } from '../../internal-topics/internal-topics.ts'
+import type { Source } from '../locate/source.ts'
 import { yieldToEventLoop } from '../operation.ts'
 import { countRecords } from './count.ts'
 import { type FilteredPartition, NO_FILTER, RecordFilter } from './filter.ts'
-import type { Decoding } from './folder-sources.ts'
 import { type LatestOptions, latestSource } from './latest-source.ts'
-import { derivedSource, type RecordSource } from './record-source.ts'
+import { derivedSource, type RecordSource, sizeOfSources, sourcesOf } from './record-source.ts'
+import type { SearchThreads } from './search-threads.ts'
+
+/** Makes the records of partitions come decoded. */
+export type Decoding = (sources: readonly RecordSource[]) => readonly RecordSource[]
+
+type Work<T> = (sources: readonly RecordSource[]) => Promise<T>
 
 export interface SearchOptions extends LatestOptions {
+  readonly decoding: Decoding
+  /** Wraps the stored partitions, so it sees every pass over them. */
+  readonly watched?: Decoding | undefined
   readonly latestPerKey?: boolean | undefined
   /** The decoder with which the records of a topic are printed. Only `read` has one. */
   readonly printedWith?: ((topic: string) => InternalDecoder | undefined) | undefined
 }
 
 /**
- * Adds to a decoding what a search needs around it. The latest records are chosen by their stored keys, then they are decoded, and
- * then they are filtered.
- *
- * Opening a source throws InvalidArgumentError for a condition whose doubtful text is in none of the sources of the first call.
+ * The one way from stored partitions to selected records. The latest records are chosen by their stored keys, then they are decoded,
+ * and then they are filtered.
  */
-export function searching(decoding: Decoding, options: SearchOptions): Decoding {
-  const { filter } = options.selection
-  let settled: Promise<void> | undefined
-  return (stored) => {
+export class RecordSearch {
+  readonly #options: SearchOptions
+  #settled: Promise<void> | undefined
+
+  constructor(options: SearchOptions) {
+    this.#options = options
+  }
+
+  /** Lets `work` read the selected records of these partitions, and then issues the final notes. */
+  async run<T>(stored: readonly RecordSource[], work: Work<T>): Promise<T> {
+    const result = await work(this.sourcesOf(stored))
+    this.noteFindings()
+    return result
+  }
+
+  /** {@link run} on the files of a source. With a filter, they are searched with all cores. */
+  async runOnFiles<T>(source: Source, work: Work<T>): Promise<T> {
+    if (this.#options.selection.filter === undefined || !source.allowsThreads)
+      return this.run(storedSources(source), work)
+    const { SearchThreads } = await import('./search-threads.ts')
+    const threads = new SearchThreads({ totalBytes: () => sizeOfSources(stored) ?? 0 })
+    const stored = storedSources(source, threads)
+    return this.run(stored, work).finally(() => threads.close())
+  }
+
+  /** Yields the partitions of a source to a caller that sets the pace, and then issues the final notes. */
+  *eachIn(source: Source): Generator<RecordSource, void, void> {
+    yield* this.sourcesOf(storedSources(source))
+    this.noteFindings()
+  }
+
+  /** Opening a source throws InvalidArgumentError for a condition whose doubtful text is in none of the sources of the first call. */
+  sourcesOf(partitions: readonly RecordSource[]): readonly RecordSource[] {
+    const options = this.#options
+    const { decoding, latestPerKey } = options
+    const { filter } = options.selection
+    const stored = options.watched?.(partitions) ?? partitions
     const sources = decoding(
-      options.latestPerKey === true ? stored.map((it) => latestSource(it, options)) : stored,
+      latestPerKey === true ? stored.map((it) => latestSource(it, options)) : stored,
     )
     if (filter === undefined) return sources
     noteStoredBytes(stored, filter, options)
     const settle = (): Promise<void> =>
-      (settled ??= settleDoubts(() => decoding(stored), filter, options))
+      (this.#settled ??= settleDoubts(() => decoding(stored), filter, options))
     return sources.map((source) => filteredSource(source, options, settle))
   }
+
+  noteFindings(): void {
+    const { selection, onNote } = this.#options
+    selection.filter?.noteFindings((text) => onNote(text, false))
+  }
+}
+
+/** The partitions of a source, after notes on what is missing from it. */
+function storedSources(source: Source, threads?: SearchThreads): readonly RecordSource[] {
+  source.noteDamage()
+  source.noteAbsent()
+  return sourcesOf(source, threads)
 }
 
 function filteredSource(

@@ -1,0 +1,97 @@
+import type { Interfaces } from '@oclif/core'
+import { decodingOf, type DecodingOptions } from '../../operations/decode/decoding.ts'
+import type { Source } from '../../operations/locate/source.ts'
+import type { Encodings } from '../../operations/read/record-json.ts'
+import { RecordSearch, type SearchOptions } from '../../operations/read/record-search.ts'
+import type {
+  RecordSource,
+  SourceSelection,
+  TopicChanges,
+} from '../../operations/read/record-source.ts'
+import { type ClusterTarget, consumerOf, needOneTarget } from '../flags/cluster.ts'
+import { encodingsOf } from '../flags/common.ts'
+import { filterOf } from '../flags/filter.ts'
+import { emptyRangeNote, type rangeFlags, selectionOf } from '../flags/range.ts'
+import type { ProgressOptions } from '../progress.ts'
+import { withReadProgress } from '../read-progress.ts'
+import { EXIT } from './base-command.ts'
+import { ReadingCommand } from './reading-command.ts'
+
+type RecordFlags = Omit<Interfaces.InferredFlags<typeof rangeFlags>, 'json'> &
+  Parameters<typeof consumerOf>[0] &
+  Parameters<typeof encodingsOf>[0] &
+  Parameters<typeof filterOf>[0] & { readonly 'latest-per-key': boolean; readonly follow?: boolean }
+
+/** What the flags that `read` and `export` share ask for. */
+interface RecordRequest {
+  readonly flags: RecordFlags
+  readonly source: Source
+  /** The topic of a running cluster, which is read instead of the source. */
+  readonly target: ClusterTarget | undefined
+  readonly options: Pick<SearchOptions, 'skipDamaged' | 'onNote'> & {
+    readonly selection: SourceSelection & Pick<RecordFlags, 'isolation'>
+    readonly encodings: Encodings
+    readonly maxRecords: number
+    readonly maxTotal: number
+  }
+}
+
+interface Reading extends Pick<SearchOptions, 'printedWith' | 'watched'> {
+  readonly decoders: DecodingOptions
+  readonly progress: ProgressOptions
+}
+
+/** A command that selects records of files or of a running cluster. */
+export abstract class RecordsCommand<T = void> extends ReadingCommand<T> {
+  protected async requestOf(
+    source: Source,
+    parsed: Pick<Interfaces.ParserOutput, 'argv' | 'metadata'> & { readonly flags: RecordFlags },
+  ): Promise<RecordRequest> {
+    const { argv, flags, metadata } = parsed
+    const { target, isolation } = await consumerOf(flags, metadata)
+    needOneTarget(argv.length, target)
+    const empty = emptyRangeNote(flags)
+    if (empty !== undefined) this.note(empty)
+    const encodings = encodingsOf(flags)
+    const filter = filterOf(flags, encodings)
+    const options = {
+      selection: { ...selectionOf(flags), isolation, filter, follow: flags.follow },
+      encodings,
+      maxRecords: flags['max-records'] ?? Infinity,
+      maxTotal: flags['max-messages'] ?? Infinity,
+      skipDamaged: flags['skip-damaged'],
+      onNote: (text: string, isDamage: boolean): void => {
+        if (isDamage) this.setExitStatus(EXIT.corrupt)
+        this.note(text)
+      },
+    }
+    return { flags, source, target, options }
+  }
+
+  /** Opens the selected records for `work`, shows its progress, and issues the final notes. */
+  protected async withRecords(
+    { flags, source, target, options }: RecordRequest,
+    { decoders, progress, printedWith, watched = (stored) => stored }: Reading,
+    work: (sources: readonly RecordSource[], changes?: TopicChanges) => Promise<T>,
+  ): Promise<T> {
+    const decoding = await decodingOf(decoders, (text) => this.note(text))
+    return withReadProgress(progress, flags, async (counted) => {
+      const search = new RecordSearch({
+        ...options,
+        decoding,
+        printedWith,
+        latestPerKey: flags['latest-per-key'],
+        watched: (stored) => watched(counted(stored)),
+      })
+      if (target === undefined) return search.runOnFiles(source, work)
+      const { withTopicSources } = await import('../../operations/cluster/topic-sources.ts')
+      return withTopicSources(target, (stored, topic) => {
+        const changes: TopicChanges = {
+          wait: (ms) => topic.wait(ms),
+          added: () => search.sourcesOf(topic.added()),
+        }
+        return search.run(stored, (sources) => work(sources, changes))
+      })
+    })
+  }
+}
