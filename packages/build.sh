@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Builds MODULE/prebuilt/PLATFORM-ARCHITECTURE.node from MODULE/MODULE.c for all its systems, on any of them. It needs
-# Zig 0.17.1, a C compiler for all systems: `pip install ziglang==0.17.1`, or ZIG='zig'.
+# Builds MODULE/prebuilt/PLATFORM-ARCHITECTURE.node from MODULE/MODULE.c for all its systems, on any of them, and
+# loops/prebuilt/loops.wasm from loops/*.c.
+# It needs Zig 0.17.1, a C compiler for all systems: `pip install ziglang==0.17.1`, or ZIG='zig'.
 #
 #   build.sh           writes the files
 #   build.sh --check   compares them with what the sources give
@@ -35,7 +36,11 @@ build crc32c darwin macos.11.0 -Wl,-undefined,dynamic_lookup -Wl,-install_name,c
 build crc32c win32 windows-gnu -nostdlib -lkernel32
 build linux linux linux-gnu -nostdlib
 
+mkdir -p "$target/loops/prebuilt"
+$zig cc -target wasm32-freestanding -O2 -msimd128 -mbulk-memory -nostdlib -s -Wall -Werror \
+  -Wl,--no-entry -Wl,-z,stack-size=65536 loops/*.c -o "$target/loops/prebuilt/loops.wasm"
+
 if [ "$target" != . ]; then
-  for module in crc32c linux; do diff -r "$module/prebuilt" "$target/$module/prebuilt"; done
+  for module in crc32c linux loops; do diff -r "$module/prebuilt" "$target/$module/prebuilt"; done
   echo 'the files are what the sources give'
 fi

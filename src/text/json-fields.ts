@@ -1,3 +1,4 @@
+import { type ByteWindow, findJsonLoop, type WantedField } from './json-loop.ts'
 import {
   afterBlanks,
   afterColon,
@@ -28,17 +29,17 @@ const NOTHING = Buffer.alloc(0)
 export class WantedString {
   readonly text: string
   /** The text in quotes. It is undefined if a difference in the bytes would not prove a difference in the texts. */
-  readonly #quoted: Buffer | undefined
+  readonly quoted: Buffer | undefined
 
   constructor(text: string) {
     const quoted = JSON.stringify(text)
     this.text = text
-    this.#quoted = /[\\\ufffd]/.test(quoted) ? undefined : Buffer.from(quoted)
+    this.quoted = /[\\\ufffd]/.test(quoted) ? undefined : Buffer.from(quoted)
   }
 
   /** The range is that of a checked string, with its quotes. */
   isAt(bytes: Buffer, start: number, end: number): boolean {
-    const quoted = this.#quoted
+    const quoted = this.quoted
     if (quoted !== undefined) {
       let same = 1
       while (same < quoted.length && bytes[start + same] === quoted[same]) same++
@@ -47,6 +48,13 @@ export class WantedString {
     }
     return stringAt(bytes, start, end) === this.text
   }
+}
+
+/** A field and all fields inside it, each before its children. */
+interface FieldTree {
+  readonly fields: readonly JsonField[]
+  /** Undefined if a name cannot be compared by its bytes. */
+  readonly wanted: readonly WantedField[] | undefined
 }
 
 /**
@@ -61,6 +69,7 @@ export class JsonField {
   readonly #children: JsonField[] = []
   #bytes: Buffer = NOTHING
   #view: DataView | undefined
+  #tree: FieldTree | undefined
   #start = 0
   #end = 0
 
@@ -71,6 +80,7 @@ export class JsonField {
 
   fieldAt([name, ...rest]: readonly string[]): JsonField {
     if (name === undefined) return this
+    this.#tree = undefined
     let child = this.#children.find((each) => each.#name.text === name)
     if (child === undefined) this.#children.push((child = new JsonField(name)))
     return child.fieldAt(rest)
@@ -80,6 +90,42 @@ export class JsonField {
   read(bytes: Buffer, start: number, end: number): boolean {
     const after = this.#afterOwn(bytes, afterBlanks(bytes, start, end), end)
     return after !== NOT_JSON && afterBlanks(bytes, after, end) === end
+  }
+
+  /** {@link read} for one of many values in a window, which WebAssembly does faster. */
+  readIn(window: ByteWindow, start: number, end: number): boolean {
+    const { bytes } = window
+    const { fields, wanted } = (this.#tree ??= this.#newTree())
+    const loop = findJsonLoop()
+    if (wanted === undefined || loop?.read(window, start, end, wanted) !== true)
+      return this.read(bytes, start, end)
+    // Children come first, because a list then sets its `length`.
+    for (let i = fields.length - 1; i >= 0; i--) {
+      const field = fields[i] as JsonField
+      const at = loop.startOf(i)
+      if (at === -1) field.kind = 'missing'
+      else {
+        field.#end = loop.endOf(i)
+        if (field.#beginAt(bytes, at) === OPEN_LIST) field.#setLength(loop.itemCountOf(i))
+      }
+    }
+    return true
+  }
+
+  #newTree(): FieldTree {
+    const fields = this.#withDescendants()
+    const wanted = fields.flatMap((field) => {
+      const { quoted } = field.#name
+      const fieldCount = field.#withDescendants().length
+      return quoted === undefined ? [] : [{ quoted, index: field.#index, fieldCount }]
+    })
+    return { fields, wanted: wanted.length === fields.length ? wanted : undefined }
+  }
+
+  #withDescendants(all: JsonField[] = []): JsonField[] {
+    all.push(this)
+    for (const child of this.#children) child.#withDescendants(all)
+    return all
   }
 
   /** The text of a string, or any other value as it is written. */
@@ -105,7 +151,8 @@ export class JsonField {
     }
   }
 
-  #afterOwn(bytes: Buffer, start: number, end: number): number {
+  /** Returns the first byte of the value. */
+  #beginAt(bytes: Buffer, start: number): number {
     const first = bytes[start] ?? 0
     this.kind = kindOf(first)
     if (this.#bytes !== bytes) {
@@ -113,6 +160,11 @@ export class JsonField {
       this.#view = undefined
     }
     this.#start = start
+    return first
+  }
+
+  #afterOwn(bytes: Buffer, start: number, end: number): number {
+    const first = this.#beginAt(bytes, start)
     if (this.#children.length > 0) {
       this.#forgetChildren()
       if (first === OPEN_OBJECT) return (this.#end = this.#afterObject(bytes, start, end))
@@ -161,9 +213,13 @@ export class JsonField {
       if (at === NOT_JSON) return NOT_JSON
       at = afterBlanks(bytes, at, end)
     }
+    this.#setLength(count)
+    return at < end ? at + 1 : NOT_JSON
+  }
+
+  #setLength(count: number): void {
     const length = this.#children.find((each) => each.#name.text === 'length')
     length?.read(Buffer.from(String(count)), 0, String(count).length)
-    return at < end ? at + 1 : NOT_JSON
   }
 
   #childNamed(bytes: Buffer, start: number, end: number): JsonField | undefined {

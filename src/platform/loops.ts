@@ -1,0 +1,35 @@
+import { readFileSync } from 'node:fs'
+import { packagedFile } from './packaged-files.ts'
+
+/** The WebAssembly module of `packages/loops`. Each thread has its own. */
+export interface Loops {
+  /** The exported functions. The caller of a loop declares their types. */
+  readonly calls: object
+  /** It never grows, so views of it stay valid. */
+  readonly memory: ArrayBuffer
+}
+
+/** The part of `WebAssembly` in use, which Node's typings leave out. */
+interface WebAssemblyGlobal {
+  readonly Module: new (bytes: Uint8Array) => object
+  readonly Instance: new (module: object) => { exports: { memory: { buffer: ArrayBuffer } } }
+}
+
+let loaded: { readonly loops: Loops | undefined } | undefined
+
+/** Loads the module at the first call. Returns undefined where it cannot run, and the caller then does the work in TypeScript. */
+export function findLoops(): Loops | undefined {
+  return (loaded ??= { loops: load() }).loops
+}
+
+function load(): Loops | undefined {
+  try {
+    const { WebAssembly: wasm } = globalThis as unknown as { WebAssembly: WebAssemblyGlobal }
+    const bytes = readFileSync(packagedFile('packages/loops/prebuilt/loops.wasm'))
+    const { exports } = new wasm.Instance(new wasm.Module(bytes))
+    return { calls: exports, memory: exports.memory.buffer }
+  } catch {
+    // Node may run without WebAssembly, the processor may lack SIMD, and the address space may be limited.
+    return undefined
+  }
+}
