@@ -5,7 +5,7 @@ import { isDamage } from '../operations/read/damage.ts'
 import { openSelected } from '../operations/read/last-matches.ts'
 import type { PartitionName, SourcePass } from '../operations/read/record-pass.ts'
 import type { RecordSource, SourceSelection } from '../operations/read/record-source.ts'
-import type { RecordFormat, WriteNext } from '../render/record-format.ts'
+import { isFull, type RecordFormat, type WriteSome } from '../render/record-format.ts'
 import { Output, type OutputContent } from './output.ts'
 import { yieldToEventLoop } from './progress.ts'
 import { isReaderGone } from './reader-gone.ts'
@@ -14,8 +14,6 @@ import { TextBuffer } from '../text/text-buffer.ts'
 import { withFinalSignal } from './signals.ts'
 
 const POLL_MS = 100
-/** Records go to the output in pieces of this size, however small their batches are. */
-const PIECE_BYTES = 64 * 1024
 
 export interface RecordPrinterOptions {
   readonly content: OutputContent
@@ -85,6 +83,7 @@ export class RecordPrinter {
     const { skipDamaged, onNote, selection } = this.#options
     if (this.#left === 0) return false
     const format = this.#formatOf(source)
+    const { ofWindow } = format
     const end = await consume(pass, source, {
       skipDamaged,
       follow: selection.follow,
@@ -93,8 +92,9 @@ export class RecordPrinter {
       yieldToEventLoop,
       take: (selected) => {
         const own = selected.source === undefined ? format : this.#formatOf(selected.source)
-        return this.#take(own(selected))
+        return this.#take(own.ofBatch(selected))
       },
+      takeWindow: ofWindow && ((window) => this.#take(ofWindow(window))),
       onNote: async (text, isOfDamage) => {
         await this.#flush()
         onNote(text, isOfDamage)
@@ -122,28 +122,26 @@ export class RecordPrinter {
   }
 
   /** Whether more records are wanted. It returns a promise only if a piece is full, because waiting costs more than a small batch. */
-  #take(writeNext: WriteNext): boolean | Promise<boolean> {
-    return this.#fill(writeNext) ? this.#takeRest(writeNext) : this.#left > 0
+  #take(writeSome: WriteSome): boolean | Promise<boolean> {
+    return this.#fill(writeSome) ? this.#takeRest(writeSome) : this.#left > 0
   }
 
-  async #takeRest(writeNext: WriteNext): Promise<boolean> {
+  async #takeRest(writeSome: WriteSome): Promise<boolean> {
     await this.#writeHeading()
     do {
       await this.#passOn()
       if (this.#output.closed) return false
-    } while (this.#fill(writeNext))
+    } while (this.#fill(writeSome))
     return this.#left > 0
   }
 
   /** Writes records until none is left or wanted. Returns true if it stops earlier, because the piece is full or its heading is due. */
-  #fill(writeNext: WriteNext): boolean {
-    const text = this.#text
-    while (this.#left > 0 && writeNext(text)) {
-      this.#left--
-      this.#printed++
-      if (text.length >= PIECE_BYTES || text.hasLarge || this.#heading !== '') return true
-    }
-    return false
+  #fill(writeSome: WriteSome): boolean {
+    const hasHeading = this.#heading !== ''
+    const count = writeSome(this.#text, hasHeading ? Math.min(1, this.#left) : this.#left)
+    this.#left -= count
+    this.#printed += count
+    return isFull(this.#text) || (hasHeading && count > 0)
   }
 
   async #passOn(): Promise<void> {

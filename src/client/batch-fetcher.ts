@@ -52,6 +52,8 @@ export class BatchFetcher {
   /** The epoch of the leader whose log is known to agree with what was read. */
   #agreedEpoch: number | undefined
   #ready: Iterator<FetchEvent> | undefined
+  /** Returns, or throws, what has stopped {@link passFetched}. */
+  #held: (() => FetchEvent) | undefined
   #ahead: Ahead | undefined
   #isEarly = false
   #isRefreshed = false
@@ -129,14 +131,40 @@ export class BatchFetcher {
    * reading cannot continue, and BrokerRefusedError if a log that is not followed loses records of the range.
    */
   next(): FetchEvent | undefined | Promise<FetchEvent | undefined> {
-    const found = this.#ready?.next()
-    if (found?.done === false) return found.value
+    const found = this.#nextFetched()
+    if (found !== undefined) return found
     this.#ready = undefined
     if (this.#hasAll) this.close()
     else if (this.#isBehind || (this.#isRefreshed && this.#ahead?.isSettled === true)) {
       return this.#takeResponse()
     }
     return undefined
+  }
+
+  /** Passes the batches of the response at hand as long as `take` returns true. What stops it is left to {@link next}. */
+  passFetched(take: (batch: Batch, isAborted: boolean) => boolean): void {
+    try {
+      for (;;) {
+        const event = this.#nextFetched()
+        if (event === undefined) return
+        if (event.kind === 'batch' && !event.error && take(event.batch, event.isAborted)) continue
+        this.#held = () => event
+        return
+      }
+    } catch (error) {
+      // The batches that were passed come before the error.
+      this.#held = () => {
+        throw error
+      }
+    }
+  }
+
+  #nextFetched(): FetchEvent | undefined {
+    const held = this.#held
+    this.#held = undefined
+    if (held !== undefined) return held()
+    const found = this.#ready?.next()
+    return found?.done === false ? found.value : undefined
   }
 
   close(): void {

@@ -9,6 +9,7 @@ export class LazyBatch extends RecordBatch {
 
   override within(words: DataView, start: number, end: number): this {
     this.narrow(words, start, end)
+    this.#buffer = undefined
     return this
   }
 

@@ -11,18 +11,31 @@ import type { SelectedBatch } from '../operations/read/record-pass.ts'
 import { compileTemplate, type TemplatePlace } from './record-template.ts'
 import { writeRecordText } from './record-text.ts'
 import { escapeData, escapeLine } from '../text/escape.ts'
-import {
-  viewsOf,
-  ViewsInPlace,
-  type NextView,
-  type RecordView,
-} from '../operations/read/record-view.ts'
+import type { NextView, RecordView } from '../operations/read/record-view.ts'
+import type { RecordWindow } from '../operations/read/record-window.ts'
+import { viewsOf } from '../operations/read/selected-records.ts'
 
-/** Writes the next record with its newline, or the batch if the format is of batches. Returns false if none is left. */
-export type WriteNext = (out: TextBuffer) => boolean
+/**
+ * Writes the next records with their newlines, or the batch if the format is of batches, and returns how many. It stops after `most`,
+ * and when `out` {@link isFull}.
+ */
+export type WriteSome = (out: TextBuffer, most: number) => number
 
-/** Turns what was selected into output, one batch after the other. Errors of damaged records come before the first record. */
-export type RecordFormat = (selected: SelectedBatch) => WriteNext
+/** Turns what was selected into output. */
+export interface RecordFormat {
+  /** Errors of damaged records come before the first record. */
+  readonly ofBatch: (selected: SelectedBatch) => WriteSome
+  /** Absent if the format needs each batch. */
+  readonly ofWindow?: (window: RecordWindow) => WriteSome
+}
+
+/** Records go to the output in pieces of this size, however small their batches are. */
+const PIECE_BYTES = 64 * 1024
+
+/** Whether the text has to go to the output before more is written. */
+export function isFull(out: TextBuffer): boolean {
+  return out.length >= PIECE_BYTES || out.hasLarge
+}
 
 export interface RecordFormatOptions {
   readonly place: TemplatePlace
@@ -59,16 +72,20 @@ export function recordFormat(
 const NEWLINE = 0x0a
 
 function recordLines(write: (out: TextBuffer, view: RecordView) => void): RecordFormat {
-  const reused = new ViewsInPlace()
-  let next: NextView = () => undefined
-  const writeNext: WriteNext = (out) => {
-    const view = next()
-    if (view !== undefined) write(out, view)
-    return view !== undefined
-  }
-  return (selected) => {
-    next = viewsOf(selected, reused)
-    return writeNext
+  const writerOf =
+    (next: NextView): WriteSome =>
+    (out, most) => {
+      let count = 0
+      for (; count < most && !isFull(out); count++) {
+        const view = next()
+        if (view === undefined) break
+        write(out, view)
+      }
+      return count
+    }
+  return {
+    ofBatch: (selected) => writerOf(viewsOf(selected)),
+    ofWindow: ({ next }) => writerOf(next),
   }
 }
 
@@ -102,17 +119,18 @@ export function templateFormat(template: string, { place }: RecordFormatOptions)
 export function batchFormat({ encodings, label, isFiltered }: RecordFormatOptions): RecordFormat {
   const options = { deep: false, printData: false, encodings }
   const head = headOfLines(label)
-  return ({ batch, position, segment, records }) => {
-    if (isFiltered === true && records()[Symbol.iterator]().next().done === true) return () => false
+  const ofBatch = ({ batch, position, segment, records }: SelectedBatch): WriteSome => {
+    if (isFiltered === true && records()[Symbol.iterator]().next().done === true) return () => 0
     const item = { kind: 'batch', batch, position, valid: true } as const
     const target = { path: segment, name: segment, kind: 'log', baseOffset: undefined } as const
     const lines = [...ndjsonFormat.batch(item, target, options)]
-    return (out) => {
-      const line = lines.shift()
-      if (line !== undefined) out.text(`${head}${line.toString().slice(1)}`)
-      return line !== undefined
+    return (out, most) => {
+      const taken = lines.splice(0, most)
+      for (const line of taken) out.text(`${head}${line.toString().slice(1)}`)
+      return taken.length
     }
   }
+  return { ofBatch }
 }
 
 function headOfLines(label: string | undefined): string {

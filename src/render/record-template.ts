@@ -1,8 +1,7 @@
 import type { TextBuffer } from '../text/text-buffer.ts'
 import { LARGE_BYTES } from '../text/text-pieces.ts'
 import { InvalidArgumentError } from '../errors.ts'
-import type { RecordHeader } from '../records/record.ts'
-import { ByteRange, type RecordView } from '../operations/read/record-view.ts'
+import type { ByteRange, RecordView } from '../operations/read/record-view.ts'
 
 /**
  * kcat's `-f` templates.
@@ -47,7 +46,7 @@ function writePart(out: TextBuffer, part: Part, view: RecordView, place: Templat
     case 'S':
       return out.number(view.value.length)
     case 'h':
-      return writeHeaders(out, view.headers)
+      return writeHeaders(out, view)
     case 'R':
       for (let shift = 24; shift >= 0; shift -= 8) out.byte((view.value.length >> shift) & 0xff)
   }
@@ -81,14 +80,14 @@ function writeRaw(out: TextBuffer, { source, start, end, length }: ByteRange): v
   else if (length > 0) out.bytes(source, start, end)
 }
 
-function writeHeaders(out: TextBuffer, headers: readonly RecordHeader[]): void {
-  for (const [index, { key, value }] of headers.entries()) {
+function writeHeaders(out: TextBuffer, view: RecordView): void {
+  view.visitHeaders((key, value, index) => {
     if (index > 0) out.ascii(',')
-    writeRaw(out, ByteRange.of(key))
+    writeRaw(out, key)
     out.ascii('=')
-    if (value === null) out.ascii('NULL')
-    else writeRaw(out, ByteRange.of(value))
-  }
+    if (value.length < 0) out.ascii('NULL')
+    else writeRaw(out, value)
+  })
 }
 
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' }

@@ -12,7 +12,7 @@ import type { LogRecord } from '../records/record.ts'
 import type { Encoding, Encodings } from '../operations/read/record-json.ts'
 import { escapeByte, escapeData, escapeText } from '../text/escape.ts'
 import { endOfVisibleUtf8 } from '../text/visible-utf8.ts'
-import { ByteRange, RecordView, type RecordContext } from '../operations/read/record-view.ts'
+import { type ByteRange, RecordView, type RecordContext } from '../operations/read/record-view.ts'
 
 /**
  * Records as human-readable lines: `offset  time  key  value  [header=value …]`, separated by two blanks. Null is `∅`. What could
@@ -54,13 +54,17 @@ export function writeRecordText(out: TextBuffer, view: RecordView, encodings: En
     out.ascii(BETWEEN)
     writeBytes(out, view.value, encodings.value)
   }
-  for (const { key, value } of view.headers) {
+  if (view.hasHeaders) writeHeaders(out, view, encodings.value)
+}
+
+function writeHeaders(out: TextBuffer, view: RecordView, encoding: Encoding): void {
+  view.visitHeaders((key, value) => {
     out.ascii('  [')
-    writeBytes(out, ByteRange.of(key), 'utf8')
+    writeBytes(out, key, 'utf8')
     out.ascii('=')
-    writeBytes(out, ByteRange.of(value), encodings.value)
+    writeBytes(out, value, encoding)
     out.ascii(']')
-  }
+  })
 }
 
 /** Key and value of a record of an internal topic; the type comes first, and metadata have no key. */

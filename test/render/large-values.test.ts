@@ -72,10 +72,13 @@ function read(
   let count = 0
   const pieces: Buffer[] = []
   const out = new TextBuffer()
-  for (const writeNext = lines(selected); writeNext(out);) count++
-  for (const piece of out.parts()) {
-    largest = Math.max(largest, piece.length)
-    pieces.push(Buffer.from(piece as string))
+  const writeSome = lines.ofBatch(selected)
+  for (; writeSome(out, 1) > 0; count++) {
+    for (const piece of out.parts()) {
+      largest = Math.max(largest, piece.length)
+      pieces.push(Buffer.from(piece as string))
+    }
+    out.clear()
   }
   return { text: Buffer.concat(pieces).toString('latin1'), largest, count }
 }

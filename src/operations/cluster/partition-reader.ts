@@ -1,28 +1,34 @@
 import { CorruptBatchError } from '../../errors.ts'
 import type { ReadEvent, SelectedBatch, SourcePass } from '../read/record-pass.ts'
 import type { SourceSelection } from '../read/record-source.ts'
-import {
-  mayHoldSelected,
-  payloadOf,
-  type RecordRange,
-  selectedRecords,
-  wholeCountOf,
-} from '../read/selected-records.ts'
+import { RecordWindow } from '../read/record-window.ts'
+import { mayHoldSelected, SelectedRecords, wholeCountOf } from '../read/selected-records.ts'
 import type { Batch } from '../../records/batch.ts'
+import { PayloadBuffer } from '../../records/payload-buffer.ts'
+import { RecordBatch } from '../../records/record-batch.ts'
 import type { BatchFetcher, FetchEvent } from '../../client/batch-fetcher.ts'
 
 /** Reads a partition of a cluster with the selection, and in the order and form, of a directory that is read. */
 export class PartitionReader implements SourcePass {
   readonly #batches: BatchFetcher
   readonly #selection: SourceSelection
-  #range: RecordRange
+  #window: RecordWindow
+  #hasShownTransaction = false
   #skipped: ReadEvent | undefined
   #isDone = false
 
   constructor(batches: BatchFetcher, selection: SourceSelection) {
     this.#batches = batches
     this.#selection = selection
-    this.#range = { ...selection, ...batches.range, onEnd: () => (this.#isDone = true) }
+    this.#window = new RecordWindow(
+      { ...selection, ...batches.range, onEnd: () => (this.#isDone = true) },
+      this.#isCommitted,
+    )
+  }
+
+  /** A broker names aborted transactions only to those who leave them out. */
+  get #isCommitted(): (() => boolean) | undefined {
+    return this.#selection.isolation === 'read_committed' ? () => true : undefined
   }
 
   get isDone(): boolean {
@@ -46,10 +52,31 @@ export class PartitionReader implements SourcePass {
     return event
   }
 
+  nextWindow(): RecordWindow | undefined {
+    if (this.#isDone) return undefined
+    const window = this.#window
+    const { startOffset, endOffset } = window.range
+    window.clear()
+    this.#batches.passFetched((batch, isAborted) => {
+      if (isAborted || !mayHoldSelected(batch, this.#selection)) return true
+      return (
+        batch instanceof RecordBatch &&
+        PayloadBuffer.suits(batch) &&
+        (this.#hasShownTransaction || !batch.isTransactional) &&
+        batch.baseOffset >= startOffset &&
+        (endOffset === undefined || batch.lastOffset < endOffset) &&
+        batch.isValid() &&
+        window.add(batch, false)
+      )
+    })
+    return window.sizeInBytes > 0 ? window : undefined
+  }
+
   /** Undefined for a batch of which nothing is selected. */
   #eventOf(found: FetchEvent): ReadEvent | undefined {
     if (found.kind === 'note') {
-      this.#range = { ...this.#range, startOffset: found.offset }
+      const range = { ...this.#window.range, startOffset: found.offset }
+      this.#window = new RecordWindow(range, this.#isCommitted)
       return found
     }
     const { batch, isAborted, error } = found
@@ -71,17 +98,16 @@ export class PartitionReader implements SourcePass {
   }
 
   #selected(batch: Batch): SelectedBatch {
-    const range = this.#range
+    const window = this.#window
+    this.#hasShownTransaction ||= batch.isTransactional
     return {
       kind: 'batch',
       batch,
       segment: this.#batches.name,
       position: 0,
-      // A broker names aborted transactions only to those who leave them out.
-      isCommitted: this.#selection.isolation === 'read_committed' ? () => true : undefined,
-      count: wholeCountOf(batch, range),
-      payload: payloadOf(batch, range),
-      records: () => selectedRecords(batch, range),
+      isCommitted: this.#isCommitted,
+      count: wholeCountOf(batch, window.range),
+      records: () => new SelectedRecords(batch, window),
     }
   }
 

@@ -2,7 +2,8 @@ import { isDamage } from '../read/damage.ts'
 import type { RecordFilter } from '../read/filter.ts'
 import type { ReadEvent, SelectedBatch, SourcePass } from '../read/record-pass.ts'
 import { derivedSource, type RecordSource } from '../read/record-source.ts'
-import { type NextView, ViewsInPlace, viewsOf } from '../read/record-view.ts'
+import type { NextView } from '../read/record-view.ts'
+import { viewsOf } from '../read/selected-records.ts'
 import type { RecordHeader } from '../../records/record.ts'
 import { messageOf } from '../../platform/system-errors.ts'
 import { DecodedRecord } from './decoded-record.ts'
@@ -57,7 +58,6 @@ class DecodedPass implements SourcePass {
   readonly #source: RecordSource
   readonly #decoders: Decoders
   readonly #filter: RecordFilter | undefined
-  readonly #views = new ViewsInPlace()
   #waiting: ReadEvent | undefined
   #problem: string | undefined
   #isReported = false
@@ -95,7 +95,7 @@ class DecodedPass implements SourcePass {
       return { ...event, count: 0, records: () => [] }
     const records: DecodedRecord[] = []
     try {
-      const next = viewsOf(event, this.#views)
+      const next = viewsOf(event)
       const pending = this.#decodeSome(next, records)
       return pending === undefined
         ? this.#selected(event, records)

@@ -130,13 +130,13 @@ class CsvRows {
     out.ascii(this.#delimiter)
   }
 
-  #writeHeaders(out: TextBuffer, { headers }: RecordView): void {
-    if (headers.length === 0) {
+  #writeHeaders(out: TextBuffer, view: RecordView): void {
+    if (!view.hasHeaders) {
       out.ascii('[]')
       return
     }
     this.#headers.clear()
-    writeHeadersJson(this.#headers, headers, 'utf8')
+    writeHeadersJson(this.#headers, view, 'utf8')
     const json = this.#headers.view()
     out.byte(QUOTE)
     out.escaped(json, 0, json.length, QUOTES_DOUBLED)

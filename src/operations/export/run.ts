@@ -6,7 +6,9 @@ import { openSelected } from '../read/last-matches.ts'
 import { mergedSource, type MergeOrder } from '../read/merge.ts'
 import type { RecordSource, SourceSelection } from '../read/record-source.ts'
 import type { ExportWriter } from './row.ts'
-import { viewsOf, ViewsInPlace } from '../read/record-view.ts'
+import type { NextView, RecordContext, RecordView } from '../read/record-view.ts'
+import type { IsCommitted, RecordWindow } from '../read/record-window.ts'
+import { viewsOf } from '../read/selected-records.ts'
 
 /** What was exported of a partition. */
 export interface ExportedPartition {
@@ -33,7 +35,7 @@ export interface ExportSelection {
   readonly onNote: (text: string, isDamage: boolean) => void
   /** Called with the bytes of the batches that are done. */
   readonly onProgress?: ((doneBytes: number) => void) | undefined
-  /** Ends the export after the batch at hand, and does not wait for another. */
+  /** Ends the export after the batches at hand, and does not wait for another. */
   readonly signal?: AbortSignal | undefined
   /** Handles signals and streams. */
   readonly yieldToEventLoop: () => Promise<void> | undefined
@@ -102,12 +104,18 @@ interface Tally {
   lastOffset: bigint | null
 }
 
+/** The records of a batch or a window. */
+interface Taken {
+  readonly next: NextView
+  readonly sizeInBytes: number
+  readonly isCommitted: IsCommitted | undefined
+}
+
 class PartitionExport {
   readonly #source: RecordSource
   readonly #options: ExportOptions
   readonly #progress: Progress
   readonly #tallies = new Map<string, Tally>()
-  readonly #views = new ViewsInPlace()
   #records = 0
 
   /** @param names of the partitions that the source has */
@@ -152,12 +160,19 @@ class PartitionExport {
       return false
     }
     try {
-      const take = (selected: SelectedBatch): Promise<boolean> => this.#take(selected)
+      const take = (selected: SelectedBatch): Promise<boolean> => {
+        const { batch, isCommitted, source } = selected
+        return this.#take(
+          { next: viewsOf(selected), sizeInBytes: batch.sizeInBytes, isCommitted },
+          source?.name,
+        )
+      }
+      const takeWindow = (window: RecordWindow): Promise<boolean> => this.#take(window)
       const onPassed = (bytes: number): boolean => {
         this.#progressBy(bytes)
         return signal?.aborted !== true
       }
-      const options = { skipDamaged, take, onPassed, onNote, signal, yieldToEventLoop }
+      const options = { skipDamaged, take, takeWindow, onPassed, onNote, signal, yieldToEventLoop }
       const end = await consume(pass, this.#source, options)
       return end !== 'stopped' || this.#records >= maxRecords
     } finally {
@@ -169,10 +184,9 @@ class PartitionExport {
     this.#options.onProgress?.((this.#progress.doneBytes += bytes))
   }
 
-  #isCommitted({ batch, isCommitted }: SelectedBatch): boolean {
-    if (!batch.isTransactional || batch.isControl) return true
+  #isCommitted(view: RecordView, isCommitted: IsCommitted | undefined): boolean {
     if (isCommitted === undefined) this.#progress.uncommittedRecords = null
-    return isCommitted?.() === true
+    return isCommitted?.(view) === true
   }
 
   #columnsOf(name: string): PartitionColumns | undefined {
@@ -181,15 +195,18 @@ class PartitionExport {
     return isLabelled ? partitionColumnsOf(name) : undefined
   }
 
-  async #take(selected: SelectedBatch): Promise<boolean> {
-    const { batch } = selected
+  async #take(
+    { next, sizeInBytes, isCommitted }: Taken,
+    name = this.#source.name,
+  ): Promise<boolean> {
     const { writer, maxRecords, signal } = this.#options
-    const { name } = selected.source ?? this.#source
     const from = this.#columnsOf(name)
     const tally = this.#tally(name)
-    const next = viewsOf(selected, this.#views)
     const before = this.#records
     let lastOffset: number | bigint | undefined
+    let context: RecordContext | undefined
+    let isUncommitted = false
+    let uncommitted = 0
     let isRead = true
     try {
       while (isRead && this.#records < maxRecords) {
@@ -197,6 +214,13 @@ class PartitionExport {
         if (view === undefined) break
         const pieces = writer.add(view, from)
         this.#records++
+        if (view.context.isTransactional && !view.context.isControl) {
+          // A marker takes an offset, so a producer's next offset is in the same transaction.
+          const isSame = view.context === context && view.offset === Number(lastOffset) + 1
+          if (!isSame) isUncommitted = !this.#isCommitted(view, isCommitted)
+          if (isUncommitted) uncommitted++
+        }
+        context = view.context
         lastOffset = view.offset
         tally.firstOffset ??= BigInt(lastOffset)
         if (pieces !== undefined) isRead = await this.#write(pieces)
@@ -208,11 +232,9 @@ class PartitionExport {
       tally.records += count
       progress.records += count
       if (lastOffset !== undefined) tally.lastOffset = BigInt(lastOffset)
-      if (count > 0 && !this.#isCommitted(selected) && progress.uncommittedRecords !== null) {
-        progress.uncommittedRecords += count
-      }
+      if (progress.uncommittedRecords !== null) progress.uncommittedRecords += uncommitted
     }
-    this.#progressBy(batch.sizeInBytes)
+    this.#progressBy(sizeInBytes)
     return isRead && this.#records < maxRecords && signal?.aborted !== true
   }
 

@@ -4,6 +4,7 @@ import type { KafkatsError } from '../../errors.ts'
 import { isDamage } from './damage.ts'
 import type { SelectedBatch, SourcePass } from './record-pass.ts'
 import type { RecordSource } from './record-source.ts'
+import type { RecordWindow } from './record-window.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** Smaller batches share a call of `yieldToEventLoop`, which costs more than one of them. */
@@ -16,6 +17,8 @@ export interface ConsumeOptions {
   readonly follow?: boolean | undefined
   /** Takes a batch; false ends the pass. Its records throw damage when they are read. */
   readonly take: (selected: SelectedBatch) => boolean | Promise<boolean>
+  /** Takes many intact batches at once, where the pass has them; false ends the pass. */
+  readonly takeWindow?: ((window: RecordWindow) => boolean | Promise<boolean>) | undefined
   /** Called with the bytes that a search has passed; false ends the pass. */
   readonly onPassed?: ((bytes: number) => boolean) | undefined
   /** Called with what was left out, and for a log that ends inside a batch that is being written. */
@@ -41,15 +44,23 @@ export async function consume(
   options: ConsumeOptions,
 ): Promise<'end' | 'done' | 'stopped'> {
   const waitFor = whileWaiting(options.onWait)
-  const { skipDamaged, take, onPassed, onNote, signal, yieldToEventLoop } = options
+  const { skipDamaged, take, takeWindow, onPassed, onNote, signal, yieldToEventLoop } = options
   let damage: KafkatsError | undefined
   let unyieldedBytes = 0
+  let isAfterBatch = false
   for (;;) {
+    const window = isAfterBatch && takeWindow !== undefined ? pass.nextWindow?.() : undefined
+    if (window !== undefined) {
+      if (signal?.aborted === true || (await takeWindow?.(window)) !== true) return 'stopped'
+      await yieldToEventLoop()
+      continue
+    }
     const found = pass.next()
     // A directory is read without waiting.
     const event = found instanceof Promise ? await waitFor(unlessAborted(found, signal)) : found
     if (signal?.aborted === true) return 'stopped'
     if (event === undefined) return pass.isDone ? 'done' : 'end'
+    isAfterBatch = event.kind === 'batch'
     switch (event.kind) {
       case 'batch':
         try {

@@ -1,8 +1,10 @@
 import type { KafkatsError } from '../../errors.ts'
+import type { LogRecord } from '../../records/record.ts'
 import { consume, type ConsumeOptions } from './consume.ts'
 import { isDamage } from './damage.ts'
 import { openSelected } from './last-matches.ts'
 import type { RecordSource, SourceSelection } from './record-source.ts'
+import { windowOf } from './selected-records.ts'
 
 /**
  * Counts the selected records of all sources. Batches that are selected whole are counted by their headers, after their
@@ -12,7 +14,7 @@ import type { RecordSource, SourceSelection } from './record-source.ts'
  */
 export async function countRecords(
   sources: readonly RecordSource[],
-  options: Omit<ConsumeOptions, 'take' | 'follow'> & {
+  options: Omit<ConsumeOptions, 'take' | 'takeWindow' | 'follow'> & {
     readonly selection: SourceSelection
     /** Count at most this many of a partition. */
     readonly maxRecords: number
@@ -31,14 +33,10 @@ export async function countRecords(
     try {
       await consume(pass, source, {
         ...options,
-        take: (selected) => {
-          if (selected.count !== undefined) count += selected.count
-          else {
-            const records = selected.records()[Symbol.iterator]()
-            while (records.next().done !== true) count++
-          }
-          return count < maxRecords
-        },
+        take: (selected) => (count += selected.count ?? countOf(selected.records())) < maxRecords,
+        takeWindow:
+          selection.filter &&
+          ((window) => (count += window.count(maxRecords - count)) < maxRecords),
       })
     } catch (error) {
       if (!isDamage(error)) throw error
@@ -49,4 +47,13 @@ export async function countRecords(
     total += Math.min(count, maxRecords)
   }
   return total
+}
+
+function countOf(records: Iterable<LogRecord>): number {
+  const window = windowOf(records)
+  if (window !== undefined) return window.count(Infinity)
+  const iterator = records[Symbol.iterator]()
+  let count = 0
+  while (iterator.next().done !== true) count++
+  return count
 }

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import type { Batch } from '../../records/batch.ts'
-import type { LogRecord, RecordCursor, RecordHeader } from '../../records/record.ts'
+import type { RecordTable } from '../../records/record-table.ts'
+import type { LogRecord, RecordHeader } from '../../records/record.ts'
 import { ConditionTest } from './condition.ts'
 import type { Condition } from './condition-syntax.ts'
 import { literalsOf } from './pattern.ts'
@@ -145,18 +146,22 @@ export class RecordFilter {
   }
 
   /** Whether a batch can hold such records, by its decompressed bytes. */
-  mayBeIn(bytes: Buffer): boolean {
-    return this.#literals.every((texts) => texts.some((text) => bytes.includes(text)))
+  mayBeIn(bytes: Buffer, start: number, end: number): boolean {
+    if (this.#literals.length === 0) return true
+    const payload = bytes.subarray(start, end)
+    return this.#literals.every((texts) => texts.some((text) => payload.includes(text)))
   }
 
-  /** Whether {@link accepts} has to see the record at a cursor. It decodes nothing, and adds no findings. */
-  mayAccept(cursor: RecordCursor): boolean {
+  /** Whether {@link confirms} has to see a row. It decodes nothing, and adds no findings. */
+  mayAccept(table: RecordTable, row: number): boolean {
     const { keys, keyPattern, valuePattern, headers, tombstones, conditions } = this.#stored
-    const { payload, valueStart, valueLength } = cursor
+    const payload = table.bytes
+    const valueStart = table.valueStart(row)
+    const valueLength = table.valueLength(row)
     if (tombstones && valueLength >= 0) return false
-    if (keys?.some((key) => hasKey(cursor, key)) === false) return false
-    if (headers.length > 0 && !hasHeaders(cursor.headers(), headers)) return false
-    if (keyPattern && !matchesAt(payload, cursor.keyStart, cursor.keyLength, keyPattern))
+    if (keys !== undefined && !rowHasKey(table, row, keys)) return false
+    if (headers.length > 0 && !rowHasHeaders(table, row, headers)) return false
+    if (keyPattern && !matchesAt(payload, table.keyStart(row), table.keyLength(row), keyPattern))
       return false
     if (valuePattern && !matchesAt(payload, valueStart, valueLength, valuePattern)) return false
     if (conditions.length === 0) return true
@@ -164,6 +169,15 @@ export class RecordFilter {
       valueLength >= 0 &&
       this.#test?.matters(payload, valueStart, valueStart + valueLength) === true
     )
+  }
+
+  /** Whether a row that {@link mayAccept} has let through is selected, if its batch is. */
+  confirms(table: RecordTable, row: number): boolean {
+    if (this.#partition?.printed !== undefined) return this.accepts(table.record(row))
+    if (this.#test === undefined) return true
+    const json = table.value(row)
+    const place = { offset: BigInt(table.offset(row)), partition: this.#partition?.name }
+    return json !== null && this.#test.holds(json, place)
   }
 
   /** Whether a record is selected, if its batch is. */
@@ -206,8 +220,29 @@ function isWanted(bytes: Buffer | null, wanted: Wanted): boolean {
   return bytes.toString().toLowerCase() === wanted && isUtf8(bytes)
 }
 
-function hasKey(cursor: RecordCursor, key: Wanted): boolean {
-  return typeof key === 'string' ? isWanted(cursor.key(), key) : cursor.hasKey(key)
+function isWantedAt(bytes: Buffer, start: number, length: number, wanted: Wanted): boolean {
+  if (typeof wanted === 'string')
+    return length >= 0 && isWanted(bytes.subarray(start, start + length), wanted)
+  if (length !== wanted.length) return false
+  // The comparison begins at the end, because many keys begin alike.
+  for (let at = length - 1; at >= 0; at--) if (bytes[start + at] !== wanted[at]) return false
+  return true
+}
+
+function rowHasKey(table: RecordTable, row: number, keys: readonly Wanted[]): boolean {
+  return keys.some((key) => isWantedAt(table.bytes, table.keyStart(row), table.keyLength(row), key))
+}
+
+function rowHasHeaders(table: RecordTable, row: number, wanted: readonly WantedHeader[]): boolean {
+  return wanted.every(({ name, value }) => {
+    let isFound = false
+    table.visitHeaders(row, (bytes, keyStart, keyLength, valueStart, valueLength) => {
+      isFound ||=
+        isWantedAt(bytes, keyStart, keyLength, name) &&
+        (value === undefined || isWantedAt(bytes, valueStart, valueLength, value))
+    })
+    return isFound
+  })
 }
 
 function hasHeaders(headers: readonly RecordHeader[], wanted: readonly WantedHeader[]): boolean {

@@ -3,9 +3,9 @@ import type { InternalDecoder } from '../../internal-topics/internal-topics.ts'
 import { isUtf8 } from 'node:buffer'
 import { ByteEscapes, TextBuffer } from '../../text/text-buffer.ts'
 import { encodedPieces, fixedPieces, LARGE_BYTES, pieceEscaper } from '../../text/text-pieces.ts'
-import type { LogRecord, RecordHeader } from '../../records/record.ts'
+import type { LogRecord } from '../../records/record.ts'
 import { parsePartitionFolder, partitionFolderName } from '../../storage/index.ts'
-import { ByteRange, RecordView, type RecordContext } from './record-view.ts'
+import { type ByteRange, RecordView, type RecordContext } from './record-view.ts'
 
 /**
  * Records as lines of JSON. `input/json` reads them back without loss.
@@ -92,7 +92,8 @@ export function writeRecordJson(out: TextBuffer, view: RecordView, encodings: En
   if (decoded === undefined) writeKeyOrValue(out, view.value, record?.valueJson, encodings.value)
   else out.text(decoded.value)
   out.ascii(',"headers":')
-  writeHeadersJson(out, view.headers, encodings.value)
+  if (view.hasHeaders) writeHeadersJson(out, view, encodings.value)
+  else out.ascii('[]')
   out.ascii(',"partitionLeaderEpoch":')
   out.number(context.partitionLeaderEpoch)
   if (context.producerId >= 0n) {
@@ -114,21 +115,15 @@ export function writeRecordJson(out: TextBuffer, view: RecordView, encodings: En
 }
 
 /** Headers as a list of pairs. @param encoding of their values */
-export function writeHeadersJson(
-  out: TextBuffer,
-  headers: readonly RecordHeader[],
-  encoding: Encoding,
-): void {
+export function writeHeadersJson(out: TextBuffer, view: RecordView, encoding: Encoding): void {
   out.ascii('[')
-  let opening = '['
-  for (const { key, value } of headers) {
-    out.ascii(opening)
-    writeJsonBytes(out, ByteRange.of(key), 'utf8')
+  view.visitHeaders((key, value, index) => {
+    out.ascii(index === 0 ? '[' : ',[')
+    writeJsonBytes(out, key, 'utf8')
     out.ascii(',')
-    writeJsonBytes(out, ByteRange.of(value), encoding)
+    writeJsonBytes(out, value, encoding)
     out.ascii(']')
-    opening = ',['
-  }
+  })
   out.ascii(']')
 }
 

@@ -1,17 +1,14 @@
 import type { KafkatsError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
+import type { RecordBatch } from '../../records/record-batch.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { TransactionInDoubt } from '../outcomes/lost-marker.ts'
 import type { PartitionWalk, WalkEvent } from '../scan/partition-walk.ts'
+import type { TransactionPart } from '../scan/transaction-tracker.ts'
 import type { RecordFilter } from './filter.ts'
-import {
-  mayHoldSelected,
-  payloadOf,
-  selectedRecords,
-  wholeCountOf,
-  type RecordRange,
-} from './selected-records.ts'
+import { type RecordRange, RecordWindow } from './record-window.ts'
+import { mayHoldSelected, SelectedRecords, wholeCountOf } from './selected-records.ts'
 import type { TimeRange } from './time-range.ts'
 import type { LogSearch } from './search-threads.ts'
 import type { TransactionView } from './transaction-view.ts'
@@ -65,8 +62,6 @@ export interface SelectedBatch {
   readonly count?: number | undefined
   /** Whether its transaction, if it has one, was committed; absent where that is not known. */
   readonly isCommitted?: (() => boolean) | undefined
-  /** The records as bytes, decompressed. They are the selected ones only if `count` is known and not 0. */
-  readonly payload?: (() => Buffer) | undefined
   /** Decoded and checked when they are first asked for. */
   readonly records: () => Iterable<LogRecord>
 }
@@ -86,6 +81,11 @@ export interface SourcePass {
   readonly isDone: boolean
   /** What comes next; undefined at the end, after which `follow` allows asking again after `refresh`. */
   next(): ReadEvent | undefined | Promise<ReadEvent | undefined>
+  /**
+   * Right after a batch or a window: the following batches that are in memory already, in place of their events. Undefined if
+   * {@link next} has to continue. The first transactional batch always comes as an event, so that a watcher sees it.
+   */
+  nextWindow?(): RecordWindow | undefined
   /** Sees what was appended. */
   refresh(): void
   close(): void
@@ -104,6 +104,8 @@ export class RecordPass {
   #viewed: TransactionView | undefined
   readonly #range: RecordRange
   readonly #search: LogSearch | undefined
+  readonly #window: RecordWindow
+  #hasShownTransaction = false
   #isDone = false
   /** The batch that was read last has reached the end of the selected time. */
   isPastEndTime = false
@@ -135,6 +137,14 @@ export class RecordPass {
       filter,
       onEnd: () => (this.#isDone = true),
     }
+    this.#window = new RecordWindow(this.#range, ({ context: { producerId }, offset }) =>
+      this.#isCommitted({
+        isTransactional: true,
+        isControl: false,
+        producerId,
+        baseOffset: BigInt(offset),
+      }),
+    )
   }
 
   /** The selection has ended: nothing that is appended can belong to it. */
@@ -162,10 +172,8 @@ export class RecordPass {
         this.#isDone = true
         return undefined
       }
-      const { endTimestamp } = this.#selection
-      if (endTimestamp !== undefined) this.isPastEndTime = batch.maxTimestamp >= endTimestamp
-      if (!mayHoldSelected(batch, this.#selection)) continue
-      if (this.#transactions?.isAborted(batch) === true) continue
+      if (!this.#selects(batch)) continue
+      this.#hasShownTransaction ||= batch.isTransactional
       return {
         kind: 'batch',
         batch,
@@ -173,14 +181,35 @@ export class RecordPass {
         position: event.position,
         count: wholeCountOf(batch, this.#range, claim),
         isCommitted: () => this.#isCommitted(batch),
-        payload: payloadOf(batch, this.#range),
-        records: () => selectedRecords(batch, this.#range),
+        records: () => new SelectedRecords(batch, this.#window),
       }
     }
     return undefined
   }
 
-  #isCommitted(batch: Batch): boolean {
+  /** See {@link SourcePass.nextWindow}. */
+  nextWindow(): RecordWindow | undefined {
+    // A window would run into the ranges that threads have searched already.
+    if (this.#isDone || this.#search?.hasEnded === false) return undefined
+    const stable = Number(this.#transactions?.lastStableOffset ?? Infinity)
+    this.#window.clear()
+    this.#walker.passBuffered(Math.min(Number(this.#endOffset ?? Infinity), stable), this.#take)
+    return this.#window.sizeInBytes > 0 ? this.#window : undefined
+  }
+
+  readonly #take = (batch: RecordBatch): boolean => {
+    if (batch.isTransactional && !this.#hasShownTransaction) return false
+    return !this.#selects(batch) || this.#window.add(batch, true)
+  }
+
+  /** Whether the next batch may hold selected records. */
+  #selects(batch: Batch): boolean {
+    const { endTimestamp } = this.#selection
+    if (endTimestamp !== undefined) this.isPastEndTime = batch.maxTimestamp >= endTimestamp
+    return mayHoldSelected(batch, this.#selection) && this.#transactions?.isAborted(batch) !== true
+  }
+
+  #isCommitted(batch: TransactionPart): boolean {
     if (!batch.isTransactional || this.#transactions !== undefined) return true
     this.#viewed ??= this.#viewTransactions()
     return this.#viewed.isCommitted(batch)

@@ -165,6 +165,7 @@ function openFolder(
         return pass.isDone
       },
       next: () => notes.pop() ?? letIn(next()),
+      nextWindow: () => pass.nextWindow(),
       refresh: () => {
         pass.refresh(rootStateOf(partition)?.highWatermark)
         noteDoubts()

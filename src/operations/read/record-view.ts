@@ -1,49 +1,11 @@
 import { NO_SEQUENCE, type Batch } from '../../records/batch.ts'
-import { readControlRecordType } from '../../records/control-record.ts'
-import {
-  ATTRIBUTES_POSITION,
-  BASE_TIMESTAMP_POSITION,
-  MAX_TIMESTAMP_POSITION,
-  OFFSET_POSITION,
-  PRODUCER_EPOCH_POSITION,
-  PRODUCER_ID_POSITION,
-  RECORD_BATCH_OVERHEAD,
-} from '../../records/layout.ts'
-import { incrementSequence, RecordBatch } from '../../records/record-batch.ts'
-import { RecordCursor, type LogRecord, type RecordHeader } from '../../records/record.ts'
-import type { SelectedBatch } from './record-pass.ts'
+import { contextOf, type RecordContext } from '../../records/record-context.ts'
+import type { RecordTable } from '../../records/record-table.ts'
+import type { LogRecord, RecordHeader } from '../../records/record.ts'
 
-/** The fields of a record's batch that belong to each of its records. */
-export interface RecordContext {
-  readonly timestampType: 'CreateTime' | 'LogAppendTime' | 'NoTimestampType'
-  readonly partitionLeaderEpoch: number
-  /** -1 for none. */
-  readonly producerId: bigint
-  readonly producerEpoch: number
-  readonly isTransactional: boolean
-  readonly isControl: boolean
-  /** Of control records, such as `COMMIT`. */
-  readonly controlType?: string
-}
-
-/** The context of a record of a batch. The key matters only in a control batch. */
-export function contextOf(batch: Batch, key: Buffer | null): RecordContext {
-  const { timestampType, partitionLeaderEpoch, producerId, producerEpoch } = batch
-  const { isTransactional, isControl } = batch
-  const context = {
-    timestampType,
-    partitionLeaderEpoch,
-    producerId,
-    producerEpoch,
-    isTransactional,
-    isControl,
-  }
-  return isControl ? { ...context, controlType: readControlRecordType(key, batch.place) } : context
-}
+export type { RecordContext }
 
 const NOTHING = Buffer.alloc(0)
-/** An offset or timestamp below this is exact as a number, also with the delta of a record added. */
-const MAX_BASE = 2 ** 52
 
 /** A key or value where it lies, without a buffer of its own. */
 export class ByteRange {
@@ -72,8 +34,11 @@ export class ByteRange {
   }
 }
 
+const headerKey = new ByteRange()
+const headerValue = new ByteRange()
+
 /**
- * A record as the formats of `read` and `export` take it. One view shows all records of a batch in turn, because an object, two
+ * A record as the formats of `read` and `export` take it. One view shows all rows of a table in turn, because an object, two
  * buffers and two bigints for each record cost more than writing it.
  */
 export class RecordView {
@@ -82,10 +47,13 @@ export class RecordView {
   timestamp: number | bigint = 0
   key = new ByteRange()
   value = new ByteRange()
-  headers: readonly RecordHeader[] = []
   sequence = NO_SEQUENCE
   /** The record as an object, if it had one already. Only such a record can have decoded parts. */
   record: LogRecord | undefined
+  #headers: readonly RecordHeader[] = []
+  /** Has the headers, until somebody asks for them as objects. */
+  #table: RecordTable | undefined
+  #row = 0
 
   constructor(context: RecordContext) {
     this.context = context
@@ -101,6 +69,47 @@ export class RecordView {
     view.sequence = record.sequence
     view.record = record
     return view
+  }
+
+  /** Shows a row of a table. */
+  moveTo(table: RecordTable, row: number): this {
+    this.context = table.context(row)
+    this.offset = table.offset(row)
+    this.timestamp = table.timestamp(row)
+    this.key.set(table.bytes, table.keyStart(row), table.keyLength(row))
+    this.value.set(table.bytes, table.valueStart(row), table.valueLength(row))
+    this.sequence = table.sequence(row)
+    this.#table = table
+    this.#row = row
+    return this
+  }
+
+  get hasHeaders(): boolean {
+    return this.#table?.hasHeaders(this.#row) ?? this.#headers.length > 0
+  }
+
+  get headers(): readonly RecordHeader[] {
+    if (this.#table !== undefined) this.headers = this.#table.headers(this.#row)
+    return this.#headers
+  }
+
+  set headers(headers: readonly RecordHeader[]) {
+    this.#headers = headers
+    this.#table = undefined
+  }
+
+  /** Shows the headers in order, without making buffers. The ranges are valid during the call. */
+  visitHeaders(visit: (key: ByteRange, value: ByteRange, index: number) => void): void {
+    let index = 0
+    if (this.#table === undefined) {
+      for (const { key, value } of this.#headers)
+        visit(ByteRange.of(key), ByteRange.of(value), index++)
+      return
+    }
+    this.#table.visitHeaders(this.#row, (bytes, keyStart, keyLength, valueStart, valueLength) => {
+      headerKey.set(bytes, keyStart, keyLength)
+      visit(headerKey, headerValue.set(bytes, valueStart, valueLength), index++)
+    })
   }
 
   toRecord(): LogRecord {
@@ -125,20 +134,6 @@ export interface ViewedRecord extends LogRecord {
 /** Returns the next record, which is valid until the next call, and undefined after the last one. */
 export type NextView = () => RecordView | undefined
 
-/**
- * The selected records of a batch. Like `records()`, it throws for a damaged record before it returns the first one.
- * @param reused saves a reader of many batches the objects for each; the views of the batch before are then no longer valid
- */
-export function viewsOf(
-  { batch, count, payload, records }: SelectedBatch,
-  reused: ViewsInPlace,
-): NextView {
-  const isWhole = count !== undefined && count > 0 && payload !== undefined
-  const isInPlace =
-    isWhole && batch instanceof RecordBatch && !batch.isControl && reused.open(batch, payload)
-  return isInPlace ? reused.next : viewsOfRecords(batch, records())
-}
-
 /** Views of records that are objects already. */
 export function viewsOfRecords(
   batch: Batch,
@@ -152,89 +147,5 @@ export function viewsOfRecords(
     if ('view' in next.value) return next.value.view
     if (context === undefined || batch.isControl) context = contextOf(batch, next.value.key)
     return RecordView.of(next.value, context)
-  }
-}
-
-/** Shows the records of one batch after another where they lie, with one cursor and one view. */
-export class ViewsInPlace {
-  readonly #cursor = new RecordCursor(NOTHING, 0, {})
-  #view: RecordView | undefined
-  #source: Buffer = NOTHING
-  #baseOffset = 0
-  #baseTimestamp = 0
-  #baseSequence = NO_SEQUENCE
-  #contextFields = { leaderEpoch: 0, high: 0, low: 0, rest: 0 }
-  #hasOwnTimes = true
-  /** The check has left the cursor at the only record of the batch. */
-  #isAtNext = false
-
-  /** Checks all records. Returns false for the rare batch whose offsets or timestamps need bigints, or whose records lie outside of its offsets. */
-  open(batch: RecordBatch, payload: () => Buffer): boolean {
-    const { count, lastOffsetDelta } = batch
-    const isPlain = batch.compressionId === 0 && batch.isExact
-    const source = isPlain ? batch.source : payload()
-    const start = isPlain ? batch.start + RECORD_BATCH_OVERHEAD : 0
-    const end = isPlain ? batch.end : source.length
-    if (!this.#readHeader(batch)) return false
-    const cursor = this.#cursor
-    for (cursor.reset(source, count, batch, start, end); cursor.next();) {
-      const { offsetDelta, bigTimestampDelta } = cursor
-      if (offsetDelta < 0 || offsetDelta > lastOffsetDelta || bigTimestampDelta !== undefined)
-        return false
-    }
-    this.#source = source
-    this.#isAtNext = count === 1
-    if (count > 1) cursor.reset(source, count, batch, start, end)
-    return true
-  }
-
-  #readHeader(batch: RecordBatch): boolean {
-    if (!this.#keepsContext(batch) || this.#view === undefined) {
-      const context = contextOf(batch, null)
-      this.#view ??= new RecordView(context)
-      this.#view.context = context
-      this.#hasOwnTimes = context.timestampType === 'CreateTime'
-    }
-    const timeAt = this.#hasOwnTimes ? BASE_TIMESTAMP_POSITION : MAX_TIMESTAMP_POSITION
-    this.#baseOffset = batch.int64Number(OFFSET_POSITION)
-    this.#baseTimestamp = batch.int64Number(timeAt)
-    this.#baseSequence = batch.baseSequence
-    return Math.abs(this.#baseOffset) <= MAX_BASE && Math.abs(this.#baseTimestamp) <= MAX_BASE
-  }
-
-  /** Compares the fields that make up a context with those of the batch before, and remembers them. */
-  #keepsContext(batch: RecordBatch): boolean {
-    const leaderEpoch = batch.partitionLeaderEpoch
-    const high = batch.int32(PRODUCER_ID_POSITION)
-    const low = batch.int32(PRODUCER_ID_POSITION + 4)
-    // The attributes and the producer's epoch have 16 bits each.
-    const rest =
-      (batch.int32(ATTRIBUTES_POSITION) & ~0xffff) | (batch.int32(PRODUCER_EPOCH_POSITION) >>> 16)
-    const last = this.#contextFields
-    if (
-      leaderEpoch === last.leaderEpoch &&
-      high === last.high &&
-      low === last.low &&
-      rest === last.rest
-    )
-      return true
-    this.#contextFields = { leaderEpoch, high, low, rest }
-    return false
-  }
-
-  readonly next: NextView = () => {
-    const cursor = this.#cursor
-    const view = this.#view
-    if (view === undefined || !(this.#isAtNext || cursor.next())) return undefined
-    this.#isAtNext = false
-    const { offsetDelta } = cursor
-    view.offset = this.#baseOffset + offsetDelta
-    view.timestamp = this.#baseTimestamp + (this.#hasOwnTimes ? cursor.timestampDelta : 0)
-    view.key.set(this.#source, cursor.keyStart, cursor.keyLength)
-    view.value.set(this.#source, cursor.valueStart, cursor.valueLength)
-    view.headers = cursor.headers()
-    view.sequence =
-      this.#baseSequence < 0 ? NO_SEQUENCE : incrementSequence(this.#baseSequence, offsetDelta)
-    return view
   }
 }

@@ -6,7 +6,8 @@ import type { ChunkTask } from '../parallel/chunk-walk.ts'
 import { findStart, MAX_CHUNK_BATCH_BYTES } from '../parallel/prefix.ts'
 import { isDamage } from './damage.ts'
 import { type FilterMessage, RecordFilter } from './filter.ts'
-import { findCandidate, mayHoldSelected } from './selected-records.ts'
+import { RecordWindow } from './record-window.ts'
+import { mayHoldSelected } from './selected-records.ts'
 import type { TimeRange } from './time-range.ts'
 
 /** What threads look for; plain data. */
@@ -46,6 +47,7 @@ export function readQuietRange(bytes: Buffer, at: number): QuietRange {
 /** Finds the quiet ranges of a chunk. What is damaged is in none of them, and is left to the walk. */
 export function searchTask(criteria: SearchCriteria): ChunkTask {
   const search = { ...criteria, filter: RecordFilter.of(criteria.filter) }
+  const window = new RecordWindow({ ...search, startOffset: 0n, onEnd: () => undefined })
   return (file, { baseOffset }, range, slot) => {
     const start = findStart(file, baseOffset, range)
     const ranges = new QuietRanges(slot)
@@ -61,7 +63,7 @@ export function searchTask(criteria: SearchCriteria): ChunkTask {
         const batch = scanner.nextLazy()
         if (batch === undefined || batch.sizeInBytes > MAX_CHUNK_BATCH_BYTES) break
         if (scanner.computeCrc(batch) !== batch.crc) break
-        const isQuiet = isWithoutSelected(batch, () => scanner.whole(batch), search)
+        const isQuiet = isWithoutSelected(batch, () => scanner.whole(batch), search, window)
         ranges.add(batch, position, isQuiet)
       }
     } catch (error) {
@@ -77,12 +79,17 @@ function isWithoutSelected(
   batch: Batch,
   whole: () => Batch,
   search: Omit<SearchCriteria, 'filter'> & { readonly filter: RecordFilter },
+  window: RecordWindow,
 ): boolean {
   if (batch.magic !== MAGIC_VALUE_V2 || batch.lastOffset >= search.endOffset) return false
   if (!mayHoldSelected(batch, search)) return true
   try {
     const found = whole()
-    return found instanceof RecordBatch && findCandidate(found.cursor(search), search.filter) === -1
+    if (!(found instanceof RecordBatch) || !window.open(found)) return false
+    const { table } = window
+    for (let row = 0; row < table.rowCount; row++)
+      if (search.filter.mayAccept(table, row)) return false
+    return true
   } catch (error) {
     if (isDamage(error)) return false
     throw error

@@ -129,6 +129,10 @@ export class LogSearch {
     this.#threads = threads
   }
 
+  get hasEnded(): boolean {
+    return this.#hasEnded
+  }
+
   /** The range without selected records that begins at a position; `pending` if a thread is still at it. */
   quietAt(path: string, position: number): QuietRange | 'pending' | undefined {
     if (this.#hasEnded) return undefined

@@ -1,20 +1,11 @@
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
-import type { LogRecord, RecordCursor } from '../../records/record.ts'
+import type { LogRecord } from '../../records/record.ts'
 import type { RecordFilter } from './filter.ts'
-import { hasTimes, isInTime, isWhollyInTime, mayBeInTime, type TimeRange } from './time-range.ts'
-
-/** Which records of a batch to take. */
-export interface RecordRange extends TimeRange {
-  readonly startOffset: bigint
-  /** Not included. */
-  readonly endOffset?: bigint | undefined
-  readonly maxDecompressedBytes?: number | undefined
-  readonly filter?: RecordFilter | undefined
-  /** Called when the range ends in this batch. */
-  readonly onEnd: () => void
-}
+import { type NextView, viewsOfRecords } from './record-view.ts'
+import type { RecordRange, RecordWindow } from './record-window.ts'
+import { isInTime, isWhollyInTime, mayBeInTime, type TimeRange } from './time-range.ts'
 
 /** Whether records of a batch can be selected, by its header. */
 export function mayHoldSelected(
@@ -43,18 +34,62 @@ export function wholeCountOf(
   return isWhole ? batch.count : undefined
 }
 
-/** Undefined with a range of times, which is compared with each record: a header's largest timestamp may be wrong. */
-export function payloadOf(batch: Batch, range: RecordRange): (() => Buffer) | undefined {
-  return batch instanceof RecordBatch && !hasTimes(range) ? () => batch.payload(range) : undefined
+/**
+ * The selected records of a batch, the first of which comes only after all have been checked. Formats and filters take them through
+ * the window of the pass. Legacy messages, and what the table declines, go through the engine's decoder, which names the damage.
+ */
+export class SelectedRecords implements Iterable<LogRecord> {
+  readonly #batch: Batch
+  readonly #window: RecordWindow
+  /** The payload of a batch that the table has declined, so that it is not decompressed again. */
+  #declined: Buffer | undefined
+
+  constructor(batch: Batch, window: RecordWindow) {
+    this.#batch = batch
+    this.#window = window
+  }
+
+  /** Undefined if the records have to be taken as objects. */
+  inWindow(): RecordWindow | undefined {
+    if (!(this.#batch instanceof RecordBatch) || this.#declined !== undefined) return undefined
+    if (this.#window.open(this.#batch)) return this.#window
+    this.#declined = this.#window.table.bytes
+    return undefined
+  }
+
+  /** Without a filter every record becomes an object, and a table would save nothing. */
+  [Symbol.iterator](): Iterator<LogRecord> {
+    const { range } = this.#window
+    const window = range.filter && this.inWindow()
+    return window ? recordsOfWindow(window) : recordsInRange(this.#checked(), range)
+  }
+
+  #checked(): Iterable<LogRecord> {
+    const batch = this.#batch
+    const { maxDecompressedBytes } = this.#window.range
+    if (!(batch instanceof RecordBatch)) return [...batch.records({ maxDecompressedBytes })]
+    const cursor = batch.cursor({ maxDecompressedBytes, payload: this.#declined })
+    while (cursor.next());
+    return batch.records({ payload: cursor.payload })
+  }
 }
 
-/**
- * The selected records of a batch, the first of which comes only after all have been checked. Records that the filter refuses are
- * not decoded, and a batch that lacks the texts of the filter is not divided into records at all.
- */
-export function selectedRecords(batch: Batch, range: RecordRange): Iterable<LogRecord> {
-  const records = checkedRecords(batch, range)
-  return records === NOTHING ? NOTHING : recordsInRange(records, range)
+/** The window of a batch's `records()`; undefined if they have to be taken as objects. Throws what decompressing throws. */
+export function windowOf(records: Iterable<LogRecord>): RecordWindow | undefined {
+  return records instanceof SelectedRecords ? records.inWindow() : undefined
+}
+
+/** The selected records of a batch. It throws for a damaged record before it returns the first one. */
+export function viewsOf(selected: {
+  readonly batch: Batch
+  readonly records: () => Iterable<LogRecord>
+}): NextView {
+  const records = selected.records()
+  return windowOf(records)?.next ?? viewsOfRecords(selected.batch, records)
+}
+
+function* recordsOfWindow(window: RecordWindow): Generator<LogRecord, void, void> {
+  for (let row = window.nextRow(); row >= 0; row = window.nextRow()) yield window.table.record(row)
 }
 
 function* recordsInRange(
@@ -70,29 +105,4 @@ function* recordsInRange(
     }
     if (isInTime(record.timestamp, range) && filter?.accepts(record) !== false) yield record
   }
-}
-
-const NOTHING: readonly LogRecord[] = []
-
-function checkedRecords(
-  batch: Batch,
-  { filter, maxDecompressedBytes }: RecordRange,
-): Iterable<LogRecord> {
-  const options = { maxDecompressedBytes }
-  if (!(batch instanceof RecordBatch)) return [...batch.records(options)]
-  const cursor = batch.cursor(options)
-  const first = filter === undefined ? 0 : findCandidate(cursor, filter)
-  if (first === -1) return NOTHING
-  while (cursor.next());
-  let index = -1
-  const accepts =
-    filter && ((at: RecordCursor) => ++index === first || (index > first && filter.mayAccept(at)))
-  return batch.records({ payload: cursor.payload, accepts })
-}
-
-/** Moves the cursor to the first record that the filter may accept, and returns its index, or -1 if there is none. */
-export function findCandidate(cursor: RecordCursor, filter: RecordFilter): number {
-  if (!filter.mayBeIn(cursor.payload)) return -1
-  for (let index = 0; cursor.next(); index++) if (filter.mayAccept(cursor)) return index
-  return -1
 }

@@ -6,7 +6,7 @@ import type { LostMarker, TransactionInDoubt } from '../outcomes/lost-marker.ts'
 import { type ProducersAt, TransactionOutcomes } from '../outcomes/transaction-outcomes.ts'
 import type { BatchOffsets } from '../scan/open-transactions.ts'
 import { PartitionWalk } from '../scan/partition-walk.ts'
-import { TransactionTracker } from '../scan/transaction-tracker.ts'
+import { type TransactionPart, TransactionTracker } from '../scan/transaction-tracker.ts'
 import { isDamage } from './damage.ts'
 import type { IndexedAborts } from './indexed-aborts.ts'
 
@@ -165,12 +165,12 @@ export class TransactionView {
     return doubts
   }
 
-  isAborted(batch: Batch): boolean {
+  isAborted(batch: TransactionPart): boolean {
     if (batch.isTransactional) this.#include(batch.baseOffset)
     return this.#scan.tracker.isAborted(batch) || this.#options.before?.isAborted(batch) === true
   }
 
-  isCommitted(batch: Batch): boolean {
+  isCommitted(batch: TransactionPart): boolean {
     return !this.isAborted(batch) && this.#scan.tracker.isCommitted(batch)
   }
 

@@ -1,7 +1,10 @@
 import type { ReadEvent } from './record-pass.ts'
 import type { RecordSource } from './record-source.ts'
 
-/** The same source, whose passes show each event to `onEvent` first. A pass waits if that returns a promise. */
+/**
+ * The same source, whose passes show each event to `onEvent` first. A pass waits if that returns a promise. A window is shown as
+ * bytes that were passed, without waiting.
+ */
 export function watchedSource(
   source: RecordSource,
   onEvent: (event: ReadEvent) => Promise<void> | void,
@@ -29,6 +32,11 @@ export function watchedSource(
         next: () => {
           const event = pass.next()
           return event instanceof Promise ? event.then(shown) : shown(event)
+        },
+        nextWindow: () => {
+          const window = pass.nextWindow?.()
+          if (window !== undefined) void onEvent({ kind: 'passed', bytes: window.sizeInBytes })
+          return window
         },
         refresh: () => pass.refresh(),
         close: () => pass.close(),

@@ -8,6 +8,7 @@ import {
   MAGIC_VALUE_V2,
   RECORD_BATCH_OVERHEAD,
 } from '../../records/layout.ts'
+import type { RecordBatch } from '../../records/record-batch.ts'
 import { crcMismatch } from '../../records/batch-view.ts'
 import {
   BatchScanner,
@@ -163,6 +164,11 @@ export class LogWalk {
     this.#batchPosition = position
     this.#batchEnd = this.#scanner.position
     return true
+  }
+
+  /** Passes intact batches that were read already, as long as `take` returns true. {@link advance} judges whatever stops it. */
+  passBuffered(take: (batch: RecordBatch) => boolean): void {
+    if (this.#budget.bytes >= 0) this.#scanner.passBuffered(take)
   }
 
   /** The batch that {@link advance} has found. It is valid until the walk continues. */

@@ -8,7 +8,8 @@ import {
 import { throwIfMachineFailure } from '../../machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAX_INT64 } from '../../bytes/limits.ts'
-import { MAX_OFFSET_DELTA, SIZE_POSITION } from '../../records/layout.ts'
+import { MAX_OFFSET_DELTA, OFFSET_POSITION, SIZE_POSITION } from '../../records/layout.ts'
+import type { RecordBatch } from '../../records/record-batch.ts'
 import {
   type FileSystem,
   logFileName,
@@ -257,6 +258,29 @@ export class PartitionWalk {
       if (event.kind === 'lost' && event.isTail) return this.#tail(event)
       return this.#damage(event.problem.error, event)
     }
+  }
+
+  /**
+   * After a batch: passes the following ones that were read already, as long as `take` returns true and nothing has to be judged.
+   * Each is intact, begins at the offset after the one before, and ends below `endOffset` and the next segment.
+   */
+  passBuffered(endOffset: number, take: (batch: RecordBatch) => boolean): void {
+    const log = this.#log
+    if (log === undefined || this.#options.isMisplaced !== undefined) return
+    const nextSegment = Number(this.#bases[this.#index + 1] ?? Infinity)
+    const limit = Math.min(endOffset, nextSegment, Number.MAX_SAFE_INTEGER)
+    const { position } = log
+    let expected = Number(this.#minOffset)
+    log.passBuffered((batch) => {
+      const next = expected + batch.lastOffsetDelta + 1
+      if (batch.int64Number(OFFSET_POSITION) !== expected) return false
+      if (next <= expected || next > limit || !take(batch)) return false
+      expected = next
+      return true
+    })
+    if (log.position === position) return
+    this.#position = log.position
+    this.#raiseMinOffset(BigInt(expected - 1))
   }
 
   /** The events up to the end of the log, of which a tail is the last. Leaving the loop closes the walk. */

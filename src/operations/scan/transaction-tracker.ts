@@ -1,6 +1,12 @@
 import type { Batch } from '../../records/batch.ts'
 import type { CompletedTransaction, OpenTransactions } from './open-transactions.ts'
 
+/** What ties a batch, or the rest of one, to its transaction. */
+export type TransactionPart = Pick<
+  Batch,
+  'isTransactional' | 'isControl' | 'producerId' | 'baseOffset'
+>
+
 /**
  * Which transactions are open and which were aborted, as a walk over the batches finds them: it also works if a transaction
  * index is missing or wrong. The walk is ahead of the batches that {@link isAborted} is asked about.
@@ -47,14 +53,14 @@ export class TransactionTracker {
   }
 
   /** Whether the records of a batch are of no transaction, or of one that was committed, as far as batches after it have been observed. */
-  isCommitted(batch: Batch): boolean {
+  isCommitted(batch: TransactionPart): boolean {
     if (!batch.isTransactional || batch.isControl) return true
     const openFrom = this.#open.byProducer.get(batch.producerId)?.firstOffset
     return !this.isAborted(batch) && (openFrom === undefined || batch.baseOffset < openFrom)
   }
 
   /** Whether the records of a batch were aborted, as far as batches after it have been observed. */
-  isAborted(batch: Batch): boolean {
+  isAborted(batch: TransactionPart): boolean {
     if (!batch.isTransactional || batch.isControl) return false
     const aborted = this.#aborted.get(batch.producerId) ?? []
     const { baseOffset } = batch

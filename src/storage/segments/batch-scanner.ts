@@ -213,6 +213,28 @@ export class BatchScanner {
     )
   }
 
+  /**
+   * Passes the next batches as long as `take` returns true, and they are in the buffer already, have magic 2 and their checksum. It
+   * reads nothing. One view shows them in turn, and does not know their positions.
+   * @internal
+   */
+  passBuffered(take: (batch: RecordBatch) => boolean): void {
+    const bytes = this.#window
+    const words = this.#words
+    const end = this.#windowEnd - this.#windowStart
+    let at = this.#position - this.#windowStart
+    if (bytes === undefined || at < 0) return
+    const batch = new LazyBatch(bytes, this.#name)
+    while (end - at >= RECORD_BATCH_OVERHEAD && bytes[at + MAGIC_POSITION] === MAGIC_VALUE_V2) {
+      if (at >= this.#provenEnd) this.#provenEnd = endOfProvenBatches(bytes, words, at, end)
+      if (at >= this.#provenEnd) break
+      const next = at + LOG_OVERHEAD_BYTES + words.getInt32(at + SIZE_POSITION)
+      if (!take(batch.within(words, at, next))) break
+      at = next
+    }
+    this.#position = this.#windowStart + at
+  }
+
   #withOwnBuffer(): Batch {
     const size = this.#lastSize
     const position = this.#position - size

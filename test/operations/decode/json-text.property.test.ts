@@ -4,7 +4,7 @@ import { decodedBytesOf, jsonTextOf } from '../../../src/operations/decode/json-
 import { recordToJsonLine } from '../../../src/operations/read/record-json.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { batchAt } from '../../../src/records/batches.ts'
-import { contextOf } from '../../../src/operations/read/record-view.ts'
+import { contextOf } from '../../../src/records/record-context.ts'
 
 const LONG = 48 * 1024
 

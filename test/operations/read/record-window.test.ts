@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest'
-import { contextOf, ViewsInPlace } from '../../../src/operations/read/record-view.ts'
+import { RecordWindow } from '../../../src/operations/read/record-window.ts'
 import { BatchBuilder, type BatchBuilderOptions } from '../../../src/records/batch-builder.ts'
 import { RecordBatch } from '../../../src/records/record-batch.ts'
+import { contextOf } from '../../../src/records/record-context.ts'
 
+const ALL = { startOffset: 0n, onEnd: () => undefined }
 const PRODUCER = { producerId: 7n, producerEpoch: 1, baseSequence: 5 }
 const HEADERS: readonly BatchBuilderOptions[] = [
   {},
@@ -25,10 +27,10 @@ function batchOf(options: BatchBuilderOptions, count: number): RecordBatch {
 
 test('a reused view keeps nothing of the batch before', () => {
   const batches = HEADERS.flatMap((header) => [batchOf(header, 1), batchOf(header, 3)])
-  const views = new ViewsInPlace()
+  const views = new RecordWindow(ALL)
   for (const before of batches) {
     for (const batch of batches) {
-      for (const each of [before, batch]) expect(views.open(each, () => each.payload())).toBe(true)
+      for (const each of [before, batch]) expect(views.open(each)).toBe(true)
       for (const record of batch.records()) {
         const view = views.next()
         expect([view?.toRecord(), view?.context]).toEqual([record, contextOf(batch, null)])
@@ -37,3 +39,21 @@ test('a reused view keeps nothing of the batch before', () => {
     }
   }
 })
+
+test.each(['gzip', 'lz4', 'zstd'] as const)(
+  '%s batches fill a window by their decompressed size',
+  (compressionType) => {
+    const zeros = (bytes: number): RecordBatch => {
+      const builder = new BatchBuilder({ compressionType })
+      builder.append(0n, { key: null, value: Buffer.alloc(bytes) })
+      return new RecordBatch(builder.build() ?? Buffer.alloc(0))
+    }
+    const window = new RecordWindow(ALL)
+    expect(window.add(zeros(1_000_000), true)).toBe(false)
+    window.clear()
+    const batch = zeros(60_000)
+    while (window.add(batch, true));
+    expect(window.table.rowCount).toBe(5)
+    expect(new RecordWindow({ ...ALL, maxDecompressedBytes: 60_000 }).add(batch, true)).toBe(false)
+  },
+)

@@ -1,0 +1,167 @@
+import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
+import { PayloadBuffer } from '../../records/payload-buffer.ts'
+import type { RecordBatch } from '../../records/record-batch.ts'
+import { RecordTable } from '../../records/record-table.ts'
+import type { RecordFilter } from './filter.ts'
+import { type NextView, RecordView } from './record-view.ts'
+import { hasTimes, type TimeRange } from './time-range.ts'
+
+/** A window takes no further batch once its records have so many bytes. It stays in the processor's cache until it is printed. */
+const WINDOW_BYTES = 256 * 1024
+const NO_BYTES = Buffer.alloc(0)
+
+/** Which records of a batch to take. */
+export interface RecordRange extends TimeRange {
+  readonly startOffset: bigint
+  /** Not included. */
+  readonly endOffset?: bigint | undefined
+  readonly maxDecompressedBytes?: number | undefined
+  readonly filter?: RecordFilter | undefined
+  /** Called when the range ends in this batch. */
+  readonly onEnd: () => void
+}
+
+/** Whether the transaction that a record belongs to was committed. */
+export type IsCommitted = (view: RecordView) => boolean
+
+/**
+ * The selected records of some batches that follow each other. A pass has one window, which it fills again and again. A row is
+ * tested only when it is asked for, so that a filter notes nothing about the records behind the last one that is wanted.
+ */
+export class RecordWindow {
+  readonly table = new RecordTable()
+  readonly range: RecordRange
+  /** Absent where the source does not know. */
+  readonly isCommitted: IsCommitted | undefined
+  /** Of the batches that were added, as they are stored. */
+  sizeInBytes = 0
+  /** The range as numbers. They are rounded only beyond what a table holds. */
+  readonly #limits: { from: number; to: number; since: number; until: number }
+  readonly #selectsAll: boolean
+  #isWhole = false
+  #row = 0
+  #view: RecordView | undefined
+  #payloads: PayloadBuffer | undefined
+  /** The last batch that came alone would have filled a window, so the next one is not decompressed on trial. */
+  #hasLargePayloads = false
+
+  constructor(range: RecordRange, isCommitted?: IsCommitted) {
+    this.range = range
+    this.isCommitted = isCommitted
+    this.#selectsAll = range.filter === undefined && !hasTimes(range)
+    this.#limits = {
+      from: Number(range.startOffset),
+      to: Number(range.endOffset ?? Infinity),
+      since: Number(range.startTimestamp ?? -Infinity),
+      until: Number(range.endTimestamp ?? Infinity),
+    }
+  }
+
+  /**
+   * Makes one batch of any size the window. Returns false if the table declines it; the table's `bytes` are its payload then, if
+   * it is compressed. Throws what decompressing throws.
+   */
+  open(batch: RecordBatch): boolean {
+    this.clear()
+    this.#isWhole = false
+    if (batch.count === 0) return true
+    if (batch.compressionId === 0 && batch.isExact) {
+      this.table.clear(batch.source)
+      return this.#addRows(batch, batch.start + RECORD_BATCH_OVERHEAD, batch.end)
+    }
+    const payload = batch.payload(this.range)
+    this.#hasLargePayloads = payload.length > WINDOW_BYTES
+    this.table.clear(payload)
+    return this.#addRows(batch, 0, payload.length)
+  }
+
+  /** Empties the window for {@link add}. */
+  clear(): void {
+    this.table.clear(NO_BYTES)
+    this.#payloads?.clear()
+    this.sizeInBytes = this.#row = 0
+    this.#isWhole = this.#selectsAll
+  }
+
+  /**
+   * Adds an intact batch that lies within the offsets of the range. Returns false if it has to wait for the next window, or to come
+   * alone.
+   * @param sharesSource the next batches lie in the same buffer, so that their records need no copy
+   */
+  add(batch: RecordBatch, sharesSource: boolean): boolean {
+    const { table } = this
+    const isPlain = batch.compressionId === 0
+    if (this.sizeInBytes === 0) {
+      if (isPlain && sharesSource) table.clear(batch.source)
+      else if (this.#hasLargePayloads || !PayloadBuffer.suits(batch)) return false
+      else table.clear((this.#payloads ??= new PayloadBuffer(2 * WINDOW_BYTES)).bytes)
+    } else if (table.end - table.start >= WINDOW_BYTES) return false
+    if (table.bytes !== batch.source) return this.#addPayload(batch)
+    return isPlain && this.#addRows(batch, batch.start + RECORD_BATCH_OVERHEAD, batch.end)
+  }
+
+  #addPayload(batch: RecordBatch): boolean {
+    const payloads = this.#payloads
+    if (payloads === undefined || payloads.length >= WINDOW_BYTES) return false
+    const start = payloads.length
+    return (
+      payloads.add(batch, this.range.maxDecompressedBytes) &&
+      this.#addRows(batch, start, payloads.length)
+    )
+  }
+
+  /** A batch that lacks the texts of the filter is not divided into records at all. */
+  #addRows(batch: RecordBatch, start: number, end: number): boolean {
+    const { table } = this
+    const from = table.bytes === batch.source ? batch.start : start
+    const isPassed = this.range.filter?.mayBeIn(table.bytes, from, end) === false && batch.count > 0
+    if (!isPassed && !table.add(batch, start, end)) return false
+    this.sizeInBytes += batch.sizeInBytes
+    return true
+  }
+
+  /** The next selected row of the table, or -1 after the last one. */
+  nextRow(): number {
+    if (!this.#isWhole) return this.#nextTested()
+    return this.#row < this.table.rowCount ? this.#row++ : -1
+  }
+
+  #nextTested(): number {
+    const { table } = this
+    const { filter, onEnd } = this.range
+    const { from, to, since, until } = this.#limits
+    while (this.#row < table.rowCount) {
+      const row = this.#row++
+      const offset = table.offset(row)
+      if (offset < from || filter?.mayAccept(table, row) === false) continue
+      if (offset >= to) {
+        this.#row = table.rowCount
+        onEnd()
+        break
+      }
+      const timestamp = table.timestamp(row)
+      if (timestamp >= since && timestamp < until && filter?.confirms(table, row) !== false)
+        return row
+    }
+    return -1
+  }
+
+  /** Counts the selected rows, up to the end of the batch in which there are `enough`. */
+  count(enough: number): number {
+    let count = 0
+    for (let row = this.nextRow(); row >= 0; row = this.nextRow())
+      if (++count === enough) this.table.endWithBatchOf(row)
+    return count
+  }
+
+  /** A row in the window's one view. */
+  viewOf(row: number): RecordView {
+    return (this.#view ??= new RecordView(this.table.context(row))).moveTo(this.table, row)
+  }
+
+  /** {@link nextRow} as a view. */
+  readonly next: NextView = () => {
+    const row = this.nextRow()
+    return row < 0 ? undefined : this.viewOf(row)
+  }
+}

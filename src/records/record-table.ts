@@ -1,0 +1,302 @@
+import assert from 'node:assert'
+import { NO_SEQUENCE } from './batch.ts'
+import {
+  ATTRIBUTES_POSITION,
+  BASE_TIMESTAMP_POSITION,
+  MAX_TIMESTAMP_POSITION,
+  OFFSET_POSITION,
+  PRODUCER_EPOCH_POSITION,
+  PRODUCER_ID_POSITION,
+} from './layout.ts'
+import { incrementSequence, type RecordBatch } from './record-batch.ts'
+import { contextOf, type RecordContext } from './record-context.ts'
+import type { LogRecord, RecordHeader } from './record.ts'
+
+/** The int32 fields of a row. `HEADERS` is where the count of headers lies, or -1 if there are none. */
+const KEY_START = 0
+const KEY_LENGTH = 1
+const VALUE_START = 2
+const VALUE_LENGTH = 3
+const HEADERS = 4
+const SEQUENCE = 5
+const BATCH = 6
+const CONTEXT = 7
+const ROW_FIELDS = 8
+
+/** A row takes 48 bytes and a record as few as 7, so the size of a payload does not bound the table well enough. */
+const MAX_ROWS = 256 * 1024
+const MIN_RECORD_BYTES = 7
+/** A position with a length of 27 bits added stays an int32. */
+const MAX_POSITION = 2 ** 30
+/** An offset or timestamp below this is exact as a number, also with the delta of a record added. */
+const MAX_BASE = 2 ** 52
+const MAX_TIMESTAMP_DELTA_BYTES = 7
+const NO_BYTES = Buffer.alloc(0)
+const NO_HEADERS: readonly RecordHeader[] = []
+
+/** Is told where a header lies in `bytes`. A null value has the length -1. */
+export type HeaderVisitor = (
+  bytes: Buffer,
+  keyStart: number,
+  keyLength: number,
+  valueStart: number,
+  valueLength: number,
+) => void
+
+/**
+ * The records of several v2 batches as rows of positions in one buffer; `record.ts` has the layout of a record. The table takes a
+ * batch whole or not at all, and names no damage: what it declines is left to `RecordCursor`. A null has the length -1.
+ */
+export class RecordTable {
+  bytes: Buffer = NO_BYTES
+  /** The part of {@link bytes} in which the rows lie. */
+  start = 0
+  end = 0
+  rowCount = 0
+  /** Changes whenever the table is cleared, because {@link bytes} may be the same buffer with other contents. */
+  generation = 0
+  fields = new Int32Array(0)
+  /** The offset and the timestamp of each row. */
+  #numbers = new Float64Array(0)
+  #batchCount = 0
+  readonly #contexts: RecordContext[] = []
+  /** The bits of the header that the last context was made of. */
+  readonly #contextBits = new Int32Array(4)
+  /** Where the next varint begins. */
+  #at = 0
+
+  /** Removes all rows. The next ones lie in `bytes`. */
+  clear(bytes: Buffer): void {
+    this.bytes = bytes
+    this.start = this.end = this.rowCount = this.#batchCount = 0
+    this.generation++
+    if (this.#contexts.length > 1) this.#contexts.splice(0, this.#contexts.length - 1)
+  }
+
+  /**
+   * Adds the records of a batch, which lie decompressed from `start` to `end`. Returns false, and adds nothing, for damaged records,
+   * control records, too many records, and those that need bigints or lie outside of the batch's offsets.
+   */
+  add(batch: RecordBatch, start: number, end: number): boolean {
+    const { count } = batch
+    const rowCount = this.rowCount + count
+    if (count < 0 || count * MIN_RECORD_BYTES > end - start) return false
+    if (rowCount > MAX_ROWS || end > MAX_POSITION || batch.isControl) return false
+    if (rowCount * ROW_FIELDS > this.fields.length) this.#grow(rowCount)
+    this.#noteContext(batch)
+    if (!this.#readRows(batch, start, end, rowCount)) return false
+    if (this.#batchCount++ === 0) this.start = start
+    this.end = end
+    this.rowCount = rowCount
+    return true
+  }
+
+  /** Removes the rows of later batches. */
+  endWithBatchOf(row: number): void {
+    while (this.batchIndex(this.rowCount - 1) > this.batchIndex(row)) this.rowCount--
+  }
+
+  #grow(rowCount: number): void {
+    const rows = Math.max(rowCount + (rowCount >> 2), 2 * this.rowCount)
+    const fields = new Int32Array(rows * ROW_FIELDS)
+    const numbers = new Float64Array(rows * 2)
+    fields.set(this.fields)
+    numbers.set(this.#numbers)
+    this.fields = fields
+    this.#numbers = numbers
+  }
+
+  /** Neighbours mostly have the same context, and comparing it costs less than making it. */
+  #noteContext(batch: RecordBatch): void {
+    const leaderEpoch = batch.partitionLeaderEpoch
+    const high = batch.int32(PRODUCER_ID_POSITION)
+    const low = batch.int32(PRODUCER_ID_POSITION + 4)
+    // The attributes and the producer's epoch have 16 bits each.
+    const rest =
+      (batch.int32(ATTRIBUTES_POSITION) & ~0xffff) | (batch.int32(PRODUCER_EPOCH_POSITION) >>> 16)
+    const bits = this.#contextBits
+    const isSame =
+      leaderEpoch === bits[0] && high === bits[1] && low === bits[2] && rest === bits[3]
+    if (isSame && this.#contexts.length > 0) return
+    bits[0] = leaderEpoch
+    bits[1] = high
+    bits[2] = low
+    bits[3] = rest
+    this.#contexts.push(contextOf(batch, null))
+  }
+
+  /** A position only rises, so one comparison at the end of a record shows whether all its fields were inside it. */
+  #readRows(batch: RecordBatch, start: number, end: number, rowCount: number): boolean {
+    const { lastOffsetDelta, baseSequence } = batch
+    const hasOwnTimes = batch.timestampType === 'CreateTime'
+    const baseOffset = batch.int64Number(OFFSET_POSITION)
+    const baseTime = batch.int64Number(
+      hasOwnTimes ? BASE_TIMESTAMP_POSITION : MAX_TIMESTAMP_POSITION,
+    )
+    if (Math.abs(baseOffset) > MAX_BASE || Math.abs(baseTime) > MAX_BASE) return false
+    const { bytes, fields } = this
+    const numbers = this.#numbers
+    const context = this.#contexts.length - 1
+    this.#at = start
+    for (let row = this.rowCount; row < rowCount; row++) {
+      const field = row * ROW_FIELDS
+      const length = this.#varint(bytes)
+      const recordEnd = this.#at + length
+      const timeAt = ++this.#at
+      let timeDelta = this.#varint(bytes)
+      if (this.#at > end) timeDelta = this.#varlong(bytes, timeAt)
+      const offsetDelta = this.#varint(bytes)
+      const keyLength = this.#varint(bytes)
+      fields[field + KEY_START] = this.#at
+      if (keyLength > 0) this.#at += keyLength
+      const valueLength = this.#varint(bytes)
+      fields[field + VALUE_START] = this.#at
+      if (valueLength > 0) this.#at += valueLength
+      const hasHeaders = bytes[this.#at] !== 0
+      fields[field + HEADERS] = hasHeaders ? this.#at : -1
+      if (!hasHeaders) this.#at++
+      else if (!this.#skipHeaders(bytes, end)) return false
+      if (this.#at !== recordEnd || recordEnd > end) return false
+      if (offsetDelta < 0 || offsetDelta > lastOffsetDelta) return false
+      fields[field + KEY_LENGTH] = keyLength < 0 ? -1 : keyLength
+      fields[field + VALUE_LENGTH] = valueLength < 0 ? -1 : valueLength
+      fields[field + SEQUENCE] =
+        baseSequence < 0 ? NO_SEQUENCE : incrementSequence(baseSequence, offsetDelta)
+      fields[field + BATCH] = this.#batchCount
+      fields[field + CONTEXT] = context
+      numbers[2 * row] = baseOffset + offsetDelta
+      numbers[2 * row + 1] = hasOwnTimes ? baseTime + timeDelta : baseTime
+    }
+    return this.#at === end
+  }
+
+  #skipHeaders(bytes: Buffer, end: number): boolean {
+    let left = this.#varint(bytes)
+    if (left <= 0) return false
+    for (; left > 0 && this.#at < end; left--) {
+      const keyLength = this.#varint(bytes)
+      if (keyLength < 0) return false
+      this.#at += keyLength
+      const valueLength = this.#varint(bytes)
+      if (valueLength > 0) this.#at += valueLength
+    }
+    return left === 0
+  }
+
+  /** A varint of more than 4 bytes moves the position beyond the end of any record. */
+  #varint(bytes: Buffer): number {
+    let at = this.#at
+    let byte = bytes[at++] ?? 0
+    let raw = byte & 0x7f
+    for (let shift = 7; byte >= 0x80 && shift < 28; shift += 7) {
+      byte = bytes[at++] ?? 0
+      raw |= (byte & 0x7f) << shift
+    }
+    this.#at = byte < 0x80 ? at : MAX_POSITION + 1
+    return (raw >>> 1) ^ -(raw & 1)
+  }
+
+  /** Reads a timestamp delta again that was too long for a varint. One that needs a bigint leaves the position as it is. */
+  #varlong(bytes: Buffer, start: number): number {
+    let raw = 0
+    for (let at = start, scale = 1; at < start + MAX_TIMESTAMP_DELTA_BYTES; at++, scale *= 128) {
+      const byte = bytes[at] ?? 0
+      raw += (byte & 0x7f) * scale
+      if (byte >= 0x80) continue
+      this.#at = at + 1
+      break
+    }
+    return raw % 2 === 0 ? raw / 2 : -(raw + 1) / 2
+  }
+
+  keyStart(row: number): number {
+    return this.fields[row * ROW_FIELDS + KEY_START] ?? 0
+  }
+
+  keyLength(row: number): number {
+    return this.fields[row * ROW_FIELDS + KEY_LENGTH] ?? 0
+  }
+
+  valueStart(row: number): number {
+    return this.fields[row * ROW_FIELDS + VALUE_START] ?? 0
+  }
+
+  valueLength(row: number): number {
+    return this.fields[row * ROW_FIELDS + VALUE_LENGTH] ?? 0
+  }
+
+  sequence(row: number): number {
+    return this.fields[row * ROW_FIELDS + SEQUENCE] ?? 0
+  }
+
+  /** How many batches were added before that of the row. */
+  batchIndex(row: number): number {
+    return this.fields[row * ROW_FIELDS + BATCH] ?? 0
+  }
+
+  offset(row: number): number {
+    return this.#numbers[2 * row] ?? 0
+  }
+
+  timestamp(row: number): number {
+    return this.#numbers[2 * row + 1] ?? 0
+  }
+
+  context(row: number): RecordContext {
+    const context = this.#contexts[this.fields[row * ROW_FIELDS + CONTEXT] ?? 0]
+    return context ?? assert.fail(`there is no row ${row} among ${this.rowCount}`)
+  }
+
+  key(row: number): Buffer | null {
+    return this.#part(this.keyStart(row), this.keyLength(row))
+  }
+
+  value(row: number): Buffer | null {
+    return this.#part(this.valueStart(row), this.valueLength(row))
+  }
+
+  #part(start: number, length: number): Buffer | null {
+    return length < 0 ? null : this.bytes.subarray(start, start + length)
+  }
+
+  hasHeaders(row: number): boolean {
+    return this.fields[row * ROW_FIELDS + HEADERS] !== -1
+  }
+
+  /** Shows the headers of a row in order, without making buffers. `visit` must not ask the table for headers. */
+  visitHeaders(row: number, visit: HeaderVisitor): void {
+    if (!this.hasHeaders(row)) return
+    const { bytes } = this
+    this.#at = this.fields[row * ROW_FIELDS + HEADERS] ?? 0
+    for (let left = this.#varint(bytes); left > 0; left--) {
+      const keyLength = this.#varint(bytes)
+      const keyStart = this.#at
+      this.#at += keyLength
+      const valueLength = Math.max(this.#varint(bytes), -1)
+      visit(bytes, keyStart, keyLength, this.#at, valueLength)
+      if (valueLength > 0) this.#at += valueLength
+    }
+  }
+
+  headers(row: number): readonly RecordHeader[] {
+    if (!this.hasHeaders(row)) return NO_HEADERS
+    const headers: RecordHeader[] = []
+    this.visitHeaders(row, (bytes, keyStart, keyLength, valueStart, valueLength) => {
+      const key = bytes.subarray(keyStart, keyStart + keyLength)
+      headers.push({ key, value: this.#part(valueStart, valueLength) })
+    })
+    return headers
+  }
+
+  /** A row as an object, whose buffers are views of {@link bytes}. */
+  record(row: number): LogRecord {
+    return {
+      offset: BigInt(this.offset(row)),
+      timestamp: BigInt(this.timestamp(row)),
+      key: this.key(row),
+      value: this.value(row),
+      headers: this.headers(row),
+      sequence: this.sequence(row),
+    }
+  }
+}
