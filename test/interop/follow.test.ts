@@ -21,7 +21,8 @@ test('--follow prints every record once through a restart of Kafka and added par
     for (let round = 0; !stop.signal.aborted; round++) {
       const values = numbered(60, `${round}-`)
       try {
-        await put(at, values)
+        // At its start Kafka forgets a producer whose records are old, and would store a retried batch again.
+        await put(at, values, undefined, Date.now())
         sent.push(...values)
       } catch (error) {
         // A producer that finds no broker at its first contact has sent nothing.

@@ -26,7 +26,12 @@ export function follow(bootstrap: string, ...argv: string[]) {
 }
 
 /** Appends each value as a batch to the topic `t`; without a partition, to one partition after the other. */
-export async function put(bootstrap: string, values: readonly string[], partition?: number) {
+export async function put(
+  bootstrap: string,
+  values: readonly string[],
+  partition?: number,
+  firstTimestamp = 0,
+) {
   let count = 0
   const { failure } = await appendToTopic(
     { bootstrap, topic: 't' },
@@ -38,7 +43,7 @@ export async function put(bootstrap: string, values: readonly string[], partitio
     },
     async (sink) => {
       for (const [index, value] of values.entries())
-        sink.add(BigInt(index), { key: null, value: Buffer.from(value) })
+        sink.add(BigInt(firstTimestamp + index), { key: null, value: Buffer.from(value) })
       await sink.flush()
     },
   )
