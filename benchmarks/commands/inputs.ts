@@ -4,7 +4,7 @@ import { appendFileSync, cpSync, existsSync, mkdirSync, renameSync, rmSync } fro
 import { dirname, join } from 'node:path'
 import { ZERO_UUID } from '../../src/bytes/uuid.ts'
 import { offsetRecord } from '../../src/internal-topics/groups/offset-record.ts'
-import { BatchBuilder } from '../../src/records/batch-builder.ts'
+import { BatchBuilder, buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
 import type { RecordInput } from '../../src/records/record.ts'
 import { diskFileSystem } from '../../src/storage/files/disk.ts'
 import { Log } from '../../src/storage/log/log.ts'
@@ -17,6 +17,8 @@ const ROWS_PER_WRITE = 10_000
 const FIRST_TIME_MS = 1_767_225_600_000
 /** So many orders in Avro make a batch of about 16 KB. */
 const AVRO_RECORDS_PER_BATCH = 180
+/** So many orders in JSON do. */
+const JSON_RECORDS_PER_BATCH = 100
 /** Confluent's serializers put a zero and the id of the schema before a value. */
 const SCHEMA_ID = Buffer.of(0, 0, 0, 0, 1)
 const ORDER_SCHEMA: avro.Schema = {
@@ -46,6 +48,37 @@ function orderOf(index: number) {
 }
 
 type Order = ReturnType<typeof orderOf>
+
+/** Each two Latin letters become one Cyrillic letter, so the text keeps its size in bytes. */
+function inCyrillic(order: Order): Order {
+  const changed = (text: string): string =>
+    text.replaceAll(/[a-z]{2}/g, (pair) => String.fromCharCode(0x3cf + pair.charCodeAt(0)))
+  const { customer, status, note } = order
+  return { ...order, customer: changed(customer), status: changed(status), note: changed(note) }
+}
+
+function jsonRecord(order: Order, value: object = order): RecordInput {
+  return { key: Buffer.from(order.customer), value: Buffer.from(JSON.stringify(value)) }
+}
+
+/** Other shapes of an order. Their names are chosen so that a record has as many bytes as a plain one, and times can be compared. */
+const SHAPES = {
+  transactions: jsonRecord,
+  cyrillic: (order: Order): RecordInput => jsonRecord(inCyrillic(order)),
+  nested: (order: Order): RecordInput => {
+    const { id, customer: name, status, amount: net, created: time, note } = order
+    return jsonRecord(order, { id, to: { name, tags: [status, note] }, total: { net }, time })
+  },
+  headers: (order: Order): RecordInput => {
+    const { status, created, ...rest } = order
+    const headers = Object.entries({ 'order-status': status, 'placed-at': created }).map(
+      ([key, value]) => ({ key: Buffer.from(key), value: Buffer.from(value) }),
+    )
+    return { ...jsonRecord(order, rest), headers }
+  },
+}
+
+export type Shape = keyof typeof SHAPES
 
 /** The commits of 200 groups on 7 partitions. */
 function commitOf(index: number): RecordInput {
@@ -93,9 +126,11 @@ export class Inputs {
   }
 
   get csv(): string {
-    const cell = (value: unknown) => (String(value).includes(',') ? JSON.stringify(value) : value)
-    const header = `${Object.keys(orderOf(0)).join(',')}\n`
-    return this.#text('orders.csv', header, (order) => Object.values(order).map(cell).join(','))
+    return this.#csv('orders.csv', (order) => order)
+  }
+
+  get cyrillicCsv(): string {
+    return this.#csv('cyrillic.csv', inCyrillic)
   }
 
   /** The table as DuckDB writes it, by default in row groups of DuckDB's own size. */
@@ -110,6 +145,20 @@ export class Inputs {
   get partition(): string {
     const root = this.#made('partition', (path) => {
       run(this.kafkats(['append', join(path, 'orders-0'), this.lines, '-K', '\t']))
+    })
+    return join(root, 'orders-0')
+  }
+
+  /** The records of {@link partition} in another shape. With `transactions`, each batch is a committed transaction. */
+  shaped(shape: Shape): string {
+    const recordOf = (index: number): RecordInput => SHAPES[shape](orderOf(index))
+    const root = this.#made(shape, (path) => {
+      this.#writeLog(
+        join(path, 'orders-0'),
+        JSON_RECORDS_PER_BATCH,
+        recordOf,
+        shape === 'transactions',
+      )
     })
     return join(root, 'orders-0')
   }
@@ -180,18 +229,39 @@ export class Inputs {
     return [python, '-c', script, sql]
   }
 
-  #writeLog(dir: string, recordsPerBatch: number, recordOf: (index: number) => RecordInput): void {
+  #writeLog(
+    dir: string,
+    recordsPerBatch: number,
+    recordOf: (index: number) => RecordInput,
+    isTransactional = false,
+  ): void {
+    const producer = { producerId: 1n, producerEpoch: 0 }
     mkdirSync(dir, { recursive: true })
     const log = Log.open(dir)
     for (let first = 0; first < this.rows; first += recordsPerBatch) {
-      const builder = new BatchBuilder()
+      const builder = new BatchBuilder(
+        isTransactional ? { ...producer, isTransactional, baseSequence: first } : {},
+      )
+      const timestamp = BigInt(FIRST_TIME_MS + first)
       for (let index = first; index < Math.min(first + recordsPerBatch, this.rows); index++) {
-        builder.append(BigInt(FIRST_TIME_MS + first), recordOf(index))
+        builder.append(timestamp, recordOf(index))
       }
       const batch = builder.build()
       if (batch !== undefined) log.appendAsLeader(batch, { leaderEpoch: 0 })
+      if (!isTransactional) continue
+      const marker = buildEndTransactionMarker(
+        { type: 'COMMIT', coordinatorEpoch: 0 },
+        { ...producer, timestamp },
+      )
+      log.appendAsLeader(marker, { leaderEpoch: 0, origin: 'coordinator' })
     }
     log.close()
+  }
+
+  #csv(name: string, rowOf: (order: Order) => Order): string {
+    const cell = (value: unknown) => (String(value).includes(',') ? JSON.stringify(value) : value)
+    const header = `${Object.keys(orderOf(0)).join(',')}\n`
+    return this.#text(name, header, (order) => Object.values(rowOf(order)).map(cell).join(','))
   }
 
   #text(name: string, header: string, lineOf: (order: Order) => string): string {

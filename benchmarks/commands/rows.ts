@@ -3,7 +3,7 @@ import { shellQuoted } from '../../src/text/shell-quoted.ts'
 import { logFiles } from '../peers/data.ts'
 import { dumpLogArguments, kafkaClassPath } from '../peers/machine.ts'
 import { followDelay, followedTopic } from './follow-delay.ts'
-import type { Inputs } from './inputs.ts'
+import type { Inputs, Shape } from './inputs.ts'
 import { type Batching, type Kafka, producing, type Topic } from './kafka.ts'
 import type { Run } from './results.ts'
 
@@ -69,8 +69,8 @@ function appendLines({ inputs, output }: Workplace): string[] {
   return ['append', join(output, 'orders-0'), inputs.lines, '-K', '\t']
 }
 
-function exportTo(name: string, ...options: string[]): CommandRow['args'] {
-  return ({ inputs, output }) => ['export', inputs.partition, '-o', join(output, name), ...options]
+function exportTo(name: string): CommandRow['args'] {
+  return ({ inputs, output }) => ['export', inputs.partition, '-o', join(output, name)]
 }
 
 /** `read` takes the broker's own directory of the topic that kcat consumes. */
@@ -119,15 +119,44 @@ function duckdbCopying(
   }
 }
 
+function plainRecords(args: (place: Workplace) => string[]): NonNullable<CommandRow['peer']> {
+  return ownCommand('plain records', 1.5, args)
+}
+
+/** A command on records of another shape, beside the same command on as many bytes of plain records. */
+function onShape(
+  row: { readonly id: string; readonly work: string; readonly shape: Shape },
+  args: (partition: string, output: string) => string[],
+): CommandRow {
+  return {
+    id: row.id,
+    work: row.work,
+    args: ({ inputs, output }) => args(inputs.shaped(row.shape), output),
+    peer: plainRecords(({ inputs, output }) => args(inputs.partition, output)),
+  }
+}
+
+function readNdjson(partition: string): string[] {
+  return ['read', partition, '--format', 'ndjson']
+}
+
+function exportDecoded(partition: string, output: string): string[] {
+  return ['export', partition, '-o', join(output, 'orders.parquet'), '--value-as', 'decoded']
+}
+
+function importing(file: (inputs: Inputs) => string): (place: Workplace) => string[] {
+  const key = ['--key-column', 'customer']
+  return ({ inputs, output }) => ['import', join(output, 'orders-0'), file(inputs), ...key]
+}
+
 function importOf(
   row: { readonly id: string; readonly what: string; readonly atMost: number },
   file: (inputs: Inputs) => string,
 ): CommandRow {
-  const key = ['--key-column', 'customer']
   return {
     id: row.id,
     work: `\`import\` of ${row.what}`,
-    args: ({ inputs, output }) => ['import', join(output, 'orders-0'), file(inputs), ...key],
+    args: importing(file),
     peer: duckdbCopying({ name: 'to JSON lines', format: 'json', atMost: row.atMost }, file),
   }
 }
@@ -141,7 +170,7 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
     peer: {
       name: '`kcat -P` into Kafka',
       by: 'wall',
-      atMost: 1,
+      atMost: 0.8,
       command: async ({ kafka }) => producing(await kafka.empty()),
     },
   },
@@ -154,25 +183,25 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
     ],
     peer: ownCommand('`append -K` of lines', 2.5, appendLines),
   },
-  importOf({ id: 'import-csv', what: 'CSV', atMost: 2.5 }, (inputs) => inputs.csv),
+  importOf({ id: 'import-csv', what: 'CSV', atMost: 1.2 }, (inputs) => inputs.csv),
   importOf({ id: 'import-parquet', what: 'Parquet', atMost: 4 }, (inputs) => inputs.parquet()),
   importOf({ id: 'import-one-group', what: 'Parquet in one row group', atMost: 4 }, (inputs) =>
     inputs.parquet(inputs.rows),
   ),
   readingBesideKcat(
-    { id: 'read-template', work: '`read --template`, batches of 16 KB', atMost: 0.8 },
+    { id: 'read-template', work: '`read --template`, batches of 16 KB', atMost: 0.5 },
     'full',
   ),
   readingBesideKcat(
-    { id: 'read-single', work: '`read --template`, batches of 1 record', atMost: 1 },
+    { id: 'read-single', work: '`read --template`, batches of 1 record', atMost: 0.7 },
     'single',
   ),
   readingBesideKcat(
-    { id: 'read-lz4', work: '`read --template`, batches of 7, lz4', atMost: 1 },
+    { id: 'read-lz4', work: '`read --template`, batches of 7, lz4', atMost: 0.7 },
     'lz4',
   ),
   readingBesideKcat(
-    { id: 'read-zstd', work: '`read --template`, batches of 7, zstd', atMost: 1 },
+    { id: 'read-zstd', work: '`read --template`, batches of 7, zstd', atMost: 0.8 },
     'zstd',
   ),
   readingBesideKcat({ id: 'read-ndjson', work: '`read --format ndjson`', atMost: 1 }, 'full', {
@@ -199,12 +228,7 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
       ...['--value-decoder', 'avro', '--value-schema', inputs.avroSchema],
     ],
     isPiped: true,
-    peer: ownCommand('the same records in JSON', 1.5, ({ inputs }) => [
-      'read',
-      inputs.partition,
-      '--format',
-      'ndjson',
-    ]),
+    peer: ownCommand('the same records in JSON', 1.5, ({ inputs }) => readNdjson(inputs.partition)),
   },
   {
     id: 'read-regex',
@@ -219,7 +243,7 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
     peer: {
       name: 'DuckDB, on JSON lines',
       by: 'CPU',
-      atMost: 1.5,
+      atMost: 1,
       command: ({ inputs }) =>
         inputs.duckdb(`SELECT count(*) FROM '${inputs.values}' WHERE ${CONDITION}`),
     },
@@ -254,11 +278,66 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
   {
     id: 'export-decoded',
     work: '`export --value-as decoded`',
-    args: exportTo('orders.parquet', '--value-as', 'decoded'),
+    args: ({ inputs, output }) => exportDecoded(inputs.partition, output),
     peer: duckdbCopying(
-      { name: 'JSON lines to Parquet', format: 'parquet', atMost: 3 },
+      { name: 'JSON lines to Parquet', format: 'parquet', atMost: 2 },
       (inputs) => inputs.values,
     ),
+  },
+  onShape(
+    { id: 'read-headers', work: '`read` as NDJSON, two headers', shape: 'headers' },
+    readNdjson,
+  ),
+  onShape(
+    { id: 'read-cyrillic', work: '`read` as NDJSON, Cyrillic text', shape: 'cyrillic' },
+    readNdjson,
+  ),
+  onShape(
+    {
+      id: 'read-committed',
+      work: '`read --template`, committed transactions',
+      shape: 'transactions',
+    },
+    (partition) => ['read', partition, '--template', TEMPLATE, '--isolation', 'read_committed'],
+  ),
+  {
+    id: 'where-nested',
+    work: '`read --where --count`, nested JSON',
+    args: ({ inputs }) => [
+      'read',
+      inputs.shaped('nested'),
+      '--where',
+      'total.net > 999',
+      '--count',
+    ],
+    peer: plainRecords(({ inputs }) => ['read', inputs.partition, '--where', CONDITION, '--count']),
+  },
+  onShape(
+    { id: 'export-nested', work: 'decoded `export`, nested JSON', shape: 'nested' },
+    exportDecoded,
+  ),
+  onShape(
+    { id: 'export-cyrillic', work: 'decoded `export`, Cyrillic text', shape: 'cyrillic' },
+    exportDecoded,
+  ),
+  onShape(
+    { id: 'export-headers', work: 'decoded `export`, two headers', shape: 'headers' },
+    exportDecoded,
+  ),
+  {
+    id: 'append-transaction',
+    work: '`append -K`, with a header, in a transaction',
+    args: (place) => [
+      ...appendLines(place),
+      ...['--header', 'source=shop', '--producer-id', '1', '--transactional', '--commit'],
+    ],
+    peer: plainRecords(appendLines),
+  },
+  {
+    id: 'import-cyrillic',
+    work: '`import` of CSV, Cyrillic text',
+    args: importing((inputs) => inputs.cyrillicCsv),
+    peer: plainRecords(importing((inputs) => inputs.csv)),
   },
   {
     id: 'groups',
@@ -309,7 +388,7 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
     peer: {
       name: 'kcat, idempotent',
       by: 'wall',
-      atMost: 1.5,
+      atMost: 1.3,
       command: async ({ kafka }) => [
         ...producing(await kafka.empty(24)),
         '-X',
