@@ -7,7 +7,7 @@
  * Native modules are not bundled: the sources load them on first use, and they are installed as dependencies. Other packages that
  * few commands need have files of their own here, loaded on first use, too.
  *
- * A module's text is changed only for a measured gain. Each gain below is how many more instructions `dump-index` of a small
+ * A module's text is changed only to mend a fault, or for a measured gain. Each gain below is how many more instructions `dump-index` of a small
  * index took before that change. With all of them it takes 613 million on Node 20.20, and two equal builds differ by 1 million:
  *
  *   valgrind --tool=cachegrind --cache-sim=no node --predictable --no-opt --hash-seed=1 --random-seed=1 --no-memory-reducer \
@@ -230,6 +230,15 @@ const REPLACED: Readonly<Record<string, readonly (readonly [from: string, to: st
   // Collation loads ICU's tables, but ids are lower-case ASCII. Comparing them directly saves 73 million instructions.
   'config/plugin.js': [
     ['.sort((a, b) => a.id.localeCompare(b.id))', '.sort((a, b) => (a.id < b.id ? -1 : 1))'],
+  ],
+  'config/config.js': [
+    // The search for the shell starts PowerShell on Windows, and throws for a user without an account.
+    ['await (0, os_1.getShell)()', "'unknown'"],
+    // Such a user has no home directory either. oclif's next choice is the temporary directory, to which anybody can write.
+    [
+      '(0, os_1.getHomeDir)()',
+      "(() => { try { return os_1.getHomeDir() } catch { return '/' } })()",
+    ],
   ],
   // Detecting WSL loads node:child_process, for a field that nothing here reads. Skipping it saves 21 million instructions.
   'util/os.js': [

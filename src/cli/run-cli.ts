@@ -1,6 +1,5 @@
 import { Config, Errors, run, settings } from '@oclif/core'
 import { existsSync, readFileSync } from 'node:fs'
-import { userInfo } from 'node:os'
 import { basename, dirname, resolve } from 'node:path'
 import { InvalidArgumentError } from '../errors.ts'
 import { packagedFile } from '../platform/packaged-files.ts'
@@ -55,8 +54,6 @@ export async function runCli(
   // oclif documents this variable, but reads it only for its own help.
   const columns = Number(process.env['OCLIF_COLUMNS'])
   if (columns > 0) settings.columns = columns
-  process.env['NODE_ENV'] ??= 'production'
-  allowUserWithoutAccount()
   guardStandardStreams()
   if (argv.length === 2 && /^(--version|-v) --verbose$/.test(argv.join(' ')))
     return runCli(['version', '--verbose'], options)
@@ -76,18 +73,6 @@ export async function runCli(
     if (argv.includes('--json')) printText('stdout', stringify({ error: errorToJson(refusal) }, 2))
     const color = wantsColor(process.stderr, process.env, ['', ...argv])
     printText('stderr', renderError(refusal, { color }), color)
-  }
-}
-
-/** oclif looks up the account if these variables are missing, and fails for a container's user who has none. */
-function allowUserWithoutAccount(): void {
-  const { env } = process
-  if (env['HOME'] !== undefined && env['SHELL'] !== undefined) return
-  try {
-    userInfo()
-  } catch {
-    env['HOME'] ??= '/'
-    env['SHELL'] ??= '/bin/sh'
   }
 }
 

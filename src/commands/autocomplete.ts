@@ -2,6 +2,7 @@ import { Args, Flags } from '@oclif/core'
 import { BaseCommand } from '../cli/base/base-command.ts'
 import { CACHED_SHELLS, setupLine, writeCompletionCache } from '../cli/completion/cache.ts'
 import { InvalidArgumentError } from '../errors.ts'
+import { userShell } from '../platform/user.ts'
 
 /** Start files of shells and scripts of users call it, so it stays beside `completion`. */
 export default class Autocomplete extends BaseCommand {
@@ -35,7 +36,7 @@ export default class Autocomplete extends BaseCommand {
     const { args, flags } = await this.parse(Autocomplete)
     writeCompletionCache(this.config)
     if (flags['refresh-cache'] || args.action === 'create') return
-    const name = (args.action === 'script' ? args.shell : args.action) ?? this.config.shell
+    const name = (args.action === 'script' ? args.shell : args.action) ?? userShell()
     const shell = CACHED_SHELLS.find((each) => each === name)
     if (shell === undefined) {
       throw new InvalidArgumentError(`autocomplete does not know the shell ${name}`, {

@@ -1,10 +1,11 @@
 /** What differs between Linux, macOS and Windows and between their file systems, and decides what kafkats does. */
 import { readFileSync } from 'node:fs'
+import { linuxCalls } from './linux.ts'
 
 /** With these FAT, exFAT, and many shared and mounted file systems refuse a hard link. Windows reports EISDIR for FAT. */
 const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EISDIR', 'EINVAL']
 
-const isWindows = (): boolean => process.platform === 'win32'
+export const isWindows = (): boolean => process.platform === 'win32'
 
 /** Windows refuses to sync a directory, and Kafka too does without it there. */
 export function syncsDirectories(): boolean {
@@ -28,13 +29,22 @@ export function lacksHardLinks(code: string | undefined): boolean {
 
 /** Whether the locks of other processes can be seen, and with them whether a broker runs on a log directory. */
 export function showsLocks(): boolean {
-  return readProc('locks') !== undefined
+  return linuxCalls() !== undefined || readProc('locks') !== undefined
 }
 
 /** The text of a file below `/proc`; undefined if the system has none, as all but Linux. */
 export function readProc(name: string): string | undefined {
   try {
     return readFileSync(`/proc/${name}`, 'utf8')
+  } catch {
+    return undefined
+  }
+}
+
+/** The resident memory of this process; undefined on Linux without `/proc`, or without a free descriptor. */
+export function residentBytes(): number | undefined {
+  try {
+    return process.memoryUsage.rss()
   } catch {
     return undefined
   }

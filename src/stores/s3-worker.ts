@@ -4,6 +4,7 @@ import type { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { parentPort, workerData } from 'node:worker_threads'
 import { errorCodeOf, messageOf } from '../platform/system-errors.ts'
+import { findHomeDirectory } from '../platform/user.ts'
 import { IDLE_TIMEOUT_MS, s3Client } from './s3-client.ts'
 import { listPrefix } from './s3-listing.ts'
 import type { S3Failure, S3Outcome, S3Range, S3Request, S3WorkerData } from './s3-messages.ts'
@@ -11,6 +12,9 @@ import type { S3Failure, S3Outcome, S3Range, S3Request, S3WorkerData } from './s
 const HEARTBEAT_MS = 1000
 /** The SDK repeats a request that fails, but not one whose body breaks off. */
 const BODY_ATTEMPTS = 3
+
+// The SDK throws for a user without a home directory. A thread has its own copy of the environment.
+if (findHomeDirectory() === undefined) process.env['HOME'] = '/'
 
 const { bucket, options, port, signal } = workerData as S3WorkerData
 const client = await s3Client(options, (note) => port.postMessage(note))

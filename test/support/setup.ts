@@ -21,6 +21,9 @@ const TERMINAL_VARIABLES = [
 ]
 for (const name of TERMINAL_VARIABLES) Reflect.deleteProperty(process.env, name)
 
+// Hints are quoted for the user's shell.
+process.env['SHELL'] = '/bin/bash'
+
 // A restore keeps its journal there.
 process.env['XDG_STATE_HOME'] = temporaryFolder()
 

@@ -1,4 +1,5 @@
 import { linuxCalls } from '../../platform/linux.ts'
+import { residentBytes } from '../../platform/system.ts'
 
 const LOOK_MS = 2000
 /** It takes one call, which would stall a larger process: 19,500 holes in 550 MB took 81 ms. */
@@ -14,17 +15,9 @@ export function returnFreePages(trim = (): unknown => linuxCalls()?.mallocTrim()
   let dueMs = 0
   const timer = setInterval(() => {
     const startMs = performance.now()
-    if (startMs < dueMs || !isSmall()) return
+    if (startMs < dueMs || (residentBytes() ?? Infinity) > SMALL_BYTES) return
     trim()
     dueMs = startMs + (performance.now() - startMs) / MAX_SHARE
   }, LOOK_MS).unref()
   return () => clearInterval(timer)
-}
-
-function isSmall(): boolean {
-  try {
-    return process.memoryUsage.rss() <= SMALL_BYTES
-  } catch {
-    return false // It needs a descriptor.
-  }
 }

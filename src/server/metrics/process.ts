@@ -1,4 +1,6 @@
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
+import { getHeapStatistics } from 'node:v8'
+import { residentBytes } from '../../platform/system.ts'
 import type { Metric } from './text.ts'
 
 /** The delay is sampled with a timer, whose own time is part of what it measures. */
@@ -24,12 +26,15 @@ export class ProcessMetrics {
     const p99 = this.#delay.percentile(99)
     this.#delay.reset()
     const { user, system } = process.cpuUsage()
-    const { rss, heapUsed, external } = process.memoryUsage()
+    const rss = residentBytes()
+    const { used_heap_size: heapUsed, external_memory: external } = getHeapStatistics()
     return [
       gauge('nodejs_eventloop_lag_mean_seconds', 'Mean delay of the event loop.', seconds(mean)),
       gauge('nodejs_eventloop_lag_p99_seconds', '99 % of the delays are shorter.', seconds(p99)),
       gauge('nodejs_eventloop_lag_max_seconds', 'Longest delay of the event loop.', seconds(max)),
-      gauge('process_resident_memory_bytes', 'Resident memory.', rss),
+      ...(rss === undefined
+        ? []
+        : [gauge('process_resident_memory_bytes', 'Resident memory.', rss)]),
       gauge('nodejs_heap_size_used_bytes', 'JavaScript heap in use.', heapUsed),
       gauge('nodejs_external_memory_bytes', 'Buffers and other memory outside the heap.', external),
       {

@@ -5,12 +5,13 @@ const MAX_FILES = 1_048_576
 /** What most systems allow if nothing was set. */
 const USUAL_FILES = 1024
 
+let reportedLimit: unknown
+
 /** How many files and sockets this process may have open (`ulimit -n`). Node.js raises its own limit to the hard one. */
 export function openFileLimit(): number {
   // Handles of Windows have no such limit.
   if (process.platform === 'win32') return MAX_FILES
-  const limit = limitOf(process.platform === 'linux' ? fromProc() : fromReport())
-  return Math.min(MAX_FILES, limit)
+  return Math.min(MAX_FILES, limitOf(fromProc() ?? (reportedLimit ??= fromReport())))
 }
 
 function fromProc(): unknown {
@@ -19,10 +20,18 @@ function fromProc(): unknown {
 
 /** The report takes several ms, and no other call of Node.js has the limit. */
 function fromReport(): unknown {
-  const report = process.report.getReport() as {
-    readonly userLimits?: { readonly open_files?: { readonly soft?: unknown } }
+  const report: NodeJS.ProcessReport & { excludeNetwork?: boolean } = process.report
+  const { excludeNetwork = false } = report
+  // Otherwise the report waits for the host names of all open sockets.
+  report.excludeNetwork = true
+  try {
+    const { userLimits } = report.getReport() as {
+      readonly userLimits?: { readonly open_files?: { readonly soft?: unknown } }
+    }
+    return userLimits?.open_files?.soft
+  } finally {
+    report.excludeNetwork = excludeNetwork
   }
-  return report.userLimits?.open_files?.soft
 }
 
 function limitOf(value: unknown): number {

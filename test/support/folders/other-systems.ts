@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
-import { resolve, sep } from 'node:path'
+import { basename, dirname, join, resolve, sep } from 'node:path'
 import { onTestFinished, vi } from 'vitest'
 
 /** Makes `node:fs` and `process.platform` behave as on another system until the test ends. Paths keep their slashes. */
@@ -12,6 +12,54 @@ export const IMITATIONS = {
     }),
   macOS: (): void => imitate('darwin', withoutProc),
   Windows: (): void => imitate('win32', asWindows),
+}
+
+/** Below a directory, names are found in any letter case and keep their first spelling, until the test ends. */
+export function ignoreLetterCase(top: string, platform: string): void {
+  const { existsSync, readdirSync } = fs
+  const stored = (path: string): string => {
+    if (!path.startsWith(top + sep) || existsSync(path)) return path
+    const [dir, name] = [stored(dirname(path)), basename(path)]
+    const names = existsSync(dir) ? readdirSync(dir) : []
+    return join(dir, names.find((each) => each.toLowerCase() === name.toLowerCase()) ?? name)
+  }
+  const wrap = (object: object, name: string): void => {
+    const calls = object as Record<string, (...all: unknown[]) => unknown>
+    const call = calls[name]
+    vi.spyOn(calls, name).mockImplementation((...all) =>
+      call?.(...all.map((each) => (typeof each === 'string' ? stored(each) : each))),
+    )
+  }
+  imitate(platform, () => {
+    const names = 'access exists link lstat mkdir open readdir rename rm rmdir stat unlink utimes'
+    for (const name of names.split(' ')) wrap(fs, `${name}Sync`)
+    wrap(fs.realpathSync, 'native')
+  })
+}
+
+/** On a system without `/proc`, every `open` with a flag fails as `codeNow` says, until the test ends. */
+export function failOpenWith(
+  platform: string,
+  flag: number,
+  codeNow: () => string | undefined,
+): void {
+  const { openSync } = fs
+  imitate(platform, () => {
+    withoutProc()
+    vi.spyOn(fs, 'openSync').mockImplementation((path, flags, mode) => {
+      const code = (Number(flags) & flag) === 0 ? undefined : codeNow()
+      return code === undefined ? openSync(path, flags, mode) : refuse(code, 'open')
+    })
+  })
+}
+
+/** Linux without `/proc`, until the test ends. */
+export function unmountProc(): void {
+  imitate('linux', () => {
+    withoutProc()
+    const missing = (): never => refuse('ENOENT', 'uv_resident_set_memory')
+    Object.assign(vi.spyOn(process, 'memoryUsage').mockImplementation(missing), { rss: missing })
+  })
 }
 
 function imitate(platform: string, change: () => void): void {

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { homedir, userInfo } from 'node:os'
 import { dirname, isAbsolute, join } from 'node:path'
 import { InvalidInputError, StorageIoError } from '../../../errors.ts'
 import { diskFileSystem as fs, makeDurableDirectory, replaceFile } from '../../../storage/index.ts'
+import { findHomeDirectory } from '../../../platform/user.ts'
 
 /** A config that a restore has set for its own sake. */
 export interface ReplacedConfig {
@@ -79,12 +79,8 @@ export class Journal {
 function stateDirectory(): string {
   const given = process.env['XDG_STATE_HOME'] ?? ''
   if (isAbsolute(given)) return given
-  try {
-    return join(homedir() || userInfo().homedir, '.local', 'state')
-  } catch {
-    // The user of a container may have neither HOME nor an account.
-    return '/var/lib'
-  }
+  const home = findHomeDirectory()
+  return home === undefined ? '/var/lib' : join(home, '.local', 'state')
 }
 
 function parsed(text: string): JournalEntry | undefined {
