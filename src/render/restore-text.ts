@@ -10,6 +10,7 @@ import { shellQuoted } from '../text/shell-quoted.ts'
 import { formatCount, formatTime, plural } from './format.ts'
 import { renderTable } from './table.ts'
 import { wrap } from './wrap.ts'
+import { hasWindowsShell } from '../platform/user.ts'
 
 interface Layout {
   readonly width: number
@@ -114,7 +115,7 @@ function retentionFlags({ retention, hasSourceConfigs }: RestoredTopic): string 
   )
   return [
     ...(added.length > 0 ? ['--add-config', shellQuoted(added.join())] : []),
-    ...(deleted.length > 0 ? ['--delete-config', deleted.join()] : []),
+    ...(deleted.length > 0 ? ['--delete-config', shellQuoted(deleted.join())] : []),
   ].join(' ')
 }
 
@@ -125,7 +126,12 @@ function configsCommand(
   flags: string,
   width: number,
 ): string {
-  const tool = `kafka-configs.sh ${connection.map(shellQuoted).join(' ')} --alter \\`
+  const alter = `${connection.map(shellQuoted).join(' ')} --alter`
+  if (hasWindowsShell())
+    return topics
+      .map((topic) => `  kafka-configs.bat ${alter} --topic ${topic} ${flags}`)
+      .join('\n')
+  const tool = `kafka-configs.sh ${alter} \\`
   if (topics.length === 1) return `  ${tool}\n    --topic ${topics.join()} ${flags}`
   const loop = wrap(`for topic in ${topics.join(' ')}; do`, width - 6).replaceAll('\n', ' \\\n    ')
   return `  ${loop}\n    ${tool}\n      --topic "$topic" ${flags}\n  done`

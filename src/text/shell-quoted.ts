@@ -1,12 +1,70 @@
+import { userShell } from '../platform/user.ts'
 import { escapeForShell, escapeLine } from './escape.ts'
 
+const PLAIN_EVERYWHERE = /^[\w+:./-]+$/
+const PLAIN_ON_UNIX = /^[\w@%+=:,./-]+$/
+const PLAIN_ON_WINDOWS = /^(?!~)[\w+=:./\\~-]+$/
+
 /**
- * A word as a shell has to be given it: in quotes if it has blanks or other characters that mean something there. For paths
- * and names in commands that messages propose. Control characters are written in the `$'…'` form of bash and zsh, so that the
- * command can be printed safely and still be pasted.
+ * A word as the user's shell has to be given it: in quotes if it has blanks or other characters that mean something there. For
+ * paths and names in commands that messages propose. Control characters are written as the shell's escapes, so that the command
+ * can be printed safely and still be pasted; only cmd.exe has none.
  */
 export function shellQuoted(word: string): string {
-  if (/^[\w@%+=:,./-]+$/.test(word)) return word
-  if (escapeLine(word) !== word) return `$'${escapeForShell(word).replaceAll("'", '\\x27')}'`
+  if (PLAIN_EVERYWHERE.test(word)) return word
+  switch (userShell()) {
+    case 'cmd':
+      return cmdQuoted(word)
+    case 'powershell':
+      return powershellQuoted(word)
+    case 'fish':
+      return fishQuoted(word)
+    default:
+      return bashQuoted(word)
+  }
+}
+
+/** {@link shellQuoted} for bash and zsh. */
+export function bashQuoted(word: string): string {
+  if (PLAIN_ON_UNIX.test(word)) return word
+  if (hasControls(word)) return `$'${escapeForShell(word).replaceAll("'", '\\x27')}'`
   return `'${word.replaceAll("'", `'\\''`)}'`
+}
+
+function fishQuoted(word: string): string {
+  if (PLAIN_ON_UNIX.test(word)) return word
+  const escaped = word.replace(/['\\]/g, '\\$&')
+  return `'${replaceControls(escaped, (each) => `'${escapeForShell(each)}'`)}'`
+}
+
+/** Double quotes mean the same in cmd.exe, which is hard to tell from PowerShell. Typographic quotes count as quotes here. */
+function powershellQuoted(word: string): string {
+  if (PLAIN_ON_WINDOWS.test(word)) return word
+  const escaped = word.replace(/[$`"“”„]/g, '`$&')
+  const asCode = (unit: string): string => `$([char]${unit.charCodeAt(0)})`
+  return `"${replaceControls(escaped, (each) => each.replace(/[^]/g, asCode))}"`
+}
+
+/** cmd.exe expands `%NAME%` even in quotes, and takes a caret as an escape only outside of them. */
+function cmdQuoted(word: string): string {
+  if (PLAIN_ON_WINDOWS.test(word)) return word
+  return escapeLine(word).replace(/%|[^%]+|^$/g, (part) =>
+    part === '%' ? '^%' : windowsQuoted(part),
+  )
+}
+
+/**
+ * A word in the quotes that programs on Windows take off their arguments. A quote in it is doubled, because cmd.exe would take
+ * `\"` for the end, and act on what follows.
+ */
+export function windowsQuoted(word: string): string {
+  return `"${word.replace(/(?<!\\)(\\*)("|$)/g, '$1$1$2$2')}"`
+}
+
+function hasControls(text: string): boolean {
+  return escapeLine(text) !== text
+}
+
+function replaceControls(text: string, escape: (character: string) => string): string {
+  return text.replace(/[^ -~]/gu, (each) => (hasControls(each) ? escape(each) : each))
 }

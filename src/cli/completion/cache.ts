@@ -5,7 +5,7 @@
 import type { Config } from '@oclif/core'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { bashQuoted } from '../../text/shell-quoted.ts'
 import { bashCompletion } from './bash.ts'
 import { powershellCompletion, zshCompletion } from './oclif.ts'
 
@@ -20,7 +20,7 @@ function setupPath({ cacheDir, bin }: Config, shell: Shell): string {
 
 export function writeCompletionCache(config: Config): void {
   const zshFunctions = join(config.cacheDir, 'autocomplete/functions/zsh')
-  const zshSetup = `fpath=(${shellQuoted(zshFunctions)} $fpath)\nautoload -Uz compinit\ncompinit\n`
+  const zshSetup = `fpath=(${bashQuoted(zshFunctions)} $fpath)\nautoload -Uz compinit\ncompinit\n`
   for (const [path, text] of [
     [setupPath(config, 'bash'), bashCompletion(config.bin, config.commands)],
     [setupPath(config, 'zsh'), zshSetup],
@@ -36,6 +36,6 @@ export function writeCompletionCache(config: Config): void {
 export function setupLine(config: Config, shell: Shell): string {
   const path = setupPath(config, shell)
   if (shell === 'powershell') return `. '${path.replaceAll("'", "''")}'`
-  const quoted = shellQuoted(path)
+  const quoted = bashQuoted(path)
   return `test -f ${quoted} && source ${quoted} # ${config.bin} autocomplete setup`
 }

@@ -18,6 +18,7 @@ import type { FindingReporter } from '../finding.ts'
 import { holdsLog } from '../locate/below.ts'
 import { believedHeaders } from '../scan/believed-headers.ts'
 import { reportUnchecked } from './unchecked.ts'
+import { hasWindowsShell } from '../../platform/user.ts'
 
 /** Not part of a log: a KRaft quorum's own file, and what kafkats puts into a partition directory. */
 const KNOWN_NAMES = new Set(['quorum-state', '.lock'])
@@ -150,11 +151,12 @@ function hasRecords(fileSystem: FileSystem, dir: string, logs: ReadonlySet<bigin
 
 function reportTooDeep(dir: string, below: string, reporter: FindingReporter): void {
   const [to, from] = [dir, below].map(shellQuoted)
+  const command = hasWindowsShell() ? '' : `:\nmv ${from}/* ${to} && rmdir ${from}`
   reporter.report(
     'N9-folder-too-deep',
     { file: dir },
     `the files of the partition are one directory too deep, in ${below}: a broker does not find them`,
-    `move them up, before a broker starts:\nmv ${from}/* ${to} && rmdir ${from}`,
+    `move them up, before a broker starts${command}`,
   )
 }
 

@@ -1,3 +1,4 @@
+import { devNull } from 'node:os'
 import type {
   LastTransactions,
   OpenTransaction,
@@ -6,6 +7,7 @@ import type {
 import { formatCount, formatTime, renderTable } from '../table.ts'
 import { escapeLine } from '../../text/escape.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
+import { hasWindowsShell } from '../../platform/user.ts'
 
 /** What determines the last stable offset, the open transactions, and the last completed ones. */
 export function transactionsText(
@@ -75,11 +77,12 @@ function remedies(open: readonly OpenTransaction[], dir: string): string[] {
   if (open.some(({ markerOffset }) => markerOffset !== undefined)) {
     return [`${ENDED}\n  kafkats reindex ${path}`]
   }
+  const noInput = hasWindowsShell() ? devNull : '/dev/null'
   const aborts = open
     .filter(({ coordinator }) => coordinator?.isHanging === true)
     .map(
       ({ producerId, producerEpoch }) =>
-        `  kafkats append ${path} /dev/null --transactional --producer-id ${producerId} --producer-epoch ${producerEpoch} --abort`,
+        `  kafkats append ${path} ${noInput} --transactional --producer-id ${producerId} --producer-epoch ${producerEpoch} --abort`,
     )
   return aborts.length === 0 ? [] : [[HANGING, ...aborts].join('\n')]
 }

@@ -12,6 +12,7 @@ import {
   TIME_INDEX_SUFFIX,
   TXN_INDEX_SUFFIX,
 } from '../files/names.ts'
+import { hasWindowsShell } from '../../platform/user.ts'
 
 /** Kafka's loader reads the beginning of every name with one of these suffixes as an offset. */
 const NAMED_BY_OFFSET = [
@@ -51,6 +52,7 @@ export function isOfMacOs(name: string): boolean {
 
 /** How to remove them all. @param dir a partition directory, or a log directory */
 export function removeMacOsFilesHint(dir: string): string {
+  if (hasWindowsShell()) return `remove what macOS has added: all files named ._* below ${dir}`
   return `remove what macOS has added:\nfind ${shellQuoted(dir)} -name '._*' -type f -delete`
 }
 
