@@ -1,7 +1,9 @@
-import { spawn } from 'node:child_process'
+import { type ChildProcess, spawn, type SpawnOptions } from 'node:child_process'
 import { constants } from 'node:os'
 import { InvalidArgumentError } from '../errors.ts'
 import { messageOf } from '../platform/system-errors.ts'
+import { isWindows } from '../platform/system.ts'
+import { cmdArguments, findBatchFile } from './batch-file.ts'
 import { STOP_SIGNALS } from './signals.ts'
 
 /** What shells answer for a command that is not there, and for one that cannot be started. */
@@ -34,8 +36,10 @@ export function runChild(
   onError: (reason: string) => void,
 ): Promise<number> {
   return new Promise((done) => {
-    const child = spawn(command, args, { stdio: 'inherit', env: { ...process.env, ...env } })
+    const child = start(command, args, { stdio: 'inherit', env: { ...process.env, ...env } })
     const pass = (signal: NodeJS.Signals): void => {
+      // On Windows every signal comes from the console, which tells the command too, and kill() would end it at once.
+      if (isWindows()) return
       // Ctrl-C in a terminal reaches the command without us; twice would make test runners give up at once.
       if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal)
     }
@@ -52,4 +56,11 @@ export function runChild(
       finish(status ?? SIGNALED + (signal === null ? 0 : constants.signals[signal]))
     })
   })
+}
+
+function start(command: string, args: readonly string[], options: SpawnOptions): ChildProcess {
+  const batchFile = isWindows() ? findBatchFile(command) : undefined
+  if (batchFile === undefined) return spawn(command, args, options)
+  const cmd = process.env['ComSpec'] ?? 'cmd.exe'
+  return spawn(cmd, cmdArguments(batchFile, args), { ...options, windowsVerbatimArguments: true })
 }
