@@ -23,7 +23,7 @@ import { hasFileModes } from '../platform/system.ts'
 import { adoptionText } from '../render/adoption.ts'
 import { openedLines } from '../render/opened-logs.ts'
 import type { ServedSource } from '../server/start/single-node.ts'
-import { diskFileSystem, rootLockState } from '../storage/index.ts'
+import { diskFileSystem, hasLiveWriter } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
 
 const READABLE_BY_OTHERS = 0o077
@@ -134,8 +134,7 @@ The users file has one name:password or name:verifier on each line.`
     for (const each of source?.chosenPaths ?? [dir, ...moreDirs])
       requireDataRoot(each, source?.fs ?? diskFileSystem)
     // The files of an earlier run would announce this one. Those of a broker that runs stay.
-    const isRefused = (): boolean =>
-      !flags['read-only'] && rootLockState(diskFileSystem, dir) === 'held'
+    const isRefused = (): boolean => !flags['read-only'] && hasLiveWriter(diskFileSystem, dir, dir)
     const addressFiles = [readyFile, controlFile].filter((file) => file !== undefined)
     if (addressFiles.length > 0 && !isRefused()) removeAddressFiles(announcement)
     if (source !== undefined && flags.adopt !== undefined)

@@ -1,10 +1,16 @@
-import { statSync } from 'node:fs'
+import { closeSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { PartitionLockedError } from '../../errors.ts'
 import { readProc } from '../../platform/system.ts'
 import { CLEAN_SHUTDOWN_NAME, ROOT_LOCK_NAME } from './data-root.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
-import { isOwnerAlive, PARTITION_LOCK_NAME, readLockOwner } from './partition-lock.ts'
+import { isInUse, openLocked } from './exclusive-open.ts'
+import {
+  type HeldFile,
+  isOwnerAlive,
+  PARTITION_LOCK_NAME,
+  readLockOwner,
+} from './partition-lock.ts'
 import { isPosixLocked, tryPosixLock } from './posix-lock.ts'
 
 /** How the guard learns of OS locks; tests put their own in its place. */
@@ -72,8 +78,14 @@ export function ensureNoBroker(
           return
         case 'held':
           throw brokerIsRunning(root, file)
-        case 'unavailable':
+        case 'unavailable': {
+          const isUsed = isInUse(file)
+          if (isUsed === true) throw brokerIsRunning(root, file)
+          // Kafka locks a dead kafkats's file without changing it, so the name in it is not enough. An empty file stays
+          // unknown, because Kafka often runs in a virtual machine here, whose locks may not show.
+          if (isUsed === false && readLockOwner(fs, file) !== undefined) return
           if (options.brokerIsStopped === true) return
+        }
       }
       throw new PartitionLockedError(
         `${file} exists and ${CLEAN_SHUTDOWN_NAME} does not, so a broker may be running on ${root}`,
@@ -110,15 +122,28 @@ function tryLock(
  * Takes the OS lock on a log directory's `.lock`, which exists, so that no broker starts before the file is closed.
  * Throws PartitionLockedError if a broker was faster; if the system has no such call, the file alone has to do.
  */
-export function holdRootLock(fs: FileSystem, root: string, probe: LockProbe = SYSTEM): OpenFile {
+export function holdRootLock(fs: FileSystem, root: string, probe: LockProbe = SYSTEM): HeldFile {
   const path = join(root, ROOT_LOCK_NAME)
   const file = fs.open(path, 'read-write')
-  if (probe.lock(file.fd) !== 'held') return file
+  const state = probe.lock(file.fd)
+  const lock = state === 'unavailable' && file.fd >= 0 ? openLocked(path) : state
+  if (lock === 'acquired' || lock === 'unavailable') return file
+  const { inode } = file
   file.close()
+  if (lock !== 'held') return heldBy(lock, inode)
   throw new PartitionLockedError(`a broker has just started on ${root}`, {
     file: path,
     hint: 'stop the broker first, or work on a copy of the partition',
   })
+}
+
+function heldBy(fd: number, inode: HeldFile['inode']): HeldFile {
+  let isOpen = true
+  const close = (): void => {
+    if (isOpen) closeSync(fd)
+    isOpen = false
+  }
+  return { inode, close }
 }
 
 /**

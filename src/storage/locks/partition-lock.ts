@@ -34,9 +34,12 @@ export interface LockOptions {
   readonly isAlive?: ((owner: LockOwner) => boolean | 'unknown') | undefined
 }
 
+/** A file that stays locked until it is closed. */
+export type HeldFile = Pick<OpenFile, 'inode' | 'close'>
+
 interface AcquireOptions extends LockOptions {
   /** Keeps others from a dead writer's file while it is replaced, or throws. */
-  readonly holdDead?: () => OpenFile
+  readonly holdDead?: () => HeldFile
 }
 
 interface WrittenLock {
@@ -44,7 +47,7 @@ interface WrittenLock {
   /** Holds the OS lock. */
   readonly fd: number | undefined
   /** Stays locked, too: a broker may have opened it a moment before. */
-  readonly replaced?: OpenFile | undefined
+  readonly replaced?: HeldFile | undefined
 }
 
 /**
@@ -55,7 +58,7 @@ export class PartitionLock {
   readonly #fs: FileSystem
   readonly #path: string
   readonly #text: Buffer
-  readonly #replaced: OpenFile | undefined
+  readonly #replaced: HeldFile | undefined
   #fd: number | undefined
   /** A dead writer's lock was found. */
   readonly tookOver: boolean
@@ -188,6 +191,8 @@ function ensureDead(
   const holder = ownerIn(lock)
   const alive = holder === undefined ? false : isAlive(holder)
   if (holder !== undefined && alive !== false) {
+    const isCertain = holder.startTime !== '' || holder.hasOsLock === true
+    const ifReused = isCertain ? '' : `; if another program has that number now, remove ${path}`
     throw new PartitionLockedError(
       alive === 'unknown'
         ? `${dir} is locked by process ${holder.pid} on ${holder.host}`
@@ -197,7 +202,7 @@ function ensureDead(
         hint:
           alive === 'unknown'
             ? `when that process no longer runs, remove ${path}`
-            : 'wait until it is done, or stop it',
+            : `wait until it is done, or stop it${ifReused}`,
       },
     )
   }
@@ -305,7 +310,13 @@ function readLock(fs: FileSystem, path: string): Buffer {
 
 /** The kafkats that a lock file names; undefined for one without an owner, such as a broker's, and if there is none. */
 export function readLockOwner(fs: FileSystem, path: string): LockOwner | undefined {
-  return fs.exists(path) ? ownerIn(readLock(fs, path)) : undefined
+  try {
+    return fs.exists(path) ? ownerIn(readLock(fs, path)) : undefined
+  } catch (error) {
+    // Windows lets nobody read a file that Kafka has locked.
+    if (osErrorCode(error) === 'EBUSY') return undefined
+    throw error
+  }
 }
 
 /** Undefined for a lock without an owner: its writer gave up. */
@@ -346,7 +357,9 @@ export function isOwnerAlive(owner: LockOwner, path: string): boolean | 'unknown
   const stat = statOf(owner.pid)
   // A dead process that its parent has not asked after still answers to signals, in some containers for ever.
   if (stat?.state === 'Z') return false
-  return stat === undefined || owner.startTime === '' || stat.startTime === owner.startTime
+  // Without a start time, only the OS lock tells the owner from a later process with its number.
+  if (stat === undefined || owner.startTime === '') return isLocked ?? true
+  return stat.startTime === owner.startTime
 }
 
 /** Fields 3 and 22 of /proc/PID/stat, after the command's name, which may hold blanks; undefined if there is no /proc. */

@@ -7,19 +7,19 @@ import {
   type LockProbe,
 } from './data-root-guard.ts'
 import { ROOT_LOCK_NAME } from './data-root.ts'
-import type { FileSystem, OpenFile } from '../files/file-system.ts'
+import type { FileSystem } from '../files/file-system.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
-import { PartitionLock } from './partition-lock.ts'
+import { type HeldFile, PartitionLock } from './partition-lock.ts'
 
 /** The `.lock` of a log directory, taken from other writers by its content and from brokers by an OS lock. */
 export class RootLock {
   /** Removes the lock file. */
   readonly #remove: () => void
-  readonly #file: OpenFile | undefined
+  readonly #file: HeldFile | undefined
   /** Why the file could not name its writer: the disk is full. */
   readonly spaceError: Error | undefined
 
-  private constructor(remove: () => void, file: OpenFile | undefined, spaceError?: Error) {
+  private constructor(remove: () => void, file: HeldFile | undefined, spaceError?: Error) {
     this.spaceError = spaceError
     this.#remove = remove
     this.#file = file
@@ -41,7 +41,7 @@ export class RootLock {
 
   static #acquire(fs: FileSystem, root: string, probe: LockProbe | undefined): RootLock {
     // A dead one's file is put aside by its name: first the OS lock on it, so that no broker has it meanwhile.
-    const hold = (): OpenFile => holdRootLock(fs, root, probe)
+    const hold = (): HeldFile => holdRootLock(fs, root, probe)
     const lock = PartitionLock.acquire(fs, root, { holdDead: hold })
     try {
       return new RootLock(() => lock.release(), lock.hasOsLock ? undefined : hold())
