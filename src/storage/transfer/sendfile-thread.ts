@@ -56,6 +56,8 @@ export class SendfileThread {
 
   /** Undefined if the calls cannot be made in this process, or no thread starts. @param entry what the thread runs; for tests */
   static start(entry: URL = workerEntry('sendfile')): SendfileThread | undefined {
+    // Bun and Deno do not show the descriptors of sockets, and Deno refuses to write to the eventfd.
+    if ('bun' in process.versions || 'deno' in process.versions) return undefined
     const native = Sendfile.load()
     const bell = native?.openBell()
     if (native === undefined || bell === undefined) return undefined
