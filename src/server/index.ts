@@ -3,11 +3,13 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../errors.ts'
+import { unsyncedFileSystem } from '../storage/index.ts'
 import type { TestCluster } from '../test-cluster/cluster.ts'
 import type { ClusterOptions, ClusterTopic } from '../test-cluster/options.ts'
 import { Broker } from './broker.ts'
 import type { BrokerOptions } from './broker-options.ts'
 import { BROKER_OPTION_TYPES, checkedOptions, FOREIGN_OPTIONS } from './start/option-types.ts'
+import { startSingleNode } from './start/single-node.ts'
 import { unappliedOptions, warnOfUnapplied } from './start/unapplied-options.ts'
 
 export {
@@ -77,7 +79,7 @@ export async function startBroker(given: StartOptions = {}): Promise<Broker> {
   const temporary = mkdtempSync(join(tmpdir(), 'kafkats-'))
   const remove = (): void => rmSync(temporary, { recursive: true, force: true })
   try {
-    return await Broker.start({
+    const own: BrokerOptions = {
       ...options,
       dir: temporary,
       port,
@@ -86,7 +88,9 @@ export async function startBroker(given: StartOptions = {}): Promise<Broker> {
         remove()
         onClosed?.()
       },
-    })
+    }
+    // Nobody opens a temporary directory after a power loss, so it needs no fsync.
+    return Broker.of(await startSingleNode(own, { fs: unsyncedFileSystem, dirs: [temporary] }))
   } catch (error) {
     remove()
     throw error

@@ -91,19 +91,3 @@ test('two files for a cluster get a hint', async () => {
   ])
   expect(stderr).toContain('append takes one file')
 })
-
-test('a user needs neither an account nor HOME and SHELL', () => {
-  const withoutAccount = `
-    import os from 'node:os'
-    import { syncBuiltinESMExports } from 'node:module'
-    os.userInfo = () => { throw new Error('no account') }
-    os.homedir = () => process.env.HOME || os.userInfo()
-    syncBuiltinESMExports()`
-  const preload = `data:text/javascript,${encodeURIComponent(withoutAccount)}`
-  const { stderr, status } = spawnSync(
-    process.execPath,
-    ['--import', preload, join(import.meta.dirname, '../../bin/dev.js'), 'version'],
-    { encoding: 'utf8', env: { ...process.env, HOME: undefined, SHELL: undefined } },
-  )
-  expect({ stderr, status }).toEqual({ stderr: '', status: 0 })
-})

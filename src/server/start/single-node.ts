@@ -58,7 +58,7 @@ const UNKNOWN_TOPICS =
 /** To start over a directory that others write to. */
 const MAX_ATTEMPTS = 3
 
-/** What a broker that only reads serves in place of `dir`: all log directories of a node, which may be in a bucket or an archive. */
+/** Where the logs are. A broker that only reads serves, in place of `dir`, all log directories of a node, which may be in a bucket or an archive. */
 export interface ServedSource {
   readonly fs: FileSystem
   readonly dirs: readonly string[]
@@ -98,7 +98,7 @@ async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Pr
   await ensureFree({ host: options.host ?? DEFAULT_HOST, port: options.port ?? DEFAULT_PORT })
   const { nodeId, releaseVersion, topics = {} } = options
   const level = releaseVersion === undefined ? undefined : levelOfRelease(releaseVersion)
-  const disk = new UntouchedFileSystem(diskFileSystem)
+  const disk = new UntouchedFileSystem(fs)
   // Read before the store is opened, so that logs open with their topics' settings.
   const metadataLog = readOnly ? undefined : readMetadataLog(disk, options.dir)
   const node = new NodeLayout(dirs, { fs, stateOf: metadataLog && (() => metadataLog.state) })
@@ -116,6 +116,7 @@ async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Pr
   config.useDynamic(() => (metadata?.image ?? found)?.brokerConfigs ?? noConfigs)
   const logOptions: LogManagerOptions = {
     ...logOptionsOf(config, options),
+    fs,
     readOnly,
     toEnd: options.toEnd,
     configOf: (topic) =>
@@ -144,7 +145,7 @@ async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Pr
     })
   // Read before the logs, which a running broker may be appending to.
   const ends = new Map(readOnly ? dirs.flatMap((dir) => [...notedEnds(dir, fs)]) : [])
-  const logs = planned?.logs ?? openToRead(dirs, { ...logOptions, fs })
+  const logs = planned?.logs ?? openToRead(dirs, logOptions)
   const recovered = !logs.wasClosedCleanly && logs.logs.size + logs.offline.size > 0
   try {
     const store: MetadataStore =
@@ -155,6 +156,7 @@ async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Pr
               open: unlessStillFull(
                 (isFirst) =>
                   KraftMetadataStore.openInSteps(options.dir, {
+                    fs,
                     known: isFirst ? { log: metadataLog } : undefined,
                     folders: () => adoptFolders(planned.logs),
                     minInsyncReplicas: config.topicDefaults['min.insync.replicas'],
