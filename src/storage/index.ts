@@ -50,6 +50,7 @@ export {
 export type { ClockSkew } from './config/clock-skew.ts'
 export { type ConfigProperties, type LogConfig, parseLogConfig } from './config/log-config.ts'
 export { diskFileSystem, unsyncedFileSystem } from './files/disk.ts'
+export { inStoredCase, refuseOtherCase } from './files/letter-case.ts'
 export {
   ForwardingFile,
   ForwardingFileSystem,

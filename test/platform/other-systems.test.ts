@@ -1,4 +1,12 @@
-import { readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  readFileSync,
+  renameSync,
+  statSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
+import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
@@ -12,9 +20,10 @@ import Reindex from '../../src/commands/reindex.ts'
 import Truncate from '../../src/commands/truncate.ts'
 import Verify from '../../src/commands/verify.ts'
 import { startBroker } from '../../src/server/index.ts'
-import { Log } from '../../src/storage/index.ts'
-import { IMITATIONS } from '../support/folders/other-systems.ts'
+import { Log, PartitionWriter } from '../../src/storage/index.ts'
+import { failOpenWith, ignoreLetterCase, IMITATIONS } from '../support/folders/other-systems.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { linuxDescribe } from '../support/linux.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const LOG = '00000000000000000000.log'
@@ -89,5 +98,74 @@ describe.each(Object.entries(IMITATIONS))('on %s', (_, imitate) => {
     expect(stdout).not.toMatch(/is running +yes/)
     expect(stdout.includes('unknown whether a broker')).toBe(process.platform !== 'linux')
     await succeeds(Recover, [dir, '--broker-is-stopped'])
+  })
+})
+
+linuxDescribe.each([
+  ['darwin', 0x20, 'EAGAIN'],
+  ['win32', 0x1000_0000, 'EBUSY'],
+])('the lock of a killed broker on %s', (platform, exclusiveFlag, codeIfHeld) => {
+  test('is taken over only if it was a kafkats, and Kafka is known not to have it', async () => {
+    let code: string | undefined
+    failOpenWith(platform, exclusiveFlag, () => code)
+    const dir = temporaryFolder()
+    await (await startBroker({ dir, topics: { t: {} } })).halt('crash')
+    const lock = join(dir, '.lock')
+    writeFileSync(lock, '')
+    await expect(startBroker({ dir })).rejects.toThrow('may be running')
+    writeFileSync(lock, JSON.stringify({ pid: 2 ** 22 + 1, host: hostname(), startTime: '' }))
+    code = 'ENOTSUP'
+    await expect(startBroker({ dir })).rejects.toThrow('may be running')
+    code = codeIfHeld
+    await expect(startBroker({ dir })).rejects.toThrow('a broker is running')
+    const repair = await runCommand(Recover, [dir, '--broker-is-stopped'])
+    expect(repair.stderr).toContain('a broker is running')
+    code = undefined
+    await (await startBroker({ dir })).close()
+  })
+})
+
+linuxDescribe.each(['linux', 'darwin'])('on a disk of %s that ignores letter case', (platform) => {
+  async function logDirectory(): Promise<string> {
+    const dir = temporaryFolder()
+    await (await startBroker({ dir, topics: { orders: {} } })).close()
+    await succeeds(Append, [join(dir, 'orders-0')], { stdin: 'a\nb\n' })
+    ignoreLetterCase(dir, platform)
+    return dir
+  }
+
+  test('commands use the checkpoints of the stored name', async () => {
+    const root = await logDirectory()
+    const typed = join(root, 'Orders-0')
+    await succeeds(Append, [typed], { stdin: 'c\n' })
+    await succeeds(Truncate, [typed, '--before-offset', '1', '--yes'])
+    expect(await values(join(root, 'orders-0'))).toBe('bc')
+    expect(await values(typed)).toBe('bc')
+    expect(await values(join(typed, LOG.toUpperCase()))).toBe(
+      await values(join(root, 'orders-0', LOG)),
+    )
+    for (const command of [Verify, Recover])
+      expect(await succeeds(command, [typed, '--json'])).not.toMatch(/^\[|Orders/)
+  })
+
+  test('the library takes the stored name, also that of a link', async () => {
+    const root = await logDirectory()
+    const target = join(temporaryFolder(), 'ORDERS-0')
+    renameSync(join(root, 'orders-0'), target)
+    symlinkSync(target, join(root, 'orders-0'))
+    const writer = PartitionWriter.open(join(root, 'Orders-0'))
+    writer.close({ isOnlyReplica: true })
+    const log = Log.open(join(root, 'Orders-0'), { readOnly: true })
+    log.close()
+    expect([writer.log.topic, log.topic]).toEqual(['orders', 'orders'])
+  })
+
+  test('a new topic does not get the directory of another', async () => {
+    const root = await logDirectory()
+    const run = await runCommand(Append, [root, '--topic', 'Orders', '--partitions', '2'], {
+      stdin: 'c\n',
+    })
+    expect(run.stderr).toContain('Orders-0 and orders-0 differ only in letter case')
+    expect(await values(join(root, 'orders-0'))).toBe('ab')
   })
 })

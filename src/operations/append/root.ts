@@ -10,6 +10,7 @@ import {
   parsePartitionFolder,
   partitionFolderName,
   RootSession,
+  refuseOtherCase,
 } from '../../storage/index.ts'
 import { FolderAppender, type FolderAppendOptions } from './folder.ts'
 import type { PartitionerFactory } from './partitioner.ts'
@@ -173,11 +174,14 @@ class RootSink implements RecordSink {
   create(topic: string, partitions: number): void {
     for (let partition = 0; partition < partitions; partition++) {
       const name = partitionFolderName(topic, partition)
-      if (!diskFileSystem.exists(join(this.#root, name))) this.#open(name)
+      const dir = join(this.#root, name)
+      if (diskFileSystem.exists(dir)) refuseOtherCase(dir)
+      else this.#open(name)
     }
   }
 
   #open(name: string): FolderAppender {
+    refuseOtherCase(join(this.#root, name))
     const isFirst = this.#folders.size === 0
     const folder = FolderAppender.open(
       join(this.#root, name),

@@ -8,6 +8,7 @@ import {
   isFolder,
   removeTree,
   tryRemoveTree,
+  refuseOtherCase,
 } from '../../storage/index.ts'
 import { refuseNewStranger } from './foreign-folder.ts'
 import { UNFINISHED_NAME } from './below.ts'
@@ -62,6 +63,7 @@ export class NewPartitions {
   begin(dir: string): string {
     const staged = this.#staged.get(resolve(dir))
     assert(staged !== undefined, `${dir} was not named`)
+    refuseOtherCase(staged)
     removeTree(this.#fs, staged)
     this.#fs.makeDirectory(staged)
     return staged

@@ -16,6 +16,7 @@ import {
   parsePartitionFolder,
   readRootState,
   type RootState,
+  inStoredCase,
 } from '../../storage/index.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
@@ -176,8 +177,9 @@ interface Found {
   readonly isFile: boolean
 }
 
-/** The file or directory at a path, links followed. Throws NotAPartitionError. */
-export function follow(fs: FileSystem, path: string): Found {
+/** The file or directory at a path, with links followed and names as they are stored. Throws NotAPartitionError. */
+export function follow(fs: FileSystem, typed: string): Found {
+  const path = inStoredCase(typed)
   const absolute = resolve(path)
   const stat = fs.stat(absolute)
   if (stat === undefined) {
@@ -201,7 +203,7 @@ function namedLog(fs: FileSystem, path: string): string | undefined {
 function followLink(fs: FileSystem, path: string, link: string): Found {
   let real: string
   try {
-    real = realpathSync(link)
+    real = inStoredCase(realpathSync(link))
   } catch {
     throw missing(path, 'a symbolic link whose target does not exist')
   }

@@ -1,5 +1,5 @@
 import { CorruptBatchError, InvalidArgumentError, type KafkatsError } from '../../errors.ts'
-import { diskFileSystem } from '../../storage/index.ts'
+import { diskFileSystem, inStoredCase } from '../../storage/index.ts'
 import { FROM_ANY_REPLICA } from '../hints.ts'
 import { Source, type SourceOptions } from '../locate/source.ts'
 import type { MountedPaths, MountOptions } from './mounted-paths.ts'
@@ -61,10 +61,11 @@ export class OpenedSource extends Source {
 
 /** Opens what paths lead into. The code for buckets and archives is loaded only if a path may need it. */
 export async function openSource(
-  paths: readonly string[],
+  typed: readonly string[],
   options: OpenOptions,
 ): Promise<OpenedSource> {
   const { remote, keyFiles = new Map<string, string>(), readsLittle = false } = options
+  const paths = typed.map(inStoredCase)
   checkS3Endpoint(options.s3Endpoint)
   for (const path of [...paths, remote ?? '']) {
     refuseOtherUrl(path)

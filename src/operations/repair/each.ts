@@ -6,6 +6,7 @@ import { topicSettings } from '../locate/topic-settings.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { carryingDryRun, type RepairOptions } from './run.ts'
 import { refuseRunningBrokers, repairTargets } from './target.ts'
+import { inStoredCase } from '../../storage/index.ts'
 
 /** The result itself for one partition directory, and a list for a log directory or several paths. */
 export type OneOrList<R> = R | readonly (R | PartitionError)[]
@@ -83,5 +84,5 @@ export function oneOrList<R>(
 
 /** Whether a list of partitions was named: several paths, or a log directory, however many partitions it holds. */
 function isList(paths: readonly string[], targets: readonly RepairTarget[]): boolean {
-  return paths.length > 1 || targets[0]?.dir !== resolve(paths[0] ?? '')
+  return paths.length > 1 || targets[0]?.dir !== inStoredCase(resolve(paths[0] ?? ''))
 }

@@ -22,6 +22,7 @@ import {
   RECOVERY_POINT_CHECKPOINT_NAME,
   ROOT_CHECKPOINTS,
   RootSession,
+  inStoredCase,
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 import { RecordReader } from '../read/record-reader.ts'
@@ -58,7 +59,8 @@ interface KeptFile {
  * Throws InvalidInputError for a directory that is not a complete backup, and RestoreRefusedError if something was written
  * to the partition since.
  */
-export function restoreBackup(path: string, options: RepairOptions): RepairResult {
+export function restoreBackup(typed: string, options: RepairOptions): RepairResult {
+  const path = inStoredCase(typed)
   const { fs, dryRun } = options
   const backupDir = resolve(path)
   const manifest = readManifest(fs, path)

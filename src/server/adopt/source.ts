@@ -19,6 +19,7 @@ import {
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   topicIdIn,
   type TopicPartition,
+  inStoredCase,
 } from '../../storage/index.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
@@ -82,7 +83,7 @@ export function sourcesOf(
   const sources = new Map<string, Source>()
   const all = [...new Set(dirs.map((dir) => dirname(resolve(dir))))]
   for (const dir of dirs) {
-    const path = resolve(dir)
+    const path = inStoredCase(resolve(dir))
     const folder = parsePartitionFolder(basename(path))
     // What a broker has set aside or is about to delete is a whole partition.
     if (folder?.suffix === '-future') {

@@ -54,6 +54,7 @@ import { eraseRecords } from '../cleaner/eraser.ts'
 import { closeEndedTransactions } from './ended-transactions.ts'
 import type { Erasure } from '../cleaner/erased-batches.ts'
 import { allowingSkew } from '../config/clock-skew.ts'
+import { inStoredCase } from '../files/letter-case.ts'
 
 /** What the caller decides of a pass of the cleaner. */
 export interface CleanRequest extends Omit<CleanParams, 'now' | 'highWatermark'> {
@@ -118,7 +119,7 @@ export class Log {
    * `leader-epoch-checkpoint` or `partition.metadata` that cannot be read.
    */
   static open(dir: string, options: LogOptions = {}): Log {
-    return runToCompletion(Log.openInSteps(dir, options))
+    return runToCompletion(Log.openInSteps(inStoredCase(dir), options))
   }
 
   /** {@link open} in short steps. Who gives up throws an error into them, which closes their files. */

@@ -11,6 +11,7 @@ import type { LogOptions } from '../opening/options.ts'
 import { Log } from '../log/log.ts'
 import { type OpeningCut, type OpeningPlan, planOpening } from './opening-backup.ts'
 import { RootSession } from './root-session.ts'
+import { inStoredCase } from '../files/letter-case.ts'
 
 export interface PartitionWriterOptions extends LogOptions {
   /** Write in a log directory although its `.lock` may be a broker's. */
@@ -71,7 +72,7 @@ export class PartitionWriter {
   /** Throws PartitionLockedError if a broker or another writer has the log directory, and what {@link Log.open} throws. */
   static open(dir: string, options: PartitionWriterOptions = {}): PartitionWriter {
     const fs = options.fs ?? diskFileSystem
-    const path = resolve(dir)
+    const path = inStoredCase(resolve(dir))
     const root = options.rootSession?.dir ?? dataRootOf(fs, path)
     if (root === undefined) {
       const plan = planned(fs, path, options)
