@@ -29,6 +29,7 @@ extern int poll(struct pollfd *entries, unsigned long count, int timeout);
 extern int fcntl(int fd, int command, ...);
 extern int eventfd(u32 initial, int flags);
 extern int syncfs(int fd);
+extern i64 lseek(int fd, i64 position, int whence);
 extern int close(int fd);
 /* Null with musl, which returns free pages without being asked. */
 extern int malloc_trim(size kept) __attribute__((weak));
@@ -76,6 +77,10 @@ static i64 call_syncfs(const struct given *given) {
   return syncfs((int)given->number[0]);
 }
 
+static i64 call_lseek(const struct given *given) {
+  return lseek((int)given->number[0], given->number[1], (int)given->number[2]);
+}
+
 static i64 call_close(const struct given *given) {
   return close((int)given->number[0]);
 }
@@ -97,6 +102,7 @@ static const struct call {
     {"lock", "nn", call_lock},
     {"eventfd", "nn", call_eventfd},
     {"syncfs", "n", call_syncfs},
+    {"lseek", "nnn", call_lseek},
     {"close", "n", call_close},
     {"mallocTrim", "", call_malloc_trim},
 };

@@ -22,6 +22,8 @@ export interface LinuxCalls {
   readonly eventfd: (initial: number, flags: number) => number
   /** syncfs(2): makes everything on the disk that holds an open file durable. */
   readonly syncfs: (fd: number) => number
+  /** lseek(2), which finds the holes of a file. */
+  readonly lseek: (fd: number, position: number, whence: number) => number
   /** close(2). Node's own warns of descriptors that it did not open. */
   readonly close: (fd: number) => number
   /** malloc_trim(3): returns the free pages of glibc's allocator to the system. 0 if there were none, or with another C library. */

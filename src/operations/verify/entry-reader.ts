@@ -66,7 +66,7 @@ export class IndexEntries {
 
   #load(first: number): void {
     const start = Math.max(0, first - 2)
-    const wanted = CHUNK_ENTRIES * this.entryBytes
+    const wanted = Math.max(0, Math.min(CHUNK_ENTRIES, this.count - start)) * this.entryBytes
     const read = this.file.read(this.#chunk, 0, wanted, start * this.entryBytes)
     this.#chunk.fill(0, read)
     this.#chunkFirst = start

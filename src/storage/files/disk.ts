@@ -3,6 +3,7 @@ import { release } from 'node:os'
 import { dirname } from 'node:path'
 import { getSystemErrorName, promisify } from 'node:util'
 import { StorageIoError } from '../../errors.ts'
+import { type ByteRange, dataRangesOf } from '../../platform/file-holes.ts'
 import { linuxCalls } from '../../platform/linux.ts'
 import { syncsDirectories } from '../../platform/system.ts'
 import type { EntryKind, FileSystem, FolderEntries, OpenFile, OpenMode } from './file-system.ts'
@@ -67,6 +68,10 @@ class DiskFile implements OpenFile {
       throw storageIoError('read', this.path, error)
     }
     return done
+  }
+
+  dataRanges(range: ByteRange): readonly ByteRange[] {
+    return dataRangesOf(this.#open('read'), range)
   }
 
   write(bytes: Uint8Array, position: number): void {

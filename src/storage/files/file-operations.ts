@@ -13,12 +13,18 @@ import type { FileSystem, FolderEntries, OpenFile } from './file-system.ts'
  *
  * Kafka: server/common/CheckpointFile.java
  */
-export function replaceFile(fileSystem: FileSystem, path: string, bytes: Uint8Array): void {
+export function replaceFile(
+  fileSystem: FileSystem,
+  path: string,
+  bytes: Uint8Array,
+  paddedSize = bytes.length,
+): void {
   const temporary = path + TMP_SUFFIX
   fileSystem.remove(temporary) // a left-over of another program may be longer, or not a file at all
   const file = fileSystem.open(temporary, 'create-new')
   try {
     file.write(bytes, 0)
+    if (paddedSize > bytes.length) file.truncate(paddedSize)
     file.sync()
   } finally {
     file.close()

@@ -1,3 +1,4 @@
+import type { ByteRange } from '../../platform/file-holes.ts'
 import type { Writer } from './writer.ts'
 
 /**
@@ -108,6 +109,11 @@ export interface OpenFile {
   readonly path: string
   /** Reads up to `length` bytes; returns how many, fewer only at the end of the file (0 there). */
   read(target: Uint8Array, targetStart: number, length: number, position: number): number
+  /**
+   * The parts of a range outside of which all bytes are zero, in order.
+   * @internal
+   */
+  dataRanges?(range: ByteRange): readonly ByteRange[]
   /** Lets another thread wait until a range is in the system's cache. Never rejects: {@link read} meets the same failure. */
   prefetch?(position: number, length: number): Promise<void> | undefined
   /** Writes all bytes or throws; after the end it leaves a hole of zeros. */

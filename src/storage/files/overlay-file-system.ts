@@ -1,5 +1,6 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { StorageIoError } from '../../errors.ts'
+import type { ByteRange } from '../../platform/file-holes.ts'
 import { writeEach } from './forwarding.ts'
 import { storageIoError } from './io-errors.ts'
 import type { FileStat, FileSystem, Mounts, OpenFile, OpenMode } from './file-system.ts'
@@ -396,6 +397,17 @@ class OverlayFile implements OpenFile {
       done += n
     }
     return total
+  }
+
+  dataRanges(range: ByteRange): readonly ByteRange[] {
+    const { source, pages } = this.#opened('read')
+    if (source === undefined || pages.size > 0) return [range]
+    const file = this.#below.open(source, 'read')
+    try {
+      return file.dataRanges?.(range) ?? [range]
+    } finally {
+      file.close()
+    }
   }
 
   /** Bytes of the file below as far as they are still seen, zeros after them. */

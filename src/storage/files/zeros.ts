@@ -1,3 +1,4 @@
+import type { ByteRange } from '../../platform/file-holes.ts'
 import type { OpenFile } from './file-system.ts'
 
 const FIRST_WINDOW_BYTES = 4096
@@ -13,22 +14,27 @@ export function isZeroBytes(bytes: Buffer): boolean {
   return true
 }
 
-/**
- * Whether every byte of a file from `from` up to but excluding `end` is zero, as a preallocated file ends. The first
- * read is small, because most bytes are not zero; memory is 256 KiB at most.
- */
+/** Preallocated space is a hole, and reading it would fill the page cache with zeros. A short range is not worth the calls. */
+function dataRanges(file: OpenFile, from: number, end: number): readonly ByteRange[] {
+  const range = [from, end] as const
+  return (end - from > FIRST_WINDOW_BYTES ? file.dataRanges?.(range) : undefined) ?? [range]
+}
+
+/** Whether every byte of a file from `from` up to but excluding `end` is zero, as a preallocated file ends. */
 export function isZero(file: OpenFile, from: number, end: number): boolean {
-  let windowBytes = FIRST_WINDOW_BYTES
-  let window = Buffer.allocUnsafe(Math.min(windowBytes, Math.max(0, end - from)))
+  // Most bytes are not zero, and finding the holes of a large log costs more than a small read.
+  const rest = Math.min(from + FIRST_WINDOW_BYTES, end)
+  const readsZeros = (range: ByteRange): boolean => isZeroRange(file, range)
+  return readsZeros([from, rest]) && dataRanges(file, rest, end).every(readsZeros)
+}
+
+function isZeroRange(file: OpenFile, [from, end]: ByteRange): boolean {
+  const window = Buffer.allocUnsafe(Math.min(WINDOW_BYTES, Math.max(0, end - from)))
   for (let at = from; at < end;) {
     const length = file.read(window, 0, Math.min(window.length, end - at), at)
     if (length === 0) return true
     if (!isZeroBytes(window.subarray(0, length))) return false
     at += length
-    if (windowBytes < WINDOW_BYTES && at < end) {
-      windowBytes = WINDOW_BYTES
-      window = Buffer.allocUnsafe(Math.min(windowBytes, end - at))
-    }
   }
   return true
 }
@@ -39,12 +45,14 @@ export function isZero(file: OpenFile, from: number, end: number): boolean {
  */
 export function usedSlots(file: OpenFile, slots: number, entryBytes: number): number {
   let window = Buffer.allocUnsafe(FIRST_WINDOW_BYTES)
-  for (let end = slots * entryBytes; end > 0;) {
-    const start = Math.max(0, end - window.length)
-    const bytes = window.subarray(0, file.read(window, 0, end - start, start))
-    if (!isZeroBytes(bytes)) return Math.floor((start + lastNonZero(bytes)) / entryBytes) + 1
-    if (window.length < WINDOW_BYTES) window = Buffer.allocUnsafe(WINDOW_BYTES)
-    end = start
+  for (const [from, to] of dataRanges(file, 0, slots * entryBytes).toReversed()) {
+    for (let end = to; end > from;) {
+      const start = Math.max(from, end - window.length)
+      const bytes = window.subarray(0, file.read(window, 0, end - start, start))
+      if (!isZeroBytes(bytes)) return Math.floor((start + lastNonZero(bytes)) / entryBytes) + 1
+      if (window.length < WINDOW_BYTES) window = Buffer.allocUnsafe(WINDOW_BYTES)
+      end = start
+    }
   }
   return 0
 }

@@ -6,7 +6,7 @@ import { osErrorCode } from '../files/io-errors.ts'
 import type { FileSystem, OpenFile, OpenMode } from '../files/file-system.ts'
 import { makeDurableDirectory, replaceFile } from '../files/file-operations.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../files/forwarding.ts'
-import { isZeroBytes } from '../files/zeros.ts'
+import { isZero } from '../files/zeros.ts'
 import type { FileChange } from '../files/overlay-file-system.ts'
 import { PARTITION_LOCK_NAME } from '../locks/partition-lock.ts'
 
@@ -308,7 +308,12 @@ export class BackupFileSystem extends ForwardingFileSystem {
   }
 
   #isZero(path: string, from: number, end: number): boolean {
-    return this.#eachChunk(path, from, end, isZeroBytes)
+    const file = this.below.open(path, 'read')
+    try {
+      return isZero(file, from, end)
+    } finally {
+      file.close()
+    }
   }
 
   /** Whether `visit` was true for every piece of the bytes `from`..`end`; stops at the first that is not. */

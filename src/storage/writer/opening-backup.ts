@@ -5,6 +5,7 @@ import { LOG_SUFFIX, parseFileName } from '../files/names.ts'
 import { PARTITION_LOCK_NAME } from '../locks/partition-lock.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile, restoreModified } from '../files/file-operations.ts'
+import { usedSlots } from '../files/zeros.ts'
 import type { LoadFinding } from '../opening/loader.ts'
 import type { LogOptions } from '../opening/options.ts'
 import { Log } from '../log/log.ts'
@@ -94,7 +95,7 @@ function restoring(fs: FileSystem, dir: string, plan: OverlayFileSystem): () => 
   const kept = plan
     .changes()
     .filter(({ path, sizeBefore }) => sizeBefore !== undefined && isHere(path))
-    .map(({ path, sizeBefore = 0 }) => ({ path, bytes: fs.readFile(path, sizeBefore) }))
+    .map(({ path, sizeBefore = 0 }) => ({ path, sizeBefore, bytes: readUsedBytes(fs, path) }))
   const times = [...kept.map(({ path }) => path), ...plan.rewritten().filter(isHere)].map(
     (path) => ({ path, mtimeMs: fs.stat(path)?.mtimeMs ?? 0 }),
   )
@@ -102,8 +103,20 @@ function restoring(fs: FileSystem, dir: string, plan: OverlayFileSystem): () => 
     for (const name of fs.list(dir)) {
       if (!names.has(name) && parseFileName(name) !== undefined) fs.remove(join(dir, name))
     }
-    for (const { path, bytes } of kept) replaceFile(fs, path, bytes)
+    for (const { path, bytes, sizeBefore } of kept) replaceFile(fs, path, bytes, sizeBefore)
     for (const { path, mtimeMs } of times) restoreModified(fs, path, mtimeMs)
+  }
+}
+
+/** A file without the zeros at its end, of which a preallocated index has megabytes. */
+function readUsedBytes(fs: FileSystem, path: string): Buffer {
+  const file = fs.open(path, 'read')
+  try {
+    const bytes = Buffer.alloc(usedSlots(file, file.size(), 1))
+    file.read(bytes, 0, bytes.length, 0)
+    return bytes
+  } finally {
+    file.close()
   }
 }
 

@@ -1,3 +1,4 @@
+import { readdirSync, rmSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
@@ -33,5 +34,15 @@ export function sizedLog({ segments = 1, batches, isTransactional = false }: Log
     log.appendAsFollower(buildEndTransactionMarker(marker, { ...producer, ...place, timestamp }))
   }
   log.close()
+  return dir
+}
+
+/** Gives a closed partition the files of a running broker: preallocated indexes, and no snapshot at the end. */
+export function asRunning(dir: string, indexBytes = 10_485_744): string {
+  const names = readdirSync(dir).sort()
+  const last = (suffix: string): string =>
+    join(dir, names.findLast((name) => name.endsWith(suffix)) ?? suffix)
+  for (const suffix of ['.index', '.timeindex']) truncateSync(last(suffix), indexBytes)
+  rmSync(last('.snapshot'))
   return dir
 }
