@@ -1,3 +1,4 @@
+import { CorruptBatchError } from '../../errors.ts'
 import { Log } from '../../storage/index.ts'
 import { rootStateOf, type PartitionPath } from './resolve-path.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
@@ -6,12 +7,13 @@ import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
  * Opens a partition read-only, with the log start and the high watermark of its log directory, and with all producers, however
  * old. With tiered storage the log start may lie below the first segment. Close it.
  */
-export function openToInspect(partition: PartitionPath): Log {
+export function openToInspect(partition: PartitionPath, usesUntrimmedIndexes = true): Log {
   const { fs } = partition
   const state = rootStateOf(partition)
   const log = Log.open(partition.dir, {
     fs,
     readOnly: true,
+    usesUntrimmedIndexes,
     logStartOffset: state?.logStartOffset ?? fs.mounts?.remotePartOf(partition.dir)?.logStartOffset,
     isTiered: remoteOffsetsOf(partition.node, partition.dir) !== undefined,
     highWatermark: 'manual',
@@ -22,11 +24,22 @@ export function openToInspect(partition: PartitionPath): Log {
   return log
 }
 
-/** {@link openToInspect}, closed again when `work` is done. */
-export function inspectLog<T>(partition: PartitionPath, work: (log: Log) => T): T {
-  const log = openToInspect(partition)
+/**
+ * {@link openToInspect}, closed again when `work` is done. If the work meets damage in a segment that was not closed, it is repeated
+ * on a log that ends there, as it will after recovery.
+ */
+export function inspectLog<T>(
+  partition: PartitionPath,
+  work: (log: Log) => T,
+  usesUntrimmedIndexes = true,
+): T {
+  const log = openToInspect(partition, usesUntrimmedIndexes)
   try {
     return work(log)
+  } catch (error) {
+    if (!(error instanceof CorruptBatchError)) throw error
+    if (log.segments.every(({ untrimmedEnd }) => untrimmedEnd === undefined)) throw error
+    return inspectLog(partition, work, false)
   } finally {
     log.close()
   }

@@ -160,7 +160,7 @@ export class RecordReader {
     if (timestamp < 0n) return logStartOffset
     try {
       for (const base of this.#bases) {
-        const segment = LogSegment.open(this.#context, base)
+        const segment = LogSegment.open({ ...this.#context, usesUntrimmedIndexes: true }, base)
         try {
           if (segment.largestTimestamp < timestamp) continue
           const found = findOffsetByTimestamp(segment, timestamp, this.logStartOffset)

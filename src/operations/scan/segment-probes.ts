@@ -18,7 +18,9 @@ export interface SegmentEnd {
 /** Reads the batches after the last index entry. Undefined if the segment cannot be read, or if intact batches may follow damage there. */
 export function segmentEndOf(fs: FileSystem, dir: string, base: bigint): SegmentEnd | undefined {
   const only = { config: parseLogConfig(), now: () => 0n, random: () => 0, readOnly: true }
-  const segment = ifReadable(() => LogSegment.open({ fs, dir, ...only }, base))
+  const segment = ifReadable(() =>
+    LogSegment.open({ fs, dir, usesUntrimmedIndexes: true, ...only }, base),
+  )
   if (segment === undefined) return undefined
   const from = (start: number): SegmentEnd | undefined => {
     let nextOffset = start === 0 ? base : undefined

@@ -91,7 +91,10 @@ export function earlyEndOf(segment: LogSegment, isLast: boolean): EarlyEnd | und
 
 export function lastIndexedPosition(segment: LogSegment): number {
   try {
-    return segment.translateOffset(segment.offsetIndex.lastOffset)?.position ?? 0
+    return (
+      (segment.untrimmedEnd ?? segment.translateOffset(segment.offsetIndex.lastOffset))?.position ??
+      0
+    )
   } catch (error) {
     if (error instanceof CorruptBatchError || error instanceof CorruptIndexError) return 0
     throw error

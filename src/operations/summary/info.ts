@@ -16,7 +16,7 @@ import {
 import { dumpEntries } from '../dump/entries.ts'
 import { EXPIRY_HINT } from '../hints.ts'
 import { dumpTarget, type DumpKind } from '../locate/file-target.ts'
-import { inspectLog, openToInspect } from '../locate/partition-log.ts'
+import { inspectLog } from '../locate/partition-log.ts'
 import type { FilePath, PartitionPath } from '../locate/resolve-path.ts'
 import type { Source, TopicChoice } from '../locate/source.ts'
 import { topicSettings } from '../locate/topic-settings.ts'
@@ -254,8 +254,7 @@ function partitionInfo(partition: PartitionPath, words: string, now: bigint): Pa
       problems.push('its writer did not close it: the log may end inside a batch')
     }
     attempt(errors, () => {
-      const log = openToInspect(partition)
-      try {
+      inspectLog(partition, (log) => {
         const { highWatermark, lastStableOffset } = log
         Object.assign(facts, {
           closedCleanly: isClosed,
@@ -270,9 +269,7 @@ function partitionInfo(partition: PartitionPath, words: string, now: bigint): Pa
         if (lastStableOffset < highWatermark) {
           problems.push(`a transaction is open since offset ${lastStableOffset}`)
         }
-      } finally {
-        log.close()
-      }
+      })
     })
   }
   problems.push(...errors.map(({ message }) => message))

@@ -248,6 +248,7 @@ function openReadOnly(given: SegmentContext, options: LogOptions): OpenedLog {
   const txnIndexes = new Set(names.filter((name) => name.endsWith(TXN_INDEX_SUFFIX)))
   const context: SegmentContext = {
     ...given,
+    usesUntrimmedIndexes: options.usesUntrimmedIndexes,
     checkTxnIndex: ({ baseOffset, path }) => {
       const segment = segments.get(baseOffset)
       if (segment !== undefined && txnIndexes.has(basename(path)))

@@ -55,6 +55,12 @@ export interface LogOptions extends LossOptions, FormerLogOptions {
   readonly fs?: FileSystem | undefined
   /** For who opens a directory more than once: checksums that were right the last time are not computed again. */
   readonly verifiedLogs?: VerifiedLogs | undefined
+  /**
+   * Read-only, the log end is sought from the last entry of an index that is still preallocated. Otherwise such a segment is walked
+   * from its start, and ends at its first unreadable header.
+   * @internal
+   */
+  readonly usesUntrimmedIndexes?: boolean | undefined
   /** For a log that was checked before: throw LossNotAcceptedError rather than cut it or remove segments. */
   readonly refusesLoss?: boolean | undefined
   /** Who this writer is, and whether the one that a lock names still runs; of this machine's processes by default. */

@@ -86,7 +86,7 @@ function* replaySegment(
 ): Steps<CorruptBatchError | undefined> {
   if (segment.isReadOnly) yield* segment.approach(startOffset)
   const start = segment.translateOffsetAsKafka(startOffset)
-  if (start === undefined) return undefined
+  if (start === undefined) return segment.untrimmedEnd && falseSize(segment)
   let damage: CorruptBatchError | undefined
   let infos = new JavaLongHashMap<ProducerAppendInfo>()
   let completed: CompletedTxn[] = []
@@ -124,6 +124,7 @@ function* replaySegment(
       // A segment may have millions, and nothing is kept of those below the high watermark.
       if (txn.lastOffset >= highWatermark || !info.forget(txn)) completed.push(txn)
     }
+    if (scanner.position < (segment.untrimmedEnd?.position ?? 0)) damage = falseSize(segment)
   } catch (error) {
     if (!segment.isReadOnly || !(error instanceof CorruptBatchError)) throw error
     damage = error
@@ -132,4 +133,9 @@ function* replaySegment(
   }
   yield* takeOver()
   return damage
+}
+
+/** A scanner takes a false size for a torn tail, and a log end that was found by an untrimmed index may lie beyond it. */
+function falseSize({ logPath: file }: LogSegment): CorruptBatchError {
+  return new CorruptBatchError('the batches end before the last entry of the index', { file })
 }

@@ -19,6 +19,8 @@ export interface SegmentContext extends FormerLogOptions {
   readonly random: () => number
   /** Nothing is created or changed; indexes are used only as far as they agree with the log. */
   readonly readOnly: boolean
+  /** @internal See `LogOptions.usesUntrimmedIndexes`. */
+  readonly usesUntrimmedIndexes?: boolean | undefined
   /** What the release of Kafka that is followed decides differently; for writers only. */
   readonly rules?: EngineRules | undefined
   /** See `LogOptions.hasTooManySegments`. */

@@ -1,25 +1,17 @@
 /** What a segment ends with, found by walking the headers that follow the last entries of its indexes. */
+import { MAX_INT64 } from '../../bytes/limits.ts'
 import { CorruptBatchError } from '../../errors.ts'
 import { offsetAfter } from '../../records/batches.ts'
 import type { BatchScanner } from './batch-scanner.ts'
 import type { Steps } from '../../concurrency/steps.ts'
-import type { OffsetIndex } from './offset-index.ts'
-import type { TimeIndex, TimestampOffset } from './time-index.ts'
+import type { TimestampOffset } from './time-index.ts'
 import { type BatchPosition, HEADERS_PER_STEP } from './positions.ts'
+import { findUntrimmedTime, type IndexedSegment, lastIndexedOffset } from './untrimmed-indexes.ts'
 
 /** What a walk needs of a segment. */
-interface WalkedSegment {
-  readonly baseOffset: bigint
+interface WalkedSegment extends IndexedSegment {
   readonly isReadOnly: boolean
-  readonly offsetIndex: OffsetIndex
-  readonly timeIndex: TimeIndex
   translateOffsetAsKafka(offset: bigint): BatchPosition | undefined
-  indexedPosition(offset: bigint): number
-  scanner(options: {
-    readonly start: number
-    readonly end?: number
-    readonly read: 'headers'
-  }): BatchScanner
 }
 
 /**
@@ -31,7 +23,10 @@ export function* readLargestTimestamp(
   cut?: { readonly offset: bigint; readonly position: number },
 ): Steps<TimestampOffset> {
   const { timeIndex } = segment
-  let largest = cut === undefined ? timeIndex.lastEntry : timeIndex.lastBelow(cut.offset)
+  let largest =
+    cut === undefined
+      ? (findUntrimmedTime(segment, MAX_INT64) ?? timeIndex.lastEntry)
+      : timeIndex.lastBelow(cut.offset)
   const start = segment.indexedPosition(largest.offset)
   const scanner = segment.scanner({ start, read: 'headers', ...(cut && { end: cut.position }) })
   let count = 0
@@ -53,7 +48,7 @@ export function* readNextOffset(segment: WalkedSegment): Steps<bigint> {
   let scanner: BatchScanner | undefined
   let count = 0
   try {
-    const first = segment.translateOffsetAsKafka(segment.offsetIndex.lastOffset)
+    const first = segment.translateOffsetAsKafka(lastIndexedOffset(segment))
     if (first === undefined) return next
     scanner = segment.scanner({ start: first.position, read: 'headers' })
     for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {

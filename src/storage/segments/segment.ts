@@ -20,7 +20,7 @@ import { pathIn } from '../files/path-in.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import { LogFile } from './log-file.ts'
-import type { OffsetIndex } from './offset-index.ts'
+import type { OffsetIndex, OffsetPosition } from './offset-index.ts'
 import type { CompletedTxn } from '../producers/append-info.ts'
 import type { ProducerState } from '../producers/state.ts'
 import type { SegmentContext } from './context.ts'
@@ -31,6 +31,7 @@ import {
   type Waypoints,
 } from './positions.ts'
 import { readLargestTimestamp, readNextOffset } from './segment-end.ts'
+import { findUntrimmedEnd, lastIndexedOffset } from './untrimmed-indexes.ts'
 import { SegmentIndexes } from './indexes.ts'
 import { BYTES_PER_STEP, runAtOnce, runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { recoverSegment } from './recovery.ts'
@@ -83,6 +84,7 @@ export class LogSegment {
   /** Its log has failed because it was not {@link isInPlace}. */
   wasDisplaced = false
   #bytesSinceLastIndexEntry = 0
+  #untrimmed: { readonly end: OffsetPosition | undefined } | undefined
   #maxTimestampSoFar: TimestampOffset | undefined
   #firstBatchTimestamp: bigint | undefined
 
@@ -361,6 +363,12 @@ export class LogSegment {
     return this.#positions.indexedPosition(offset)
   }
 
+  /** @internal See {@link findUntrimmedEnd}. */
+  get untrimmedEnd(): OffsetPosition | undefined {
+    if (this.#context.usesUntrimmedIndexes !== true) return undefined
+    return (this.#untrimmed ??= { end: findUntrimmedEnd(this) }).end
+  }
+
   /**
    * The offset after the last batch. The base offset if the segment is empty, and if no batch ends at or above the last
    * offset of the index: then the two do not belong together, and Kafka does not look further.
@@ -376,7 +384,7 @@ export class LogSegment {
   leaveOutZeroTail(): void {
     const { size } = this
     const scanner = this.scanner({
-      start: this.indexedPosition(this.offsetIndex.lastOffset),
+      start: this.indexedPosition(lastIndexedOffset(this)),
       read: 'headers',
     })
     try {

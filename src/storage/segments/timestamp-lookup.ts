@@ -5,6 +5,7 @@ import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import type { RemotePart } from '../files/file-system.ts'
 import type { LogSegment } from './segment.ts'
 import { pauses, withUnpacked, type BatchCodecs } from './unpacking.ts'
+import { findUntrimmedTime } from './untrimmed-indexes.ts'
 
 /** The targets of `Log.offsetForTimestamp` that are not times. */
 export const LATEST_TIMESTAMP = -1n
@@ -120,7 +121,8 @@ function* findOffsetInSteps(
   startOffset: bigint,
   codecs?: BatchCodecs,
 ): Steps<OffsetForTimestamp | undefined> {
-  const indexed = segment.timeIndex.lookup(timestamp).offset
+  const indexed = (findUntrimmedTime(segment, timestamp) ?? segment.timeIndex.lookup(timestamp))
+    .offset
   const from = indexed > startOffset ? indexed : startOffset
   const start = segment.indexedPosition(from)
   const release = segment.file.hold?.()

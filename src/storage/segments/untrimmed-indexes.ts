@@ -1,0 +1,87 @@
+/**
+ * A running or crashed broker leaves indexes whose last slots are zeros, so Kafka's searches in them begin at the start of the segment.
+ * Their used entries may be ahead of the log, or left from before a truncation. So one counts here only if the log confirms it.
+ */
+import { countWhile } from '../../collections/count-while.ts'
+import { CorruptBatchError } from '../../errors.ts'
+import type { Batch } from '../../records/batch.ts'
+import type { BatchScanner } from './batch-scanner.ts'
+import type { OffsetIndex, OffsetPosition } from './offset-index.ts'
+import type { TimeIndex, TimestampOffset } from './time-index.ts'
+
+/** Walking a smaller segment costs less than searching its indexes. */
+const MIN_SEGMENT_BYTES = 256 * 1024
+
+export interface IndexedSegment {
+  readonly baseOffset: bigint
+  readonly size: number
+  readonly offsetIndex: OffsetIndex
+  readonly timeIndex: TimeIndex
+  /** What {@link findUntrimmedEnd} returns, if the segment is to use it. */
+  readonly untrimmedEnd: OffsetPosition | undefined
+  indexedPosition(offset: bigint): number
+  scanner(options: {
+    readonly start: number
+    readonly end?: number
+    readonly read: 'headers'
+  }): BatchScanner
+}
+
+/** The last entry of an untrimmed offset index that names a whole batch. Undefined for a trimmed index, and for a wrong one. */
+export function findUntrimmedEnd(segment: IndexedSegment): OffsetPosition | undefined {
+  if (segment.size < MIN_SEGMENT_BYTES) return undefined
+  const { offsetIndex: index, baseOffset, size } = segment
+  if (index.lastOffset !== baseOffset) return undefined
+  const count = countWhile(index.entries, (n) => {
+    const { position } = index.entry(n)
+    return position > 0 && position < size
+  })
+  // The batch of the last one may be torn.
+  return [count - 1, count - 2]
+    .filter((n) => n >= 0)
+    .map((n) => index.entry(n))
+    .find(({ offset, position }) => position > 0 && hasBatch(segment, position, offset))
+}
+
+/** The last entry of an untrimmed time index whose timestamp is not above `target`; undefined if none is confirmed. */
+export function findUntrimmedTime(
+  segment: IndexedSegment,
+  target: bigint,
+): TimestampOffset | undefined {
+  const { untrimmedEnd: end, timeIndex: index } = segment
+  if (end === undefined || index.lastEntry.timestamp !== 0n) return undefined
+  const count = countWhile(index.entries, (n) => {
+    const { timestamp, offset } = index.entry(n)
+    return timestamp > 0n && timestamp <= target && offset <= end.offset
+  })
+  if (count === 0) return undefined
+  const entry = index.entry(count - 1)
+  const hasTime = (batch: Batch): boolean => batch.maxTimestamp === entry.timestamp
+  return hasBatch(segment, segment.indexedPosition(entry.offset), entry.offset, hasTime)
+    ? entry
+    : undefined
+}
+
+/** Whether the headers from a position on lead to a batch that ends at an offset. */
+function hasBatch(
+  segment: IndexedSegment,
+  start: number,
+  lastOffset: bigint,
+  fits: (batch: Batch) => boolean = () => true,
+): boolean {
+  const scanner = segment.scanner({ start, read: 'headers' })
+  try {
+    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy())
+      if (batch.lastOffset >= lastOffset) return batch.lastOffset === lastOffset && fits(batch)
+  } catch (error) {
+    if (!(error instanceof CorruptBatchError)) throw error
+  } finally {
+    scanner.close()
+  }
+  return false
+}
+
+/** The offset from whose batch on the end of a segment is sought. */
+export function lastIndexedOffset({ untrimmedEnd, offsetIndex }: IndexedSegment): bigint {
+  return untrimmedEnd?.offset ?? offsetIndex.lastOffset
+}
