@@ -21,19 +21,19 @@ import {
   type LoadFinding,
   type LockProbe,
   Log,
-  LOG_SUFFIX,
   logFileName,
   type LogOptions,
   lostRecords,
-  offsetOfFileName,
   OverlayFileSystem,
   parseKafkaVersion,
   readOffsetCheckpoint,
   replaceFile,
+  segmentBases,
   type VerifiedLogs,
 } from '../../storage/index.ts'
 import { refuseLinkOutOfRoot } from '../locate/links.ts'
 import { believedHeaders } from '../scan/believed-headers.ts'
+import { segmentEndOf } from '../scan/segment-probes.ts'
 import {
   changedFile,
   isReported,
@@ -171,11 +171,13 @@ export function runRepair(
   const reported = all.filter(
     (change) => isReported(target, change) && work.concerns?.(change) !== false,
   )
-  const before = readableEnd(fs, target.dir, (path, size) =>
-    all.some((change) => change.path === path)
-      ? undefined
-      : work.verifiedLogs?.lastKept(path, size),
-  )
+  const before = readableEnd(fs, target.dir, {
+    isIntact: loaded?.length === 0,
+    reached: (path, size) =>
+      all.some((change) => change.path === path)
+        ? undefined
+        : work.verifiedLogs?.lastKept(path, size),
+  })
   // Read from the overlay before the disk below it changes.
   const after =
     state ??
@@ -373,20 +375,22 @@ function folderState(
 function readableEnd(
   fs: FileSystem,
   dir: string,
-  /** Where a batch begins that the walk over a log reaches, as late as possible. */
-  reached: (path: string, size: number) => number | undefined,
+  {
+    isIntact,
+    reached,
+  }: {
+    /** Opening the log has found nothing to repair, so the headers before the last index entry need not be followed. */
+    readonly isIntact: boolean
+    /** Where a batch begins that the walk over a log reaches, as late as possible. */
+    readonly reached: (path: string, size: number) => number | undefined
+  },
 ): bigint | undefined {
-  const base = fs
-    .list(dir)
-    .filter((name) => name.endsWith(LOG_SUFFIX))
-    .map((name) => offsetOfFileName(name))
-    .reduce(
-      (max, each) => (each !== undefined && (max === undefined || each > max) ? each : max),
-      undefined,
-    )
+  const base = segmentBases(fs, dir).at(-1)
   if (base === undefined) return undefined
   const path = join(dir, logFileName(base))
   if (fs.stat(path)?.isFile !== true) return undefined
+  const end = isIntact ? segmentEndOf(fs, dir, base) : undefined
+  if (end?.isClean === true) return end.nextOffset
   return endOfBatches(fs, path, (size) => reached(path, size) ?? 0) ?? base
 }
 
