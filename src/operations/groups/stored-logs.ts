@@ -28,7 +28,7 @@ export function storedLogLookup(
     if (path === undefined) return { whereabouts: node.absenceOf(place)?.whereabouts }
     const isOnlyReplica =
       node.topic(place.topic)?.partitions.get(place.partition)?.replicas.length === 1
-    return inspectLog(path, (log) => {
+    const offsets = (log: Log): ReturnType<LogLookup> => {
       // After a crash the checkpoint is behind, and the only replica moves its high watermark to the log end at once.
       if (isOnlyReplica) log.updateHighWatermark(log.logEndOffset)
       return {
@@ -36,7 +36,9 @@ export function storedLogLookup(
         highWatermark: log.highWatermark,
         offsetAtTime: timestamp === undefined ? undefined : findOffsetAtTime(name, timestamp, log),
       }
-    })
+    }
+    // No offset may be committed beyond damage at which recovery will truncate the log.
+    return inspectLog(path, offsets, { usesUntrimmedIndexes: false })
   }
   const known = new Map<string, ReturnType<LogLookup>>()
   return (place) => {

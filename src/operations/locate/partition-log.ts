@@ -3,11 +3,19 @@ import { Log } from '../../storage/index.ts'
 import { rootStateOf, type PartitionPath } from './resolve-path.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 
+interface InspectOptions {
+  /** See `LogOptions`. Here it is true by default. */
+  readonly usesUntrimmedIndexes?: boolean
+}
+
 /**
  * Opens a partition read-only, with the log start and the high watermark of its log directory, and with all producers, however
  * old. With tiered storage the log start may lie below the first segment. Close it.
  */
-export function openToInspect(partition: PartitionPath, usesUntrimmedIndexes = true): Log {
+export function openToInspect(
+  partition: PartitionPath,
+  { usesUntrimmedIndexes = true }: InspectOptions = {},
+): Log {
   const { fs } = partition
   const state = rootStateOf(partition)
   const log = Log.open(partition.dir, {
@@ -31,15 +39,15 @@ export function openToInspect(partition: PartitionPath, usesUntrimmedIndexes = t
 export function inspectLog<T>(
   partition: PartitionPath,
   work: (log: Log) => T,
-  usesUntrimmedIndexes = true,
+  options?: InspectOptions,
 ): T {
-  const log = openToInspect(partition, usesUntrimmedIndexes)
+  const log = openToInspect(partition, options)
   try {
     return work(log)
   } catch (error) {
     if (!(error instanceof CorruptBatchError)) throw error
     if (log.segments.every(({ untrimmedEnd }) => untrimmedEnd === undefined)) throw error
-    return inspectLog(partition, work, false)
+    return inspectLog(partition, work, { usesUntrimmedIndexes: false })
   } finally {
     log.close()
   }

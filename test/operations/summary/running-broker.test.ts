@@ -72,6 +72,8 @@ describe('the active segment of a running or crashed broker', () => {
       expect(damage !== undefined).toBe(isDamaged)
       return result
     })
-    expect(found).toEqual(outcome(() => inspectLog(partition, work, false)))
+    expect(found).toEqual(
+      outcome(() => inspectLog(partition, work, { usesUntrimmedIndexes: false })),
+    )
   })
 })
