@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config'
+import { IS_LINUX, LINUX_TESTS } from './test/linux-tests.ts'
 import { LONG_TESTS } from './test/long-tests.ts'
 import { compiledSources } from './test/support/compiled-sources.ts'
 
@@ -12,6 +13,7 @@ export default defineConfig(({ mode }) => ({
       'test/versions/**',
       'node_modules/**',
       ...(mode === 'quick' ? LONG_TESTS : []),
+      ...(IS_LINUX ? [] : LINUX_TESTS),
     ],
     // Many tests damage a log on purpose.
     execArgv: ['--disable-warning=KAFKATS_RECORDS_LOST'],

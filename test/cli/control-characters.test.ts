@@ -11,6 +11,7 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 import { callJson } from '../support/protocol/json-requests.ts'
 import { runCommand } from '../support/run-command.ts'
 import { connected, served } from '../support/server/served.ts'
+import { needLinux } from '../support/linux.ts'
 
 /** It sets the title, clears the screen, colours, turns the writing direction, and begins lines of its own. */
 const NAME = 'a\u001b]0;X\u0007\u001b[2J\u001b[31m\u009b\u007f\u202e\t\rb\nforged'
@@ -166,6 +167,7 @@ test('data is exact in a pipe and escaped on a terminal', async () => {
 })
 
 test('a name in a hint can be pasted into a shell', () => {
+  needLinux()
   const name = `${NAME} it's \\ $(x)`
   expect(shellQuoted(name)).not.toMatch(/[\p{Cc}\p{Cf}]/u)
   expect(execFileSync('bash', ['-c', `printf %s ${shellQuoted(name)}`]).toString()).toBe(name)

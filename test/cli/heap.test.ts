@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { expect, it, vi } from 'vitest'
 import { returnFreePages } from '../../src/cli/serve/free-pages.ts'
-import { linuxCalls } from '../../src/platform/linux.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
+import { needLinux } from '../support/linux.ts'
 
 const MODULE = fileURLToPath(new URL('../../src/cli/serve/heap.ts', import.meta.url))
 
@@ -72,7 +72,8 @@ it('the heap is collected while a start fills it in one go', () => {
   expect(Number(execFileSync(process.execPath, argv, { encoding: 'utf8' }))).toBeLessThan(250e6)
 })
 
-it.runIf(linuxCalls())('buffers that were freed between others go back to the system', () => {
+it('buffers that were freed between others go back to the system', () => {
+  needLinux()
   const program = `
     import { setTimeout as sleep } from 'node:timers/promises'
     const { keepHeapSmall } = await import(${JSON.stringify(pathToFileURL(MODULE).href)})

@@ -5,6 +5,7 @@ import { expect, test } from 'vitest'
 import { checksumImplementation } from '../../src/bytes/checksum.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runBin } from '../support/run-command.ts'
+import { needLinux } from '../support/linux.ts'
 
 const pjson = JSON.parse(
   readFileSync(new URL('../../package.json', import.meta.url), 'utf8'),
@@ -46,6 +47,7 @@ test.each([
 })
 
 test('a reader that goes away is not a failure', () => {
+  needLinux()
   const dev = join(import.meta.dirname, '../../bin/dev.js')
   const { stdout, stderr } = spawnSync(
     'bash',

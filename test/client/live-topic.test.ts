@@ -13,6 +13,7 @@ import {
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { adminOf, follow, numbered, put } from '../support/follower.ts'
 import { runCommand } from '../support/run-command.ts'
+import { needLinux } from '../support/linux.ts'
 
 const brokerConfig = { 'log.retention.ms': '-1' }
 /** More than one response holds. */
@@ -138,6 +139,7 @@ describe('--follow', () => {
   })
 
   it('prints, and ends at a signal, although no fetch is ever empty', async () => {
+    needLinux()
     const { broker, at } = await start()
     broker.intercept('Fetch', () => put(at, ['tick']).then(() => 'pass' as const))
     const reader = follow(at)
@@ -147,6 +149,7 @@ describe('--follow', () => {
   })
 
   it('prints what it has, and ends at a signal, while a fetch fails', async () => {
+    needLinux()
     const { broker, at } = await start()
     await put(at, ['first', ...LARGE])
     let count = 0
@@ -158,6 +161,7 @@ describe('--follow', () => {
   })
 
   it('ends at a signal although nothing reads its output', async () => {
+    needLinux()
     const { at } = await start()
     await put(at, LARGE)
     const { child } = follow(at)
@@ -168,6 +172,7 @@ describe('--follow', () => {
   })
 
   it('reads a new partition from its start', async () => {
+    needLinux()
     const { at } = await start()
     await put(at, ['old', 'last'])
     const reader = follow(at, '--last', '1', ...maxAge(100))
@@ -200,6 +205,7 @@ describe('--follow', () => {
   })
 
   it.each([1, 4])('continues where a new leader with %i other records differs', async (count) => {
+    needLinux()
     const config = { 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1' }
     const topics = { t: { replicationFactor: 2, config } }
     const cluster = await startCluster({ brokers: 2, brokerConfig, topics })

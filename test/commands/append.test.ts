@@ -29,6 +29,7 @@ import { FIXTURES } from '../support/fixtures.ts'
 import { runBin, runCommand, type CommandRun } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { shellQuoted } from '../../src/text/shell-quoted.ts'
+import { needLinux } from '../support/linux.ts'
 
 const SEGMENT = '00000000000000000000.log'
 const LZ4 = join(FIXTURES, 'broker-4.1.0/orders-lz4-0')
@@ -762,6 +763,7 @@ test('a torn tail is cut before the append, and said', async () => {
 })
 
 test('a disk that is full', async () => {
+  needLinux()
   const dir = newDir()
   mkdirSync(dir, { recursive: true })
   // A limit on file sizes is what a full disk looks like to a writer, and needs no mount.

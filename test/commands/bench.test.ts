@@ -14,6 +14,7 @@ import { Log } from '../../src/storage/log/log.ts'
 import { part } from '../support/part.ts'
 import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { needLinux } from '../support/linux.ts'
 
 const DEV = fileURLToPath(new URL('../../bin/dev.js', import.meta.url))
 const SMALL = ['--size', '256KiB']
@@ -293,6 +294,7 @@ describe('the temporary directory', () => {
   it.each(part(['write', 'read', 'verify', 'open'], 2))(
     'is removed when %s is done',
     async (name) => {
+      needLinux()
       const tmp = temporaryFolder()
       expect(await runIn(tmp, [name, ...SMALL, '--rounds', '1'])).toEqual([0, null])
       expect(leftIn(tmp)).toEqual([])
@@ -302,6 +304,7 @@ describe('the temporary directory', () => {
   it.each(['SIGINT', 'SIGTERM'] as const)(
     'is removed on %s, which ends the process',
     async (signal) => {
+      needLinux()
       const tmp = temporaryFolder()
       expect(await runIn(tmp, ['write', '--size', '1GiB', '--fsync', 'batch'], signal)).toEqual([
         null,

@@ -8,6 +8,7 @@ import { copyFixture, FIXTURES, PARTITIONS } from '../support/fixtures.ts'
 import { folderBytes } from '../support/folders/repaired.ts'
 import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { needLinux } from '../support/linux.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
 
@@ -128,6 +129,7 @@ describe('the offset for a time', () => {
 
 describe('looking', () => {
   it.each(PARTITIONS)('changes nothing in $path', async ({ path }) => {
+    needLinux()
     const dir = copyFixture(path)
     const before = folderBytes(dir)
     chmodSync(dir, 0o555)

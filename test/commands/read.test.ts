@@ -20,6 +20,7 @@ import { copyFixture, DAMAGES, FIXTURES, partitionFixture } from '../support/fix
 import { runBin, runCommand, type CommandRun, shellWords } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { shellQuoted } from '../../src/text/shell-quoted.ts'
+import { needLinux } from '../support/linux.ts'
 
 const { folder: KEYED } = partitionFixture('broker-4.1.0/keyed-0')
 const { folder: PAYMENTS } = partitionFixture('broker-4.1.0/payments-0')
@@ -594,6 +595,7 @@ describe('-f', () => {
   })
 
   test('ends at an interrupt, status 0', async () => {
+    needLinux()
     const child = spawn(process.execPath, ['bin/dev.js', 'read', abc(), '-f'], {
       env: { ...process.env, NODE_ENV: 'production' },
     })
@@ -604,6 +606,7 @@ describe('-f', () => {
 })
 
 test('a closed pipe ends it quietly', async () => {
+  needLinux()
   const { folder } = partitionFixture('broker-4.1.0/orders-none-0')
   const script = `node bin/dev.js read ${shellQuoted(folder)} | head -n 1; echo "status \${PIPESTATUS[0]}" >&2`
   const child = spawn('bash', ['-c', script], { env: { ...process.env, NODE_ENV: 'production' } })
@@ -616,18 +619,16 @@ test('a closed pipe ends it quietly', async () => {
   expect(Buffer.concat(err).toString()).toBe('status 0\n')
 })
 
-test.runIf(process.platform === 'linux')(
-  'a closed pipe ends --follow, which has nothing to write',
-  async () => {
-    const script = `node bin/dev.js read ${shellQuoted(abc())} -f | head -n 1; echo "status \${PIPESTATUS[0]}" >&2`
-    const child = spawn('bash', ['-c', script], { env: { ...process.env, NODE_ENV: 'production' } })
-    const err: Buffer[] = []
-    child.stderr.on('data', (chunk: Buffer) => err.push(chunk))
-    child.stdout.resume()
-    await once(child, 'close')
-    expect(Buffer.concat(err).toString()).toBe('status 0\n')
-  },
-)
+test('a closed pipe ends --follow, which has nothing to write', async () => {
+  needLinux()
+  const script = `node bin/dev.js read ${shellQuoted(abc())} -f | head -n 1; echo "status \${PIPESTATUS[0]}" >&2`
+  const child = spawn('bash', ['-c', script], { env: { ...process.env, NODE_ENV: 'production' } })
+  const err: Buffer[] = []
+  child.stderr.on('data', (chunk: Buffer) => err.push(chunk))
+  child.stdout.resume()
+  await once(child, 'close')
+  expect(Buffer.concat(err).toString()).toBe('status 0\n')
+})
 
 test('the help fits 80 columns', async () => {
   const { stdout } = await runBin(['read', '--help'])

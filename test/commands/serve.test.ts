@@ -15,6 +15,7 @@ import { Log } from '../../src/storage/index.ts'
 import { RawClient } from '../support/server/raw-client.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { needLinux } from '../support/linux.ts'
 
 const METADATA = { request: METADATA_REQUEST, response: METADATA_RESPONSE }
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
@@ -179,6 +180,7 @@ describe('kafkats serve', () => {
     ['settings and a password', '--config-file', 'ssl.key.password=secret\n', true],
     ['settings', '--config-file', 'num.partitions=3\n', false],
   ])('warns of a file of %s that others can read', async (_, flag, text, warns) => {
+    needLinux()
     const file = join(temporaryFolder(), 'file')
     writeFileSync(file, flag === '--config-file' ? `${SINGLE_NODE}${text}` : text)
     chmodSync(file, 0o644)
@@ -287,6 +289,7 @@ describe('kafkats serve refuses', () => {
   })
 
   it('an address and a directory in use; a new directory is not even created', async () => {
+    needLinux()
     const held = temporaryFolder()
     await using broker = await startBroker({ dir: held })
     const { host, port } = broker.address
@@ -301,6 +304,7 @@ describe('kafkats serve refuses', () => {
 })
 
 it('ends with status 0 at a signal, and at once at the second one', async () => {
+  needLinux()
   const start = async (): Promise<{
     readonly child: ReturnType<typeof spawn>
     readonly port: number

@@ -14,6 +14,7 @@ import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 import { verified } from '../support/verified.ts'
 import { shellQuoted } from '../../src/text/shell-quoted.ts'
+import { needLinux } from '../support/linux.ts'
 
 const FLIPPED = join(FIXTURES, 'damaged/flip-mid-segment/before/ledger-0')
 const TORN = join(FIXTURES, 'damaged/torn-tail/before/ledger-0')
@@ -254,6 +255,7 @@ describe('verify', () => {
   })
 
   it('changes nothing, and needs no leave to write', async () => {
+    needLinux()
     const dir = copyFixture('crash/ledger-0')
     appendFileSync(join(dir, '00000000000000000318.log'), 'torn')
     const state = (): unknown =>

@@ -13,6 +13,7 @@ import {
   shownCommands,
 } from '../support/shown-commands.ts'
 import { bundledScript } from '../support/folders/bundled-script.ts'
+import { needLinux } from '../support/linux.ts'
 
 const WITH_EXAMPLE_DATA = ['README.md', 'docs/cookbook.md', 'docs/reading-output.md']
 /** Pages whose `console` blocks run here, each as a whole in its own directory. */
@@ -43,6 +44,7 @@ function withoutChance(command: string, output: string): string {
 
 /** With WRITE_DOCS=1 outputs that differ are written to the page, except those that are shortened with `…`. */
 test.each(PAGES)('%s: every command prints what the page shows', async (page) => {
+  needLinux()
   const commands = shownCommands(page)
   expect(commands.length).toBeGreaterThan(0)
   const folder = WITH_EXAMPLE_DATA.includes(page) ? exampleFolder() : new PageFolder()
@@ -117,6 +119,7 @@ test.each([
 })
 
 it('docs/examples/backup.ts checks a backup and reads from it', async () => {
+  needLinux()
   const outfile = await bundledScript('docs/examples/backup.ts')
   const cwd = exampleFolder('backup').folder
   const { stdout, stderr, status } = spawnSync(process.execPath, [outfile], {
@@ -134,6 +137,7 @@ it('the picture shows what the commands print now', async () => {
 })
 
 it('the README sets up the command and its data, and a second time overwrites nothing', async () => {
+  needLinux()
   const clone = new PageFolder()
   for (const name of ['bin', 'node_modules', 'package.json', 'scripts'])
     symlinkSync(join(ROOT, name), join(clone.folder, name))

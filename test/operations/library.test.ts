@@ -35,6 +35,7 @@ import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { jbodNode } from '../support/folders/unpacked.ts'
 import { runCommand } from '../support/run-command.ts'
+import { needLinux } from '../support/linux.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
 const ORDERS = join(ROOT, 'orders-zstd-0')
@@ -223,7 +224,8 @@ describe('readRecords', () => {
     expect(onNote).toHaveBeenCalledWith(expect.stringContaining('skipped'))
   })
 
-  test.runIf(existsSync('/proc/self/fd'))('closes its files when the loop is left', async () => {
+  test('closes its files when the loop is left', async () => {
+    needLinux()
     const openFiles = (): number => readdirSync('/proc/self/fd').length
     const before = openFiles()
     for await (const { offset } of readRecords(ORDERS)) if (offset === 3n) break

@@ -3,7 +3,7 @@ import { closeSync, openSync, readFileSync, readSync, writeFileSync, writeSync }
 import { constants } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import {
   linuxCalls,
   type LinuxCalls,
@@ -18,6 +18,8 @@ import {
 import { atEndOfTest } from '../support/cleanup.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { fdOf, socketPair } from '../support/server/socket-pair.ts'
+import { IS_LINUX } from '../linux-tests.ts'
+import { needLinux } from '../support/linux.ts'
 
 const { EAGAIN, EBADF, EINVAL, EPIPE } = constants.errno
 const CLOSED_FD = 99_999
@@ -33,10 +35,9 @@ const EFD_NONBLOCK = 0o4000
 const MODULE = fileURLToPath(
   new URL(`../../packages/linux/prebuilt/linux-${process.arch}.node`, import.meta.url),
 )
-const isBuilt = process.platform === 'linux' && ['x64', 'arm64'].includes(process.arch)
 
 it('loads wherever it is built for', () => {
-  expect(linuxCalls() !== undefined).toBe(isBuilt)
+  expect(linuxCalls() !== undefined).toBe(IS_LINUX)
 })
 
 function openFile(text: string, flags = 'r+'): { readonly path: string; readonly fd: number } {
@@ -49,7 +50,9 @@ function openFile(text: string, flags = 'r+'): { readonly path: string; readonly
   return { path, fd }
 }
 
-describe.runIf(isBuilt)('the calls', () => {
+describe('the calls', () => {
+  beforeEach(needLinux)
+
   const calls = linuxCalls() as LinuxCalls
   const buffer = Buffer.alloc(100)
 

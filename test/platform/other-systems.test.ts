@@ -8,7 +8,7 @@ import {
 } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Compact from '../../src/commands/compact.ts'
 import Export from '../../src/commands/export.ts'
@@ -23,7 +23,7 @@ import { startBroker } from '../../src/server/index.ts'
 import { Log, PartitionWriter } from '../../src/storage/index.ts'
 import { failOpenWith, ignoreLetterCase, IMITATIONS } from '../support/folders/other-systems.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { linuxDescribe } from '../support/linux.ts'
+import { needLinux } from '../support/linux.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const LOG = '00000000000000000000.log'
@@ -38,7 +38,9 @@ async function succeeds(
 
 const values = (...argv: string[]): Promise<string> => succeeds(Read, [...argv, '--template', '%s'])
 
-describe.each(Object.entries(IMITATIONS))('on %s', (_, imitate) => {
+describe.each(Object.entries(IMITATIONS))('on %s', (system, imitate) => {
+  if (system !== 'this system') beforeEach(needLinux)
+
   test('the commands that write do their work', async () => {
     imitate()
     const folder = temporaryFolder()
@@ -101,10 +103,12 @@ describe.each(Object.entries(IMITATIONS))('on %s', (_, imitate) => {
   })
 })
 
-linuxDescribe.each([
+describe.each([
   ['darwin', 0x20, 'EAGAIN'],
   ['win32', 0x1000_0000, 'EBUSY'],
 ])('the lock of a killed broker on %s', (platform, exclusiveFlag, codeIfHeld) => {
+  beforeEach(needLinux)
+
   test('is taken over only if it was a kafkats, and Kafka is known not to have it', async () => {
     let code: string | undefined
     failOpenWith(platform, exclusiveFlag, () => code)
@@ -125,7 +129,9 @@ linuxDescribe.each([
   })
 })
 
-linuxDescribe.each(['linux', 'darwin'])('on a disk of %s that ignores letter case', (platform) => {
+describe.each(['linux', 'darwin'])('on a disk of %s that ignores letter case', (platform) => {
+  beforeEach(needLinux)
+
   async function logDirectory(): Promise<string> {
     const dir = temporaryFolder()
     await (await startBroker({ dir, topics: { orders: {} } })).close()

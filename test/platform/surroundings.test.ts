@@ -13,7 +13,7 @@ import { isOnLocalDisk } from '../../src/storage/locks/posix-lock.ts'
 import { SendfileThread } from '../../src/storage/transfer/sendfile-thread.ts'
 import { unmountProc } from '../support/folders/other-systems.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { linuxTest } from '../support/linux.ts'
+import { needLinux } from '../support/linux.ts'
 import { replaceProperty } from '../support/run-command.ts'
 
 /** Runs a command without HOME, SHELL and NODE_ENV, after a script has changed Node's modules. Returns its output. */
@@ -53,7 +53,8 @@ test('on Windows no process is started to find the shell', () => {
   expect(outputAfter(windows, ['version'])).toContain('kafkats/')
 })
 
-linuxTest('without /proc, the limit of files, locks and metrics are still known', () => {
+test('without /proc, the limit of files, locks and metrics are still known', () => {
+  needLinux()
   const limit = openFileLimit()
   unmountProc()
   expect(openFileLimit()).toBe(limit)

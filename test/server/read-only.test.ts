@@ -33,6 +33,7 @@ import { ProducerState } from '../../src/storage/producers/state.ts'
 import { folderState } from '../support/folders/state.ts'
 import { RawClient } from '../support/server/raw-client.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { needLinux } from '../support/linux.ts'
 
 const FIXTURES = fileURLToPath(new URL('../../fixtures/', import.meta.url))
 const METADATA = { request: METADATA_REQUEST, response: METADATA_RESPONSE }
@@ -169,6 +170,7 @@ describe('a log directory of a real broker', () => {
   })
 
   it('works on a read-only file system, and takes no lock', async () => {
+    needLinux()
     const dir = temporaryFolder()
     cpSync(join(FIXTURES, 'broker-4.1.0'), dir, { recursive: true })
     writeFileSync(join(dir, '.lock'), '')

@@ -26,10 +26,10 @@ import { zipEntriesOf, zipOf } from '../support/remote/made-zip.ts'
 import { startS3Server } from '../support/remote/s3-server.ts'
 import { readRecords, TieredSet } from '../support/remote/tiered-fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
+import { needLinux } from '../support/linux.ts'
 
 const set = new TieredSet('aiven-plain')
 const truth = set.truth('payments-0', 'read_committed')
-const isGnuTar = execFileSync('tar', ['--version']).includes('GNU')
 
 function tarOf(dir: string, name: string, ...flags: readonly string[]): string {
   const archive = join(temporaryFolder(), name)
@@ -110,14 +110,13 @@ it('reads a deflated entry of several megabytes, from its middle too', async () 
   expect((await runCommand(Verify, [archive])).exitStatus).toBe(0)
 })
 
-it
-  .runIf(isGnuTar)
-  .each([
-    ['--format=gnu'],
-    ['--format=pax'],
-    ['--sparse-version=0.1', '--format=pax'],
-    ['--sparse-version=0.0', '--format=pax'],
-  ])('expands sparse indexes below long names: %s', async (...flags) => {
+it.each([
+  ['--format=gnu'],
+  ['--format=pax'],
+  ['--sparse-version=0.1', '--format=pax'],
+  ['--sparse-version=0.0', '--format=pax'],
+])('expands sparse indexes below long names: %s', async (...flags) => {
+  needLinux()
   const top = temporaryFolder()
   const dir = join(top, 'ä'.repeat(100), 'ledger-0')
   cpSync(join(FIXTURES, 'crash/ledger-0'), dir, { recursive: true })

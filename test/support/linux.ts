@@ -1,7 +1,10 @@
-import { describe, test } from 'vitest'
+import assert from 'node:assert'
+import { TestRunner } from 'vitest'
+import { IS_LINUX } from '../linux-tests.ts'
 
-/** The one condition for tests that need Linux or its tools, such as `/proc`, sendfile, signals, bash, mkfifo or openssl. */
-export const IS_LINUX = process.platform === 'linux'
-
-export const linuxTest = test.runIf(IS_LINUX)
-export const linuxDescribe = describe.runIf(IS_LINUX)
+/** Skips the running test on other systems. `beforeEach(needLinux)` does so for a suite. */
+export function needLinux(): void {
+  const test = TestRunner.getCurrentTest()
+  assert(test !== undefined, 'no test is running')
+  test.context.skip(!IS_LINUX, 'it needs Linux')
+}

@@ -1,8 +1,10 @@
 import { execFileSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { shellQuoted } from '../../src/text/shell-quoted.ts'
+import { needLinux } from '../support/linux.ts'
 
 test('a shell takes a quoted word back as it was', () => {
+  needLinux()
   const words = [
     'orders-0',
     '/var/lib/kafka data/t-0',

@@ -23,6 +23,7 @@ import { folderBytes } from '../../support/folders/repaired.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
+import { needLinux } from '../../support/linux.ts'
 
 /** Refuses every write until a segment has been removed. */
 class RefusingDisk extends ForwardingFileSystem {
@@ -109,6 +110,7 @@ it.each([
 ])(
   'all that commands write has the permissions of the log directory (owner $uid)',
   async ({ file, directory, uid }) => {
+    needLinux()
     const root = copyFixture('broker-4.1.0')
     const paths = () =>
       ['.', ...readdirSync(root, { recursive: true, encoding: 'utf8' })].map((name) =>

@@ -12,10 +12,12 @@ import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
 import { folderState } from '../../support/folders/state.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
+import { needLinux } from '../../support/linux.ts'
 
 it.each(['SIGINT', 'SIGTERM'] as const)(
   'append closes its log at %s, and commits nothing',
   async (signal) => {
+    needLinux()
     const root = copyFixture('broker-4.1.0')
     const dir = join(root, 'keyed-0')
     const argv = ['append', dir, '--transactional', '--producer-id=77', '--commit']

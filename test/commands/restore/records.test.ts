@@ -17,6 +17,7 @@ import {
   writtenLog,
 } from '../../support/restore.ts'
 import { runCommand } from '../../support/run-command.ts'
+import { needLinux } from '../../support/linux.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
 const TOPICS = readdirSync(ROOT).flatMap((name) => /^([a-z].*)-0$/.exec(name)?.[1] ?? [])
@@ -147,6 +148,7 @@ describe('the records', () => {
 })
 
 test('the printed commands turn retention on for each topic', async () => {
+  needLinux()
   const target = await newTarget()
   const { stdout } = await runCommand(Restore, [ROOT, ...target.flags], { columns: 80 })
   const script = `kafka-configs.sh() { echo "$@"; }\n${stdout.split('To turn it on:')[1]}`

@@ -13,6 +13,7 @@ import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { sourceAt } from '../../support/folders/on-disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { needLinux } from '../../support/linux.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
 
@@ -195,6 +196,7 @@ describe('what is none of them', () => {
     ['.', 'is neither a partition nor a log directory'],
     ['/dev/null', '/dev/null: neither a directory nor a regular file'],
   ])('%s has the same error from every resolver', (name, message) => {
+    if (name === '/dev/null') needLinux()
     const path = resolve(folder, name)
     for (const ask of [
       () => resolvePath(path, diskFileSystem),

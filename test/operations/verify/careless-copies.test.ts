@@ -8,6 +8,7 @@ import { shellQuoted } from '../../../src/text/shell-quoted.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
+import { needLinux } from '../../support/linux.ts'
 
 /** A log directory in a directory with a blank. */
 function copiedRoot(): string {
@@ -40,6 +41,7 @@ describe('a partition that was copied into its own directory', () => {
   }
 
   it('is reported as that, with a command that moves the files up', () => {
+    needLinux()
     const root = copiedRoot()
     const dir = nest(root)
     const found = problemsOf(root)
@@ -58,6 +60,7 @@ describe('a partition that was copied into its own directory', () => {
   })
 
   it('is reported, too, if a broker has created an empty log there', () => {
+    needLinux()
     const root = copiedRoot()
     const dir = nest(root)
     for (const suffix of ['log', 'index', 'timeindex']) {
@@ -86,6 +89,7 @@ describe('files that macOS has put beside others', () => {
   }
 
   it('are one finding for a log directory, with a command that removes them all', () => {
+    needLinux()
     const root = copiedRoot()
     addMacOsFiles(root)
     const found = problemsOf(root)
@@ -104,6 +108,7 @@ describe('files that macOS has put beside others', () => {
   })
 
   it('are one finding for a partition that is checked alone', () => {
+    needLinux()
     const dir = join(copiedRoot(), 'keyed-0')
     addMacOsFiles(dir)
     const found = problemsOf(dir)

@@ -20,6 +20,7 @@ import { Log } from '../../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
+import { needLinux } from '../../support/linux.ts'
 
 const named = (base: number, suffix: string): string =>
   `${base.toString().padStart(20, '0')}.${suffix}`
@@ -342,7 +343,10 @@ const FILE_CASES: readonly Case[] = [
   [
     'N5-not-followed',
     named(400, 'log'),
-    (dir) => symlinkSync('/dev/zero', join(dir, named(400, 'log'))),
+    (dir) => {
+      needLinux()
+      symlinkSync('/dev/zero', join(dir, named(400, 'log')))
+    },
   ],
   [
     'K8-metadata-format',

@@ -63,11 +63,27 @@ it('adopts the others if a partition cannot be loaded, and says what to do about
   )
   expect(existsSync(join(root, 'bad-0'))).toBe(false)
   const none = newRoot()
-  const served = await runCommand(Serve, [dirname(bad), '--adopt', none, '--', 'true'])
+  const served = await runCommand(Serve, [
+    dirname(bad),
+    '--adopt',
+    none,
+    '--',
+    process.execPath,
+    '-e',
+    '0',
+  ])
   expect(served.exitStatus).toBe(0)
   expect(served.stderr).toContain(`"kafkats reindex ${shellQuoted(bad)}"`)
   rmSync(join(from, 'ledger-0'), { recursive: true })
-  const nothing = await runCommand(Serve, [from, '--adopt', newRoot(), '--', 'true'])
+  const nothing = await runCommand(Serve, [
+    from,
+    '--adopt',
+    newRoot(),
+    '--',
+    process.execPath,
+    '-e',
+    '0',
+  ])
   expect(nothing.exitStatus).toBe(3)
   expect((await runCommand(Reindex, [bad])).exitStatus).toBe(0)
   expect((await runCommand(Adopt, [bad, '--into', root])).exitStatus).toBe(0)

@@ -5,8 +5,10 @@ import { expect, it } from 'vitest'
 import { withServerProperties } from '../../../src/server/config/settings-file.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
+import { needLinux } from '../../support/linux.ts'
 
 it.each([' \\\n', '\\\r\n    ', '\\n\\\n', ' '])('takes PEM whose lines end with %j', (end) => {
+  needLinux()
   const folder = temporaryFolder()
   const { cert, key } = makeCertificate(folder)
   const inline = (pem: Buffer): string => String(pem).trim().replaceAll('\n', end)

@@ -9,6 +9,7 @@ import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 import { useFakeTimers } from '../../support/fake-timers.ts'
+import { needLinux } from '../../support/linux.ts'
 
 const MIB = 1_048_576
 const FRAME = Buffer.of(0, 0, 0, 2, 0, 0)
@@ -66,6 +67,7 @@ it('the frame of a stranger has a deadline although nobody waits', async () => {
 })
 
 it('a handshake of TLS counts as one connection of its address, however it ends', async () => {
+  needLinux()
   const { cert, key } = makeCertificate(temporaryFolder())
   const perAddress = new Map<string, number>()
   const listener = await listen({ tls: { cert, key }, maxConnectionsPerAddress: 2, perAddress })

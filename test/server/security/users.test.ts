@@ -8,6 +8,7 @@ import { Users, type SaslMechanism, type SaslUser } from '../../../src/server/se
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { useFakeTimers } from '../../support/fake-timers.ts'
+import { needLinux } from '../../support/linux.ts'
 
 const ITERATIONS = 5000
 const SALT_SECRET = Buffer.alloc(32, 7)
@@ -151,6 +152,7 @@ it('remembers failures by short keys, however long the name is', () => {
 })
 
 it('salts outlast a restart, and a root that cannot be written has its own', () => {
+  needLinux()
   const root = temporaryFolder()
   const secret = saltSecret(root, { readOnly: false })
   expect(saltSecret(root, { readOnly: false })).toEqual(secret)

@@ -12,7 +12,6 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import fc from 'fast-check'
 import { describe, expect, it, type MockInstance, vi } from 'vitest'
 import { StorageIoError } from '../../../src/errors.ts'
-import { linuxCalls } from '../../../src/platform/linux.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
@@ -20,6 +19,7 @@ import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import type { OpenDisk, OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { replaceFile } from '../../../src/storage/files/file-operations.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { needLinux } from '../../support/linux.ts'
 
 const MAX_OPEN = 4
 
@@ -352,7 +352,8 @@ describe('many syncs', () => {
     expect(disk.synced).toHaveLength(1040)
   })
 
-  it.runIf(linuxCalls() !== undefined)('reach a real disk', () => {
+  it('reach a real disk', () => {
+    needLinux()
     const disk = diskFileSystem.openDisk?.(temporaryFolder())
     expect(() => disk?.sync()).not.toThrow()
     disk?.close()

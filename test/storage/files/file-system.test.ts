@@ -9,6 +9,7 @@ import { diskFileSystem as disk } from '../../../src/storage/files/disk.ts'
 import { replaceFile } from '../../../src/storage/files/file-operations.ts'
 import { osErrorCode } from '../../../src/storage/files/io-errors.ts'
 import { removeTree } from '../../../src/storage/files/remove-tree.ts'
+import { needLinux } from '../../support/linux.ts'
 
 let dir: string
 beforeEach(() => {
@@ -84,6 +85,7 @@ describe('open', () => {
   })
 
   test('refuses what is not a regular file, without waiting', () => {
+    needLinux()
     fs.mkdirSync(join(dir, 'folder'))
     execFileSync('mkfifo', [join(dir, 'fifo')])
     fs.writeFileSync(join(dir, 'elsewhere'), 'x')

@@ -9,6 +9,7 @@ import type { FileSystem } from '../../../src/storage/files/file-system.ts'
 import { OverlayFileSystem } from '../../../src/storage/files/overlay-file-system.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { runs } from '../../support/part.ts'
+import { needLinux } from '../../support/linux.ts'
 
 const NAMES = ['a', 'b', 'c', 'd']
 const name = fc.constantFrom(...NAMES)
@@ -163,6 +164,7 @@ it('preallocates without space, and refuses to write to a file opened for readin
 it.each([['mkfifo'], ['ln', '-s', 'nowhere']])(
   'keeps nothing of what %s has made and a file replaces',
   (command, ...argv) => {
+    needLinux()
     const path = join(temporaryFolder(), 'a')
     execFileSync(command, [...argv, path])
     const overlay = new OverlayFileSystem(diskFileSystem)

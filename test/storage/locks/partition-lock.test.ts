@@ -12,6 +12,7 @@ import {
 } from '../../../src/storage/locks/partition-lock.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { needLinux } from '../../support/linux.ts'
 
 const DIR = '/data/orders-0'
 const owner = (pid: number): LockOwner => ({ pid, host: 'here', startTime: '1' })
@@ -39,7 +40,7 @@ describe('on a real disk', () => {
   })
 
   test('a process that has ended, or began later under the same number, does not count', () => {
-    const ended = { pid: spawnSync('true').pid, host: hostname(), startTime: '1' }
+    const ended = { pid: spawnSync(process.execPath, ['-v']).pid, host: hostname(), startTime: '1' }
     const later = { pid: process.pid, host: hostname(), startTime: '1' }
     for (const dead of [ended, later]) {
       const dir = temporaryFolder()
@@ -139,22 +140,20 @@ describe('a power loss while a dead lock is taken over', () => {
   })
 })
 
-test.runIf(process.platform === 'linux')(
-  'a process that is dead but not yet reaped holds nothing',
-  async () => {
-    // The shell becomes a program that never asks after its child.
-    const shell = spawn('sh', ['-c', 'sleep 0.3 & echo $!; exec sleep 30'])
-    try {
-      const [line] = (await once(shell.stdout, 'data')) as [Buffer]
-      const pid = Number(line.toString())
-      const stateOf = (): string => readFileSync(`/proc/${pid}/stat`, 'utf8').split(' ')[2] ?? ''
-      const startTime = readFileSync(`/proc/${pid}/stat`, 'utf8').split(' ')[21] ?? ''
-      const owner = { pid, host: hostname(), startTime }
-      expect(isOwnerAlive(owner, '.lock')).toBe(true)
-      await expect.poll(stateOf).toBe('Z')
-      expect(isOwnerAlive(owner, '.lock')).toBe(false)
-    } finally {
-      shell.kill('SIGKILL')
-    }
-  },
-)
+test('a process that is dead but not yet reaped holds nothing', async () => {
+  needLinux()
+  // The shell becomes a program that never asks after its child.
+  const shell = spawn('sh', ['-c', 'sleep 0.3 & echo $!; exec sleep 30'])
+  try {
+    const [line] = (await once(shell.stdout, 'data')) as [Buffer]
+    const pid = Number(line.toString())
+    const stateOf = (): string => readFileSync(`/proc/${pid}/stat`, 'utf8').split(' ')[2] ?? ''
+    const startTime = readFileSync(`/proc/${pid}/stat`, 'utf8').split(' ')[21] ?? ''
+    const owner = { pid, host: hostname(), startTime }
+    expect(isOwnerAlive(owner, '.lock')).toBe(true)
+    await expect.poll(stateOf).toBe('Z')
+    expect(isOwnerAlive(owner, '.lock')).toBe(false)
+  } finally {
+    shell.kill('SIGKILL')
+  }
+})

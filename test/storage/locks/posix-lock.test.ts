@@ -15,7 +15,6 @@ import {
 } from '../../../src/storage/locks/posix-lock.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
-const isLinux = process.platform === 'linux' && ['x64', 'arm64'].includes(process.arch)
 const MODULE = fileURLToPath(new URL('../../../src/storage/locks/posix-lock.ts', import.meta.url))
 
 /** Another process that locks a file, reports the result, and keeps the lock until it is ended. */
@@ -42,11 +41,11 @@ test('one process has the lock, and another gets it when the first is gone', asy
   const path = join(temporaryFolder(), '.lock')
   writeFileSync(path, '')
   const other = await otherProcess(path)
-  expect(other.said).toBe(isLinux ? 'acquired' : 'unavailable')
+  expect(other.said).toBe('acquired')
   const fd = openSync(path, 'r+')
-  expect(tryPosixLock(fd)).toBe(isLinux ? 'held' : 'unavailable')
+  expect(tryPosixLock(fd)).toBe('held')
   await other.end()
-  expect(tryPosixLock(fd)).toBe(isLinux ? 'acquired' : 'unavailable')
+  expect(tryPosixLock(fd)).toBe('acquired')
   closeSync(fd)
 })
 
@@ -58,7 +57,7 @@ test('a writer keeps a broker out of the log directory, and is kept out by one',
   // The close of this descriptor would end a lock of the process.
   readFileSync(lockPath)
   const refused = await otherProcess(lockPath)
-  expect(refused.said).toBe(isLinux ? 'held' : 'unavailable')
+  expect(refused.said).toBe('held')
   await refused.end()
   writer.close({ flush: true })
 
@@ -68,8 +67,7 @@ test('a writer keeps a broker out of the log directory, and is kept out by one',
   await broker.end()
   // a dead broker left its file and no clean marker: that the lock can be taken shows it is dead
   const open = (): PartitionWriter => PartitionWriter.open(join(root, 'orders-0'))
-  if (isLinux) open().close({ flush: true })
-  else expect(open).toThrow(PartitionLockedError)
+  open().close({ flush: true })
 })
 
 test.each([
@@ -82,12 +80,12 @@ test.each([
   const writer = PartitionWriter.open(dir)
   const owner = JSON.parse(readFileSync(path, 'utf8')) as object
   writeFileSync(path, JSON.stringify({ ...owner, ...other }))
-  const hasOsLock = isLinux && isOnLocalDisk(dir)
+  const hasOsLock = isOnLocalDisk(dir)
   expect('hasOsLock' in owner).toBe(hasOsLock)
   if (hasOsLock) expect(open).toThrow('is being written by process')
   // It leaves the file, which names another.
   writer.close({ flush: true })
-  expect(isPosixLocked(path)).toBe(isLinux ? false : undefined)
+  expect(isPosixLocked(path)).toBe(false)
   if (hasOsLock || !('host' in other)) open()
   else expect(open).toThrow('on elsewhere')
 })
@@ -99,20 +97,17 @@ test('a free OS lock says nothing about a writer that took none', () => {
   expect(() => PartitionWriter.open(dir)).toThrow('on elsewhere')
 })
 
-test.runIf(isLinux)(
-  'only one process replaces a dead lock, and no broker gets the old file',
-  () => {
-    const dir = temporaryFolder()
-    const path = join(dir, '.lock')
-    const rival = openSync(path, 'w+')
-    const broker = openSync(path, 'r+')
-    expect(tryPosixLock(rival)).toBe('acquired')
-    expect(() => PartitionLock.acquire(diskFileSystem, dir)).toThrow('was just locked')
-    closeSync(rival)
-    const lock = PartitionLock.acquire(diskFileSystem, dir)
-    expect(tryPosixLock(broker)).toBe(isOnLocalDisk(dir) ? 'held' : 'acquired')
-    lock.release()
-    expect(tryPosixLock(broker)).toBe('acquired')
-    closeSync(broker)
-  },
-)
+test('only one process replaces a dead lock, and no broker gets the old file', () => {
+  const dir = temporaryFolder()
+  const path = join(dir, '.lock')
+  const rival = openSync(path, 'w+')
+  const broker = openSync(path, 'r+')
+  expect(tryPosixLock(rival)).toBe('acquired')
+  expect(() => PartitionLock.acquire(diskFileSystem, dir)).toThrow('was just locked')
+  closeSync(rival)
+  const lock = PartitionLock.acquire(diskFileSystem, dir)
+  expect(tryPosixLock(broker)).toBe(isOnLocalDisk(dir) ? 'held' : 'acquired')
+  lock.release()
+  expect(tryPosixLock(broker)).toBe('acquired')
+  closeSync(broker)
+})

@@ -20,6 +20,7 @@ import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { LogManager, type LogManagerOptions } from '../../../src/storage/root/log-manager.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { IS_LINUX } from '../../linux-tests.ts'
 
 const NOW = BigInt(Date.now())
 const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw'
@@ -52,7 +53,7 @@ function valuesOf(log: Log): string[] {
 
 /** How many descriptors of this process are those of files in the directory; 0 on systems that do not list them. */
 function openFilesIn(root: string): number {
-  if (!existsSync('/proc/self/fd')) return 0
+  if (!IS_LINUX) return 0
   return readdirSync('/proc/self/fd').filter((fd) => {
     try {
       return readlinkSync(`/proc/self/fd/${fd}`).startsWith(root)

@@ -3,7 +3,6 @@ import { openSync, closeSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, it } from 'vitest'
 import { SendfileThread } from '../../../src/storage/transfer/sendfile-thread.ts'
-import { Sendfile } from '../../../src/storage/transfer/sendfile.ts'
 import { openDescriptors, openedSince } from '../../support/descriptors.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { fdOf, socketPair } from '../../support/server/socket-pair.ts'
@@ -28,9 +27,8 @@ function openFile(): number {
 }
 
 // Elsewhere there is no such thread, and transfers copy.
-const onLinux = Sendfile.load() === undefined ? it.todo : it
 
-onLinux('one that dies at work ends its jobs and frees their descriptors', async () => {
+it('one that dies at work ends its jobs and frees their descriptors', async () => {
   const { socket } = await socketPair()
   const fd = openFile()
   const before = openDescriptors()
@@ -48,7 +46,7 @@ onLinux('one that dies at work ends its jobs and frees their descriptors', async
   expect(openedSince(before)).toEqual([])
 })
 
-onLinux.each([
+it.each([
   ['cannot make the calls', `${PORT} parentPort.postMessage({ kind: 'unavailable' })`],
   ['throws as it starts', "throw new Error('no luck')"],
   ['ends as it starts', 'process.exit(0)'],
@@ -58,7 +56,7 @@ onLinux.each([
   expect(thread?.isOver).toBe(true)
 })
 
-onLinux('refuses descriptors that are closed, or that a call would wait for', async () => {
+it('refuses descriptors that are closed, or that a call would wait for', async () => {
   const thread = SendfileThread.start()
   toClose.push(() => thread?.close())
   expect(await thread?.ready).toBe(true)
@@ -72,7 +70,7 @@ onLinux('refuses descriptors that are closed, or that a call would wait for', as
   expect(openedSince(before)).toEqual([])
 })
 
-onLinux('ends in the middle of its work, while it sleeps for a reader', async () => {
+it('ends in the middle of its work, while it sleeps for a reader', async () => {
   const thread = SendfileThread.start()
   await thread?.ready
   const { socket, peer } = await socketPair()
@@ -84,7 +82,7 @@ onLinux('ends in the middle of its work, while it sleeps for a reader', async ()
   expect(await job?.end).toMatchObject({ outcome: 'died' })
 })
 
-onLinux('one that cannot be started keeps no descriptor', () => {
+it('one that cannot be started keeps no descriptor', () => {
   const before = openDescriptors()
   expect(SendfileThread.start(new URL('https://example.invalid'))).toBeUndefined()
   expect(openedSince(before)).toEqual([])

@@ -19,9 +19,9 @@ import type { OpenFile } from '../../../src/storage/files/file-system.ts'
 import { canSendfile, transfer } from '../../../src/storage/transfer/transfer.ts'
 import { openDescriptors } from '../../support/descriptors.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { IS_LINUX } from '../../linux-tests.ts'
 
 const MIB = 1024 * 1024
-const LINUX = process.platform === 'linux'
 
 const toClose: (() => void)[] = []
 afterEach(() => {
@@ -92,7 +92,7 @@ async function errorOf(work: Promise<unknown>): Promise<unknown> {
 const methods: ('sendfile' | 'copy')[] = (await canSendfile()) ? ['sendfile', 'copy'] : ['copy']
 
 it('sendfile can be used where these tests run, if that is Linux', () => {
-  expect(methods.includes('sendfile')).toBe(LINUX)
+  expect(methods.includes('sendfile')).toBe(IS_LINUX)
 })
 
 describe.each(methods)('%s', (method) => {
@@ -298,7 +298,7 @@ describe.each(methods)('%s', (method) => {
     const bytes = randomBytes(MIB + 13)
     const file = fileOf(bytes)
     const pairs = await Promise.all(Array.from({ length: 24 }, () => socketPair()))
-    const before = new Set(LINUX ? openDescriptors() : [])
+    const before = new Set(IS_LINUX ? openDescriptors() : [])
     for (let round = 0; round < 3; round++) {
       const got = await Promise.all(
         pairs.map(async ({ ours, peer }, i) => {
@@ -313,7 +313,7 @@ describe.each(methods)('%s', (method) => {
       expect(got).toEqual(pairs.map((_, i) => digest(bytes.subarray(i))))
     }
     // Those of earlier tests may be closed meanwhile.
-    if (LINUX) expect(openDescriptors().filter((each) => !before.has(each))).toEqual([])
+    if (IS_LINUX) expect(openDescriptors().filter((each) => !before.has(each))).toEqual([])
   })
 
   it('reaches beyond 4 GiB', async () => {
