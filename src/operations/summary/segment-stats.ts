@@ -67,51 +67,68 @@ interface CodecSums {
   uncompressed: number
 }
 
-/**
- * Walks the headers of a segment's batches; yields the bytes done. What is damaged ends it, and is returned as `error`.
- * @param onBatch is called with each batch, valid until it returns, and the number of its records
- */
+/** It is called with each batch, which is valid until it returns, and with the number of its records. */
+export type OnCountedBatch = (batch: Batch, records: number) => void
+
+/** Walks the headers of a segment's batches; yields the bytes done. What is damaged ends it, and is returned as `error`. */
 export function* segmentStats(
   fileSystem: FileSystem,
   files: SegmentFiles,
-  onBatch?: (batch: Batch, records: number) => void,
+  onBatch?: OnCountedBatch,
 ): Generator<number, SegmentWalk, void> {
-  const codecs = new Map<CompressionType, CodecSums>()
-  let batches = 0
-  let records = 0
-  let lastOffset: bigint | null = null
-  let firstTimestamp: bigint | null = null
-  let lastTimestamp: bigint | null = null
-  const { size, damage: error } = yield* walkSegmentAt(fileSystem, files.log, 'headers', (at) => {
-    const { batch } = at
-    const before: bigint = lastOffset ?? files.baseOffset - 1n
-    batches++
-    // Of compressed messages of magic 0 and 1 only the offsets show how many there are.
-    const count = batch.count ?? Number(batch.lastOffset - before)
-    if (!batch.isControl) records += count
-    onBatch?.(batch, count)
-    firstTimestamp ??= firstTimestampOf(at.whole(batch))
-    if (lastTimestamp === null || batch.maxTimestamp > lastTimestamp) {
-      lastTimestamp = batch.maxTimestamp
-    }
-    lastOffset = batch.lastOffset
-    addCodec(codecs, batch, at)
-  })
-  const stats: SegmentStats = {
-    baseOffset: files.baseOffset,
-    lastOffset,
-    file: basename(files.log),
-    size,
-    batches,
-    records,
-    firstTimestamp,
-    lastTimestamp,
-    compression: codecStats(codecs),
-    indexEntries: countEntries(fileSystem, files.offsetIndex, OFFSET_INDEX_ENTRY_BYTES),
-    timeIndexEntries: countEntries(fileSystem, files.timeIndex, TIME_INDEX_ENTRY_BYTES),
-    txnIndexEntries: countEntries(fileSystem, files.txnIndex, ABORTED_TXN_BYTES),
+  const sums = new SegmentSums(files.baseOffset, onBatch)
+  const { size, damage: error } = yield* walkSegmentAt(fileSystem, files.log, 'headers', (at) =>
+    sums.add(at.batch, at),
+  )
+  return { stats: sums.stats(fileSystem, files, size), error }
+}
+
+/** Sums up the batches of one segment, in the order of the file. */
+export class SegmentSums {
+  readonly #baseOffset: bigint
+  readonly #onBatch: OnCountedBatch | undefined
+  readonly #codecs = new Map<CompressionType, CodecSums>()
+  #batches = 0
+  #records = 0
+  #lastOffset: bigint | null = null
+  #firstTimestamp: bigint | null = null
+  #lastTimestamp: bigint | null = null
+
+  constructor(baseOffset: bigint, onBatch?: OnCountedBatch) {
+    this.#baseOffset = baseOffset
+    this.#onBatch = onBatch
   }
-  return { stats, error }
+
+  add(batch: Batch, reader: Pick<LogWalk, 'whole'>): void {
+    const { lastOffset, maxTimestamp } = batch
+    this.#batches++
+    // Of compressed messages of magic 0 and 1 only the offsets show how many there are.
+    const count = batch.count ?? Number(lastOffset - (this.#lastOffset ?? this.#baseOffset - 1n))
+    if (!batch.isControl) this.#records += count
+    this.#onBatch?.(batch, count)
+    this.#firstTimestamp ??= firstTimestampOf(reader.whole(batch))
+    if (this.#lastTimestamp === null || maxTimestamp > this.#lastTimestamp)
+      this.#lastTimestamp = maxTimestamp
+    this.#lastOffset = lastOffset
+    addCodec(this.#codecs, batch, reader)
+  }
+
+  stats(fileSystem: FileSystem, files: SegmentFiles, size: number): SegmentStats {
+    return {
+      baseOffset: this.#baseOffset,
+      lastOffset: this.#lastOffset,
+      file: basename(files.log),
+      size,
+      batches: this.#batches,
+      records: this.#records,
+      firstTimestamp: this.#firstTimestamp,
+      lastTimestamp: this.#lastTimestamp,
+      compression: codecStats(this.#codecs),
+      indexEntries: countEntries(fileSystem, files.offsetIndex, OFFSET_INDEX_ENTRY_BYTES),
+      timeIndexEntries: countEntries(fileSystem, files.timeIndex, TIME_INDEX_ENTRY_BYTES),
+      txnIndexEntries: countEntries(fileSystem, files.txnIndex, ABORTED_TXN_BYTES),
+    }
+  }
 }
 
 function addCodec(

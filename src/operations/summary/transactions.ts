@@ -1,4 +1,5 @@
 import type { KafkatsError } from '../../errors.ts'
+import type { Batch } from '../../records/batch.ts'
 import {
   type FileSystem,
   hasLiveWriter,
@@ -7,7 +8,7 @@ import {
   snapshotFileName,
   traceTransactions,
 } from '../../storage/index.ts'
-import type { LostMarker, TransactionInDoubt } from '../outcomes/lost-marker.ts'
+import type { TransactionInDoubt } from '../outcomes/lost-marker.ts'
 import { type ProducersAt, TransactionOutcomes } from '../outcomes/transaction-outcomes.ts'
 import type { CompletedTransaction } from '../scan/open-transactions.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
@@ -68,24 +69,89 @@ export function* readTransactions(
   partition: PartitionPath,
   onCompleted: (transaction: CompletedTransaction) => void,
 ): Generator<number, TransactionOverview, void> {
-  const state = inspectState(partition).result
-  let unreplicated: CompletedTransaction | undefined
-  const walked = yield* walk(fs, partition, (transaction) => {
-    if (transaction.lastOffset < state.logStartOffset) return
-    if (transaction.firstOffset === state.lastStableOffset) unreplicated = transaction
-    onCompleted(transaction)
-  })
-  const { lastStableOffset } = state
-  const views = coordinatorViews(fs, partition, state.open)
-  const markers =
-    state.open.length === 0 ? undefined : inspectLog(partition, (log) => markersOf(log, state))
-  const open = state.open.map((each) => {
-    const view = views?.get(each.producerId) ?? null
-    const markerOffset = markers?.get(each.producerId)
-    if (markerOffset === undefined) return { ...each, coordinator: view }
-    return { ...each, coordinator: view && { ...view, isHanging: false }, markerOffset }
-  })
-  return { lastStableOffset, open, holder: state.holder ?? heldBy(unreplicated), ...walked }
+  const sums = new TransactionSums(fs, partition, onCompleted, inspectState(partition).result)
+  const walker = new PartitionWalk(
+    readOnlyContext(fs, partition.dir),
+    // Also what is below the log start, because a transaction may have started there.
+    { read: 'headers', startOffset: 0n, reportsGaps: true },
+  )
+  let tornTail: KafkatsError | undefined
+  let bytes = 0
+  const gaps: OffsetSpan[] = []
+  for (const event of walker) {
+    if (event.kind === 'damage') throw event.error
+    if (event.kind === 'gap') gaps.push(event)
+    if (event.kind === 'tail' && !hasLiveWriter(fs, partition.dir, partition.root))
+      tornTail = event.error
+    if (event.kind !== 'batch') continue
+    bytes += event.batch.sizeInBytes
+    sums.add(event.batch, walker)
+    yield bytes
+  }
+  return { ...sums.overview(), tornTail, gaps }
+}
+
+/** Follows the transactions through all batches of a partition, in order. */
+export class TransactionSums {
+  readonly #fs: FileSystem
+  readonly #partition: PartitionPath
+  readonly #onCompleted: (transaction: CompletedTransaction) => void
+  readonly #outcomes: TransactionOutcomes
+  #knownState: State | undefined
+  #unreplicated: CompletedTransaction | undefined
+
+  /** @param state by default it is read when it is first needed */
+  constructor(
+    fs: FileSystem,
+    partition: PartitionPath,
+    onCompleted: (transaction: CompletedTransaction) => void,
+    state?: State,
+  ) {
+    this.#fs = fs
+    this.#partition = partition
+    this.#onCompleted = onCompleted
+    this.#knownState = state
+    this.#outcomes = new TransactionOutcomes(partition, {
+      start: producersAtLocalStart(fs, partition),
+    })
+  }
+
+  get #state(): State {
+    return (this.#knownState ??= inspectState(this.#partition).result)
+  }
+
+  add(header: Batch, reader: Pick<PartitionWalk, 'whole'>): void {
+    const batch = header.isControl ? reader.whole(header) : header
+    if (batch.isControl) batch.ensureValid()
+    for (const lost of this.#outcomes.lostBefore(batch)) {
+      const { producerId, firstOffset, lastOffset, outcome, isInDoubt } = lost
+      if (!isInDoubt)
+        this.#complete({ producerId, firstOffset, lastOffset, outcome, isMarkerLost: true })
+    }
+    const completed = this.#outcomes.observe(batch)
+    if (completed !== undefined) this.#complete(completed)
+  }
+
+  #complete(transaction: CompletedTransaction): void {
+    if (transaction.lastOffset < this.#state.logStartOffset) return
+    if (transaction.firstOffset === this.#state.lastStableOffset) this.#unreplicated = transaction
+    this.#onCompleted(transaction)
+  }
+
+  overview(): Omit<TransactionOverview, 'tornTail' | 'gaps'> {
+    const [partition, state] = [this.#partition, this.#state]
+    const { lastStableOffset, holder = heldBy(this.#unreplicated) } = state
+    const views = coordinatorViews(this.#fs, partition, state.open)
+    const markers =
+      state.open.length === 0 ? undefined : inspectLog(partition, (log) => markersOf(log, state))
+    const open = state.open.map((each) => {
+      const view = views?.get(each.producerId) ?? null
+      const markerOffset = markers?.get(each.producerId)
+      if (markerOffset === undefined) return { ...each, coordinator: view }
+      return { ...each, coordinator: view && { ...view, isHanging: false }, markerOffset }
+    })
+    return { lastStableOffset, open, holder, doubts: this.#outcomes.doubts }
+  }
 }
 
 /** By producer. Markers that a running broker has appended since the state was read do not count. */
@@ -200,41 +266,4 @@ function producersAtLocalStart(
   if (start === undefined) return undefined
   const producers = ifReadable(() => readSnapshotFile(fs, join(dir, snapshotFileName(start))))
   return producers && { from: start, producers }
-}
-
-function* walk(
-  fs: FileSystem,
-  partition: PartitionPath,
-  onCompleted: (transaction: CompletedTransaction) => void,
-): Generator<number, Pick<TransactionOverview, 'tornTail' | 'doubts' | 'gaps'>, void> {
-  const walker = new PartitionWalk(
-    readOnlyContext(fs, partition.dir),
-    // Also what is below the log start, because a transaction may have started there.
-    { read: 'headers', startOffset: 0n, reportsGaps: true },
-  )
-  const outcomes = new TransactionOutcomes(partition, {
-    start: producersAtLocalStart(fs, partition),
-  })
-  const onLost = (markers: readonly LostMarker[]): void => {
-    for (const { producerId, firstOffset, lastOffset, outcome, isInDoubt } of markers)
-      if (!isInDoubt)
-        onCompleted({ producerId, firstOffset, lastOffset, outcome, isMarkerLost: true })
-  }
-  let tornTail: KafkatsError | undefined
-  let bytes = 0
-  const gaps: OffsetSpan[] = []
-  for (const event of walker) {
-    if (event.kind === 'damage') throw event.error
-    if (event.kind === 'gap') gaps.push(event)
-    if (event.kind === 'tail' && !hasLiveWriter(fs, partition.dir, partition.root))
-      tornTail = event.error
-    if (event.kind !== 'batch') continue
-    const batch = event.batch.isControl ? walker.whole(event.batch) : event.batch
-    if (batch.isControl) batch.ensureValid()
-    onLost(outcomes.lostBefore(batch))
-    const completed = outcomes.observe(batch)
-    if (completed !== undefined) onCompleted(completed)
-    yield (bytes += batch.sizeInBytes)
-  }
-  return { tornTail, doubts: outcomes.doubts, gaps }
 }
