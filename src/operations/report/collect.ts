@@ -1,3 +1,5 @@
+import { resolve } from 'node:path'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { KafkatsError, NotAPartitionError } from '../../errors.ts'
 import { needLog, type PartitionPath } from '../locate/resolve-path.ts'
 import { byTopicAndNumber, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
@@ -8,17 +10,19 @@ import { groupsOf, type GroupsOfRoot, groupsReading } from '../summary/groups.ts
 import { infoOf, type PathInfo } from '../summary/info.ts'
 import {
   addRate,
+  mergeRate,
   newRate,
   type RateStats,
   rateStats,
   type RateSums,
 } from '../summary/stats-rate.ts'
 import { topicsOf, type TopicSummary } from '../summary/topics.ts'
-import type { VerifyTotals } from '../verify/run.ts'
+import type { VerifyOptions, VerifyTotals } from '../verify/run.ts'
 import { verifySource } from '../verify/source.ts'
 import { FindingList, type FoundList } from '../finding-list.ts'
 import { partitionPicture, type PartitionPicture } from './partition.ts'
 import { lastSamples } from './samples.ts'
+import { WatchedLog } from './watched-log.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** Of a log directory this many partitions are drawn: first those with something wrong, then the largest. */
@@ -66,28 +70,41 @@ export async function collectReport(source: OpenedSource, options: ReportOptions
   if (target?.kind === 'partition') needLog(target)
   const info = infoOf(source, now)
   const found = new FindingList()
+  const all = source.isList
+    ? source
+        .chosenNode()
+        .roots.flatMap((root) => root.partitions)
+        .sort(byTopicAndNumber)
+    : source.partitions()
+  const { watch, watched } = watching(all, new Set(toDraw(all, found)))
   const verified = await run('Verifying', (progress) =>
-    verifySource(source, progress, (finding) => void found.add(finding)),
+    verifySource(source, { ...progress, watch }, (finding) => void found.add(finding)),
   )
   const errors: KafkatsError[] = []
   let topics: readonly TopicRow[] | undefined
   let groups: GroupsOfRoot | undefined
   if (source.isList) {
     const rates = new Map<string, RateSums>()
+    const rateOf = (topic: string): RateSums => {
+      const rate = rates.get(topic) ?? newRate()
+      rates.set(topic, rate)
+      return rate
+    }
     const walk = topicsOf(source.chosenNode(), {
       count: true,
       internal: true,
-      onRecords: (topic, timestamp, records) => {
-        const rate = rates.get(topic) ?? newRate()
-        rates.set(topic, rate)
-        addRate(rate, timestamp, records)
+      onRecords: (topic, timestamp, records) => addRate(rateOf(topic), timestamp, records),
+      knownCount: ({ dir, topic }, logStartOffset) => {
+        const count = watched.get(dir)?.countFrom(logStartOffset)
+        if (count !== undefined) mergeRate(rateOf(topic), count.rate)
+        return count
       },
     })
     const counted = await run('Counting', (progress) =>
       walkToEnd(walk, { ...progress, totalBytes: verified.bytes }),
     )
     topics = counted.topics.map((topic) => {
-      return { ...topic, rate: rateStats(rates.get(topic.topic) ?? newRate()) }
+      return { ...topic, rate: rateStats(rateOf(topic.topic)) }
     })
     const read = await run('Reading groups', (progress) =>
       walkToEnd(groupsOf(source.node(), now), progress),
@@ -95,15 +112,10 @@ export async function collectReport(source: OpenedSource, options: ReportOptions
     groups = { ...read, groups: groupsReading(read.groups, [source]) }
     errors.push(...counted.errors, ...groups.errors)
   }
-  const all = source.isList
-    ? source
-        .chosenNode()
-        .roots.flatMap((root) => root.partitions)
-        .sort(byTopicAndNumber)
-    : source.partitions()
   const chosen = toDraw(all, found)
   const partitions: PartitionPicture[] = []
-  for (const partition of chosen) partitions.push(await draw(partition, found, options))
+  for (const partition of chosen)
+    partitions.push(await draw(partition, watched.get(partition.dir), found, options))
   const partitionsLeftOut = all.length - chosen.length
   for (const error of [...errors, ...partitions.flatMap((each) => each.errors)])
     source.shownError(error)
@@ -111,12 +123,33 @@ export async function collectReport(source: OpenedSource, options: ReportOptions
   return { info, madeAt, verified, found, topics, groups, partitions, partitionsLeftOut, errors }
 }
 
+/** @param largest those that are drawn unless others have findings */
+function watching(
+  partitions: readonly PartitionPath[],
+  largest: ReadonlySet<PartitionPath>,
+): Pick<VerifyOptions, 'watch'> & { readonly watched: ReadonlyMap<string, WatchedLog> } {
+  const byPath = new Map(partitions.map((each) => [resolve(each.shown), each]))
+  const watched = new Map<string, WatchedLog>()
+  const watch = (path: string): WatchedLog | undefined => {
+    const partition = byPath.get(resolve(path))
+    if (partition === undefined) return undefined
+    const log = ifReadable(() => new WatchedLog(partition, { isDrawn: largest.has(partition) }))
+    if (log !== undefined) watched.set(partition.dir, log)
+    return log
+  }
+  return { watch, watched }
+}
+
 async function draw(
   partition: PartitionPath,
+  watched: WatchedLog | undefined,
   found: FindingList,
   { samples, run }: ReportOptions,
 ): Promise<PartitionPicture> {
-  const walk = partitionPicture(partition.fs, partition, { findings: found.findings })
+  const walk = partitionPicture(partition.fs, partition, {
+    findings: found.findings,
+    watched: watched?.picture,
+  })
   const picture = await run(`Drawing ${partition.name}`, (progress) => walkToEnd(walk, progress))
   const counts = found.of(partition.name)
   try {

@@ -5,22 +5,20 @@ import { inspectLog } from '../locate/partition-log.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import { findSegments, type SegmentFiles } from '../locate/segment-files.ts'
 import { countedAfter } from '../operation.ts'
-import type { CompletedTransaction } from '../scan/open-transactions.ts'
 import { attempt } from '../attempt.ts'
 import { type EpochRange, epochsOf } from '../summary/epoch-ends.ts'
 import { offsetsOf, type PartitionOffsets } from '../summary/offsets.ts'
 import { segmentStats, type SegmentStats } from '../summary/segment-stats.ts'
-import { addRate, newRate, type RateStats, rateStats } from '../summary/stats-rate.ts'
-import { readTransactions, type TransactionOverview } from '../summary/transactions.ts'
+import { type RateStats, rateStats } from '../summary/stats-rate.ts'
+import { readTransactions } from '../summary/transactions.ts'
 import type { SeverityCounts } from '../finding-list.ts'
+import { PictureSums, type TransactionSpans } from './picture-sums.ts'
 import type { SampleRecord } from './samples.ts'
 import type { Finding } from '../finding.ts'
 import { resolve } from 'node:path'
 
 /** A picture has at most this many segments, or groups of neighbouring ones, and leader epochs. */
 const MAX_BLOCKS = 150
-/** A picture has at most this many completed transactions, the longest. */
-const MAX_SPANS = 200
 /** The log is cut into this many cells, in which index entries are counted. */
 const CELLS = 200
 
@@ -44,13 +42,6 @@ export interface IndexDensity {
   readonly cellBytes: number
   /** Widest stretch of the log without an entry, within one segment. */
   readonly widestGapBytes: number
-}
-
-export interface TransactionSpans extends Pick<TransactionOverview, 'open' | 'holder'> {
-  readonly committed: number
-  readonly aborted: number
-  /** The longest, in the order of their ends. */
-  readonly longest: readonly CompletedTransaction[]
 }
 
 /** A place at which verify found the log damaged. */
@@ -84,7 +75,7 @@ export interface PartitionPicture {
 }
 
 /**
- * Reads headers and indexes of a partition, once or, if it has transactions, twice. Yields the bytes it has passed.
+ * Reads the indexes of a partition, and its headers unless `watched` has them. Yields the bytes it has passed.
  * @param options.mostBlocks how many segments and leader epochs are kept
  * @param options.findings of verify, of which those in the partition's log are marked
  */
@@ -94,7 +85,12 @@ export function* partitionPicture(
   {
     mostBlocks = MAX_BLOCKS,
     findings = [],
-  }: { readonly mostBlocks?: number; readonly findings?: readonly Finding[] } = {},
+    watched,
+  }: {
+    readonly mostBlocks?: number
+    readonly findings?: readonly Finding[]
+    readonly watched?: PictureSums | undefined
+  } = {},
 ): Generator<number, Omit<PartitionPicture, 'found' | 'samples'>, void> {
   const errors: KafkatsError[] = []
   const files = findSegments(fs, partition.shown).filter(({ log }) => fs.exists(log))
@@ -103,16 +99,19 @@ export function* partitionPicture(
   const sizes = files.map((segment) => fs.stat(segment.log)?.size ?? 0)
   const bytes = sizes.reduce((sum, size) => sum + size, 0)
   const density = new DensitySums(bytes)
-  const rate = newRate()
+  // A running broker may have added or deleted segments since.
+  const isWatched =
+    watched?.segments.size === files.length &&
+    files.every(({ baseOffset }) => watched.segments.has(baseOffset))
+  const sums = isWatched ? watched : new PictureSums(partition)
   const blocks = new BlockList(Math.ceil(files.length / mostBlocks))
-  let hasTransactions = false
   let done = 0
   for (const [i, segment] of files.entries()) {
-    const walk = segmentStats(fs, segment, (batch, records) => {
-      hasTransactions ||= batch.isTransactional
-      if (!batch.isControl) addRate(rate, batch.maxTimestamp, records)
-    })
-    const { stats, error } = yield* countedAfter(done, walk)
+    const known = sums.segments.get(segment.baseOffset)?.stats(fs, segment, sizes[i] ?? 0)
+    const { stats, error } =
+      known === undefined
+        ? yield* countedAfter(done, segmentStats(fs, segment, sums.onCounted))
+        : { stats: known, error: undefined }
     if (error !== undefined) errors.push(error)
     const next = files[i + 1]?.baseOffset
     const last = stats.lastOffset === null ? segment.baseOffset : stats.lastOffset + 1n
@@ -123,9 +122,17 @@ export function* partitionPicture(
     done += sizes[i] ?? 0
     yield done
   }
-  const transactions = hasTransactions
-    ? yield* transactionSpans(fs, partition, errors, done)
-    : undefined
+  let transactions: TransactionSpans | undefined
+  if (sums.hasTransactions) {
+    transactions = sums.spans(
+      isWatched
+        ? attempt(errors, () => sums.transactions.overview())
+        : yield* countedAfter(
+            done,
+            untilDamage(readTransactions(fs, partition, sums.onCompleted), errors),
+          ),
+    )
+  }
   return {
     partition: partition.name,
     path: partition.shown,
@@ -135,7 +142,7 @@ export function* partitionPicture(
     offsets: log,
     segments: blocks.blocks,
     index: density.result(),
-    rate: rateStats(rate),
+    rate: rateStats(sums.rate),
     epochs: epochs.slice(-mostBlocks),
     epochsLeftOut: Math.max(0, epochs.length - mostBlocks),
     transactions,
@@ -241,43 +248,14 @@ class DensitySums {
   }
 }
 
-const lengthOf = (each: CompletedTransaction): bigint => each.lastOffset - each.firstOffset
-
-function* transactionSpans(
-  fs: FileSystem,
-  partition: PartitionPath,
+/** What is damaged ends the walk, and the transactions before it are drawn. */
+function* untilDamage<T>(
+  walk: Generator<number, T, void>,
   errors: KafkatsError[],
-  before: number,
-): Generator<number, TransactionSpans | undefined, void> {
-  const counts = { commit: 0, abort: 0 }
-  let spans: CompletedTransaction[] = []
-  const keepLongest = (): void => {
-    spans.sort((a, b) => Number(lengthOf(b) - lengthOf(a)))
-    spans.length = Math.min(spans.length, MAX_SPANS)
-  }
-  const walk = attempt(errors, () =>
-    readTransactions(fs, partition, (transaction) => {
-      counts[transaction.outcome]++
-      spans.push(transaction)
-      if (spans.length >= 2 * MAX_SPANS) keepLongest()
-    }),
-  )
+): Generator<number, T | undefined, void> {
   for (;;) {
-    // What is damaged ends the walk, and the transactions before it are drawn.
-    const step = attempt(errors, () => walk?.next())
-    if (step !== undefined && step.done !== true) {
-      yield before + step.value
-      continue
-    }
-    const overview = step?.value
-    keepLongest()
-    spans = spans.sort((a, b) => Number(a.lastOffset - b.lastOffset))
-    return {
-      open: overview?.open ?? [],
-      holder: overview?.holder ?? { kind: 'log-end' },
-      committed: counts.commit,
-      aborted: counts.abort,
-      longest: spans,
-    }
+    const step = attempt(errors, () => walk.next())
+    if (step === undefined || step.done === true) return step?.value
+    yield step.value
   }
 }

@@ -90,6 +90,12 @@ export async function listTopics(
   return found
 }
 
+/** What a {@link RecordCount} has found in a whole partition. */
+export interface KnownCount {
+  readonly records: number
+  readonly span: TimeSpan
+}
+
 interface Totals {
   records: bigint
   bytes: number
@@ -103,6 +109,7 @@ interface Totals {
  * @param options.count reads the headers of all batches to count records; otherwise logs are only opened
  * @param options.internal lists the topics that Kafka keeps for itself too
  * @param options.onRecords is called with the greatest time of each batch that is counted, and how many records count
+ * @param options.knownCount is asked once for each partition, which is not walked if there is one
  */
 export function* topicsOf(
   named: NodePaths,
@@ -110,6 +117,10 @@ export function* topicsOf(
     readonly count: boolean
     readonly internal: boolean
     readonly losses?: LossReport
+    readonly knownCount?: (
+      partition: PartitionPath,
+      logStartOffset: bigint,
+    ) => KnownCount | undefined
     readonly onRecords?: (topic: string, timestamp: bigint, records: number) => void
   },
 ): Generator<number, TopicsOfRoot, void> {
@@ -145,9 +156,11 @@ export function* topicsOf(
       try {
         const log = openToInspect(partition)
         try {
+          const known = options.knownCount?.(partition, log.logStartOffset)
+          if (known !== undefined) addKnownCount(totals, known)
           const ends = yield* countedAfter(
             done,
-            addPartition(totals, log, { count, onBatch, errors }),
+            addPartition(totals, log, { count: count && known === undefined, onBatch, errors }),
           )
           if (count) options.losses?.check(partition, (missing) => missing.within({}, ends))
           done += log.sizeInBytes
@@ -202,6 +215,11 @@ function* addPartition(
   }
   totals.records += BigInt(counted.records)
   return ends
+}
+
+function addKnownCount(totals: Totals, { records, span }: KnownCount): void {
+  totals.records += BigInt(records)
+  for (const timestamp of [span.first, span.last]) totals.span.add(timestamp ?? -1n)
 }
 
 function summaryOf(

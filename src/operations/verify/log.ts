@@ -28,6 +28,7 @@ import {
   LogWalk,
   type LostRange,
 } from '../scan/log-walk.ts'
+import type { PartitionWatcher } from './watcher.ts'
 
 const MAX_OFFSET = 0x7fffffffffffffffn
 /** Of a key and a value that are both null. */
@@ -91,6 +92,7 @@ export interface LogCheckOptions {
   readonly ahead?: BatchesAhead | undefined
   readonly reporter: FindingReporter
   readonly visitor: LogVisitor
+  readonly watcher?: PartitionWatcher | undefined
 }
 
 /** What a walk saw, as plain data. */
@@ -277,6 +279,7 @@ class LogCheck {
       maxTimestamp,
       leaderEpoch,
     })
+    this.#options.watcher?.batch(batch, this.#walk)
   }
 
   #isBeyondSegment(lastOffset: bigint): boolean {

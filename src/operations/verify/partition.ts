@@ -20,6 +20,7 @@ import { verifyLoad } from '../loading/findings.ts'
 import { ProducerReplay, type PassedMarker } from './replay.ts'
 import { verifySegment } from './segment.ts'
 import { verifySnapshot } from './snapshot.ts'
+import type { PartitionWatcher } from './watcher.ts'
 import { isBeforeProducers } from './writer-era.ts'
 
 /** One partition directory as a unit of work, as plain data. */
@@ -93,13 +94,14 @@ export function* verifyPartition(
   task: PartitionTask,
   reporter: FindingReporter,
   ahead?: SegmentsAhead,
+  watcher?: PartitionWatcher,
 ): Generator<number, PartitionReport, void> {
   reporter.takeCodes()
   const files = listPartition(fileSystem, task.dir, reporter)
   const verification = new PartitionVerification(fileSystem, task, files, reporter)
   let report: Omit<PartitionReport, 'instead'>
   try {
-    report = yield* verification.run(ahead)
+    report = yield* verification.run(ahead, watcher)
   } finally {
     verification.close()
   }
@@ -158,6 +160,7 @@ class PartitionVerification {
 
   *run(
     ahead: SegmentsAhead | undefined,
+    watcher: PartitionWatcher | undefined,
   ): Generator<number, Omit<PartitionReport, 'instead'>, void> {
     const { segments } = this.#files
     const { root, deep, onlySegment } = this.#task
@@ -172,6 +175,7 @@ class PartitionVerification {
     }
     let logEndOffset = segments[0]?.baseOffset ?? 0n
     let isUnreadable = false
+    let isIntact = true
     const gaps: OffsetSpan[] = []
     const lacksTimeIndexes =
       root?.mayLackTimeIndexes === true && segments.every(({ hasTimeIndex }) => !hasTimeIndex)
@@ -181,6 +185,7 @@ class PartitionVerification {
       if (!this.#hasDamage && logEndOffset < files.baseOffset)
         gaps.push({ from: logEndOffset, to: files.baseOffset })
       this.#gaps = { count: 0, offsets: 0n, first: undefined }
+      watcher?.segment(files.baseOffset)
       const walk = verifySegment(
         this.#fileSystem,
         {
@@ -192,6 +197,7 @@ class PartitionVerification {
           deep,
           headers: this.#headers,
           ahead: ahead?.batches(files.log),
+          watcher,
         },
         {
           batch: (sound, file) => this.#batch(sound, file),
@@ -211,6 +217,7 @@ class PartitionVerification {
         logEndOffset = files.baseOffset
         sums.tailBytes = 0
         isUnreadable = report === undefined
+        isIntact &&= report?.isDamaged === false
         // What it has is not known, so that nothing is known to be missing.
         this.#hasDamage ||= isUnreadable
         if (report !== undefined) {
@@ -229,6 +236,7 @@ class PartitionVerification {
       yield sums.bytes
     }
     ahead?.done()
+    if (isIntact) watcher?.complete()
     // If the last segment could not be read, the log end is unknown, and so is what lies beyond it.
     const isBefore = isBeforeProducers(
       this.#fileSystem,

@@ -22,6 +22,7 @@ import {
   withTrueHint,
 } from '../finding.ts'
 import type { VerifyAhead } from './ahead.ts'
+import type { PartitionWatcher } from './watcher.ts'
 import { checkLog } from './log.ts'
 import { reportLosses } from './losses.ts'
 import { verifyPartition, type PartitionReport } from './partition.ts'
@@ -71,6 +72,8 @@ export interface VerifyOptions {
   readonly layouts?: ReadonlyMap<string, NodeLayout> | undefined
   /** Receives each finding as it is found. */
   readonly onFinding: (finding: Finding) => void
+  /** It is asked before each walk over a partition directory, which may be repeated. */
+  readonly watch?: ((dir: string) => PartitionWatcher | undefined) | undefined
   /** What other threads do ahead of the walk; absent if it does everything itself. */
   readonly ahead?: VerifyAhead
 }
@@ -272,7 +275,7 @@ class VerifyRun {
       let instead: Instead = {}
       const reporter = new FindingReporter((finding, remedy) => findings.push({ finding, remedy }))
       try {
-        const walk = verifyPartition(fileSystem, task, reporter, ahead)
+        const walk = verifyPartition(fileSystem, task, reporter, ahead, this.#options.watch?.(dir))
         for (let step = walk.next(); ; step = walk.next()) {
           if (step.done === true) {
             ;({ instead } = step.value)

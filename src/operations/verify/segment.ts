@@ -15,6 +15,7 @@ import { OffsetIndexCheck } from './offset-index.ts'
 import type { PassedMarker } from './replay.ts'
 import { TimeIndexCheck } from './time-index.ts'
 import { TxnIndexCheck } from './txn-index.ts'
+import type { PartitionWatcher } from './watcher.ts'
 
 /** One segment as a unit of work: its context is plain data. */
 export interface SegmentTask {
@@ -32,6 +33,7 @@ export interface SegmentTask {
   readonly headers: HeaderCheck
   /** What other threads know of the log. */
   readonly ahead: BatchesAhead | undefined
+  readonly watcher?: PartitionWatcher | undefined
 }
 
 /** What one segment amounts to. */
@@ -144,6 +146,7 @@ function* walk(
     ahead: task.ahead,
     reporter,
     visitor,
+    watcher: task.watcher,
   })
   const named = [offsetCheck?.lastOffset, timeCheck?.lastOffset]
   if (!totals.isDamaged && nextBaseOffset !== undefined) {

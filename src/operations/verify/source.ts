@@ -14,7 +14,7 @@ import type { BucketChecks } from './bucket.ts'
 import { pathNotes, pathsToVerify } from './named-paths.ts'
 import { bytesToVerify } from './plan.ts'
 import { replicaHints } from './replica-hints.ts'
-import { verify, type VerifyTotals } from './run.ts'
+import { verify, type VerifyOptions, type VerifyTotals } from './run.ts'
 import { verifyInThreads } from './threads.ts'
 import { checkTopicPlacement } from './topic-placement.ts'
 import { verifiedNodes } from './nodes.ts'
@@ -45,7 +45,7 @@ export interface VerifyResult extends VerifyTotals {
  */
 export async function verifySource(
   opened: OpenedSource,
-  options: VerifySourceOptions,
+  options: VerifySourceOptions & Pick<VerifyOptions, 'watch'>,
   takeFinding: (finding: Finding) => Promise<void> | undefined,
   ownChecks?: BucketChecks,
 ): Promise<Omit<VerifyResult, 'findings'>> {
@@ -72,7 +72,7 @@ export async function verifySource(
   for (const text of pathNotes(fs, source.paths)) source.note(text)
   const nodes = verifiedNodes(source)
   if (nodes !== undefined && source.clusters.length === 0) source.note(CHECKED_APART)
-  const common = { deep, onFinding, nodes, layouts: source.layouts }
+  const common = { deep, onFinding, nodes, layouts: source.layouts, watch: options.watch }
   const walk =
     threads > 1 && source.allowsThreads
       ? verifyInThreads(paths, { ...common, threads })

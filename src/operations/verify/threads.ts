@@ -24,7 +24,7 @@ const NOTHING: VerifyTotals = { partitions: 0, segments: 0, bytes: 0, batches: 0
 
 export interface ThreadedVerifyOptions extends Pick<
   VerifyOptions,
-  'deep' | 'onFinding' | 'nodes' | 'layouts'
+  'deep' | 'onFinding' | 'nodes' | 'layouts' | 'watch'
 > {
   /**
    * Threads to use at most. If partitions are handed out, all of them are workers, and this thread puts together what
@@ -46,15 +46,18 @@ export async function* verifyInThreads(
   paths: readonly string[],
   options: ThreadedVerifyOptions,
 ): AsyncGenerator<number, VerifyTotals, void> {
-  const { deep, onFinding, threads, chunkBytes, nodes, layouts } = options
+  const { deep, onFinding, threads, chunkBytes, nodes, layouts, watch } = options
   const plan = planUnits(diskFileSystem, paths, { deep, threads, chunkBytes })
-  const pool = new VerifyPool(plan, threads, options.workerEntry ?? workerEntry('verify'))
+  // A watcher sees only the walk of this thread.
+  const units = watch === undefined ? plan : { ...plan, partitions: [] }
+  const pool = new VerifyPool(units, threads, options.workerEntry ?? workerEntry('verify'))
   const walk = verify(paths, {
     fileSystem: diskFileSystem,
     deep,
     onFinding,
     nodes,
     layouts,
+    watch,
     ahead: pool,
   })
   try {

@@ -1,0 +1,69 @@
+import type { Batch } from '../../records/batch.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
+import type { LogWalk } from '../scan/log-walk.ts'
+import type { CompletedTransaction } from '../scan/open-transactions.ts'
+import { type OnCountedBatch, SegmentSums } from '../summary/segment-stats.ts'
+import { addRate, newRate } from '../summary/stats-rate.ts'
+import { type TransactionOverview, TransactionSums } from '../summary/transactions.ts'
+
+/** A picture has at most this many completed transactions, the longest. */
+const MAX_SPANS = 200
+
+export interface TransactionSpans extends Pick<TransactionOverview, 'open' | 'holder'> {
+  readonly committed: number
+  readonly aborted: number
+  /** The longest, in the order of their ends. */
+  readonly longest: readonly CompletedTransaction[]
+}
+
+/** What the picture of a partition takes from its batches. */
+export class PictureSums {
+  /** By base offset. */
+  readonly segments = new Map<bigint, SegmentSums>()
+  readonly rate = newRate()
+  readonly transactions: TransactionSums
+  hasTransactions = false
+  readonly #counts = { commit: 0, abort: 0 }
+  #completed: CompletedTransaction[] = []
+  #segment: SegmentSums | undefined
+
+  constructor(partition: PartitionPath) {
+    this.transactions = new TransactionSums(partition.fs, partition, this.onCompleted)
+  }
+
+  readonly onCounted: OnCountedBatch = (batch, records) => {
+    this.hasTransactions ||= batch.isTransactional
+    if (!batch.isControl) addRate(this.rate, batch.maxTimestamp, records)
+  }
+
+  readonly onCompleted = (transaction: CompletedTransaction): void => {
+    this.#counts[transaction.outcome]++
+    if (this.#completed.push(transaction) >= 2 * MAX_SPANS)
+      this.#completed = longest(this.#completed)
+  }
+
+  beginSegment(baseOffset: bigint): void {
+    this.#segment = new SegmentSums(baseOffset, this.onCounted)
+    this.segments.set(baseOffset, this.#segment)
+  }
+
+  add(batch: Batch, reader: Pick<LogWalk, 'whole'>): void {
+    this.transactions.add(batch, reader)
+    this.#segment?.add(batch, reader)
+  }
+
+  spans(overview: Pick<TransactionOverview, 'open' | 'holder'> | undefined): TransactionSpans {
+    return {
+      open: overview?.open ?? [],
+      holder: overview?.holder ?? { kind: 'log-end' },
+      committed: this.#counts.commit,
+      aborted: this.#counts.abort,
+      longest: longest(this.#completed).sort((a, b) => Number(a.lastOffset - b.lastOffset)),
+    }
+  }
+}
+
+function longest(transactions: readonly CompletedTransaction[]): CompletedTransaction[] {
+  const lengthOf = (each: CompletedTransaction): bigint => each.lastOffset - each.firstOffset
+  return transactions.toSorted((a, b) => Number(lengthOf(b) - lengthOf(a))).slice(0, MAX_SPANS)
+}

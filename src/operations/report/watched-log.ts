@@ -1,0 +1,60 @@
+import { highest } from '../../collections/highest.ts'
+import { isDataError } from '../../machine-failure.ts'
+import type { Batch } from '../../records/batch.ts'
+import { type PartitionPath, rootStateOf } from '../locate/resolve-path.ts'
+import type { LogWalk } from '../scan/log-walk.ts'
+import { RecordCount, TimeSpan } from '../summary/record-count.ts'
+import { addRate, newRate, type RateSums } from '../summary/stats-rate.ts'
+import type { KnownCount } from '../summary/topics.ts'
+import type { PartitionWatcher } from '../verify/watcher.ts'
+import { PictureSums } from './picture-sums.ts'
+
+/**
+ * What a report learns of a partition from the walk of `verify`. After any damage it knows nothing, because each summary has its own
+ * rule for damage, and then makes its own walk.
+ */
+export class WatchedLog implements PartitionWatcher {
+  readonly #picture: PictureSums | undefined
+  readonly #span = new TimeSpan()
+  readonly #rate = newRate()
+  #logStartOffset: bigint
+  #count: RecordCount | undefined
+  #state: 'walking' | 'failed' | 'complete' = 'walking'
+
+  constructor(partition: PartitionPath, { isDrawn }: { readonly isDrawn: boolean }) {
+    this.#picture = isDrawn ? new PictureSums(partition) : undefined
+    this.#logStartOffset = rootStateOf(partition)?.logStartOffset ?? 0n
+  }
+
+  segment(baseOffset: bigint): void {
+    this.#picture?.beginSegment(baseOffset)
+    if (this.#count !== undefined) return
+    this.#logStartOffset = highest(baseOffset, this.#logStartOffset)
+    this.#count = new RecordCount(this.#logStartOffset, this.#span)
+  }
+
+  batch(batch: Batch, reader: Pick<LogWalk, 'whole'>): void {
+    if (this.#state === 'failed') return
+    try {
+      addRate(this.#rate, batch.maxTimestamp, this.#count?.add(batch, reader) ?? 0)
+      this.#picture?.add(batch, reader)
+    } catch (error) {
+      if (!isDataError(error)) throw error
+      this.#state = 'failed'
+    }
+  }
+
+  complete(): void {
+    if (this.#state === 'walking') this.#state = 'complete'
+  }
+
+  get picture(): PictureSums | undefined {
+    return this.#state === 'complete' ? this.#picture : undefined
+  }
+
+  /** Undefined if records below `logStartOffset` were counted. */
+  countFrom(logStartOffset: bigint): (KnownCount & { readonly rate: RateSums }) | undefined {
+    if (this.#state !== 'complete' || logStartOffset > this.#logStartOffset) return undefined
+    return { records: this.#count?.records ?? 0, span: this.#span, rate: this.#rate }
+  }
+}
