@@ -2,7 +2,12 @@
  * Decides whether an error is a failure of the machine: a codec that does not load, or a lack of memory, threads or
  * descriptors. Such an error says nothing about the data, so a `catch` asks here before it concludes damage or absence.
  */
-import { CodecUnavailableError, KafkatsError, ResourceUnavailableError } from './errors.ts'
+import {
+  CodecUnavailableError,
+  KafkatsError,
+  ResourceUnavailableError,
+  StorageIoError,
+} from './errors.ts'
 import {
   errorCodeOf,
   messageOf,
@@ -23,12 +28,17 @@ const OTHER_CODES: readonly unknown[] = ['EMFILE', 'ENFILE', 'ERR_WORKER_INIT_FA
 const ALLOCATION_FAILED =
   /^(Array buffer allocation failed|Out of memory|WebAssembly\.[\w.]+\(\): (Out of memory|could not allocate|Unable to grow))/
 
+/** Causes may form a cycle. */
+const MAX_CAUSES = 8
+
 /** Whether the machine has caused an error, of kafkats or of anybody else. */
 export function isMachineFailure(error: unknown): boolean {
-  if (error instanceof CodecUnavailableError || error instanceof ResourceUnavailableError)
-    return true
-  if (error instanceof KafkatsError) return isMachineFailure(error.cause)
-  return isOutOfMemory(error) || OTHER_CODES.includes(errorCodeOf(error))
+  return findFailure(error) !== undefined
+}
+
+/** Whether the machine or its disk has kept a log from being read, so that it is worth trying again. */
+export function isTransientFailure(error: unknown): boolean {
+  return error instanceof StorageIoError || isMachineFailure(error)
 }
 
 /** Whether kafkats has raised an error about the data or its file, so that a caller may report that and continue. */
@@ -37,8 +47,10 @@ export function isDataError(error: unknown): error is KafkatsError {
 }
 
 /** A failure of the machine as an error that names its cause; undefined for any other error. */
-export function machineFailureOf(cause: unknown): KafkatsError | undefined {
-  if (!isMachineFailure(cause)) return undefined
+export function machineFailureOf(error: unknown): KafkatsError | undefined {
+  const cause = findFailure(error)
+  if (cause === undefined) return undefined
+  if (error instanceof KafkatsError) return error
   if (cause instanceof KafkatsError) return cause
   if (errorCodeOf(cause) === 'ERR_WORKER_INIT_FAILED') {
     const hint = 'Raise the limits on threads and open files (ulimit -u, ulimit -n).'
@@ -56,6 +68,17 @@ export function machineFailureOf(cause: unknown): KafkatsError | undefined {
 export function throwIfMachineFailure(error: unknown): void {
   const failure = machineFailureOf(error)
   if (failure !== undefined) throw failure
+}
+
+/** Finds the failure of the machine among an error and its causes. */
+function findFailure(error: unknown, depth = 0): object | undefined {
+  if (typeof error !== 'object' || error === null || depth > MAX_CAUSES) return undefined
+  const isFailure =
+    error instanceof KafkatsError
+      ? error instanceof CodecUnavailableError || error instanceof ResourceUnavailableError
+      : isOutOfMemory(error) || OTHER_CODES.includes(errorCodeOf(error))
+  if (isFailure) return error
+  return 'cause' in error ? findFailure(error.cause, depth + 1) : undefined
 }
 
 function isOutOfMemory(error: unknown): boolean {

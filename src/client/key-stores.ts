@@ -2,6 +2,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { InvalidConfigError } from '../errors.ts'
+import { throwIfMachineFailure } from '../machine-failure.ts'
 import { isSystemError, messageOf, systemErrorReason } from '../platform/system-errors.ts'
 import { type PemBlock, pemBlock, pemBlocks } from '../text/pem.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
@@ -96,6 +97,7 @@ async function blocksAt(location: string, get: Setting, store: string): Promise<
       return blocksOfDirectory(location)
     bytes = readSmallFile(location)
   } catch (error) {
+    throwIfMachineFailure(error)
     if (!isSystemError(error)) throw error
     throw new InvalidConfigError(`${place} cannot be read: ${systemErrorReason(error)}`)
   }

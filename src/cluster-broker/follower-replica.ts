@@ -7,6 +7,7 @@ import {
 import { divergingEpochOf } from '../client/replica-fetcher/replica-fetch.ts'
 import type { Steps } from '../concurrency/steps.ts'
 import { CorruptBatchError, KafkatsError } from '../errors.ts'
+import { isMachineFailure } from '../machine-failure.ts'
 import { messageOf } from '../platform/system-errors.ts'
 import type { PartitionData } from '../protocol/messages/fetch-response.ts'
 import { runInBackground } from '../server/scheduling/background.ts'
@@ -71,7 +72,7 @@ export class FollowerReplica extends PartitionCopy {
     }
   }
 
-  /** A damaged batch from the leader is fetched again. A storage error takes the log directory offline. */
+  /** A batch is fetched again if it is damaged or the machine fails. A storage error takes the log directory offline. */
   #onDisk<T>(work: () => T): T {
     const before = this.log.highWatermark
     try {
@@ -80,6 +81,8 @@ export class FollowerReplica extends PartitionCopy {
       return result
     } catch (error) {
       if (error instanceof CorruptBatchError) throw error
+      if (isMachineFailure(error) && this.log.isOpen)
+        throw refusal('KAFKA_STORAGE_ERROR', messageOf(error), { cause: error })
       const { kafkaError: name = 'UNKNOWN_SERVER_ERROR' } =
         error instanceof KafkatsError ? error : { kafkaError: 'KAFKA_STORAGE_ERROR' as const }
       if (name === 'KAFKA_STORAGE_ERROR') this.#options.onFatal(error)

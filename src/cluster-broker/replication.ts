@@ -1,6 +1,7 @@
 import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
 import type { Steps } from '../concurrency/steps.ts'
 import { StorageIoError } from '../errors.ts'
+import { isMachineFailure } from '../machine-failure.ts'
 import { ReplicaManager } from '../server/replicas/replica-manager.ts'
 import { BackgroundWork } from '../server/scheduling/background-work.ts'
 import { type BrokerServices, createServices } from '../server/services.ts'
@@ -8,12 +9,7 @@ import type { Authorizer } from '../server/security/authorizer.ts'
 import { strayText } from '../server/start/keep.ts'
 import { TopicManager } from '../server/topics/topic-manager.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
-import {
-  isOutOfDescriptors,
-  isOutOfSpace,
-  type LogDirectories,
-  type TopicPartition,
-} from '../storage/index.ts'
+import { isOutOfSpace, type LogDirectories, type TopicPartition } from '../storage/index.ts'
 import { AlterPartitionManager } from './alter-partition-manager.ts'
 import { AssignmentsManager } from './assignments-manager.ts'
 import type { AutoTopicCreationManager } from './auto-topic-creation-manager.ts'
@@ -105,10 +101,15 @@ export class Replication {
       (name, failure) => {
         options.onWritability?.(name, failure)
         const partition = logs.logs.get(name)
-        if (failure !== undefined && partition !== undefined) this.#diskFailed(failure, partition)
+        if (failure === undefined || partition === undefined) return
+        if (!isMachineFailure(failure) || !partition.log.isOpen)
+          this.#diskFailed(failure, partition)
       },
     )
-    replicas.onReadFailure = (partition, error) => this.#diskFailed(error, partition)
+    replicas.onReadFailure = (partition, error) => {
+      if (isMachineFailure(error)) this.#setup.failed('replicas')(error)
+      else this.#diskFailed(error, partition)
+    }
     return createServices(options, {
       ...{ authorizer, config, logs, metadata, replicas },
       node: { roles: 'broker', listenerName },
@@ -193,7 +194,7 @@ export class Replication {
         failed(task)(error)
         // The cleaner has removed its unfinished copy, and a restart would only fail in the same way.
         if (task === 'compaction' && isOutOfSpace(error)) return
-        if (error instanceof StorageIoError && !isOutOfDescriptors(error)) this.#diskFailed(error)
+        if (error instanceof StorageIoError && !isMachineFailure(error)) this.#diskFailed(error)
       },
     })
   }

@@ -1,4 +1,5 @@
 import { StorageIoError } from '../errors.ts'
+import { throwIfMachineFailure } from '../machine-failure.ts'
 import { errorCodeOf } from '../platform/system-errors.ts'
 import { EXPIRY_HINT, REBUILD_HINT, FROM_REPLICA_HINT, hintFor, REFILL_HINT } from './hints.ts'
 import {
@@ -383,13 +384,18 @@ export function isAtLeast(severity: Severity, least: Severity): boolean {
  * @throws every other error, and that of a file that is gone since its directory was listed
  */
 export function reportUnreadable(reporter: FindingReporter, path: string, error: unknown): void {
+  throwIfMachineFailure(error)
   if (!(error instanceof StorageIoError) || errorCodeOf(error.cause) === 'ENOENT') throw error
   const hint = isPermissionDenied(error) ? PERMISSION_HINT : error.hint
   reporter.report('N5-unreadable', { file: error.file ?? path }, error.message, hint)
 }
 
-/** Reports a file that this user may not read. @returns false for any other error: then the file may be damaged */
+/**
+ * Reports a file that this user may not read, and throws a failure of the machine.
+ * @returns false for any other error: then the file may be damaged
+ */
 export function reportDenied(reporter: FindingReporter, path: string, error: unknown): boolean {
+  throwIfMachineFailure(error)
   const isDenied = isPermissionDenied(error)
   if (isDenied) reportUnreadable(reporter, path, error)
   return isDenied

@@ -76,13 +76,7 @@ export {
 export { leaveToFolderOwner } from './files/permissions.ts'
 export { acquireIoBuffer, alignedMemory, PAGE_BYTES, releaseIoBuffer } from './files/io-buffer.ts'
 export { DescriptorPool } from './files/descriptor-pool.ts'
-export {
-  isOutOfDescriptors,
-  isOutOfSpace,
-  isPermissionDenied,
-  osErrorCode,
-  storageIoError,
-} from './files/io-errors.ts'
+export { isOutOfSpace, isPermissionDenied, osErrorCode, storageIoError } from './files/io-errors.ts'
 export { DisplacedSegments } from './log/displaced-segments.ts'
 export { descriptorShares } from './files/open-file-limit.ts'
 export {
@@ -160,7 +154,7 @@ export {
   type IdentifiedRoot,
   LogDirectories,
 } from './root/directories.ts'
-export { COMPRESSED_PER_STEP, isTransientFailure, withUnpacked } from './segments/unpacking.ts'
+export { COMPRESSED_PER_STEP, withUnpacked } from './segments/unpacking.ts'
 export type { BatchCodecs } from './segments/unpacking.ts'
 export { Log } from './log/log.ts'
 export type { IdentifiedPartition } from './root/managed-log.ts'

@@ -1,6 +1,7 @@
 import { Gunzip, InflateRaw, type ZlibOptions } from 'minizlib'
 import { crc32 } from '../bytes/checksum.ts'
 import { CorruptObjectError } from '../errors.ts'
+import { throwIfMachineFailure } from '../machine-failure.ts'
 import { messageOf } from '../platform/system-errors.ts'
 import { bufferOf, type Bytes } from './bytes.ts'
 
@@ -68,6 +69,7 @@ export class Inflater {
 
   #step(): void {
     if (this.#failure !== undefined) {
+      throwIfMachineFailure(this.#failure)
       const reason = messageOf(this.#failure).replace(/^(zlib: )+/, '')
       throw new CorruptObjectError(`${this.#name} cannot be decompressed: ${reason}`, {
         file: this.#name,

@@ -1,5 +1,6 @@
 import yauzl from 'yauzl'
 import { CorruptObjectError, KafkatsError, StoreError } from '../errors.ts'
+import { throwIfMachineFailure } from '../machine-failure.ts'
 import { messageOf } from '../platform/system-errors.ts'
 import type { ArchiveStore } from './archive-store.ts'
 import { bufferOf, type Bytes } from './bytes.ts'
@@ -47,6 +48,7 @@ export async function addZip(store: ArchiveStore, archive: Bytes): Promise<void>
       }
     }
   } catch (cause) {
+    throwIfMachineFailure(cause)
     if (cause instanceof KafkatsError) throw cause
     const file = store.nameOf('')
     throw new CorruptObjectError(`${file} is a damaged zip file: ${messageOf(cause)}`, {

@@ -1,6 +1,7 @@
 import { isAscii, isUtf8 } from 'node:buffer'
 import { TextDecoder } from 'node:util'
 import { InvalidArgumentError } from '../errors.ts'
+import { throwIfMachineFailure } from '../machine-failure.ts'
 
 /** The byte order marks, longest first, because that of UTF-32LE begins with that of UTF-16LE. */
 const MARKS = [
@@ -165,6 +166,7 @@ export class Utf8Converter {
       text = this.#decoder?.decode(bytes.subarray(0, end), { stream: true }) ?? ''
       if (isLast) text += this.#decoder?.decode() ?? ''
     } catch (cause) {
+      throwIfMachineFailure(cause)
       const name = this.#charset.toUpperCase()
       throw new CharsetError(`from here on there are bytes that are not ${name}`, { cause })
     }

@@ -1,6 +1,7 @@
 import { closeSync, openSync, readSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import { InvalidArgumentError } from '../errors.ts'
+import { throwIfMachineFailure } from '../machine-failure.ts'
 import { messageOf } from '../platform/system-errors.ts'
 import { CharsetError, Utf8Converter } from './charset.ts'
 
@@ -75,6 +76,7 @@ function unzipped(bytes: Buffer, path: string): Buffer {
   try {
     return gunzipSync(bytes, { maxOutputLength: MAX_SMALL_FILE_BYTES })
   } catch (cause) {
+    throwIfMachineFailure(cause)
     const message = `${path} is compressed with gzip and cannot be decompressed: ${messageOf(cause)}`
     throw new InvalidArgumentError(message, { file: path, cause })
   }

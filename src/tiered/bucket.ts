@@ -1,6 +1,7 @@
 import { groupBy } from '../collections/group-by.ts'
 import { parseUuid } from '../bytes/uuid.ts'
 import { CorruptObjectError, NotAPartitionError, StoreError } from '../errors.ts'
+import { throwIfMachineFailure } from '../machine-failure.ts'
 import {
   isValidTopicName,
   META_PROPERTIES_NAME,
@@ -161,6 +162,7 @@ export class Bucket {
     try {
       return store.list(key)
     } catch (error) {
+      throwIfMachineFailure(error)
       const isDenied =
         error instanceof (store.source.isOverNetwork ? AccessDeniedError : StoreError)
       if (isDenied) return undefined

@@ -13,6 +13,7 @@
 import { isLosslessNumber, parse } from 'lossless-json'
 import { MAX_INT32, MAX_INT64 } from '../bytes/limits.ts'
 import { CorruptObjectError } from '../errors.ts'
+import { throwIfMachineFailure } from '../machine-failure.ts'
 import { messageOf } from '../platform/system-errors.ts'
 import { decompress } from '../records/compression.ts'
 import { type EpochEntry, isValidTopicName } from '../storage/index.ts'
@@ -62,6 +63,7 @@ export function readManifest(bytes: Buffer, file: string): Manifest {
       hint: 'kafkats reads version 1; a newer plug-in may have written it',
     })
   } catch (cause) {
+    throwIfMachineFailure(cause)
     if (cause instanceof CorruptObjectError) throw cause
     throw new CorruptObjectError(`the manifest ${file} is damaged: ${messageOf(cause)}`, {
       file,

@@ -1,5 +1,6 @@
 import { HASHED_CHARS } from '../../collections/safe-key.ts'
 import { CorruptBatchError, KafkatsError } from '../../errors.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
 import { readAnyMetadataRecord } from '../../protocol/metadata-record.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -89,6 +90,7 @@ export class MetadataReplay {
             this.refusal ??= unusableRecord(batch, record.offset, new Error(this.#refused))
         }
       } catch (error) {
+        throwIfMachineFailure(error)
         if (!this.#skipsUnusable) throw unusableRecord(batch, record.offset, error, this.#hint)
       }
     }
@@ -103,6 +105,7 @@ export class MetadataReplay {
       try {
         this.#apply(record)
       } catch (error) {
+        throwIfMachineFailure(error)
         if (!this.#skipsUnusable) throw error
       }
     }

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { InvalidArgumentError, InvalidInputError } from '../../errors.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 import { messageOf } from '../../platform/system-errors.ts'
 import { TypedValue } from './column-type.ts'
 import { unframe } from './framing.ts'
@@ -52,6 +53,7 @@ async function ofModule(name: string): Promise<Decoder> {
     const module = (await import(pathToFileURL(resolve(name)).href)) as { default?: unknown }
     if (typeof module.default === 'function') return module.default as Decoder
   } catch (error) {
+    throwIfMachineFailure(error)
     throw new InvalidArgumentError(`${name} cannot be loaded: ${messageOf(error)}`, {
       file: name,
       cause: error,

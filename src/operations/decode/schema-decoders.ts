@@ -143,6 +143,7 @@ async function decoderOfFile(
     try {
       return decode(likely, bytes)
     } catch (error) {
+      throwIfMachineFailure(error)
       try {
         return decode(likely === bare ? framed : bare, bytes)
       } catch {

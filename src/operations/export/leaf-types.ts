@@ -1,6 +1,7 @@
 import type { SchemaElement } from 'hyparquet'
 import { asBuffer } from '../../bytes/views.ts'
 import { InvalidInputError } from '../../errors.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 import { parseJsonExact } from '../../text/exact-json.ts'
 import { hasEscapes, LETTER_T, numberAt, stringAt } from '../../text/json-scan.ts'
 import type { ColumnType } from '../decode/column-type.ts'
@@ -90,6 +91,7 @@ function normalJson(text: string): string {
   try {
     return jsonTextOf(parseJsonExact(text))
   } catch (error) {
+    throwIfMachineFailure(error)
     if (error instanceof RangeError) return text
     throw error
   }

@@ -86,7 +86,7 @@ interface Taken {
  * Who finds no partition left joins in the chunks of the first large one.
  */
 class VerifyPool implements VerifyAhead {
-  readonly #workers: Worker[]
+  readonly #workers: Worker[] = []
   readonly #idle: Worker[] = []
   /** By path: what no thread has taken, in order. */
   readonly #waiting: Map<string, PartitionUnit>
@@ -112,7 +112,13 @@ class VerifyPool implements VerifyAhead {
       this.#waiting.size === 0 ? threads - 1 : threads,
       this.#waiting.size + chunks,
     )
-    this.#workers = Array.from({ length: count }, () => this.#start(entry))
+    try {
+      while (this.#workers.length < count) this.#workers.push(this.#start(entry))
+    } catch (error) {
+      // The threads that have started would keep the process alive.
+      void this.close()
+      throw error
+    }
     for (const worker of this.#workers) this.#give(worker)
   }
 

@@ -14,6 +14,7 @@ import type { CoordinatorLogReader } from '../coordinator/log-reader.ts'
 import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
 import { CoordinatorLog, type CoordinatorLogOptions } from '../coordinator/log.ts'
 import type { Partition } from '../replicas/partition.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 
 const VERIFICATION = 'transaction.partition.verification.enable'
 const BYTES_PER_STEP = 8192
@@ -193,6 +194,7 @@ export class GroupLog extends CoordinatorLog {
           const event = eventOf(batch, record)
           if (event !== undefined) onEvent(event)
         } catch (error) {
+          throwIfMachineFailure(error)
           onDamage(error)
         }
       },

@@ -1,4 +1,5 @@
 import { KafkatsError } from '../../errors.ts'
+import { isMachineFailure } from '../../machine-failure.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import { messageOf } from '../../platform/system-errors.ts'
 import type { Steps } from '../../concurrency/steps.ts'
@@ -27,6 +28,8 @@ export function apiError(name: ErrorName, message: string | null = null): ApiErr
  * @throws the error itself if the engine did not raise it on purpose
  */
 export function errorNameOf(error: unknown): ErrorName {
+  // Every client retries after this error.
+  if (isMachineFailure(error)) return 'KAFKA_STORAGE_ERROR'
   if (!(error instanceof KafkatsError)) throw error
   return error.kafkaError ?? 'UNKNOWN_SERVER_ERROR'
 }

@@ -1,4 +1,5 @@
 import { CorruptObjectError, KafkatsError, StoreError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { type Isolation, type Log, withoutBlocking } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { Semaphore } from '../../concurrency/semaphore.ts'
@@ -121,11 +122,7 @@ export function loadMountedProducers(logs: Iterable<{ readonly log: Log }>): voi
       runToCompletion(log.loadProducerState())
     } catch (error) {
       // A fetch meets the damage of a batch itself.
-      if (
-        !(error instanceof KafkatsError) ||
-        error instanceof StoreError ||
-        error instanceof CorruptObjectError
-      )
+      if (!isDataError(error) || error instanceof StoreError || error instanceof CorruptObjectError)
         throw error
     }
   }

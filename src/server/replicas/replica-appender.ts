@@ -1,5 +1,6 @@
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
-import { DecompressedTooLargeError, KafkatsError } from '../../errors.ts'
+import { DecompressedTooLargeError, KafkatsError, StorageIoError } from '../../errors.ts'
+import { machineFailureOf } from '../../machine-failure.ts'
 import { setImmediate } from '../../platform/timers.ts'
 import { type AppendInfo, BatchWorkers, type Log, type LogAppend } from '../../storage/index.ts'
 import { AppendBudget } from '../memory/append-budget.ts'
@@ -261,8 +262,11 @@ function logAppendOf(
 function resultOfError(error: unknown, logStartOffset: bigint): AppendResult {
   const name = errorNameOf(error)
   const rejection = error instanceof KafkatsError ? error.rejection : undefined
+  // The message of an I/O error has a path, which a client must not learn.
+  const failure = error instanceof StorageIoError ? undefined : machineFailureOf(error)
   return {
     ...rejected(name),
+    ...(failure !== undefined && { errorMessage: failure.message }),
     logStartOffset: WITHOUT_LOG_START.has(name) ? -1n : logStartOffset,
     ...(rejection !== undefined && {
       recordErrors: rejection.records,

@@ -6,6 +6,7 @@ import {
   StoreError,
   CorruptObjectError,
 } from '../../errors.ts'
+import { isMachineFailure } from '../../machine-failure.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { AppendInfo, BatchCodecs, BatchWorkers, BrokerLogs } from '../../storage/index.ts'
 import { Traffic } from '../metrics/traffic.ts'
@@ -67,7 +68,7 @@ export class ReplicaManager {
   /** The last result of each lookup. It is reused until its log, leader epoch or role changes. */
   readonly #partitions = new Map<string, Partition>()
   /** The partitions whose last append failed with an I/O error. */
-  readonly #unwritable = new Set<string>()
+  readonly #unwritable = new Map<string, 'disk' | 'machine'>()
   readonly #onWritability: PartitionObserver
 
   /** @param onWritability called when appends to a partition begin to fail on disk, and when they work again */
@@ -90,7 +91,7 @@ export class ReplicaManager {
     })
     // The startup report has named these already, so the observer is not told.
     for (const [key, { writeFailure }] of logs.opened) {
-      if (writeFailure !== undefined) this.#unwritable.add(key)
+      if (writeFailure !== undefined) this.#unwritable.set(key, 'disk')
     }
   }
 
@@ -249,8 +250,11 @@ export class ReplicaManager {
 
   /** Reports that appends to a partition fail on disk. */
   failed(key: string, error: unknown): void {
-    if (this.#unwritable.has(key)) return
-    this.#unwritable.add(key)
+    // A failure of the machine must not hide a later one of the disk.
+    const kind = isMachineFailure(error) ? 'machine' : 'disk'
+    const known = this.#unwritable.get(key)
+    if (known === kind || known === 'disk') return
+    this.#unwritable.set(key, kind)
     this.#onWritability(key, error)
   }
 

@@ -1,6 +1,6 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { CoordinatorLoader, loadIfSmall } from '../coordinator/loader.ts'
-import { isTransientFailure } from '../../storage/index.ts'
+import { isTransientFailure } from '../../machine-failure.ts'
 import type { Steps } from '../../concurrency/steps.ts'
 import type { TransactionLog } from './log.ts'
 import { sizeOfTransaction, type Transaction } from './transaction.ts'

@@ -39,7 +39,7 @@ export class BatchWorkers implements BatchCodecs {
   }
 
   /**
-   * Rejects with what the log would refuse the batch with, and with CompressionFailedError if it takes too long.
+   * Rejects with what the log would refuse the batch with, and with ResourceUnavailableError if the thread fails or takes too long.
    * @param bytes stay as they are until the promise is settled
    * @returns undefined if `bytes` hold no complete batch
    */

@@ -1,8 +1,8 @@
 import { Worker } from 'node:worker_threads'
 import { FairQueue } from '../../collections/queues.ts'
-import { CompressionFailedError, KafkatsError } from '../../errors.ts'
+import { CompressionFailedError, KafkatsError, ResourceUnavailableError } from '../../errors.ts'
+import { messageOf } from '../../platform/system-errors.ts'
 import { clearTimeout, performance, setImmediate, setTimeout } from '../../platform/timers.ts'
-import { ThreadFailedError } from '../segments/unpacking.ts'
 import { workerEntry } from '../../platform/worker-entry.ts'
 import type { PreparationAnswer, PreparationOrder, SentAppend } from './preparation-worker.ts'
 
@@ -35,6 +35,7 @@ export class PreparationQueue {
   #startedAt = 0
   readonly #maxMs: number
   #worker: Worker | undefined
+  #isReady = false
   #current: Job | undefined
   #timer: NodeJS.Timeout | undefined
 
@@ -76,22 +77,26 @@ export class PreparationQueue {
     const job = (!ordinary.isEmpty && this.#hugeLeadMs >= 0 ? ordinary : huge).shift()
     if (job === undefined) return
     if (job.signal?.aborted === true) return this.#skip(job, unwanted())
+    const { order } = job
     try {
       this.#worker ??= this.#start()
+      // Of a request's memory that waits, no copy is made before its turn.
+      const bytes = order.work === 'prepare' ? new Uint8Array(order.bytes) : order.bytes
+      this.#worker.postMessage({ ...order, bytes }, [bytes.buffer as ArrayBuffer])
     } catch (cause) {
-      const message = 'no thread can be started to decompress the batch'
-      return this.#skip(job, new ThreadFailedError(message, { cause }))
+      return this.#skip(job, noThread(cause))
     }
     this.#current = job
+    this.#startClock()
+  }
+
+  /** A batch's time counts once the thread has loaded its modules, which takes long on a busy machine. */
+  #startClock(): void {
     this.#startedAt = performance.now()
-    const { order } = job
-    // Of a request's memory that waits, no copy is made before its turn.
-    const bytes = order.work === 'prepare' ? new Uint8Array(order.bytes) : order.bytes
-    this.#worker.postMessage({ ...order, bytes }, [bytes.buffer as ArrayBuffer])
-    if (order.work !== 'prepare') return
+    if (!this.#isReady || this.#current?.order.work !== 'prepare') return
     this.#timer = setTimeout(() => {
       this.#stop(
-        new CompressionFailedError(`the batch took more than ${this.#maxMs} ms to decompress`),
+        new ResourceUnavailableError(`the batch took more than ${this.#maxMs} ms to decompress`),
       )
     }, this.#maxMs)
   }
@@ -106,15 +111,18 @@ export class PreparationQueue {
     const worker = new Worker(workerEntry('preparation'), {
       name: 'prepare',
     })
-    worker.on('message', (answer: PreparationAnswer) => {
+    this.#isReady = false
+    worker.on('message', (answer: PreparationAnswer | 'ready') => {
       // One that was given up may still answer.
-      if (worker === this.#worker) this.#answered(answer)
+      if (worker !== this.#worker) return
+      if (answer !== 'ready') return this.#answered(answer)
+      this.#isReady = true
+      this.#startClock()
     })
-    // Out of memory, for one.
-    worker.on('error', (cause) => {
-      if (worker === this.#worker)
-        this.#stop(new ThreadFailedError('the batch cannot be decompressed', { cause }))
-    })
+    const fail = (cause: unknown): void => {
+      if (worker === this.#worker) this.#stop(noThread(cause))
+    }
+    worker.on('error', fail).on('exit', (status) => fail(`it ended with status ${status}`))
     worker.unref()
     return worker
   }
@@ -124,6 +132,9 @@ export class PreparationQueue {
     if ('refusal' in answer) {
       const { code, message, options } = answer.refusal
       job?.failed(new KafkatsError(code, message, options))
+    } else if ('machineFailure' in answer) {
+      const { message, hint } = answer.machineFailure
+      job?.failed(new ResourceUnavailableError(message, { hint }))
     } else job?.done(answer.result)
     this.#next()
   }
@@ -147,4 +158,10 @@ export class PreparationQueue {
 
 function unwanted(): CompressionFailedError {
   return new CompressionFailedError('nobody waits for the batch any more')
+}
+
+function noThread(cause: unknown): ResourceUnavailableError {
+  return new ResourceUnavailableError(`no thread can decompress the batch: ${messageOf(cause)}`, {
+    cause,
+  })
 }

@@ -2,6 +2,7 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { parentPort } from 'node:worker_threads'
 import { KafkatsError, type ErrorCode, type KafkatsErrorOptions } from '../../errors.ts'
+import { machineFailureOf } from '../../machine-failure.ts'
 import { compress, decompress, type CompressionType } from '../../records/compression.ts'
 import type { BatchOrigin } from '../segments/unpacking.ts'
 import { prepareAppend, type PreparationParams, type PreparedAppend } from './prepared.ts'
@@ -19,6 +20,7 @@ export type SentAppend = Omit<PreparedAppend, 'bytes'> & { readonly bytes: Uint8
 /** What it came to, or the error, which loses its class between threads. */
 export type PreparationAnswer =
   | { readonly result: SentAppend | Uint8Array | undefined }
+  | { readonly machineFailure: Pick<KafkatsError, 'message' | 'hint'> }
   | {
       readonly refusal: {
         readonly code: ErrorCode
@@ -40,6 +42,7 @@ parentPort?.on('message', (order: PreparationOrder) => {
   parentPort?.postMessage(answer, bytes === undefined ? [] : [bytes.buffer as ArrayBuffer])
   if (getHeapStatistics().external_memory > collectedAt + GARBAGE_BYTES) collect()
 })
+parentPort?.postMessage('ready')
 
 /** V8 would wait until several batches of 100 MB lie here. This heap is small, so it takes milliseconds. */
 function collect(): void {
@@ -76,6 +79,9 @@ function answerTo(order: PreparationOrder): PreparationAnswer {
       }
     }
   } catch (error) {
+    const failure = machineFailureOf(error)
+    if (failure !== undefined)
+      return { machineFailure: { message: failure.message, hint: failure.hint } }
     if (!(error instanceof KafkatsError)) throw error
     const { code, message, kafkaError, file, position, offset, hint, rejection } = error
     return {

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { CorruptCheckpointError, StorageIoError } from '../../errors.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME } from '../files/names.ts'
 import { LeaderEpochs } from './leader-epochs.ts'
@@ -54,6 +55,7 @@ function failureOf(
     if (fs.exists(path)) read(fs, path)
     return undefined
   } catch (error) {
+    throwIfMachineFailure(error)
     if (error instanceof CorruptCheckpointError || error instanceof StorageIoError) return error
     throw error
   }

@@ -1,6 +1,7 @@
 /** What the engine does with any {@link FileSystem} in more than one call. */
 import { dirname, resolve } from 'node:path'
 import { StorageIoError } from '../../errors.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 import { renamesOpenFiles } from '../../platform/system.ts'
 import { nextTurn } from '../../platform/timers.ts'
 import { TMP_SUFFIX } from './names.ts'
@@ -147,6 +148,7 @@ export function isFolder(fs: FileSystem, path: string): boolean {
     // A slash at the end follows the link.
     return fs.stat(`${path}/`)?.isDirectory === true
   } catch (error) {
+    throwIfMachineFailure(error)
     if (error instanceof StorageIoError) return false // it leads to itself, or to where nobody may look
     throw error
   }

@@ -1,6 +1,7 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { StorageIoError } from '../../errors.ts'
 import type { ByteRange } from '../../platform/file-holes.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 import { writeEach } from './forwarding.ts'
 import { storageIoError } from './io-errors.ts'
 import type { FileStat, FileSystem, Mounts, OpenFile, OpenMode } from './file-system.ts'
@@ -131,6 +132,7 @@ export class OverlayFileSystem implements FileSystem {
       if (source !== path) this.#below.open(path, 'read').close()
       return true
     } catch (error) {
+      throwIfMachineFailure(error)
       if (error instanceof StorageIoError) return false
       throw error
     }

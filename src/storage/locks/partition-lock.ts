@@ -2,6 +2,7 @@ import { closeSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { PartitionLockedError } from '../../errors.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 import { lacksHardLinks, readProc } from '../../platform/system.ts'
 import { osErrorCode } from '../files/io-errors.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
@@ -219,6 +220,7 @@ function holdDead(fs: FileSystem, dir: string, path: string): OpenFile | undefin
     if (tryPosixLock(file.fd) !== 'held') return file
     file.close()
   } catch (error) {
+    throwIfMachineFailure(error)
     if (osErrorCode(error) !== 'ENOENT') return undefined
   }
   throw justLocked(dir, path)

@@ -7,6 +7,7 @@ import {
   PolicyViolationError,
   StorageIoError,
 } from '../../errors.ts'
+import { isMachineFailure } from '../../machine-failure.ts'
 import type { BatchWorkers } from '../append/batch-workers.ts'
 import { planPrepared } from '../append/prepared.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -648,9 +649,10 @@ export class Log {
     try {
       return yield* steps
     } catch (error) {
-      // Records that cannot be read leave the segments as they were, and so does a copy that finds no space.
+      // Records that cannot be read leave the segments as they were, and so does a copy that finds no space or memory.
       const isUnreadable = error instanceof KafkatsError && !(error instanceof StorageIoError)
-      if (!isUnreadable && !(isOutOfSpace(error) && cleaner.isTakenBack)) state.fail()
+      const isShortage = isOutOfSpace(error) || isMachineFailure(error)
+      if (!isUnreadable && !(isShortage && cleaner.isTakenBack)) state.fail()
       throw error
     } finally {
       state.cleaned(steps)

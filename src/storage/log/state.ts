@@ -1,4 +1,5 @@
 import { InvalidArgumentError, LogClosedError, StorageIoError } from '../../errors.ts'
+import { isTransientFailure } from '../../machine-failure.ts'
 import { LogFlusher } from '../flush/log-flusher.ts'
 import type { OffsetMetadata } from '../segments/fetch.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
@@ -37,7 +38,7 @@ export class LogState {
   readonly #lock: PartitionLock | undefined
   #producerState: ProducerState
   /** The disk has ended the replay. Any record that follows may be undecided. */
-  #replayFailure: StorageIoError | undefined
+  #replayFailure: Error | undefined
   #nextReplayMs = 0n
   #producerStateIsLoaded: boolean
   /** Of a log that was opened read-only, once it has begun. */
@@ -123,7 +124,7 @@ export class LogState {
     return count > 0n ? count : 1n
   }
 
-  /** Several may do these steps at the same time. They throw once for damage, and the state then has what could be read; for a failure of the disk each time. */
+  /** Several may do these steps at the same time. They throw once for damage, and the state then has what could be read; for a failure of the machine each time. */
   *loadProducerState(): Steps<void> {
     while (!this.#producerStateIsLoaded) {
       this.#replay ??= this.#rebuilding(this.logEndOffset, { highWatermark: this.highWatermark })
@@ -132,7 +133,7 @@ export class LogState {
       try {
         if (this.#replay.next().done === true) break
       } catch (error) {
-        if (error instanceof StorageIoError) this.#replayFailure = error
+        if (isTransientFailure(error)) this.#replayFailure = error as Error
         throw error
       }
       this.#producerStateIsLoaded = false

@@ -5,6 +5,7 @@ import {
   StorageIoError,
   UnsupportedVersionError,
 } from '../../errors.ts'
+import { throwIfMachineFailure } from '../../machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { DELETED_SUFFIX, offsetOfFileName, snapshotFileName } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
@@ -472,6 +473,7 @@ export class ProducerState {
         this.#mapEndOffset = offset
         return
       } catch (error) {
+        throwIfMachineFailure(error)
         const isDamage =
           error instanceof CorruptSnapshotError || error instanceof UnsupportedVersionError
         // A writer would remove a file that may be sound.

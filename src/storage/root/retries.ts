@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { type KafkatsError, PartitionLockedError, StorageIoError } from '../../errors.ts'
+import { isTransientFailure } from '../../machine-failure.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { partitionFolderName } from '../files/names.ts'
@@ -171,5 +172,5 @@ export function* reopenFrom(
 function hasFailedOnDisk(log: ManagedLog | OfflineLog): boolean {
   return 'log' in log
     ? !log.log.isOpen || log.writeFailure !== undefined
-    : log.error instanceof StorageIoError || log.error instanceof PartitionLockedError
+    : isTransientFailure(log.error) || log.error instanceof PartitionLockedError
 }

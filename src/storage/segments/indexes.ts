@@ -1,9 +1,5 @@
-import {
-  CorruptIndexError,
-  KafkatsError,
-  LossNotAcceptedError,
-  StorageIoError,
-} from '../../errors.ts'
+import { CorruptIndexError, LossNotAcceptedError, StorageIoError } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import {
   CLEANED_SUFFIX,
   offsetIndexFileName,
@@ -117,7 +113,7 @@ export class SegmentIndexes {
     } catch (error) {
       // After a fault of the records the files are as Kafka leaves them.
       const isOurs = error instanceof StorageIoError || error instanceof LossNotAcceptedError
-      if (error instanceof KafkatsError && !isOurs) finish()
+      if (isDataError(error) && !isOurs) finish()
       throw error
     }
     finish()

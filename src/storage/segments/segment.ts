@@ -1,10 +1,10 @@
 import {
   CorruptBatchError,
   InvalidRecordError,
-  KafkatsError,
   OffsetOverflowError,
   StorageIoError,
 } from '../../errors.ts'
+import { isDataError } from '../../machine-failure.ts'
 import { NO_TIMESTAMP, type Batch } from '../../records/batch.ts'
 import { maxSegmentMs } from '../config/log-config.ts'
 import { isZero } from '../files/zeros.ts'
@@ -524,7 +524,7 @@ export class LogSegment {
     try {
       this.#closeTimeIndex()
     } catch (error) {
-      if (!(error instanceof KafkatsError) || error instanceof StorageIoError) throw error
+      if (!isDataError(error) || error instanceof StorageIoError) throw error
     }
   }
 

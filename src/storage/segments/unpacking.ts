@@ -1,11 +1,6 @@
 import { createRequire } from 'node:module'
 import type * as Threads from 'node:worker_threads'
-import {
-  CompressionFailedError,
-  DecompressedTooLargeError,
-  type Place,
-  StorageIoError,
-} from '../../errors.ts'
+import { DecompressedTooLargeError, type Place } from '../../errors.ts'
 import type { Batch, ReadRecordsOptions } from '../../records/batch.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
@@ -25,14 +20,6 @@ export interface BatchCodecs {
   compress(type: CompressionType, bytes: Buffer): Promise<Buffer>
   /** The result shares its memory with nothing. */
   decompress(type: CompressionType, bytes: Buffer, origin: BatchOrigin): Promise<Buffer>
-}
-
-/** The thread of {@link BatchCodecs} could not start, or has ended. The batch may be sound. */
-export class ThreadFailedError extends CompressionFailedError {}
-
-/** Whether the machine has kept a log from being read, and not its records: so it is worth trying again. */
-export function isTransientFailure(error: unknown): boolean {
-  return error instanceof StorageIoError || error instanceof ThreadFailedError
 }
 
 /** A longer stream is not tried: blocks that hold nothing take gzip 0.2 ms for each KB. */

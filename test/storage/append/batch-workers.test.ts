@@ -1,14 +1,15 @@
 import { once } from 'node:events'
 import type { Worker } from 'node:worker_threads'
 import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import { afterAll, expect, it, vi } from 'vitest'
-import { KafkatsError } from '../../../src/errors.ts'
+import { KafkatsError, ResourceUnavailableError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { CompressionType } from '../../../src/records/compression.ts'
 import { BatchWorkers } from '../../../src/storage/append/batch-workers.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
-import { workerFiles } from '../../../src/platform/worker-entry.ts'
+import { workerEntry, workerFiles } from '../../../src/platform/worker-entry.ts'
 
 const NOW = 1_767_225_600_000n
 const thread = new BatchWorkers()
@@ -157,4 +158,31 @@ it('topics take turns, and the batches of each keep their order', async () => {
   const offsets = (await Promise.all(appends)).map(({ firstOffset }) => firstOffset)
   expect(offsets).toEqual([0n, 1n, 3n, 4n, 2n])
   log.close()
+})
+
+it('the time that a thread needs to start does not count for its batch', async () => {
+  const [own, log] = [new BatchWorkers(0), openLog()]
+  const { end, worker } = await stuck(own, log)
+  // Timers fire in order, so one that began with the batch has fired after this.
+  await new Promise((resolve) => setTimeout(resolve, 1))
+  await worker.terminate()
+  expect(await end).toContain(
+    'ResourceUnavailableError: no thread can decompress the batch: it ended',
+  )
+  for (const each of [own, log]) each.close()
+})
+
+it('a failure of the machine stays one when it leaves the thread', async () => {
+  const own = new BatchWorkers()
+  const code = `
+    import zlib from 'node:zlib'
+    import { syncBuiltinESMExports } from 'node:module'
+    zlib.inflateRawSync = () => new ArrayBuffer(2 ** 52)
+    syncBuiltinESMExports()
+    await import(${JSON.stringify(workerEntry('preparation').href)})`
+  const starved = new URL(`data:text/javascript,${encodeURIComponent(code)}`)
+  const entry = vi.spyOn(workerFiles, 'locate').mockReturnValueOnce(starved)
+  const unpacked = own.decompress('gzip', gzipSync('a'), { place: {}, magic: 2 })
+  entry.mockRestore()
+  await expect(unpacked.finally(() => own.close())).rejects.toThrow(ResourceUnavailableError)
 })

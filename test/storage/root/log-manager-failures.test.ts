@@ -15,7 +15,11 @@ import {
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, vi } from 'vitest'
-import { CompressionFailedError, StorageIoError } from '../../../src/errors.ts'
+import {
+  CompressionFailedError,
+  ResourceUnavailableError,
+  StorageIoError,
+} from '../../../src/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import type { Log } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/concurrency/steps.ts'
@@ -25,7 +29,6 @@ import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import type { OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { Retries } from '../../../src/storage/root/retries.ts'
 import { LogManager } from '../../../src/storage/root/log-manager.ts'
-import { ThreadFailedError } from '../../../src/storage/segments/unpacking.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -428,7 +431,7 @@ it.each([false, true])(
 )
 
 it.each([
-  { error: new ThreadFailedError('no thread'), next: ['orders-0'] },
+  { error: new ResourceUnavailableError('no thread'), next: ['orders-0'] },
   { error: new CompressionFailedError('damage'), next: [] },
 ])('after $error.message the next compaction takes $next', async ({ error, next }) => {
   const manager = LogManager.open(temporaryFolder(), {

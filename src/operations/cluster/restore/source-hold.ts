@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { dirname, join } from 'node:path'
 import { groupBy } from '../../../collections/group-by.ts'
 import { StorageIoError } from '../../../errors.ts'
+import { throwIfMachineFailure } from '../../../machine-failure.ts'
 import {
   earlierTopics,
   MIRROR_NAME,
@@ -76,6 +77,7 @@ export class SourceHold {
         writeHold(hold)
         this.#mirrors.push({ root, followsTarget, keeps: (origin['keepMs'] ?? 0) !== 0, hold })
       } catch (error) {
+        throwIfMachineFailure(error)
         if (!(error instanceof StorageIoError)) throw error
         if (!followsTarget && !hasLiveWriter(diskFileSystem, root, root)) continue
         this.#source.note(
