@@ -123,11 +123,18 @@ function loadWasm(): WasmModule {
   const glue = loadOwnCodecModule(join(folder, 'zstd.js')) as { Module: WasmModule }
   const bytes = readFileSync(join(folder, 'zstd.wasm'))
   const { WebAssembly: wasm } = globalThis as unknown as { WebAssembly: WebAssemblyGlobal }
+  const failures: unknown[] = []
   glue.Module.instantiateWasm = (imports, receive) => {
-    receive(new wasm.Instance(new wasm.Module(bytes), imports))
+    try {
+      receive(new wasm.Instance(new wasm.Module(bytes), imports))
+    } catch (error) {
+      // The glue would only print the error, and leave a module in which every frame fails.
+      failures.push(error)
+    }
     return {}
   }
   glue.Module.init(bytes)
+  if (failures.length > 0) throw failures[0]
   return glue.Module
 }
 

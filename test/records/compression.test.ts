@@ -1,5 +1,5 @@
 import { deflateRawSync } from 'node:zlib'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { crc32 } from '../../src/bytes/checksum.ts'
 import {
   CompressionFailedError,
@@ -377,4 +377,13 @@ it.each([
   expect(decompress(type, pieces(512), lowered)).toHaveLength(0)
   expect(() => decompress(type, pieces(513), lowered)).toThrow(DecompressedTooLargeError)
   expect(decompress(type, pieces(70_000))).toHaveLength(0)
+})
+
+it('zstd in WebAssembly does not load without memory for its instance', () => {
+  const wasm = Reflect.get(globalThis, 'WebAssembly') as { Instance(): never }
+  const instance = vi.spyOn(wasm, 'Instance').mockImplementation(function () {
+    throw new RangeError('WebAssembly.Instance(): Out of memory: Cannot allocate Wasm memory')
+  })
+  onTestFinished(() => instance.mockRestore())
+  expect(wasmZstd).toThrow('there is not enough memory')
 })
