@@ -6,11 +6,13 @@ import { diskFileSystem, OverlayFileSystem, PartitionWriter } from '../../../src
 import { CountingFileSystem } from '../../support/counting-file-system.ts'
 import { asRunning, sizedLog } from '../../support/folders/sized-log.ts'
 import { verified } from '../../support/verified.ts'
+import { needLinux } from '../../support/linux.ts'
 
 const INDEX = '00000000000000000000.index'
 
 describe('a preallocated index', () => {
-  it.skipIf(process.platform !== 'linux')('costs the same at ten times the size', () => {
+  it('costs the same at ten times the size', () => {
+    needLinux()
     const [small, large] = [1_200_000, 12_000_000].map((indexBytes) => {
       const dir = asRunning(sizedLog({ batches: 20 }), indexBytes)
       const before = readFileSync(join(dir, INDEX))
