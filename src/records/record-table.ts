@@ -12,7 +12,7 @@ import { incrementSequence, type RecordBatch } from './record-batch.ts'
 import { contextOf, type RecordContext } from './record-context.ts'
 import type { LogRecord, RecordHeader } from './record.ts'
 
-/** The int32 fields of a row. `HEADERS` is where the count of headers lies, or -1 if there are none. */
+/** The int32 fields of a row, which `template.c` reads too. `HEADERS` is where the count of headers lies, or -1 if there are none. */
 const KEY_START = 0
 const KEY_LENGTH = 1
 const VALUE_START = 2
@@ -21,12 +21,12 @@ const HEADERS = 4
 const SEQUENCE = 5
 const BATCH = 6
 const CONTEXT = 7
-const ROW_FIELDS = 8
+export const ROW_FIELDS = 8
 
 /** A row takes 48 bytes and a record as few as 7, so the size of a payload does not bound the table well enough. */
 const MAX_ROWS = 256 * 1024
 const MIN_RECORD_BYTES = 7
-/** A position with a length of 27 bits added stays an int32. */
+/** Positions are stored as int32, and one beyond this marks a varint that is too long. */
 const MAX_POSITION = 2 ** 30
 /** An offset or timestamp below this is exact as a number, also with the delta of a record added. */
 const MAX_BASE = 2 ** 52
@@ -57,11 +57,19 @@ export class RecordTable {
   generation = 0
   fields = new Int32Array(0)
   /** The offset and the timestamp of each row. */
-  #numbers = new Float64Array(0)
+  numbers = new Float64Array(0)
   #batchCount = 0
   readonly #contexts: RecordContext[] = []
   /** The bits of the header that the last context was made of. */
   readonly #contextBits = new Int32Array(4)
+  /** What the records of the last batch take from its header. */
+  readonly #bases = {
+    hasOwnTimes: true,
+    baseOffset: 0,
+    baseTime: 0,
+    baseSequence: 0,
+    lastOffsetDelta: 0,
+  }
   /** Where the next varint begins. */
   #at = 0
 
@@ -84,7 +92,7 @@ export class RecordTable {
     if (rowCount > MAX_ROWS || end > MAX_POSITION || batch.isControl) return false
     if (rowCount * ROW_FIELDS > this.fields.length) this.#grow(rowCount)
     this.#noteContext(batch)
-    if (!this.#readRows(batch, start, end, rowCount)) return false
+    if (!this.#readBases(batch) || !this.#readRows(start, end, rowCount)) return false
     if (this.#batchCount++ === 0) this.start = start
     this.end = end
     this.rowCount = rowCount
@@ -101,9 +109,9 @@ export class RecordTable {
     const fields = new Int32Array(rows * ROW_FIELDS)
     const numbers = new Float64Array(rows * 2)
     fields.set(this.fields)
-    numbers.set(this.#numbers)
+    numbers.set(this.numbers)
     this.fields = fields
-    this.#numbers = numbers
+    this.numbers = numbers
   }
 
   /** Neighbours mostly have the same context, and comparing it costs less than making it. */
@@ -125,17 +133,23 @@ export class RecordTable {
     this.#contexts.push(contextOf(batch, null))
   }
 
-  /** A position only rises, so one comparison at the end of a record shows whether all its fields were inside it. */
-  #readRows(batch: RecordBatch, start: number, end: number, rowCount: number): boolean {
-    const { lastOffsetDelta, baseSequence } = batch
-    const hasOwnTimes = batch.timestampType === 'CreateTime'
-    const baseOffset = batch.int64Number(OFFSET_POSITION)
-    const baseTime = batch.int64Number(
-      hasOwnTimes ? BASE_TIMESTAMP_POSITION : MAX_TIMESTAMP_POSITION,
+  /** Returns false if the batch needs bigints. */
+  #readBases(batch: RecordBatch): boolean {
+    const bases = this.#bases
+    bases.hasOwnTimes = batch.timestampType === 'CreateTime'
+    bases.baseOffset = batch.int64Number(OFFSET_POSITION)
+    bases.baseTime = batch.int64Number(
+      bases.hasOwnTimes ? BASE_TIMESTAMP_POSITION : MAX_TIMESTAMP_POSITION,
     )
-    if (Math.abs(baseOffset) > MAX_BASE || Math.abs(baseTime) > MAX_BASE) return false
-    const { bytes, fields } = this
-    const numbers = this.#numbers
+    bases.baseSequence = batch.baseSequence
+    bases.lastOffsetDelta = batch.lastOffsetDelta
+    return Math.abs(bases.baseOffset) <= MAX_BASE && Math.abs(bases.baseTime) <= MAX_BASE
+  }
+
+  /** A position only rises, so one comparison at the end of a record shows whether all its fields were inside it. */
+  #readRows(start: number, end: number, rowCount: number): boolean {
+    const { hasOwnTimes, baseOffset, baseTime, baseSequence, lastOffsetDelta } = this.#bases
+    const { bytes, fields, numbers } = this
     const context = this.#contexts.length - 1
     this.#at = start
     for (let row = this.rowCount; row < rowCount; row++) {
@@ -183,17 +197,25 @@ export class RecordTable {
     return left === 0
   }
 
-  /** A varint of more than 4 bytes moves the position beyond the end of any record. */
+  /** This function is short, so that V8 inlines all its calls. */
   #varint(bytes: Buffer): number {
-    let at = this.#at
-    let byte = bytes[at++] ?? 0
-    let raw = byte & 0x7f
-    for (let shift = 7; byte >= 0x80 && shift < 28; shift += 7) {
-      byte = bytes[at++] ?? 0
-      raw |= (byte & 0x7f) << shift
+    const at = this.#at
+    let raw = bytes[at] ?? 0
+    if (raw < 0x80) this.#at = at + 1
+    else {
+      raw = (raw & 0x7f) | ((bytes[at + 1] ?? 0) << 7)
+      this.#at = at + 2
+      if (raw >= 0x4000) raw = this.#restOfVarint(raw)
     }
-    this.#at = byte < 0x80 ? at : MAX_POSITION + 1
-    return (raw >>> 1) ^ -(raw & 1)
+    return (raw >> 1) ^ -(raw & 1)
+  }
+
+  /** A varint of more than 4 bytes moves the position beyond the end of any record. */
+  #restOfVarint(twoBytes: number): number {
+    let raw = (twoBytes & 0x3fff) | ((this.bytes[this.#at++] ?? 0) << 14)
+    if (raw >= 1 << 21) raw = (raw & 0x1f_ffff) | ((this.bytes[this.#at++] ?? 0) << 21)
+    if (raw >= 1 << 28) this.#at = MAX_POSITION + 1
+    return raw
   }
 
   /** Reads a timestamp delta again that was too long for a varint. One that needs a bigint leaves the position as it is. */
@@ -235,11 +257,11 @@ export class RecordTable {
   }
 
   offset(row: number): number {
-    return this.#numbers[2 * row] ?? 0
+    return this.numbers[2 * row] ?? 0
   }
 
   timestamp(row: number): number {
-    return this.#numbers[2 * row + 1] ?? 0
+    return this.numbers[2 * row + 1] ?? 0
   }
 
   context(row: number): RecordContext {

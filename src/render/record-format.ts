@@ -8,12 +8,13 @@ import {
   type Encodings,
 } from '../operations/read/record-json.ts'
 import type { SelectedBatch } from '../operations/read/record-pass.ts'
-import { compileTemplate, type TemplatePlace } from './record-template.ts'
+import { compileTemplate, loopParts, type TemplatePlace } from './record-template.ts'
 import { writeRecordText } from './record-text.ts'
+import { writeRows } from './template-loop.ts'
 import { escapeData, escapeLine } from '../text/escape.ts'
-import type { NextView, RecordView } from '../operations/read/record-view.ts'
+import { type NextView, type RecordView, viewsOfRecords } from '../operations/read/record-view.ts'
 import type { RecordWindow } from '../operations/read/record-window.ts'
-import { viewsOf } from '../operations/read/selected-records.ts'
+import { windowOf } from '../operations/read/selected-records.ts'
 
 /**
  * Writes the next records with their newlines, or the batch if the format is of batches, and returns how many. It stops after `most`,
@@ -71,22 +72,49 @@ export function recordFormat(
 
 const NEWLINE = 0x0a
 
-function recordLines(write: (out: TextBuffer, view: RecordView) => void): RecordFormat {
-  const writerOf =
-    (next: NextView): WriteSome =>
-    (out, most) => {
-      let count = 0
-      for (; count < most && !isFull(out); count++) {
-        const view = next()
-        if (view === undefined) break
-        write(out, view)
-      }
-      return count
+/** @param parts of a template that prints the same as `write` */
+function recordLines(
+  write: (out: TextBuffer, view: RecordView) => void,
+  parts?: Int32Array,
+): RecordFormat {
+  let window: RecordWindow | undefined
+  let next: NextView = () => undefined
+  const writeSome: WriteSome = (out, most) => {
+    let count =
+      parts === undefined || window === undefined ? 0 : writeInLoop(out, most, window, parts)
+    for (; count < most && !isFull(out); count++) {
+      const view = next()
+      if (view === undefined) break
+      write(out, view)
     }
-  return {
-    ofBatch: (selected) => writerOf(viewsOf(selected)),
-    ofWindow: ({ next }) => writerOf(next),
+    return count
   }
+  return {
+    ofBatch: (selected) => {
+      const records = selected.records()
+      window = windowOf(records)
+      next = window?.next ?? viewsOfRecords(selected.batch, records)
+      return writeSome
+    },
+    ofWindow: (given) => {
+      window = given
+      next = given.next
+      return writeSome
+    },
+  }
+}
+
+function writeInLoop(
+  out: TextBuffer,
+  most: number,
+  window: RecordWindow,
+  parts: Int32Array,
+): number {
+  const { table, row: first } = window
+  const end = window.isWhole ? Math.min(table.rowCount, first + most) : first
+  for (let written = 1; written > 0 && !isFull(out); window.row += written)
+    written = writeRows(out, parts, table, window.row, end - window.row)
+  return window.row - first
 }
 
 /** Human-readable: `offset  time  key  value  [header=value …]`, after the partition if there is a label. */
@@ -112,7 +140,7 @@ export function ndjsonRecordFormat({ encodings, label }: RecordFormatOptions): R
 /** kcat's tokens; throws InvalidArgumentError for one that does not exist. */
 export function templateFormat(template: string, { place }: RecordFormatOptions): RecordFormat {
   const write = compileTemplate(template)
-  return recordLines((out, view) => write(out, view, place))
+  return recordLines((out, view) => write(out, view, place), loopParts(template, place))
 }
 
 /** A JSON object a batch: the fields of its header. */

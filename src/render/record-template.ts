@@ -54,6 +54,22 @@ function writePart(out: TextBuffer, part: Part, view: RecordView, place: Templat
 
 /** Throws {@link InvalidArgumentError} for a token that does not exist. */
 export function compileTemplate(text: string): TemplateWriter {
+  const parts = partsOf(text)
+  return (out, view, place) => {
+    for (const part of parts) writePart(out, part, view, place)
+  }
+}
+
+/** The same template for `template-loop.ts`, to which the topic and the partition are text. */
+export function loopParts(text: string, { topic, partition }: TemplatePlace): Int32Array {
+  const parts = partsOf(text).flatMap((part) => {
+    if (part === 't' || part === 'p') return [...Buffer.from(part === 't' ? topic : `${partition}`)]
+    return typeof part === 'number' ? part : -part.charCodeAt(0)
+  })
+  return Int32Array.from(parts)
+}
+
+function partsOf(text: string): Part[] {
   const parts: Part[] = []
   for (let at = 0; at < text.length;) {
     const percent = text.indexOf('%', at)
@@ -70,9 +86,7 @@ export function compileTemplate(text: string): TemplateWriter {
     parts.push(part)
     at = percent + 2
   }
-  return (out, view, place) => {
-    for (const part of parts) writePart(out, part, view, place)
-  }
+  return parts
 }
 
 function writeRaw(out: TextBuffer, { source, start, end, length }: ByteRange): void {

@@ -1,4 +1,4 @@
-import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
+import { OFFSET_POSITION, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { PayloadBuffer } from '../../records/payload-buffer.ts'
 import type { RecordBatch } from '../../records/record-batch.ts'
 import { RecordTable } from '../../records/record-table.ts'
@@ -35,11 +35,13 @@ export class RecordWindow {
   readonly isCommitted: IsCommitted | undefined
   /** Of the batches that were added, as they are stored. */
   sizeInBytes = 0
+  /** All rows are selected, so a caller may take many at once and move {@link row} past them. */
+  isWhole = false
+  /** The first row that has not been asked for. */
+  row = 0
   /** The range as numbers. They are rounded only beyond what a table holds. */
   readonly #limits: { from: number; to: number; since: number; until: number }
   readonly #selectsAll: boolean
-  #isWhole = false
-  #row = 0
   #view: RecordView | undefined
   #payloads: PayloadBuffer | undefined
   /** The last batch that came alone would have filled a window, so the next one is not decompressed on trial. */
@@ -63,7 +65,9 @@ export class RecordWindow {
    */
   open(batch: RecordBatch): boolean {
     this.clear()
-    this.#isWhole = false
+    const baseOffset = batch.int64Number(OFFSET_POSITION)
+    const { from, to } = this.#limits
+    this.isWhole &&= baseOffset >= from && baseOffset + batch.lastOffsetDelta < to
     if (batch.count === 0) return true
     if (batch.compressionId === 0 && batch.isExact) {
       this.table.clear(batch.source)
@@ -79,8 +83,8 @@ export class RecordWindow {
   clear(): void {
     this.table.clear(NO_BYTES)
     this.#payloads?.clear()
-    this.sizeInBytes = this.#row = 0
-    this.#isWhole = this.#selectsAll
+    this.sizeInBytes = this.row = 0
+    this.isWhole = this.#selectsAll
   }
 
   /**
@@ -122,20 +126,20 @@ export class RecordWindow {
 
   /** The next selected row of the table, or -1 after the last one. */
   nextRow(): number {
-    if (!this.#isWhole) return this.#nextTested()
-    return this.#row < this.table.rowCount ? this.#row++ : -1
+    if (!this.isWhole) return this.#nextTested()
+    return this.row < this.table.rowCount ? this.row++ : -1
   }
 
   #nextTested(): number {
     const { table } = this
     const { filter, onEnd } = this.range
     const { from, to, since, until } = this.#limits
-    while (this.#row < table.rowCount) {
-      const row = this.#row++
+    while (this.row < table.rowCount) {
+      const row = this.row++
       const offset = table.offset(row)
       if (offset < from || filter?.mayAccept(table, row) === false) continue
       if (offset >= to) {
-        this.#row = table.rowCount
+        this.row = table.rowCount
         onEnd()
         break
       }

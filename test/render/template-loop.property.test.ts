@@ -1,0 +1,85 @@
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { RecordWindow } from '../../src/operations/read/record-window.ts'
+import { SelectedRecords } from '../../src/operations/read/selected-records.ts'
+import { BatchBuilder } from '../../src/records/batch-builder.ts'
+import { RecordBatch } from '../../src/records/record-batch.ts'
+import type { LogRecord, RecordInput } from '../../src/records/record.ts'
+import { recordFormat } from '../../src/render/record-format.ts'
+import { loopParts } from '../../src/render/record-template.ts'
+import { writeRows } from '../../src/render/template-loop.ts'
+import { TextBuffer } from '../../src/text/text-buffer.ts'
+import { runs } from '../support/part.ts'
+
+const place = { topic: 'bücher', partition: -1 }
+const window = new RecordWindow({ startOffset: 0n, onEnd: () => undefined })
+
+function batchOf(
+  records: readonly RecordInput[],
+  count: number,
+  baseOffset = 0n,
+  time = 0n,
+): RecordBatch {
+  const builder = new BatchBuilder({ baseOffset, allowsBefore1970: true })
+  while (builder.count < count) for (const record of records) builder.append(time++, record)
+  return new RecordBatch(builder.build() ?? Buffer.alloc(0))
+}
+
+function expectSame(template: string, batch: RecordBatch, most = Infinity): void {
+  const print = (records: () => Iterable<LogRecord>): Buffer => {
+    const format = recordFormat('template', template, {
+      place,
+      encodings: { key: 'utf8', value: 'utf8' },
+    })
+    const writeSome = format.ofBatch({ kind: 'batch', batch, segment: '', position: 0, records })
+    const pieces: Buffer[] = []
+    const out = new TextBuffer()
+    for (let left = most, count = 1; count > 0; left -= count, out.clear()) {
+      count = writeSome(out, left)
+      pieces.push(Buffer.from(out.view()))
+    }
+    return Buffer.concat(pieces)
+  }
+  expect(print(() => new SelectedRecords(batch, window))).toEqual(print(() => batch.records()))
+}
+
+test('the loop prints what TypeScript prints', () => {
+  const bytes = fc
+    .tuple(fc.nat(140), fc.uint8Array({ minLength: 1 }))
+    .map(([size, fill]) => Buffer.alloc(size, fill))
+  const headers = fc.array(fc.record({ key: bytes, value: fc.option(bytes) }), { maxLength: 2 })
+  const number = fc.oneof(
+    fc.bigInt({ min: 0n, max: 2n ** 52n }),
+    fc.bigInt({ min: 1n, max: 15n }).map((digits) => 10n ** digits - 9n),
+    fc.constant(2n ** 32n - 9n),
+  )
+  fc.assert(
+    fc.property(
+      fc.array(fc.constantFrom(...'%t %p %o %T %k %K %s %S %R %h %% \\0 \\xff é'.split(' '))),
+      fc.array(fc.record({ key: fc.option(bytes), value: fc.option(bytes), headers }), {
+        minLength: 1,
+      }),
+      fc.tuple(number, number, fc.constantFrom(1n, -1n), fc.integer({ min: 16, max: 50 })),
+      (parts, records, [offset, time, sign, most]) => {
+        const template = parts.join('')
+        expectSame(template, batchOf(records, 30, offset, sign * time), most)
+        expect(writeRows(new TextBuffer(), loopParts(template, place), window.table, 3, 20)).toBe(
+          20,
+        )
+      },
+    ),
+    { numRuns: runs(100) },
+  )
+})
+
+test('the loop stops at each limit of its memory', () => {
+  const sized = (size: number): RecordInput => ({ key: null, value: Buffer.alloc(size, 'abc') })
+  const small = Array.from({ length: 400 }, () => sized(1))
+  const headers = Array.from({ length: 100_000 }, () => ({ key: Buffer.alloc(0), value: null }))
+  expectSame('%o%s', batchOf(small, 9000))
+  expectSame('%o%s', batchOf([sized(900)], 800))
+  expectSame('%s'.repeat(9), batchOf([sized(900)], 200))
+  expectSame('%s%s%s', batchOf([...small, sized(300_000), ...small, sized(400_000)], 1))
+  expectSame('%s%s%s%s%s%h', batchOf([{ ...sized(104_000), headers }, ...small], 1))
+  expectSame('x'.repeat(1025), batchOf(small, 1))
+})
