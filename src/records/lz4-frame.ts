@@ -1,5 +1,6 @@
 import type { DecompressedOutput } from './decompressed-output.ts'
 import { loadCodecLibrary } from './codec-library.ts'
+import { MIN_MATCH_BYTES, readSmallBlock, type Span } from './lz4-block.ts'
 
 /**
  * The LZ4 frame, little-endian, in the shape that Kafka writes:
@@ -21,6 +22,7 @@ import { loadCodecLibrary } from './codec-library.ts'
 const FRAME_MAGIC = 0x184d2204
 const WRITE_FLG = 0x60
 const WRITE_BD = 0x40
+const WRITE_HC = 0x82
 const WRITE_BLOCK_BYTES = 64 * 1024
 const STORED_BIT = 0x80000000
 
@@ -37,7 +39,6 @@ const MAX_EXPANSION = 255
 
 /** Up to this size, adding up the lengths in a block is faster than setting aside memory that it does not fill. */
 const MEASURED_BLOCK_BYTES = 4096
-const MIN_MATCH_BYTES = 4
 
 /** Level 9 is Kafka's name for its fast compressor; the others ask for its slower, denser one. */
 export const LZ4_LEVELS = { min: 1, max: 17, default: 9 } as const
@@ -139,6 +140,24 @@ export function readLz4(bytes: Buffer, magic: number, output: DecompressedOutput
     }
   }
   if (frame.contentChecksum) need(4)
+}
+
+/**
+ * Decompresses a frame of one block with the header that Kafka and librdkafka write for magic 2. Returns where its content ends, or
+ * -1 if it needs {@link readLz4}.
+ */
+export function readSmallLz4({ words, start, end }: Span, room: Span): number {
+  const block = { words, start: start + 11, end: end - 4 }
+  const isUsual =
+    block.start < block.end &&
+    words.getUint32(start, true) === FRAME_MAGIC &&
+    words.getUint8(start + 4) === WRITE_FLG &&
+    words.getUint8(start + 5) === WRITE_BD &&
+    words.getUint8(start + 6) === WRITE_HC &&
+    words.getUint32(start + 7, true) === block.end - block.start &&
+    words.getUint32(block.end) === 0
+  const contentEnd = isUsual ? readSmallBlock(block, room) : -1
+  return contentEnd - room.start > WRITE_BLOCK_BYTES ? -1 : contentEnd
 }
 
 interface FrameHeader {

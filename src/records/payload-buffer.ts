@@ -1,6 +1,10 @@
+import { asDataView } from '../bytes/views.ts'
 import { KafkatsError } from '../errors.ts'
 import { decompress } from './compression.ts'
+import { RECORD_BATCH_OVERHEAD } from './layout.ts'
+import { readSmallLz4 } from './lz4-frame.ts'
 import type { RecordBatch } from './record-batch.ts'
+import { readSmallZstd } from './zstd.ts'
 
 /** A larger batch gains nothing from sharing a buffer, because copying its payload costs more than a buffer of its own. */
 const MAX_BATCH_BYTES = 8 * 1024
@@ -9,9 +13,13 @@ const MAX_BATCH_BYTES = 8 * 1024
 export class PayloadBuffer {
   readonly bytes: Buffer
   length = 0
+  readonly #words: DataView
+  /** Most batches lie in the same buffer as the one before, so its DataView is kept. */
+  #source: { readonly bytes: Buffer; readonly words: DataView } | undefined
 
   constructor(capacity: number) {
     this.bytes = Buffer.allocUnsafeSlow(capacity)
+    this.#words = asDataView(this.bytes)
   }
 
   static suits(batch: RecordBatch): boolean {
@@ -27,7 +35,12 @@ export class PayloadBuffer {
     if (!PayloadBuffer.suits(batch)) return false
     const maxBytes = Math.min(maxDecompressedBytes, this.bytes.length - this.length)
     try {
-      const payload = decompress(batch.compressionType, batch.compressedPayload(), { maxBytes })
+      const type = batch.compressionType
+      if (type === 'lz4' && this.#addLz4(batch, maxBytes)) return true
+      const stored = batch.compressedPayload()
+      const payload =
+        (type === 'zstd' ? readSmallZstd(stored) : undefined) ??
+        decompress(type, stored, { maxBytes })
       if (payload.length > maxBytes) return false
       this.bytes.set(payload, this.length)
       this.length += payload.length
@@ -36,5 +49,15 @@ export class PayloadBuffer {
       if (error instanceof KafkatsError) return false
       throw error
     }
+  }
+
+  #addLz4({ source, start, end }: RecordBatch, maxBytes: number): boolean {
+    if (this.#source?.bytes !== source) this.#source = { bytes: source, words: asDataView(source) }
+    const length = readSmallLz4(
+      { words: this.#source.words, start: start + RECORD_BATCH_OVERHEAD, end },
+      { words: this.#words, start: this.length, end: this.length + maxBytes },
+    )
+    if (length >= 0) this.length = length
+    return length >= 0
   }
 }

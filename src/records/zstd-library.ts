@@ -18,6 +18,8 @@ export interface ZstdLibrary {
     maxBytes: number,
     broken: (message: string, cause?: unknown) => KafkatsError,
   ): Buffer | undefined
+  /** The content of a small frame, valid until the library's next call; undefined if it needs {@link decompress}. */
+  decompressSmall?(frame: Uint8Array): Uint8Array | undefined
 }
 
 interface NativeCalls {
@@ -69,7 +71,16 @@ interface WasmModule {
   _ZSTD_isError(code: number): number
   _ZSTD_compressBound(bytes: number): number
   _ZSTD_compress(to: number, room: number, from: number, bytes: number, level: number): number
-  _ZSTD_decompress(to: number, room: number, from: number, bytes: number): number
+  _ZSTD_createDCtx(): number
+  _ZSTD_decompress_usingDict(
+    context: number,
+    to: number,
+    room: number,
+    from: number,
+    bytes: number,
+    dictionary: 0,
+    dictionaryBytes: 0,
+  ): number
 }
 
 const WASM_PACKAGE = '@bokuweb/zstd-wasm'
@@ -84,6 +95,15 @@ const GROWTH = 4
 /** zstd in WebAssembly: no native part, for platforms whose node:zlib has no zstd. */
 export function wasmZstd(): ZstdLibrary {
   const module = loadingCodec(WASM_PACKAGE, loadWasm)
+  let context = 0
+  let smallAddress = 0
+  /** Returns the size of the content, or an error. A context begins each frame anew, also after an error. */
+  const decompress = (to: number, room: number, from: number, bytes: number): number => {
+    context ||= module._ZSTD_createDCtx()
+    return context === 0
+      ? ERROR_NO_MEMORY
+      : module._ZSTD_decompress_usingDict(context, to, room, from, bytes, 0, 0)
+  }
   return {
     compress: (bytes, level) => {
       const room = module._ZSTD_compressBound(bytes.length)
@@ -100,7 +120,7 @@ export function wasmZstd(): ZstdLibrary {
       let room = Math.min(maxBytes, Math.max(FIRST_GUESS_BYTES, frame.length * GROWTH))
       for (;;) {
         const content = withMemory(module, frame, room, (to, from) => {
-          const size = module._ZSTD_decompress(to, room, from, frame.length)
+          const size = decompress(to, room, from, frame.length)
           if (module._ZSTD_isError(size) === 0) return copyOut(module, to, size)
           if (size === ERROR_NO_ROOM) return undefined
           if (size === ERROR_NO_MEMORY) throw noMemory()
@@ -109,6 +129,14 @@ export function wasmZstd(): ZstdLibrary {
         if (content !== undefined || room === maxBytes) return content
         room = maxBytes
       }
+    },
+    decompressSmall: (frame) => {
+      smallAddress ||= module._malloc(2 * CHUNK_BYTES)
+      if (smallAddress === 0 || frame.length > CHUNK_BYTES) return undefined
+      module.HEAPU8.set(frame, smallAddress)
+      const to = smallAddress + CHUNK_BYTES
+      const size = decompress(to, CHUNK_BYTES, smallAddress, frame.length)
+      return size < 0 ? undefined : module.HEAPU8.subarray(to, to + size)
     },
   }
 }

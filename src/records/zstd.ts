@@ -1,4 +1,4 @@
-import type { DecompressedOutput } from './decompressed-output.ts'
+import { DecompressedOutput } from './decompressed-output.ts'
 import { nativeZstd, wasmZstd, type ZstdLibrary } from './zstd-library.ts'
 
 /**
@@ -73,6 +73,20 @@ export function readZstd(
     }
     at = frame.end
   }
+}
+
+/** Only makes the errors of {@link readSmallZstd}. */
+const NO_OUTPUT = new DecompressedOutput(Infinity, {})
+
+/**
+ * The content of a stream of one small frame, without memory of its own: it is valid until zstd is used again. Returns undefined if
+ * the stream needs {@link readZstd}, and throws for broken headers.
+ */
+export function readSmallZstd(bytes: Buffer): Uint8Array | undefined {
+  const { end, maxContentBytes } = walkFrame(bytes, 0, NO_OUTPUT)
+  return end === bytes.length && maxContentBytes !== undefined
+    ? zstd().decompressSmall?.(bytes)
+    : undefined
 }
 
 interface Frame {

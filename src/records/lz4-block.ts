@@ -1,0 +1,63 @@
+/**
+ * A raw LZ4 block is a row of sequences:
+ *
+ *   token     uint8      bits 4-7 the count of literals, bits 0-3 the length of the match minus 4
+ *   count     bytes      only after 15: each is added, up to the first below 255
+ *   literals  bytes      the last sequence ends here
+ *   distance  uint16 LE  back to the match in the output
+ *   length    bytes      like the count
+ */
+export const MIN_MATCH_BYTES = 4
+const STEP_BYTES = 8
+
+/** Bytes from `start` to `end`, or room for them. */
+export interface Span {
+  readonly words: DataView
+  readonly start: number
+  readonly end: number
+}
+
+/**
+ * Decompresses a small block, for which the library's buffers cost more than the work. Returns where its content ends, or -1 if the
+ * library has to judge it. It copies in steps, and so declines a block that comes within a step of the end of its room. At least one byte
+ * must follow the block.
+ */
+export function readSmallBlock(block: Span, room: Span): number {
+  const { words: from, end } = block
+  const { words: to, start: first } = room
+  const limit = room.end - STEP_BYTES
+  for (let at = block.start, out = first; at < end;) {
+    const token = from.getUint8(at++)
+    let length = token >> 4
+    if (length === 15)
+      for (let byte = 255; byte === 255 && at <= end; length += byte) byte = from.getUint8(at++)
+    if (at + length > end || out + length > limit) return -1
+    if (at + length + STEP_BYTES <= end) copyInSteps(from, at, to, out, length)
+    else for (let i = 0; i < length; i++) to.setUint8(out + i, from.getUint8(at + i))
+    at += length
+    out += length
+    if (at === end) return out
+    const distance = from.getUint16(at, true)
+    at += 2
+    length = token & 15
+    if (length === 15)
+      for (let byte = 255; byte === 255 && at <= end; length += byte) byte = from.getUint8(at++)
+    length += MIN_MATCH_BYTES
+    if (distance === 0 || out - distance < first || out + length > limit) return -1
+    if (distance >= 4) copyInSteps(to, out - distance, to, out, length)
+    else for (let i = out; i < out + length; i++) to.setUint8(i, to.getUint8(i - distance))
+    out += length
+  }
+  return -1
+}
+
+/** Most lengths need one step, and taking it even for 0 saves a branch that the processor cannot predict. */
+function copyInSteps(from: DataView, at: number, to: DataView, out: number, length: number): void {
+  const end = at + length
+  do {
+    to.setInt32(out, from.getInt32(at, true), true)
+    to.setInt32(out + 4, from.getInt32(at + 4, true), true)
+    at += STEP_BYTES
+    out += STEP_BYTES
+  } while (at < end)
+}
