@@ -1,9 +1,13 @@
 import { countWhile } from '../../collections/count-while.ts'
-import type { LogRecord } from '../../records/record.ts'
 import { isDamage } from './damage.ts'
 import { lastOffsets } from './last-matches.ts'
 import type { ReadEvent, SelectedBatch, SourcePass } from './record-pass.ts'
 import type { RecordSource, SourceSelection } from './record-source.ts'
+import { type NextView, type RecordView, RecordViews, viewsOfRecords } from './record-view.ts'
+import { viewsOf } from './selected-records.ts'
+
+/** Each partition keeps its table, so larger batches are decoded record by record. */
+const MAX_TABLE_ROWS = 1024
 
 /** What the records of several partitions are ordered by; equal ones by partition. */
 export type MergeOrder = 'time' | 'offset'
@@ -38,8 +42,8 @@ class Stream {
   /** Its place among the partitions. */
   readonly index: number
   #batch: SelectedBatch | undefined
-  #records: Iterator<LogRecord> | undefined
-  head: LogRecord | undefined
+  #next: NextView | undefined
+  head: RecordView | undefined
   /** The log ends inside a batch: reported when all partitions have ended. */
   tail: ReadEvent | undefined
 
@@ -69,7 +73,9 @@ class Stream {
     else {
       this.#batch = event
       try {
-        this.#records = event.records()[Symbol.iterator]()
+        const { batch, records } = event
+        this.#next =
+          (batch.count ?? 0) > MAX_TABLE_ROWS ? viewsOfRecords(batch, records()) : viewsOf(event)
         this.advance()
       } catch (error) {
         if (!isDamage(error)) throw error
@@ -81,8 +87,7 @@ class Stream {
   }
 
   advance(): void {
-    const next = this.#records?.next()
-    this.head = next?.done === false ? next.value : undefined
+    this.head = this.#next?.()
   }
 
   /**
@@ -91,23 +96,28 @@ class Stream {
    * @param isWanted asked once for each of them
    */
   take(
-    isBefore: (record: LogRecord) => boolean,
+    isBefore: (record: RecordView) => boolean,
     isWanted: () => boolean,
   ): SelectedBatch | undefined {
     if (this.#batch === undefined) return undefined
-    const records = function* (stream: Stream): Generator<LogRecord, void, void> {
-      for (let { head } = stream; head !== undefined && isBefore(head); { head } = stream) {
-        if (isWanted()) yield head
-        stream.advance()
-      }
+    // The head is the one view of its partition, so it moves on only when the caller has finished with it.
+    let isTaken = false
+    const next: NextView = () => {
+      do {
+        if (isTaken) this.advance()
+        isTaken = this.head !== undefined && isBefore(this.head)
+      } while (isTaken && !isWanted())
+      return isTaken ? this.head : undefined
     }
-    return { ...this.#batch, source: this.source, count: undefined, records: () => records(this) }
+    const { batch, segment, position, isCommitted } = this.#batch
+    const records = (): RecordViews => new RecordViews(next)
+    return { kind: 'batch', batch, segment, position, isCommitted, source: this.source, records }
   }
 }
 
 class MergedPass implements SourcePass {
   readonly #selection: SourceSelection
-  readonly #keyOf: (record: LogRecord) => bigint
+  readonly #keyOf: (record: RecordView) => number | bigint
   readonly #added: () => readonly RecordSource[]
   readonly #streams: Stream[] = []
   /** Each stream is in one of three lists. These have a head, and the last one comes first. */
@@ -205,11 +215,11 @@ class MergedPass implements SourcePass {
     }
   }
 
-  #isBefore(record: LogRecord, own: Stream, other: Stream | undefined): boolean {
+  #isBefore(record: RecordView, own: Stream, other: Stream | undefined): boolean {
     if (other?.head === undefined) return true
     const key = this.#keyOf(record)
     const limit = this.#keyOf(other.head)
-    return key < limit || (key === limit && own.index < other.index)
+    return own.index < other.index ? key <= limit : key < limit
   }
 
   refresh(): void {

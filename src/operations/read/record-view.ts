@@ -134,11 +134,25 @@ export interface ViewedRecord extends LogRecord {
 /** Returns the next record, which is valid until the next call, and undefined after the last one. */
 export type NextView = () => RecordView | undefined
 
-/** Views of records that are objects already. */
+/** Records that are views, and become objects only for a caller that iterates. */
+export class RecordViews implements Iterable<LogRecord> {
+  readonly next: NextView
+
+  constructor(next: NextView) {
+    this.next = next
+  }
+
+  *[Symbol.iterator](): Generator<LogRecord, void, void> {
+    for (let view = this.next(); view !== undefined; view = this.next()) yield view.toRecord()
+  }
+}
+
+/** Views of records that are objects or views already. */
 export function viewsOfRecords(
   batch: Batch,
   records: Iterable<LogRecord | ViewedRecord>,
 ): NextView {
+  if (records instanceof RecordViews) return records.next
   const iterator = records[Symbol.iterator]()
   let context: RecordContext | undefined
   return () => {
