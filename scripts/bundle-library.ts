@@ -2,10 +2,11 @@ import { build, type BuildOptions, type Plugin } from 'esbuild'
 import { join, sep } from 'node:path'
 
 /**
- * The modules that `kafkats/operations` loads on use and that import a package which is not installed with kafkats, below `src`
+ * The published modules that import a package which is not installed with kafkats, below `src`
  * and without their extension.
  */
 export const MODULES_WITH_PACKAGES = [
+  'client/key-stores',
   'operations/decode/avro',
   'operations/decode/protobuf',
   'operations/decode/protobuf-imports',

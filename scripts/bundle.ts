@@ -34,8 +34,11 @@ const STORAGE_INDEX = join(SRC, 'storage/index.ts')
 const CORE = join(COMMANDS, 'read.ts')
 const NOTICES = 'THIRD-PARTY-NOTICES.txt'
 
-/** Only oclif's loader of TypeScript plugins asks for them; they are not installed with kafkats. */
-const EXTERNAL = ['typescript', 'ts-node']
+/**
+ * Bundled packages try to load these, for TypeScript plugins and for a proxy's Negotiate, and kafkats uses neither. An import that
+ * stayed would make a user's bundler look for them.
+ */
+const ABSENT = ['kerberos', 'typescript']
 
 /** Packages that oclif seldom uses get files of their own, so that they are not parsed. That saves 30 million instructions. */
 const SELDOM = ['cli-spinners', 'ejs', 'lilconfig', 'minimatch', 'semver', 'tinyglobby']
@@ -53,6 +56,7 @@ const COMMON = {
   bundle: true,
   platform: 'node',
   target: 'node20.19',
+  alias: Object.fromEntries(ABSENT.map((name) => [name, './scripts/absent-package.cjs'])),
   legalComments: 'none', // they are in the notices
   metafile: true,
   logLevel: 'warning',
@@ -72,7 +76,6 @@ export async function bundle(folder = ROOT): Promise<Metafile> {
     ...common,
     splitting: true,
     format: 'esm',
-    external: EXTERNAL,
     banner: { js: BANNER },
     // Names stay readable. The maps are for DEBUG=* in a clone, see bin/run.js.
     minifySyntax: true,

@@ -1,11 +1,13 @@
-import type { Metafile } from 'esbuild'
+import { build, type Metafile } from 'esbuild'
 import { spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { isBuiltin } from 'node:module'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { compileFunction } from 'node:vm'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { bundle, bundledCommand, loadingOnFirstUse } from '../../scripts/bundle.ts'
+import { MODULES_WITH_PACKAGES } from '../../scripts/bundle-library.ts'
 import { SBOM, writeSbom } from '../../scripts/bundle-sbom.ts'
 import DumpIndex from '../../src/commands/dump-index.ts'
 import Segments from '../../src/commands/segments.ts'
@@ -129,6 +131,52 @@ describe('what is loaded', () => {
     const inputs = inputsOf(bundledCommand('dump-index'))
     expect(inputs).toContain('src/render/dump/index-text.ts')
     expect(inputs.filter((path) => ON_FIRST_USE.test(path))).toEqual([])
+  })
+})
+
+describe('only what is installed with kafkats is imported', () => {
+  const { files, dependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
+    files: string[]
+    dependencies: Record<string, string>
+  }
+  const leftOut = files
+    .filter((path) => path.startsWith('!'))
+    .map((path) => `${path.replace('!dist', 'src')}/`)
+  const isPublished = (path: string): boolean => !leftOut.some((dir) => path.startsWith(dir))
+
+  function undeclared(imports: readonly { path: string; external?: boolean }[]): string[] {
+    return imports
+      .filter(
+        ({ external, path }) => external === true && !path.startsWith('.') && !isBuiltin(path),
+      )
+      .map(({ path }) => /^(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? path)
+      .filter((name) => !(name in dependencies))
+  }
+
+  test('by the bundle', () => {
+    const imports = Object.values(metafile.outputs).flatMap((output) => output.imports)
+    expect(undeclared(imports.filter(({ kind }) => kind !== 'require-resolve'))).toEqual([])
+  })
+
+  test('by every other published module', async () => {
+    const contents = readdirSync(join(ROOT, 'src'), { recursive: true, encoding: 'utf8' })
+      .map((path) => `src/${path.replaceAll('\\', '/')}`)
+      .filter((path) => /(?<!\.d)\.ts$/.test(path) && isPublished(path))
+      .map((path) => `import {} from './${path}'`)
+      .join('\n')
+    const {
+      metafile: { inputs },
+    } = await build({
+      absWorkingDir: ROOT,
+      stdin: { contents, resolveDir: ROOT },
+      ...{ bundle: true, platform: 'node', format: 'esm', packages: 'external' },
+      ...{ write: false, metafile: true },
+    })
+    expect(Object.keys(inputs).filter((path) => !isPublished(path))).toEqual([])
+    const needPackages = Object.entries(inputs)
+      .filter(([, { imports }]) => undeclared(imports).length > 0)
+      .map(([path]) => path.slice('src/'.length, -'.ts'.length))
+    expect(needPackages.sort()).toEqual(MODULES_WITH_PACKAGES)
   })
 })
 

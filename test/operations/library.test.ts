@@ -1,9 +1,6 @@
-import { build } from 'esbuild'
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
-import { MODULES_WITH_PACKAGES } from '../../scripts/bundle-library.ts'
-import { WORKERS } from '../../src/platform/worker-entry.ts'
 import Export from '../../src/commands/export.ts'
 import Groups from '../../src/commands/groups.ts'
 import Info from '../../src/commands/info.ts'
@@ -262,36 +259,4 @@ test('an export that was aborted can be resumed', async () => {
   expect(existsSync(output)).toBe(false)
   await exportRecords(ORDERS, { output, resume: true })
   expect(readFileSync(output, 'utf8').trimEnd()).toBe(await printed(Read, ORDERS))
-})
-
-test('it loads only files and packages that are installed with kafkats', async () => {
-  const project = join(FIXTURES, '..')
-  const { files, dependencies } = JSON.parse(
-    readFileSync(join(project, 'package.json'), 'utf8'),
-  ) as {
-    files: string[]
-    dependencies: Record<string, string>
-  }
-  const workers = [WORKERS.s3, WORKERS.search, WORKERS.verify]
-  const { metafile } = await build({
-    absWorkingDir: project,
-    entryPoints: ['operations/index', ...workers].map((path) => `src/${path}.ts`),
-    ...{ bundle: true, platform: 'node', format: 'esm', packages: 'external' },
-    ...{ outdir: 'unwritten', write: false, metafile: true },
-  })
-  const leftOut = files
-    .filter((path) => path.startsWith('!'))
-    .map((path) => `${path.replace('!dist', 'src')}/`)
-  expect(
-    Object.keys(metafile.inputs).filter((path) => leftOut.some((dir) => path.startsWith(dir))),
-  ).toEqual([])
-  const packages = Object.entries(metafile.inputs)
-    .filter(([path]) => !MODULES_WITH_PACKAGES.includes(path.slice('src/'.length, -'.ts'.length)))
-    .flatMap(([, { imports }]) =>
-      imports.filter(({ external, path }) => external === true && !path.startsWith('.')),
-    )
-    .map(({ path }) => /^(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? path)
-  expect(packages.filter((name) => !name.startsWith('node:') && !(name in dependencies))).toEqual(
-    [],
-  )
 })
