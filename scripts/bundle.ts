@@ -23,6 +23,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { bundledWorker, WORKERS } from '../src/platform/worker-entry.ts'
 import { bundleLibrary } from './bundle-library.ts'
 import { writeSbom } from './bundle-sbom.ts'
+import { licenceTexts, NOTICES } from './licences.ts'
 
 const require = createRequire(import.meta.url)
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
@@ -32,7 +33,6 @@ const FOLDER = 'dist/bundle'
 const STORAGE_INDEX = join(SRC, 'storage/index.ts')
 /** Most commands need most of the modules that this one imports. */
 const CORE = join(COMMANDS, 'read.ts')
-const NOTICES = 'THIRD-PARTY-NOTICES.txt'
 
 /**
  * Bundled packages try to load these, for TypeScript plugins and for a proxy's Negotiate, and kafkats uses neither. An import that
@@ -304,20 +304,8 @@ function notices(metafile: Metafile): string {
   const folders = new Set(
     inputs.flatMap((path) => /^(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(path)?.[1] ?? []),
   )
-  const sections = [...folders].sort().map((folder) => {
-    const { name, version, license } = JSON.parse(
-      readFileSync(join(ROOT, folder, 'package.json'), 'utf8'),
-    ) as { name: string; version: string; license?: string }
-    const file = readdirSync(join(ROOT, folder)).find((each) =>
-      /^(licen[cs]e|copying)\b/i.test(each),
-    )
-    const text =
-      file === undefined
-        ? 'The package comes without a licence text.'
-        : readFileSync(join(ROOT, folder, file), 'utf8').trim()
-    return `${name} ${version} (${license ?? 'no licence named'})\n\n${text}\n`
-  })
-  return `dist/bundle holds code of the packages below.\n\n${sections.join(`\n${'-'.repeat(80)}\n\n`)}`
+  const texts = licenceTexts([...folders].map((folder) => join(ROOT, folder)))
+  return `dist/bundle holds code of the packages below.\n\n${texts}`
 }
 
 /** A module that exports all commands of the bundle by id, for oclif to describe them. */

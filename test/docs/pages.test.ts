@@ -71,13 +71,18 @@ test.each(PAGES)('%s: every command prints what the page shows', async (page) =>
   }
 })
 
-test.each([...PAGES, 'docs/library.md'])(
+test.each([...PAGES, 'docs/library.md', 'docs/platforms.md'])(
   '%s: other blocks are those that other tests run',
   (page) => {
     const shell = [
       // .ci/run runs these.
       'npm ci && node bin/dev.js verify fixtures/broker-4.1.0\nnpm ci && npm test\n',
       'npm install --global "./$(npm pack --silent)"\n',
+      'npm run archive -- kafkats.tar.gz\n',
+      // scripts/check-archive.ts unpacks and runs an archive, but without another Node, sudo or a pod.
+      'npm run archive -- kafkats.tar.gz --node node-v24.24.0-linux-arm64/bin/node --target linux-arm64\n',
+      'sudo tar -xzf kafkats.tar.gz -C /opt\nsudo -u kafka /opt/kafkats/bin/kafkats verify /var/lib/kafka/data\n',
+      'kubectl exec -i kafka-0 -- tar -xzf - -C /tmp <kafkats.tar.gz\nkubectl exec kafka-0 -- /tmp/kafkats/bin/kafkats verify /var/lib/kafka/data\n',
       // A test below runs these.
       SETUP,
       // No test runs this tool of Kafka's, which needs a cluster that has lost its quorum.

@@ -1,0 +1,110 @@
+import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import manifest from '../../package.json' with { type: 'json' }
+import { InvalidArgumentError } from '../../src/errors.ts'
+import { readElfProgram } from './elf.ts'
+
+/** `cpu` and `libc` are npm's words; `machine` and `loader` are those of a program's ELF headers. */
+export const TARGETS = [
+  {
+    name: 'linux-x64',
+    cpu: 'x64',
+    libc: 'glibc',
+    machine: 62,
+    loader: '/lib64/ld-linux-x86-64.so.2',
+  },
+  {
+    name: 'linux-arm64',
+    cpu: 'arm64',
+    libc: 'glibc',
+    machine: 183,
+    loader: '/lib/ld-linux-aarch64.so.1',
+  },
+  {
+    name: 'linux-x64-musl',
+    cpu: 'x64',
+    libc: 'musl',
+    machine: 62,
+    loader: '/lib/ld-musl-x86_64.so.1',
+  },
+  {
+    name: 'linux-arm64-musl',
+    cpu: 'arm64',
+    libc: 'musl',
+    machine: 183,
+    loader: '/lib/ld-musl-aarch64.so.1',
+  },
+] as const
+export type Target = (typeof TARGETS)[number]
+
+/** A Node that runs kafkats on another host. */
+export interface PortableNode {
+  readonly path: string
+  readonly version: string
+  readonly target: Target
+  readonly licencePath: string
+}
+
+/** The runtimes of C and C++, which Node's own builds also take from the host. */
+const HOST_LIBRARY = /^(ld-linux|lib(c|m|dl|rt|pthread|atomic|gcc_s|stdc\+\+)\.)/
+/** Where downloads, images and system packages keep Node's licence, from the directory of the program. */
+const LICENCES = [
+  'LICENSE',
+  '../LICENSE',
+  '../share/doc/nodejs/LICENSE',
+  '../share/doc/nodejs/copyright',
+  '../share/doc/node/LICENSE',
+  '../share/licenses/nodejs/LICENSE',
+]
+/** Node's inspector reports this text, followed by the version. */
+const VERSION_PREFIX = 'node.js/v'
+const DOWNLOAD_HINT = 'unpack a Linux build from nodejs.org, and name its bin/node with --node'
+
+/**
+ * Reads the program and does not run it, since it may be for another processor.
+ *
+ * @throws InvalidArgumentError if an archive with it would not work, or not on the target `wanted`
+ */
+export function portableNode(path: string, wanted?: string): PortableNode {
+  const refusal = (cause: string, hint = DOWNLOAD_HINT): Error =>
+    new InvalidArgumentError(`${path} ${cause}`, { hint })
+  if (!existsSync(path)) throw refusal('does not exist')
+  if (!statSync(path).isFile()) throw refusal('is not a file')
+  const bytes = readFileSync(path)
+  const program = readElfProgram(bytes)
+  if (program === undefined || !TARGETS.some(({ machine }) => machine === program.machine))
+    throw refusal('is not a complete program for Linux on x64 or arm64')
+  if (program.loader === undefined)
+    throw refusal('is linked statically, so it cannot load the codecs')
+  const target = TARGETS.find(({ loader }) => loader === program.loader)
+  if (target === undefined)
+    throw refusal(`needs the loader ${program.loader}, which other hosts lack`)
+  if (wanted !== undefined && wanted !== target.name)
+    throw refusal(`is for ${target.name}, not ${wanted}`, `name a Node for ${wanted} with --node`)
+  const shared = program.libraries.filter((name) => !HOST_LIBRARY.test(name))
+  if (shared.length > 0)
+    throw refusal(`needs shared libraries that other hosts may lack: ${shared.join(', ')}`)
+
+  const version = findVersion(bytes)
+  if (version === undefined) throw refusal('does not name a version of Node')
+  const oldest = manifest.engines.node.replace('>=', '')
+  if (version.localeCompare(oldest, 'en', { numeric: true }) < 0)
+    throw refusal(`is Node ${version}, and kafkats needs ${oldest} or newer`)
+
+  const dir = dirname(realpathSync(path))
+  const licencePath = LICENCES.map((name) => join(dir, name)).find(
+    (file) => existsSync(file) && readFileSync(file, 'utf8').includes('Node.js is licensed'),
+  )
+  if (licencePath === undefined)
+    throw refusal(
+      'comes without its licence, which the archive must hold',
+      `put the LICENSE of Node ${version} into ${dir}`,
+    )
+  return { path, version, target, licencePath }
+}
+
+function findVersion(program: Buffer): string | undefined {
+  const at = program.indexOf(VERSION_PREFIX)
+  if (at === -1) return undefined
+  return /\d+\.\d+\.\d+/.exec(program.toString('latin1', at, program.indexOf(0, at)))?.[0]
+}
