@@ -1,8 +1,11 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import BenchStream from '../../src/commands/bench/stream.ts'
+import { BenchFolder } from '../../src/operations/bench/folder.ts'
 import { availableMethods, type StreamBenchResult } from '../../src/operations/bench/stream.ts'
+import { openDescriptors } from '../support/descriptors.ts'
+import { needLinux } from '../support/linux.ts'
 import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
@@ -34,6 +37,28 @@ it('measures every method, over TCP and unix sockets, with both kinds of readers
   ])
   const one = JSON.parse(unix.stdout) as StreamBenchResult
   expect(one.config).toMatchObject({ to: 'unix', reader: 'copy', method: 'copy' })
+})
+
+it('closes the segments before their directory is removed, as Windows needs', async () => {
+  needLinux()
+  const dir = temporaryFolder()
+  const open: string[][] = []
+  const close = vi.spyOn(BenchFolder.prototype, 'close').mockImplementation(() => {
+    open.push(openDescriptors().filter((descriptor) => descriptor.includes(dir)))
+  })
+  onTestFinished(() => close.mockRestore())
+  // The transfers to stalled readers wait only if the log exceeds the buffers of a socket.
+  await runCommand(BenchStream, [
+    '--size',
+    '16MiB',
+    '--rounds',
+    '1',
+    '--method',
+    'pipe',
+    '--dir',
+    dir,
+  ])
+  expect(open).toEqual([[]])
 })
 
 it('shows a table with bars that fits', async () => {

@@ -240,11 +240,11 @@ class StreamSubject {
   /** One more round while other transfers wait for readers that read nothing. */
   async #delayWithStalled(): Promise<number> {
     const stalled = await StalledReaders.connect(STALLED_READERS)
+    const [first] = this.#log.slices
+    const ended = Promise.allSettled(
+      first === undefined ? [] : stalled.sockets.map((socket) => send(this.mode, socket, first)),
+    )
     try {
-      const [first] = this.#log.slices
-      for (const socket of stalled.sockets) {
-        if (first !== undefined) send(this.mode, socket, first).catch(() => undefined)
-      }
       const delay = monitorEventLoopDelay({ resolution: 1 })
       delay.enable()
       for (const slice of this.#log.slices) await send(this.mode, this.#socket, slice)
@@ -254,6 +254,8 @@ class StreamSubject {
       return Math.round(delay.max / 1e4) / 100
     } finally {
       stalled.close()
+      // These transfers hold a segment open, and Windows may not remove its directory until they end.
+      await ended
     }
   }
 
@@ -273,10 +275,10 @@ async function send({ method }: StreamMode, socket: Socket, slice: LogSlice): Pr
   const stream = createReadStream(file.path, { start: position, end: position + length - 1 })
   stream.pipe(socket, { end: false })
   const onClose = (): void => {
-    stream.destroy()
+    stream.destroy(new Error('the reader has closed the connection'))
   }
   socket.once('close', onClose)
-  await once(stream, 'end')
+  await once(stream, 'close')
   socket.off('close', onClose)
 }
 
