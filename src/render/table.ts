@@ -72,7 +72,10 @@ export function renderTable(input: TableInput): string {
   const lines = body.flatMap(rowLines)
   const pieces: string[] = []
   for (let at = 0; at === 0 || at < lines.length; at += LINES_AT_ONCE) {
-    pieces.push(draw(at === 0 ? titles : [], lines.slice(at, at + LINES_AT_ONCE), widths, aligns))
+    const piece = lines.slice(at, at + LINES_AT_ONCE)
+    if (at > 0 && piece.every((cells) => cells.every(isPlain)))
+      pieces.push(...piece.map((cells) => padded(cells, widths, aligns)))
+    else pieces.push(draw(at === 0 ? titles : [], piece, widths, aligns))
   }
   return pieces.join('\n')
 }
@@ -81,6 +84,22 @@ export function renderTable(input: TableInput): string {
 function rowLines(cells: readonly (readonly string[])[]): string[][] {
   const length = largestOf(cells.map((lines) => lines.length))
   return Array.from({ length }, (_, at) => cells.map((lines) => lines[at] ?? ''))
+}
+
+/** What {@link draw} makes of plain cells. With thousands of rows, cli-table3 would take a quarter of a command's time. */
+function padded(
+  cells: readonly string[],
+  widths: readonly number[],
+  aligns: readonly Align[],
+): string {
+  const pad = (text: string, at: number): string =>
+    aligns[at] === 'right' ? text.padStart(widths[at] ?? 0) : text.padEnd(widths[at] ?? 0)
+  return cells.map(pad).join(GAP).trimEnd()
+}
+
+/** Whether each character takes one column, and none marks a style. */
+function isPlain(text: string): boolean {
+  return /^[ -~]*$/.test(text)
 }
 
 function draw(
@@ -115,10 +134,12 @@ function fit(
   aligns: readonly Align[],
   width: number,
 ): number[] {
+  const widths = cells.map((texts) => largestOf(texts.map(widthOf)))
+  let over = widths.reduce((sum, each) => sum + each, 0) - width
+  if (over <= 0) return widths
   const columns = cells.map((texts) =>
     texts.map((text) => [widthOf(text), widestWord(text)] as const),
   )
-  const widths = columns.map((sizes) => largestOf(sizes.map(([size]) => size)))
   const costOf = (column: number): readonly number[] => {
     const to = (widths[column] ?? 0) - 1
     const sizes = columns[column] ?? []
@@ -130,7 +151,6 @@ function fit(
   }
   // The first cell of a column is its title, which never breaks inside a word.
   const narrowest = columns.map(([title]) => Math.max(NARROWEST, title?.[1] ?? 0))
-  let over = widths.reduce((sum, each) => sum + each, 0) - width
   while (over > 0) {
     const [cheapest] = widths
       .flatMap((each, column) =>
@@ -174,7 +194,7 @@ function cellLines(text: string, width: number): string[] {
 
 /** It measures with the package that cli-table3 uses, which cuts off a cell that it finds wider than its column. */
 function widthOf(text: string): number {
-  if (/^[ -~]*$/.test(text)) return text.length
+  if (isPlain(text)) return text.length
   return largestOf(
     withoutStyles(text)
       .split('\n')

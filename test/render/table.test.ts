@@ -104,6 +104,23 @@ describe('renderTable', () => {
     ])
   })
 
+  test('lays out the later lines of a long table as the first', () => {
+    const rows = [
+      ['a b', '1', ''],
+      ['', '', ''],
+      [' c', '22', 'x\ny'],
+    ]
+    const linesOf = (times: number): string[] =>
+      renderTable({
+        head: ['name', 'count', 'note'],
+        align: ['left', 'right'],
+        rows: Array.from({ length: times }, () => rows).flat(),
+      })
+        .split('\n')
+        .slice(2)
+    expect(linesOf(30)).toEqual(Array.from({ length: 30 }, () => linesOf(1)).flat())
+  })
+
   test('gives cli-table3 no more at once for more rows or a longer cell', () => {
     const drawn = vi.spyOn(Table.prototype, 'toString')
     onTestFinished(() => drawn.mockRestore())
