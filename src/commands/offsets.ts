@@ -7,11 +7,10 @@ import { KafkatsError } from '../errors.ts'
 import type { Source } from '../operations/locate/source.ts'
 import type { Absence } from '../operations/locate/absence.ts'
 import type { MissingOffsets } from '../operations/locate/missing-offsets.ts'
-import { inspectToEnd } from '../operations/summary/inspect.ts'
+import type { Inspected } from '../operations/summary/inspect.ts'
 import {
-  hasUnreadStart,
+  inspectOffsets,
   NAMED_TIMES,
-  offsetsOf,
   type PartitionOffsets,
 } from '../operations/summary/offsets.ts'
 import { hasOffsets } from '../render/summary/root.ts'
@@ -82,11 +81,11 @@ prints a list of objects, each with "partition".`
       connection === undefined
         ? await this.outcomes(
             source,
-            (partition, label) =>
-              inspectToEnd(partition, (log) => {
-                if (hasUnreadStart(log)) unread.add(label)
-                return offsetsOf(log, flags.timestamp)
-              }),
+            (partition, label) => {
+              const found = inspectOffsets(partition, flags.timestamp)
+              if (found.isUnread) unread.add(label)
+              return found
+            },
             absencesFor,
           )
         : await this.#ofCluster(connection, source, flags.timestamp)
@@ -130,10 +129,14 @@ prints a list of objects, each with "partition".`
 /** The first record of a time may have been in a gap right before the one that was found. */
 function absencesFor(
   missing: MissingOffsets,
-  { found }: PartitionOffsets,
+  { result: { found }, sound }: Inspected<PartitionOffsets>,
 ): (Absence | undefined)[] {
   const before = found && missing.before(found.offset)
-  return [missing.atStart(), before?.where === 'between' ? before : undefined, missing.atEnd()]
+  return [
+    missing.atStart(),
+    before?.where === 'between' ? before : undefined,
+    missing.atEnd(sound?.logEndOffset),
+  ]
 }
 
 function parseTarget(text: string): bigint {

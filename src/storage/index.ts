@@ -3,7 +3,8 @@ export type { AppendInfo } from './append/info.ts'
 export { BatchWorkers } from './append/batch-workers.ts'
 export {
   corruptionOf,
-  damagedPartitionFiles,
+  readSideFiles,
+  type SideFiles,
   damagedRootFiles,
   type DamagedFile,
   damageOf,
@@ -115,6 +116,7 @@ export {
   TXN_INDEX_SUFFIX,
   txnIndexFileName,
 } from './files/names.ts'
+export { pathIn } from './files/path-in.ts'
 export { mayBlock, SegmentsChanged, withoutBlocking, WouldBlock } from './files/mounts.ts'
 export { tryRemoveTree, removeTree } from './files/remove-tree.ts'
 export { segmentBases } from './files/segment-bases.ts'

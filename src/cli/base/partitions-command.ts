@@ -47,7 +47,7 @@ export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
       label: string,
       count: number,
     ) => Inspected<R> | Promise<Inspected<R>>,
-    absences: (missing: MissingOffsets, result: R) => readonly (Absence | undefined)[] = (
+    absences: (missing: MissingOffsets, found: Inspected<R>) => readonly (Absence | undefined)[] = (
       missing,
     ) => [missing.atStart(), missing.atEnd()],
   ): Promise<readonly PartitionOutcome<R>[]> {
@@ -64,10 +64,11 @@ export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
     for (const { path: partition, ...row } of labelled(rows)) {
       const name = { ...row, partition: partition.name }
       try {
-        const { result, damage } = await ask(partition, row.partition, all.length)
+        const found = await ask(partition, row.partition, all.length)
+        const { result, damage } = found
         outcomes.push({ ...name, result })
         if (damage !== undefined) this.reportError(damage)
-        source.losses.check(partition, (missing) => absences(missing, result))
+        source.losses.check(partition, (missing) => absences(missing, found), found.sound?.missing)
       } catch (error) {
         outcomes.push({ ...name, ...this.failed(partition.name, error, source.isList) })
       }

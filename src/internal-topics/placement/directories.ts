@@ -2,8 +2,10 @@ import { basename, dirname, join, relative, resolve } from 'node:path'
 import { isDataError } from '../../machine-failure.ts'
 import {
   type FileSystem,
+  isFolder,
   META_PROPERTIES_NAME,
   type MetaProperties,
+  parsePartitionFolder,
   readMetaProperties,
 } from '../../storage/index.ts'
 import { editDistance } from '../../text/edit-distance.ts'
@@ -23,6 +25,16 @@ export function logDirectoryAt(fs: FileSystem, path: string): LogDirectory {
   const file = join(path, META_PROPERTIES_NAME)
   const meta = ifReadable(() => (fs.exists(file) ? readMetaProperties(fs, file) : undefined))
   return { path, meta }
+}
+
+/** The names of the partition directories in a directory, and of links to such. Where the listing tells what each is, none is examined. */
+export function partitionFoldersIn(fs: FileSystem, root: string): string[] {
+  const kinds = fs.entries?.(root)
+  return Array.from(kinds?.keys() ?? fs.list(root)).filter(
+    (name) =>
+      parsePartitionFolder(name) !== undefined &&
+      (kinds?.get(name) === 'folder' || isFolder(fs, join(root, name))),
+  )
 }
 
 /** Whether nothing in the `meta.properties` of two log directories speaks against their being of one node. */

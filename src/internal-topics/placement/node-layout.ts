@@ -1,13 +1,14 @@
 import { join } from 'node:path'
+import { memoized } from '../../collections/memoized.ts'
 import {
   type ConfigProperties,
   type FileSystem,
   isCheckpointedFolder,
-  isFolder,
   parsePartitionFolder,
   partitionFolderName,
+  pathIn,
   STRAY_FOLDER_SUFFIX,
-  topicIdIn,
+  readSideFiles,
   type TopicPartition,
 } from '../../storage/index.ts'
 import { byTopicAndNumber } from '../internal-topics.ts'
@@ -17,7 +18,14 @@ import type { PartitionState } from '../metadata/partition-state.ts'
 import { type ReadableMetadata, readReadableMetadata } from '../metadata/read-metadata-image.ts'
 import type { MetadataState, TopicState } from '../metadata/state.ts'
 import { cleanedTopics, type Compaction, compactionOf } from './compaction.ts'
-import { directoriesNear, ifReadable, type LogDirectory, logDirectoryAt } from './directories.ts'
+import {
+  directoriesNear,
+  partitionFoldersIn,
+  ifReadable,
+  type LogDirectory,
+  logDirectoryAt,
+} from './directories.ts'
+import { DirectoryView } from './directory-view.ts'
 import { type ConfigLayers, TopicConfigs } from './topic-configs.ts'
 import { unlessRolledBack } from './zookeeper.ts'
 
@@ -64,6 +72,7 @@ export class NodeLayout {
   readonly fs: FileSystem
   readonly #paths: readonly string[]
   readonly #stateOf: NodeLayoutOptions['stateOf']
+  readonly #views = new Map<string, DirectoryView>()
 
   /** @param paths the log directories of one node that the user named */
   constructor(paths: readonly string[], options: NodeLayoutOptions) {
@@ -103,6 +112,30 @@ export class NodeLayout {
     const roots = [...this.#paths, ...this.nearbyDirectories]
     return new Set(roots.flatMap((root) => [...cleanedTopics(this.fs, root)]))
   })
+
+  /** The latest view of a log directory, by its absolute path. */
+  viewOf(root: string): DirectoryView {
+    const view = this.#views.get(root) ?? new DirectoryView(this.fs, root)
+    this.#views.set(root, view)
+    return view
+  }
+
+  /**
+   * {@link viewOf} with what a broker or a repair has changed since.
+   * @param fs may be that of a dry run, whose changes no other view shows
+   */
+  currentViewOf(root: string, fs = this.fs): DirectoryView {
+    const view = this.viewOf(root).renewed(fs)
+    if (fs === this.fs) this.#views.set(root, view)
+    return view
+  }
+
+  /** The names of the partition directories in a log directory. Throws StorageIoError. */
+  readonly foldersIn = memoized((root: string): readonly string[] =>
+    partitionFoldersIn(this.fs, root),
+  )
+
+  readonly sideFilesOf = memoized((partitionDir: string) => readSideFiles(this.fs, partitionDir))
 
   /** The log directory that holds the metadata log: a named one, or one of the same node nearby. */
   get metadataDir(): string | undefined {
@@ -226,13 +259,13 @@ export class NodeLayout {
   }
 
   #isStray(dir: string, name: string): boolean {
-    if (this.#state() === undefined || !isFolder(this.fs, join(dir, name))) return false
+    if (this.#state() === undefined) return false
     const { topic = '', partition = 0 } = parsePartitionFolder(name) ?? {}
     const known = this.topic(topic)
     const replicas = known?.partitions.get(partition)?.replicas
     if (known === undefined || replicas === undefined) return true
     if (this.nodeId !== undefined && !replicas.includes(this.nodeId)) return true
-    return (topicIdIn(this.fs, join(dir, name)) ?? known.topicId) !== known.topicId
+    return (this.sideFilesOf(pathIn(dir, name)).topicId ?? known.topicId) !== known.topicId
   }
 
   protected whereaboutsOf(name: string, { replicas, directories }: PartitionState): Whereabouts {
@@ -283,7 +316,6 @@ export class NodeLayout {
       for (const name of this.#list(path)) {
         const folder = parsePartitionFolder(name)
         if (folder === undefined || (folder.suffix ?? '-future') !== '-future') continue
-        if (!isFolder(this.fs, join(path, name))) continue
         found.set(partitionFolderName(folder.topic, folder.partition), path)
       }
     }
@@ -291,8 +323,16 @@ export class NodeLayout {
   }
 
   #list(dir: string): readonly string[] {
-    return ifReadable(() => this.fs.list(dir)) ?? []
+    return ifReadable(() => this.foldersIn(dir)) ?? []
   }
+}
+
+/** Gives the node of a log directory, by its absolute path. */
+export type NodeLookup = (root: string) => NodeLayout
+
+/** One layout for each log directory, so that partitions that are named one by one share its checkpoints and its metadata. */
+export function nodeLookup(fs: FileSystem): NodeLookup {
+  return memoized((root) => new NodeLayout([root], { fs }))
 }
 
 function once<T>(compute: () => T): () => T {

@@ -5,7 +5,6 @@ import {
   LeaderEpochs,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   parsePartitionFolder,
-  readRootCheckpoint,
   segmentBases,
 } from '../../storage/index.ts'
 import type { ConfigValues } from '../metadata/image.ts'
@@ -33,20 +32,27 @@ export function isTiered(configs: ConfigValues | undefined): boolean {
  * @param node of the log directory that `dir` is in; undefined if it is in none
  */
 export function tieringOf(node: NodeLayout | undefined, dir: string): Tiering | undefined {
-  const starts = node && startsOf(node, dir)
+  const starts = node && startsOf(node, dir, firstBaseOf(node, dir))
   return starts && decide(node, starts)
 }
 
 /**
  * Like {@link tieringOf}, but undefined also if all offsets are on this disk. It reads the metadata log only for a partition whose
  * checkpoints reach back below its first segment, so a command that reads one ordinary partition does not pay for it.
+ *
+ * @param firstBase of the first segment, from a caller that has listed the directory
  */
-export function remoteOffsetsOf(node: NodeLayout | undefined, dir: string): Tiering | undefined {
-  const starts = node && startsOf(node, dir)
+export function remoteOffsetsOf(
+  node: NodeLayout | undefined,
+  dir: string,
+  firstBase = node && firstBaseOf(node, dir),
+): Tiering | undefined {
+  if (node === undefined || firstBase === undefined || firstBase === 0n) return undefined
+  const starts = startsOf(node, dir, firstBase)
   if (starts === undefined) return undefined
-  const { checkpoint, firstEpochStart, firstBase } = starts
+  const { checkpoint, firstEpochStart } = starts
   if ((checkpoint ?? firstEpochStart ?? 0n) >= firstBase) return undefined
-  return node && decide(node, starts)
+  return decide(node, starts)
 }
 
 interface Starts {
@@ -58,18 +64,27 @@ interface Starts {
   readonly firstBase: bigint
 }
 
-function startsOf({ fs }: NodeLayout, dir: string): Starts | undefined {
+function firstBaseOf({ fs }: NodeLayout, dir: string): bigint {
+  return ifReadable(() => segmentBases(fs, resolve(dir)))?.[0] ?? 0n
+}
+
+function startsOf(node: NodeLayout, dir: string, firstBase: bigint): Starts | undefined {
   const path = resolve(dir)
   const name = basename(path)
   const folder = parsePartitionFolder(name)
   if (folder === undefined || folder.suffix !== undefined) return undefined
-  const epochs = ifReadable(() => LeaderEpochs.read(fs, join(path, LEADER_EPOCH_CHECKPOINT_NAME)))
-  const checkpoints = readRootCheckpoint(fs, dirname(path), LOG_START_OFFSET_CHECKPOINT_NAME)
+  const epochs = ifReadable(() =>
+    LeaderEpochs.read(node.fs, join(path, LEADER_EPOCH_CHECKPOINT_NAME)),
+  )
+  const checkpoints = node
+    .viewOf(dirname(path))
+    .renewed(node.fs)
+    .checkpoint(LOG_START_OFFSET_CHECKPOINT_NAME)
   return {
     topic: folder.topic,
     checkpoint: checkpoints.get(checkpointedName(name)),
     firstEpochStart: epochs?.entries[0]?.startOffset,
-    firstBase: ifReadable(() => segmentBases(fs, path))?.[0] ?? 0n,
+    firstBase,
   }
 }
 

@@ -20,6 +20,7 @@ import { topicSettings } from '../locate/topic-settings.ts'
 import { defaultNotes } from './default-notes.ts'
 import { DEFAULT_BATCH_BYTES, type AppendOutcome } from './sink.ts'
 import { hasRemoteOffsets } from '../repair/tiered.ts'
+import { type NodeLookup, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { nodeAround } from '../locate/resolve-path.ts'
 
 /** A producer to write as. */
@@ -107,20 +108,22 @@ export class FolderAppender {
    *
    * @param rootSession of the log directory, if several of its partitions are written at once
    * @param isFirst false if another partition has already noted the defaults of the topic
+   * @param nodes shared by the partitions, so that the metadata log is read once
    */
   static open(
     dir: string,
     options: FolderAppendOptions,
     rootSession?: RootSession,
     isFirst = true,
+    nodes: NodeLookup = nodeLookup(diskFileSystem),
   ): FolderAppender {
-    refuseNewStranger(diskFileSystem, dir)
+    refuseNewStranger(diskFileSystem, dir, undefined, nodes)
     const epochOnDisk = LeaderEpochs.read(
       diskFileSystem,
       join(dir, LEADER_EPOCH_CHECKPOINT_NAME),
     ).latestEpoch
-    const node = nodeAround(diskFileSystem, dir)
-    const settings = topicSettings(diskFileSystem)(dir, options.config)
+    const node = nodeAround(diskFileSystem, dir, nodes)
+    const settings = topicSettings(diskFileSystem, nodes)(dir, options.config)
     const writer = PartitionWriter.open(dir, {
       config: parseLogConfig(settings.applied),
       isTiered: hasRemoteOffsets({ dir, node }, { fs: diskFileSystem, config: options.config }),

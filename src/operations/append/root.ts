@@ -22,7 +22,7 @@ import {
   type RecordSink,
 } from './sink.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
-import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { NodeLayout, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 
 /** Where the records of an append to a log directory go. */
 export type RootDestination =
@@ -156,6 +156,7 @@ class RootSink implements RecordSink {
   readonly #folderOf: FolderOf
   readonly #options: FolderAppendOptions
   readonly #session: RootSession | undefined
+  readonly #nodes = nodeLookup(diskFileSystem)
   readonly #folders = new Map<string, FolderAppender>()
 
   constructor(
@@ -188,6 +189,7 @@ class RootSink implements RecordSink {
       this.#options,
       this.#session,
       isFirst,
+      this.#nodes,
     )
     this.#folders.set(name, folder)
     return folder

@@ -32,16 +32,13 @@ export class ClusterPaths {
       },
     )
     const placed = roots.flatMap((root) =>
-      currentPartitions(root).map((path) => ({
-        path: { ...path, node: this.layout },
-        brokerId: root.node.nodeId,
-      })),
+      currentPartitions(root).map((path) => ({ path, brokerId: root.node.nodeId })),
     )
     this.#byTopic = groupBy(placed, ({ path }) => path.topic)
   }
 
   get metadataChoice(): MetadataChoice {
-    const paths = this.#byTopic.get(METADATA_TOPIC)?.map(({ path }) => path) ?? []
+    const paths = this.#placed(METADATA_TOPIC).map(({ path }) => path)
     return (this.#choice ??= new MetadataChoice(paths, this.roots))
   }
 
@@ -61,7 +58,7 @@ export class ClusterPaths {
     let found = this.#ranked.get(topic)
     if (found === undefined) {
       const known = topic === METADATA_TOPIC ? undefined : this.layout.topic(topic)
-      found = rankReplicas(this.#byTopic.get(topic) ?? [], known)
+      found = rankReplicas(this.#placed(topic), known)
       if (topic === METADATA_TOPIC) found = found.map((each) => this.#withChosenHistory(each))
       this.#ranked.set(topic, found)
     }
@@ -95,6 +92,12 @@ export class ClusterPaths {
       node,
       roots: this.roots.map((root) => ({ ...root, node, partitions: byRoot.get(root.dir) ?? [] })),
     }
+  }
+
+  /** Copying a path lists its directory, so only those of a wanted topic get the cluster's layout. */
+  #placed(topic: string): readonly PlacedPartition[] {
+    const own = this.#byTopic.get(topic) ?? []
+    return own.map(({ path, brokerId }) => ({ path: { ...path, node: this.layout }, brokerId }))
   }
 
   #withChosenHistory(found: PartitionReplicas): PartitionReplicas {

@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { groupBy } from '../../collections/group-by.ts'
 import { METADATA_FOLDER, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { ifReadable, logDirectoryAt } from '../../internal-topics/placement/directories.ts'
+import { nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { type FileSystem, logFileName, segmentBases, topicIdIn } from '../../storage/index.ts'
 import { believedHeaders } from '../scan/believed-headers.ts'
 import { VolumeError } from './below.ts'
@@ -86,13 +87,14 @@ export function resolvePaths(
   fs: FileSystem,
   resolveOne = resolvePath,
 ): readonly ResolvedPath[] {
+  const nodes = nodeLookup(fs)
   const volumes = new Map<VolumeError, readonly ResolvedPath[]>()
   const all = paths.flatMap((path) => {
     try {
-      return resolveOne(path, fs)
+      return resolveOne(path, fs, nodes)
     } catch (error) {
       if (!(error instanceof VolumeError)) throw error
-      const below = ifReadable(() => error.below.map((each) => resolvePath(each, fs)))
+      const below = ifReadable(() => error.below.map((each) => resolvePath(each, fs, nodes)))
       if (below === undefined) throw error
       volumes.set(error, below)
       return below

@@ -1,10 +1,6 @@
 import { basename } from 'node:path'
-import {
-  damagedPartitionFiles,
-  damagedRootFiles,
-  PARTITION_METADATA_NAME,
-} from '../../storage/index.ts'
-import type { PartitionPath } from './resolve-path.ts'
+import { damagedRootFiles, PARTITION_METADATA_NAME } from '../../storage/index.ts'
+import { type PartitionPath, sideFilesOf } from './resolve-path.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 import { mayFindTopicId, noTopicIdHint } from './topic-ids.ts'
 
@@ -14,13 +10,14 @@ import { mayFindTopicId, noTopicIdHint } from './topic-ids.ts'
  */
 export function damageNotes(partitions: readonly PartitionPath[]): readonly string[] {
   const roots = new Set<string>()
-  return partitions.flatMap(({ fs, dir, shown, root, denial }) => {
+  return partitions.flatMap((partition) => {
+    const { fs, dir, shown, root, denial } = partition
     const isNew = root !== undefined && !roots.has(root)
     if (isNew) roots.add(root)
     const damaged = [
       ...(isNew ? damagedRootFiles(fs, root) : []),
       // Who reads a directory reports that it may not be listed.
-      ...(denial === undefined ? damagedPartitionFiles(fs, dir) : []),
+      ...(denial === undefined ? sideFilesOf(partition).damaged : []),
     ]
     return damaged.map(({ file, reason, isCorrupt }) => {
       const isLost = basename(file) === PARTITION_METADATA_NAME && !mayFindTopicId(fs, dir)

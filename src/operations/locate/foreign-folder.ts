@@ -1,6 +1,7 @@
 import { basename, dirname, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../errors.ts'
 import { type FileSystem, isDataRoot, parsePartitionFolder } from '../../storage/index.ts'
+import type { NodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { whereaboutsText } from '../../internal-topics/placement/notes.ts'
 import { nodeAround } from './resolve-path.ts'
 
@@ -29,16 +30,25 @@ export function refuseStrangerInDataRoot(fs: FileSystem, folder: string, option?
 }
 
 /** The same for a directory that a command creates if it is missing. It also refuses a partition that lives elsewhere. */
-export function refuseNewStranger(fs: FileSystem, folder: string, option?: string): void {
+export function refuseNewStranger(
+  fs: FileSystem,
+  folder: string,
+  option?: string,
+  nodes?: NodeLookup,
+): void {
   if (fs.exists(resolve(folder))) return
   refuseStrangerInDataRoot(fs, folder, option)
-  refuseSecondDirectory(fs, folder)
+  refuseSecondDirectory(fs, folder, nodes)
 }
 
 /** Kafka does not start with a partition in two log directories, and sets aside one that belongs on other brokers. */
-function refuseSecondDirectory(fs: FileSystem, folder: string): void {
+function refuseSecondDirectory(
+  fs: FileSystem,
+  folder: string,
+  nodes: NodeLookup | undefined,
+): void {
   const partition = parsePartitionFolder(basename(resolve(folder)))
-  const absent = partition && nodeAround(fs, folder)?.absenceOf(partition)
+  const absent = partition && nodeAround(fs, folder, nodes)?.absenceOf(partition)
   if (absent === undefined || absent.whereabouts.kind === 'missing') return
   const { name, whereabouts } = absent
   throw new InvalidArgumentError(

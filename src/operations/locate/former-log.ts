@@ -1,8 +1,8 @@
-import { basename, join } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { countWhile } from '../../collections/count-while.ts'
 import { highest } from '../../collections/highest.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import {
   checkpointedName,
   CLEANER_OFFSET_CHECKPOINT_NAME,
@@ -16,7 +16,6 @@ import {
   offsetIndexFileName,
   offsetOfFileName,
   type OffsetPosition,
-  readRootState,
   type RootState,
   SNAPSHOT_SUFFIX,
   SWAP_SUFFIX,
@@ -26,7 +25,6 @@ import {
   type TimestampOffset,
 } from '../../storage/index.ts'
 import { knownEpochs } from '../scan/header-check.ts'
-import { cachedCheckpoint } from './checkpoint-cache.ts'
 
 /** A partition directory. */
 export interface LogPlace {
@@ -78,11 +76,16 @@ export class FormerLog {
   #largestBytes: number | undefined
   #last: { readonly base: bigint; readonly segment: FormerSegment } | undefined
 
-  constructor({ fs, dir, node, keptStartOffset }: LogPlace, readCheckpoint = cachedCheckpoint) {
-    this.root = readRootState(fs, dir, (_, path) => readCheckpoint(fs, path, node))
-    const cleaner = this.root && join(this.root.root, CLEANER_OFFSET_CHECKPOINT_NAME)
-    if (cleaner !== undefined && fs.exists(cleaner))
-      this.cleanedTo = readCheckpoint(fs, cleaner, node).get(checkpointedName(basename(dir)))
+  /** @param checkpoints `last-read` takes them from the view that the node has, for a first look at each of thousands of partitions */
+  constructor(log: LogPlace, checkpoints: 'current' | 'last-read' = 'current') {
+    const { fs, dir, node = new NodeLayout([], { fs }), keptStartOffset } = log
+    const path = resolve(dir)
+    const [root, name] = [dirname(path), basename(path)]
+    const view =
+      checkpoints === 'current' || fs !== node.fs ? node.currentViewOf(root, fs) : node.viewOf(root)
+    this.root = view.stateOf(name)
+    this.cleanedTo =
+      this.root && view.checkpoint(CLEANER_OFFSET_CHECKPOINT_NAME).get(checkpointedName(name))
     const listed = fs.list(dir)
     this.fs = listed.some((name) => name.endsWith(SWAP_SUFFIX)) ? SwapView.over(fs, dir) : fs
     this.dir = dir
@@ -141,7 +144,9 @@ export class FormerLog {
 /** The offsets in the names that have a suffix, rising. */
 export function offsetsOf(names: readonly string[], suffix: string): bigint[] {
   return names
-    .flatMap((name) => (name.endsWith(suffix) ? (offsetOfFileName(name) ?? []) : []))
+    .filter((name) => name.endsWith(suffix))
+    .map(offsetOfFileName)
+    .filter((offset) => offset !== undefined)
     .sort((a, b) => (a < b ? -1 : 1))
 }
 

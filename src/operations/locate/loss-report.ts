@@ -2,10 +2,9 @@ import { groupBy } from '../../collections/group-by.ts'
 import { highest } from '../../collections/highest.ts'
 import type { KafkatsError } from '../../errors.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
-import type { TopicPartition } from '../../storage/index.ts'
 import { type Absence, absenceText, lossError, reportedPart } from './absence.ts'
 import type { ClusterPaths } from './cluster-paths.ts'
-import { lostPartitions } from './lost-partitions.ts'
+import { lostPartitions, type PartitionFilter } from './lost-partitions.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import { currentPartitions, type PartitionPath } from './resolve-path.ts'
 
@@ -25,8 +24,12 @@ export class LossReport {
   check(
     partition: PartitionPath,
     ask = (missing: MissingOffsets): readonly (Absence | undefined)[] => missing.within(),
+    missing?: MissingOffsets,
   ): void {
-    const absences = ifReadable(() => ask(new MissingOffsets(partition))) ?? []
+    this.add(partition, ifReadable(() => ask(missing ?? new MissingOffsets(partition))) ?? [])
+  }
+
+  add(partition: PartitionPath, absences: readonly (Absence | undefined)[]): void {
     for (const absence of absences.flatMap((each) => reportedPart(each))) {
       if (absence.fate === 'lost') this.errors.push(lossError(partition, absence))
       else this.#onNote(absenceText(absence, partition.shown))
@@ -40,37 +43,37 @@ export class LossReport {
 }
 
 /** An error for each wanted partition whose whole log is lost, as far as the replica that is read instead lacks its offsets. */
-export function lostLogErrors(
-  source: Named,
-  isWanted: (partition: TopicPartition) => boolean,
-): KafkatsError[] {
+export function lostLogErrors(source: Named, isWanted: PartitionFilter): KafkatsError[] {
   const { fs, named, allReplicas } = source
   // Each node's own metadata log is read only if a replica is absent.
-  const whole = source.clusters.filter(hasAllReplicas)
+  const whole = source.clusters.filter((each) => hasAllReplicas(each, isWanted))
   const clusters = source.clusters.filter((each) => !whole.includes(each))
   const others = named.filter(
     (found) => !whole.some(({ roots }) => roots.some((it) => it === found)),
   )
-  return lostPartitions({ fs, named: others, clusters })
-    .filter(({ path }) => isWanted(path))
-    .flatMap(({ path, firstOffset, lastOffset }) => {
+  return lostPartitions({ fs, named: others, clusters }, isWanted).flatMap(
+    ({ path, firstOffset, lastOffset }) => {
       const cluster = clusters.find(({ roots }) => roots.some(({ dir }) => dir === path.root))
       const replicas = allReplicas ? undefined : cluster?.replicas(path.topic)
       const best = replicas?.find(({ name }) => name === path.name)?.best
       const range = { from: highest(firstOffset, best?.logEndOffset), to: lastOffset + 1n }
       if (range.from >= range.to) return []
       return lossError(path, { ...range, where: 'end', fate: 'lost', evidence: 'directory' })
-    })
+    },
+  )
 }
 
-function hasAllReplicas({ roots, layout }: ClusterPaths): boolean {
+function hasAllReplicas({ roots, layout }: ClusterPaths, isWanted: PartitionFilter): boolean {
   const byNode = groupBy(roots, ({ node }) => node.nodeId ?? -1)
   return [...byNode].every(([id, own]) => {
-    const logs = own.flatMap(currentPartitions).filter(({ hasLog }) => hasLog)
+    const logs = own.flatMap(currentPartitions).filter((each) => isWanted(each) && each.hasLog)
     const names = new Set(logs.map(({ name }) => name))
     return layout.topicNames.every((topic) =>
       [...(layout.topic(topic)?.partitions ?? [])].every(
-        ([partition, { replicas }]) => !replicas.includes(id) || names.has(`${topic}-${partition}`),
+        ([partition, { replicas }]) =>
+          !replicas.includes(id) ||
+          !isWanted({ topic, partition }) ||
+          names.has(`${topic}-${partition}`),
       ),
     )
   })

@@ -1,7 +1,7 @@
 import { basename, join, resolve } from 'node:path'
 import { highest } from '../../collections/highest.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { type FileSystem, isLivePartitionFolder } from '../../storage/index.ts'
+import { type FileSystem, isLivePartitionFolder, type TopicPartition } from '../../storage/index.ts'
 import type { ClusterPaths } from './cluster-paths.ts'
 import { groupByNode, type NodePaths } from './nodes.ts'
 import {
@@ -27,21 +27,26 @@ export interface LostPartition {
   readonly election: 'eligible' | 'ineligible' | 'unknown'
 }
 
-/** The lost replicas of all topics in the log directories of a `Source`. In a cluster, other nodes may have their records. */
-export function lostPartitions(source: {
-  readonly fs: FileSystem
-  readonly named: readonly ResolvedPath[]
-  readonly clusters: readonly ClusterPaths[]
-}): LostPartition[] {
+export type PartitionFilter = (partition: TopicPartition) => boolean
+
+/** The lost replicas in the log directories of a `Source`. In a cluster, other nodes may have their records. */
+export function lostPartitions(
+  source: {
+    readonly fs: FileSystem
+    readonly named: readonly ResolvedPath[]
+    readonly clusters: readonly ClusterPaths[]
+  },
+  isWanted?: PartitionFilter,
+): LostPartition[] {
   const { fs, named, clusters } = source
   const clustered = new Set(clusters.flatMap(({ roots }) => roots.map(({ dir }) => dir)))
   const alone = named
     .filter((found) => found.kind === 'data-root')
     .filter(({ dir }) => !clustered.has(dir))
   return [
-    ...groupByNode(alone, fs).flatMap((node) => lostPartitionsOf(node)),
+    ...groupByNode(alone, fs).flatMap((node) => lostPartitionsOf(node, undefined, isWanted)),
     ...clusters.flatMap(({ nodes, layout }) =>
-      nodes.flatMap((node) => lostPartitionsOf(node, layout)),
+      nodes.flatMap((node) => lostPartitionsOf(node, layout, isWanted)),
     ),
   ]
 }
@@ -55,15 +60,19 @@ export function lostPartitions(source: {
 export function lostPartitionsOf(
   { roots, node }: NodePaths,
   cluster?: NodeLayout,
+  isWanted: PartitionFilter = () => true,
 ): LostPartition[] {
-  const emptied = roots.flatMap(currentPartitions).filter(({ hasLog }) => !hasLog)
-  const gone = node.absentPartitions().flatMap(({ name, whereabouts }) => {
-    if (whereabouts.kind !== 'missing' || whereabouts.isReplaced) return []
-    const paths = roots
-      .filter(({ dir }) => dir === resolve(whereabouts.directory ?? dir))
-      .map(({ dir, shown }) => partitionPath(node.fs, join(dir, name), join(shown, name), node))
-    return paths.find((path) => !path.hasLog && checkpointedEnd(path) > 0n) ?? []
-  })
+  const emptied = roots.flatMap(currentPartitions).filter((each) => isWanted(each) && !each.hasLog)
+  const gone = node
+    .absentPartitions()
+    .filter(isWanted)
+    .flatMap(({ name, whereabouts }) => {
+      if (whereabouts.kind !== 'missing' || whereabouts.isReplaced) return []
+      const paths = roots
+        .filter(({ dir }) => dir === resolve(whereabouts.directory ?? dir))
+        .map(({ dir, shown }) => partitionPath(node.fs, join(dir, name), join(shown, name), node))
+      return paths.find((path) => !path.hasLog && checkpointedEnd(path) > 0n) ?? []
+    })
   return [...gone, ...emptied].flatMap((path) => lossAt(path, node, cluster) ?? [])
 }
 

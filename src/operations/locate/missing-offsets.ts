@@ -21,7 +21,6 @@ import {
 } from '../../storage/index.ts'
 import { isRewrittenSegment, segmentEndOf } from '../scan/segment-probes.ts'
 import { type Absence, reportedPart } from './absence.ts'
-import { lastReadCheckpoint } from './checkpoint-cache.ts'
 import { FormerLog, type LogPlace } from './former-log.ts'
 import { nodeAround } from './resolve-path.ts'
 
@@ -66,7 +65,12 @@ export class MissingOffsets {
     this.#log = { fs, dir: resolve(dir), node: node ?? nodeAround(fs, dir), keptStartOffset }
     this.#options = options
     this.#topic = parsePartitionFolder(basename(this.#log.dir))?.topic ?? ''
-    this.#former = new FormerLog(this.#log, lastReadCheckpoint)
+    this.#former = new FormerLog(this.#log, 'last-read')
+  }
+
+  /** The files as they were listed, for a caller that reads the same log. */
+  get former(): FormerLog {
+    return this.#former
   }
 
   /**

@@ -63,7 +63,7 @@ function readExtent(partition: PartitionPath): ReplicaExtent {
   const { fs, dir } = context
   const bases = segmentBases(fs, dir)
   if (bases.length === 0) return NO_EXTENT
-  const state = rootStateOf(partition)
+  const state = rootStateOf(partition, 'last-read')
   const known = highest(0n, bases.at(-1), state?.recoveryPoint, state?.highWatermark)
   const { last, end } = withoutFalseGap(tailOf(context, bases), known)
   const logEndOffset = highest(0n, last?.nextOffset, bases.at(-1))

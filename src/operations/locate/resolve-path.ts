@@ -14,14 +14,19 @@ import {
   osErrorCode,
   parseFileName,
   parsePartitionFolder,
-  readRootState,
+  pathIn,
+  readSideFiles,
   type RootState,
+  type SideFiles,
   inStoredCase,
 } from '../../storage/index.ts'
-import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import {
+  NodeLayout,
+  type NodeLookup,
+  nodeLookup,
+} from '../../internal-topics/placement/node-layout.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 import { refuseRedpanda, refuseVolume } from './below.ts'
-import { cachedCheckpoint } from './checkpoint-cache.ts'
 
 /** A partition directory. */
 export interface PartitionPath {
@@ -88,23 +93,30 @@ const HINT =
  * directory in a log directory is that directory, so that the state of the root, and its lock, count.
  *
  * Throws NotAPartitionError for a path that does not exist or is none of the three.
+ * @param nodes shared by all paths of a command
  */
-export function resolvePath(path: string, fs: FileSystem): ResolvedPath {
+export function resolvePath(
+  path: string,
+  fs: FileSystem,
+  nodes: NodeLookup = nodeLookup(fs),
+): ResolvedPath {
   const found = follow(fs, path)
   if (found.isFile) {
     refuseRedpanda(path, [basename(found.absolute)])
-    return filePath(fs, found)
+    return filePath(fs, found, nodes)
   }
   const { absolute, shown } = found
   const names = fs.list(absolute)
-  if (names.some(isLogName)) return partitionPath(fs, absolute, shown)
+  const partition = (): PartitionPath =>
+    partitionPath(fs, absolute, shown, nodes(dirname(absolute)))
+  if (names.some(isLogName)) return partition()
   const looksLikePartition = parsePartitionFolder(basename(absolute)) !== undefined
   const hasFiles = names.some((name) => parseFileName(name) !== undefined)
   if (!isDataRoot(fs, absolute)) {
-    if (looksLikePartition && hasFiles) return partitionPath(fs, absolute, shown)
+    if (looksLikePartition && hasFiles) return partition()
     if (!names.some((name) => holdsFiles(fs, absolute, name))) {
       const isInRoot = looksLikePartition && dataRootOf(fs, absolute) !== undefined
-      if (hasFiles || isInRoot) return partitionPath(fs, absolute, shown)
+      if (hasFiles || isInRoot) return partition()
       refuseVolume(fs, absolute, shown)
       throw new NotAPartitionError(
         `${path} is neither a partition nor a log directory: it holds no .log file and no partition directory`,
@@ -112,11 +124,18 @@ export function resolvePath(path: string, fs: FileSystem): ResolvedPath {
       )
     }
   }
-  const node = new NodeLayout([absolute], { fs })
-  const partitions = partitionNames(fs, absolute, names).map((name) =>
-    partitionPath(fs, join(absolute, name), join(shown, name), node),
-  )
+  const node = nodes(absolute)
+  const partitions = node
+    .foldersIn(absolute)
+    .map((name) => partitionPath(fs, pathIn(absolute, name), pathIn(shown, name), node))
+    .sort(byTopicAndNumber)
   return { kind: 'data-root', dir: absolute, shown, partitions, node }
+}
+
+/** {@link resolvePath} of several paths. Those in one log directory share what is read of it. */
+export function resolveEach(paths: readonly string[], fs: FileSystem): ResolvedPath[] {
+  const nodes = nodeLookup(fs)
+  return paths.map((path) => resolvePath(path, fs, nodes))
 }
 
 /** A path, or a sentence that names paths, as the user would write them. */
@@ -129,23 +148,33 @@ export function currentPartitions({ partitions }: DataRootPath): readonly Partit
   return partitions.filter(({ name }) => parsePartitionFolder(name)?.suffix === undefined)
 }
 
-/** What the log directory knows of a partition. A checkpoint that cannot be read counts as missing. */
-export function rootStateOf({
-  fs,
-  dir,
-  root,
-  node,
-  keptStartOffset,
-}: PartitionPath): RootState | undefined {
+/**
+ * What the log directory knows of a partition. A checkpoint that cannot be read counts as missing.
+ * @param checkpoints `last-read` does not look whether they have changed, for a summary of thousands of partitions
+ */
+export function rootStateOf(
+  { fs, name, root, node, keptStartOffset }: PartitionPath,
+  checkpoints: 'current' | 'last-read' = 'current',
+): RootState | undefined {
   if (root === undefined) return undefined
-  const state = readRootState(fs, dir, (_, path) => cachedCheckpoint(fs, path, node))
+  const view = checkpoints === 'current' ? node?.currentViewOf(root, fs) : node?.viewOf(root)
+  const state = view?.stateOf(name)
   return state && { ...state, logStartOffset: keptStartOffset ?? state.logStartOffset }
 }
 
+/** The small files beside the log. In a log directory they are read once. */
+export function sideFilesOf({ fs, dir, node }: PartitionPath): SideFiles {
+  return node?.sideFilesOf(dir) ?? readSideFiles(fs, dir)
+}
+
 /** What the metadata log says of the log directory that a partition directory is in, or would be in; undefined outside of one. */
-export function nodeAround(fs: FileSystem, partitionDir: string): NodeLayout | undefined {
+export function nodeAround(
+  fs: FileSystem,
+  partitionDir: string,
+  nodes: NodeLookup = nodeLookup(fs),
+): NodeLayout | undefined {
   const root = dataRootOf(fs, partitionDir)
-  return root === undefined ? undefined : new NodeLayout([root], { fs })
+  return root === undefined ? undefined : nodes(root)
 }
 
 /** The `.log` file that a path names: its base offset. Throws NotAPartitionError for any other file. */
@@ -228,26 +257,29 @@ function topicHint(fs: FileSystem, path: string): string | undefined {
   return `that is a topic: name its partition directories, as in ${shellQuoted(path)}-*`
 }
 
-function filePath(fs: FileSystem, { absolute, shown }: Found): FilePath {
+function filePath(fs: FileSystem, { absolute, shown }: Found, nodes: NodeLookup): FilePath {
+  const dir = dirname(absolute)
   const name = basename(absolute)
-  const partition = partitionPath(fs, dirname(absolute), dirname(shown))
+  const partition = partitionPath(fs, dir, dirname(shown), nodes(dirname(dir)))
   return { kind: 'file', path: absolute, shown, name, partition }
 }
 
 /**
- * The partition at a path, whose directory need not exist.
+ * The partition at a path, whose directory need not exist. The directory is listed when `hasLog` or `denial` is first asked for,
+ * so that a topic is chosen by names alone.
  * @param ofRoot shared by all partitions of a log directory, so that its metadata log is read once
  */
 export function partitionPath(
   fs: FileSystem,
   dir: string,
   shown: string,
-  ofRoot?: NodeLayout,
+  ofRoot: NodeLayout = new NodeLayout([dirname(dir)], { fs }),
 ): PartitionPath {
   const name = basename(dir)
   const folder = parsePartitionFolder(name)
-  const names = namesIn(fs, dir)
-  const root = dataRootOf(fs, dir)
+  const parent = dirname(dir)
+  const root = ofRoot.viewOf(parent).isDataRoot ? parent : undefined
+  let listed: Listed | undefined
   return {
     kind: 'partition',
     fs,
@@ -257,7 +289,21 @@ export function partitionPath(
     topic: folder?.topic ?? name,
     partition: folder?.partition ?? -1,
     root,
-    node: root === undefined ? undefined : (ofRoot ?? new NodeLayout([root], { fs })),
+    node: root === undefined ? undefined : ofRoot,
+    get hasLog() {
+      return (listed ??= listedAt(fs, dir)).hasLog
+    },
+    get denial() {
+      return (listed ??= listedAt(fs, dir)).denial
+    },
+  }
+}
+
+type Listed = Pick<PartitionPath, 'hasLog' | 'denial'>
+
+function listedAt(fs: FileSystem, dir: string): Listed {
+  const names = namesIn(fs, dir)
+  return {
     hasLog: mayHold(names, isLogName),
     denial: names instanceof StorageIoError ? names : undefined,
   }
@@ -276,16 +322,6 @@ function namesIn(fs: FileSystem, dir: string): readonly string[] | StorageIoErro
 
 function mayHold(names: ReturnType<typeof namesIn>, isWanted: (name: string) => boolean): boolean {
   return names instanceof StorageIoError || names.some(isWanted)
-}
-
-function partitionNames(fs: FileSystem, root: string, names: readonly string[]): string[] {
-  return names
-    .filter((name) => parsePartitionFolder(name) !== undefined && isFolder(fs, join(root, name)))
-    .sort((a, b) => byTopicAndNumber(folderOf(a), folderOf(b)))
-}
-
-function folderOf(name: string): { readonly topic: string; readonly partition: number } {
-  return parsePartitionFolder(name) ?? { topic: name, partition: -1 }
 }
 
 function holdsFiles(fs: FileSystem, root: string, name: string): boolean {

@@ -104,8 +104,8 @@ export class Source implements TopicChoice {
     return (this.#named ??= resolvePaths(
       this.paths,
       this.fs,
-      (path, fs) =>
-        (this.#takesLost ? findGonePartition(path, fs) : undefined) ?? resolvePath(path, fs),
+      (path, fs, nodes) =>
+        (this.#takesLost ? findGonePartition(path, fs) : undefined) ?? resolvePath(path, fs, nodes),
     ))
   }
 
@@ -431,7 +431,7 @@ export class Source implements TopicChoice {
   #requireAmong(found: readonly TopicPartition[]): void {
     const isWanted = (each: TopicPartition): boolean => isChosen(this, each)
     if (this.topic === undefined || found.some(isWanted)) return
-    if (this.#takesLost && lostPartitions(this).some(({ path }) => isWanted(path))) return
+    if (this.#takesLost && lostPartitions(this, isWanted).length > 0) return
     const [lost] = lostLogErrors(this, isWanted)
     if (lost !== undefined) throw lost
     requireChosen(this, found, this.paths.join(', '))

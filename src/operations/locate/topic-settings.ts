@@ -1,6 +1,6 @@
 import { basename, resolve } from 'node:path'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
-import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { type NodeLookup, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import {
   defaultText,
   type KnownConfig,
@@ -33,15 +33,12 @@ export type SettingsLookup = (dir: string, given?: ConfigProperties) => TopicSet
  * Looks up the settings of a partition directory, and reads each metadata log once. Only `given` is known for a directory outside
  * of a log directory, and if the metadata log is missing or damaged.
  */
-export function topicSettings(fs: FileSystem): SettingsLookup {
-  const nodes = new Map<string, NodeLayout>()
+export function topicSettings(fs: FileSystem, nodes: NodeLookup = nodeLookup(fs)): SettingsLookup {
   return (dir, given) => {
     const root = dataRootOf(fs, dir)
     const topic = parsePartitionFolder(basename(resolve(dir)))?.topic
     if (root === undefined || topic === undefined) return settingsFrom(new TopicConfigs({ given }))
-    const node = nodes.get(root) ?? new NodeLayout([root], { fs })
-    nodes.set(root, node)
-    return settingsFrom(node.effectiveConfigsOf(topic, given))
+    return settingsFrom(nodes(root).effectiveConfigsOf(topic, given))
   }
 }
 

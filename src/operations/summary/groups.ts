@@ -14,9 +14,13 @@ import type { KafkatsError } from '../../errors.ts'
 import { isChosen, type Source, type TopicChoice } from '../locate/source.ts'
 import { passErrors, type SummaryOptions, walkToEnd } from '../operation.ts'
 import { decidedBatches } from '../outcomes/decided-batches.ts'
+import { memoized } from '../../collections/memoized.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import type { Absence } from '../locate/absence.ts'
+import { MissingOffsets } from '../locate/missing-offsets.ts'
 import { attempt } from '../attempt.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
-import { inspectToEnd } from './inspect.ts'
+import { inspectOffsets, type PartitionOffsets } from './offsets.ts'
 import { withoutRecords, type WithoutRecords } from './unread.ts'
 import { livePartitions, type NodePaths } from '../locate/nodes.ts'
 import { absenceNotes } from '../../internal-topics/placement/notes.ts'
@@ -84,6 +88,7 @@ export interface GroupsOfRoot {
   readonly hasOffsets: boolean
   /** Why groups may be missing, one sentence each. */
   readonly notes: readonly string[]
+  readonly ends: Pick<LogEnds, 'absenceAt'>
 }
 
 export interface ListGroupsOptions extends SummaryOptions {
@@ -106,19 +111,19 @@ export async function listGroups(
   }
   passErrors(found.errors, options)
   const groups = groupsReading(found.groups, [source])
-  checkLosses(source, groups)
+  checkLosses(source, { ...found, groups })
   return groups
 }
 
 /** A loss in the topics of the coordinators hides commits, and one at the end of a log makes its lag wrong. */
-function checkLosses(source: Source, groups: readonly GroupSummary[]): void {
+function checkLosses(source: Source, { groups, ends }: GroupsOfRoot): void {
   const read = new Set(
     groups.flatMap(({ offsets }) => offsets.map((it) => `${it.topic}-${it.partition}`)),
   )
   source.checkLostLogs(keepsGroups)
   for (const each of livePartitions(source.node())) {
     if (keepsGroups(each)) source.losses.check(each)
-    else if (read.has(each.name)) source.losses.check(each, (missing) => [missing.atEnd()])
+    else if (read.has(each.name)) source.losses.add(each, [ends.absenceAt(each)])
   }
 }
 
@@ -171,7 +176,7 @@ export function* groupsOf(named: NodePaths, now: bigint): Generator<number, Grou
     ...absenceNotes(absent).map((text) => `${text}; the groups that are kept there are left out`),
   ]
   const unreadable = replay.unreadable + shareState.unreadable
-  return { groups, errors, unreadable, hasOffsets, notes: [...notes, ...doubts] }
+  return { groups, errors, unreadable, hasOffsets, ends, notes: [...notes, ...doubts] }
 }
 
 export function keepsGroups({ topic }: Place): boolean {
@@ -213,18 +218,18 @@ interface Place {
   readonly partition: number
 }
 
-interface LogEnd {
-  readonly logStartOffset: bigint
-  readonly highWatermark: bigint
-  readonly logEndOffset: bigint
-  readonly lastStableOffset: bigint
-}
-
 /** Start and end of logs, each opened once. */
 class LogEnds {
   readonly #partitions: ReadonlyMap<string, PartitionPath>
-  readonly #known = new Map<string, LogEnd | undefined>()
   readonly #errors: KafkatsError[]
+  readonly #endOf = memoized((path: PartitionPath) => {
+    const { result, damage, sound } = attempt(this.#errors, () => inspectOffsets(path)) ?? {}
+    if (damage !== undefined) this.#errors.push(damage)
+    const absence = ifReadable(() =>
+      (sound?.missing ?? new MissingOffsets(path)).atEnd(sound?.logEndOffset),
+    )
+    return { offsets: result, absence, lastPlainOffset: sound?.lastPlainOffset }
+  })
 
   constructor(partitions: readonly PartitionPath[], errors: KafkatsError[]) {
     this.#partitions = new Map(partitions.map((each) => [`${each.topic}-${each.partition}`, each]))
@@ -235,29 +240,21 @@ class LogEnds {
     return this.#partitions.has(`${topic}-${partition}`)
   }
 
-  of({ topic, partition }: Place): LogEnd | undefined {
-    const name = `${topic}-${partition}`
-    const path = this.#partitions.get(name)
-    if (path === undefined) return undefined
-    if (!this.#known.has(name)) {
-      const end = attempt(this.#errors, () =>
-        inspectToEnd(path, ({ logStartOffset, highWatermark, logEndOffset, lastStableOffset }) => ({
-          logStartOffset,
-          highWatermark,
-          logEndOffset,
-          lastStableOffset,
-        })),
-      )
-      if (end?.damage !== undefined) this.#errors.push(end.damage)
-      this.#known.set(name, end?.result)
-    }
-    return this.#known.get(name)
+  of({ topic, partition }: Place): PartitionOffsets | undefined {
+    const path = this.#partitions.get(`${topic}-${partition}`)
+    return path && this.#endOf(path).offsets
+  }
+
+  absenceAt(path: PartitionPath): Absence | undefined {
+    return this.#endOf(path).absence
   }
 
   /** Why there is a lag and nothing to read; null if there may be. */
   withoutRecords({ topic, partition }: Place, from: bigint, to: bigint): WithoutRecords | null {
     const path = this.#partitions.get(`${topic}-${partition}`)
     if (path === undefined || from >= to) return null
+    const plain = this.#endOf(path).lastPlainOffset
+    if (plain !== undefined && from <= plain && plain < to) return null
     if (from < (remoteOffsetsOf(path.node, path.dir)?.localLogStartOffset ?? from)) return null
     const range = { startOffset: from, endOffset: to }
     return attempt(this.#errors, () => withoutRecords(path, range)) ?? null
@@ -360,7 +357,7 @@ function* assignedTo(
 }
 
 /** A killed broker leaves an old high watermark. What the group has read was below the real one. */
-function readableTo({ highWatermark, logEndOffset }: LogEnd, committed: bigint): bigint {
+function readableTo({ highWatermark, logEndOffset }: PartitionOffsets, committed: bigint): bigint {
   return committed > highWatermark && committed <= logEndOffset ? committed : highWatermark
 }
 

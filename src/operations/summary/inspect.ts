@@ -3,11 +3,14 @@ import type { Log } from '../../storage/index.ts'
 import { inspectLog } from '../locate/partition-log.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import { earlyEndOf } from '../scan/segment-walk.ts'
+import type { SoundLog } from './sound-log.ts'
 
 /** What was found in a log, and the damage that makes it incomplete. */
 export interface Inspected<T> {
   readonly result: T
   readonly damage?: KafkatsError | undefined
+  /** The closed log, if it was found to be sound. */
+  readonly sound?: SoundLog | undefined
 }
 
 /** {@link inspectLog} for those who report on the end of a log. The engine ends a log silently before damage in its last batches. */

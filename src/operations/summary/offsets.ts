@@ -4,6 +4,9 @@ import {
   type Log,
   MAX_TIMESTAMP,
 } from '../../storage/index.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
+import { type Inspected, inspectToEnd } from './inspect.ts'
+import { openSoundLog } from './sound-log.ts'
 
 /** The record that a time leads to. */
 export interface FoundOffset {
@@ -33,6 +36,27 @@ export const NAMED_TIMES = {
   max: MAX_TIMESTAMP,
 } as const
 
+export interface InspectedOffsets extends Inspected<PartitionOffsets> {
+  /** See {@link hasUnreadStart}. */
+  readonly isUnread: boolean
+}
+
+/** {@link offsetsOf} a partition directory. It opens a `Log` only if the files do not tell them at once. */
+export function inspectOffsets(partition: PartitionPath, timestamp?: bigint): InspectedOffsets {
+  const sound = timestamp === undefined ? openSoundLog(partition) : undefined
+  sound?.close()
+  if (sound?.isStable() === true) {
+    const { logStartOffset, highWatermark, logEndOffset } = sound
+    const result = { logStartOffset, highWatermark, lastStableOffset: highWatermark, logEndOffset }
+    return { result, isUnread: false, sound }
+  }
+  const { result, damage } = inspectToEnd(partition, (log) => ({
+    isUnread: hasUnreadStart(log),
+    result: offsetsOf(log, timestamp),
+  }))
+  return { ...result, damage, sound }
+}
+
 /** The offsets of a log, and the one for a time: milliseconds, or one of {@link NAMED_TIMES}. */
 export function offsetsOf(log: Log, timestamp?: bigint): PartitionOffsets {
   const { logStartOffset, highWatermark, lastStableOffset, logEndOffset } = log
@@ -54,7 +78,7 @@ export function offsetsOf(log: Log, timestamp?: bigint): PartitionOffsets {
 }
 
 /** Whether a log seems to end where its last segment begins, although that holds more than zeros: its first batch is damaged. */
-export function hasUnreadStart({ segments, logEndOffset }: Log): boolean {
+function hasUnreadStart({ segments, logEndOffset }: Log): boolean {
   const last = segments.at(-1)
   return last !== undefined && last.size > 0 && logEndOffset <= last.baseOffset
 }

@@ -2,18 +2,19 @@ import { isDeepStrictEqual } from 'node:util'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { KafkatsError } from '../../errors.ts'
-import { type FileSystem, type Log, parseLogConfig, topicIdIn } from '../../storage/index.ts'
+import { type Log, parseLogConfig } from '../../storage/index.ts'
 import { openToInspect } from '../locate/partition-log.ts'
-import type { PartitionPath } from '../locate/resolve-path.ts'
+import { type PartitionPath, sideFilesOf } from '../locate/resolve-path.ts'
 import { livePartitions, type NodePaths } from '../locate/nodes.ts'
 import { placementNotes } from '../../internal-topics/placement/notes.ts'
 import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
-import type { SegmentEnds } from '../locate/missing-offsets.ts'
+import type { MissingOffsets, SegmentEnds } from '../locate/missing-offsets.ts'
 import type { LossReport } from '../locate/loss-report.ts'
 import { isChosen, type Source } from '../locate/source.ts'
 import { countedAfter, passErrors, type SummaryOptions, walkToEnd } from '../operation.ts'
 import { walkSegment } from '../scan/segment-walk.ts'
 import { RecordCount, TimeSpan } from './record-count.ts'
+import { openSoundLog } from './sound-log.ts'
 
 export interface TopicSummary {
   readonly topic: string
@@ -102,6 +103,8 @@ interface Totals {
   segments: number
   readonly span: TimeSpan
   leaderEpoch: number
+  /** The base offset of the first segment, by partition directory. */
+  readonly firstBases: Map<string, bigint | undefined>
 }
 
 /**
@@ -124,7 +127,6 @@ export function* topicsOf(
     readonly onRecords?: (topic: string, timestamp: bigint, records: number) => void
   },
 ): Generator<number, TopicsOfRoot, void> {
-  const { fs } = named.node
   const { found, error } = named.node.metadata
   const errors = error === undefined ? [] : [error]
   const byTopic = new Map<string, PartitionPath[]>()
@@ -151,10 +153,12 @@ export function* topicsOf(
       segments: 0,
       span: new TimeSpan(),
       leaderEpoch: -1,
+      firstBases: new Map(),
     }
     for (const partition of partitions) {
       try {
-        const log = openToInspect(partition)
+        const log = openToCount(partition)
+        totals.firstBases.set(partition.dir, log.segments[0]?.baseOffset)
         try {
           const known = options.knownCount?.(partition, log.logStartOffset)
           if (known !== undefined) addKnownCount(totals, known)
@@ -162,8 +166,9 @@ export function* topicsOf(
             done,
             addPartition(totals, log, { count: count && known === undefined, onBatch, errors }),
           )
-          if (count) options.losses?.check(partition, (missing) => missing.within({}, ends))
-          done += log.sizeInBytes
+          if (count)
+            options.losses?.check(partition, (missing) => missing.within({}, ends), log.missing)
+          done += bytesOf(log)
         } finally {
           log.close()
         }
@@ -172,16 +177,32 @@ export function* topicsOf(
         errors.push(problem)
       }
     }
-    topics.push(summaryOf(topic, partitions, totals, { image: found?.image, ...options, fs }))
+    topics.push(summaryOf(topic, partitions, totals, { image: found?.image, ...options }))
   }
   return { topics, errors, leftOut: leftOut.size, notes: placementNotes(named.node) }
+}
+
+interface CountedLog extends Pick<Log, 'segments' | 'logStartOffset' | 'close'> {
+  readonly leaderEpochs: { readonly latestEpoch: number | undefined }
+  readonly missing?: MissingOffsets
+}
+
+/** The engine takes the leader epochs from the batches if their checkpoint is damaged. */
+function openToCount(partition: PartitionPath): CountedLog {
+  const { latestEpoch, damaged } = sideFilesOf(partition)
+  const log = damaged.length === 0 ? openSoundLog(partition) : undefined
+  return log === undefined ? openToInspect(partition) : { ...log, leaderEpochs: { latestEpoch } }
+}
+
+function bytesOf({ segments }: CountedLog): number {
+  return segments.reduce((sum, { size }) => sum + size, 0)
 }
 
 type OnBatch = (timestamp: bigint, records: number) => void
 
 function* addPartition(
   totals: Totals,
-  log: Log,
+  log: CountedLog,
   {
     count,
     onBatch,
@@ -189,7 +210,7 @@ function* addPartition(
   }: { readonly count: boolean; readonly onBatch: OnBatch; readonly errors: KafkatsError[] },
 ): Generator<number, SegmentEnds, void> {
   const ends = new Map<bigint, bigint>()
-  totals.bytes += log.sizeInBytes
+  totals.bytes += bytesOf(log)
   totals.segments += log.segments.length
   totals.leaderEpoch = Math.max(totals.leaderEpoch, log.leaderEpochs.latestEpoch ?? -1)
   if (!count) return ends
@@ -229,19 +250,20 @@ function summaryOf(
   context: {
     readonly image: MetadataImage | undefined
     readonly count: boolean
-    readonly fs: FileSystem
   },
 ): TopicSummary {
-  const { image, count, fs } = context
+  const { image, count } = context
   const known = image?.topics.get(topic)
-  const remote = partitions.flatMap(({ node, dir }) => remoteOffsetsOf(node, dir) ?? [])
+  const remote = partitions.flatMap(
+    ({ node, dir }) => remoteOffsetsOf(node, dir, totals.firstBases.get(dir)) ?? [],
+  )
   const remoteOffsets = remote.reduce(
     (sum, it) => sum + it.localLogStartOffset - it.logStartOffset,
     0n,
   )
   return {
     topic,
-    topicId: known?.topicId ?? idInFolders(partitions, fs),
+    topicId: known?.topicId ?? idInFolders(partitions),
     internal: isKafkasOwn(topic),
     partitions: partitions.length,
     partitionsOfCluster: known?.partitions.length ?? null,
@@ -257,9 +279,9 @@ function summaryOf(
 }
 
 /** The first that can be read. */
-function idInFolders(partitions: readonly PartitionPath[], fs: FileSystem): string | null {
-  for (const { dir } of partitions) {
-    const topicId = topicIdIn(fs, dir)
+function idInFolders(partitions: readonly PartitionPath[]): string | null {
+  for (const partition of partitions) {
+    const { topicId } = sideFilesOf(partition)
     if (topicId !== undefined) return topicId
   }
   return null
@@ -269,13 +291,12 @@ function idInFolders(partitions: readonly PartitionPath[], fs: FileSystem): stri
 export function differingSettings(
   settings: ReadonlyMap<string, string> | undefined,
 ): Readonly<Record<string, string>> {
-  const defaults = parseLogConfig()
   const differing = [...(settings ?? [])].filter(([name, value]) => {
     const other = OTHER_DEFAULTS.get(name)
     if (other !== undefined) return value !== other
     try {
       const isKnown = LOG_SETTINGS.test(name)
-      return !isKnown || !isDeepStrictEqual(parseLogConfig({ [name]: value }), defaults)
+      return !isKnown || !isDeepStrictEqual(parseLogConfig({ [name]: value }), LOG_DEFAULTS)
     } catch (error) {
       if (error instanceof KafkatsError) return true
       throw error
@@ -283,6 +304,8 @@ export function differingSettings(
   })
   return Object.fromEntries(differing.sort(([a], [b]) => (a < b ? -1 : 1)))
 }
+
+const LOG_DEFAULTS = parseLogConfig()
 
 /** Settings that {@link parseLogConfig} turns into something. */
 const LOG_SETTINGS =

@@ -1,3 +1,4 @@
+import { memoized } from '../../collections/memoized.ts'
 import {
   type FileSystem,
   isPermissionDenied,
@@ -10,7 +11,7 @@ import type { PartitionUnit } from './ahead.ts'
 import { CHUNK_BYTES, planChunks, type ChunkPlan } from '../parallel/chunks.ts'
 import { listPartition, type PartitionFiles } from './folder.ts'
 import type { PartitionInRoot } from './partition.ts'
-import { resolvePath } from '../locate/resolve-path.ts'
+import { type PartitionPath, type ResolvedPath, resolveEach } from '../locate/resolve-path.ts'
 import { RootFiles } from './root.ts'
 
 interface PlannedLog {
@@ -22,7 +23,9 @@ interface PlannedLog {
 interface PlannedPartition {
   /** Of a log that was named by itself its path. */
   readonly dir: string
-  readonly root: PartitionInRoot | undefined
+  readonly name: string
+  /** The log directory. */
+  readonly root: string | undefined
   readonly logs: readonly PlannedLog[]
   readonly bytes: number
   readonly isFile: boolean
@@ -53,9 +56,12 @@ export function planUnits(
 ): VerifyPlan {
   const { deep, threads, chunkBytes = CHUNK_BYTES } = options
   const planned = new Map<string, PlannedPartition>()
-  for (const path of paths) {
-    for (const each of partitionsOf(fileSystem, path)) planned.set(each.dir, each)
+  for (const target of resolveEach(paths, fileSystem)) {
+    for (const each of partitionsOf(fileSystem, target)) planned.set(each.dir, each)
   }
+  const filesOf = memoized((root: string) => new RootFiles(fileSystem, root, silent()))
+  const inRoot = (root: string | undefined, name: string): PartitionInRoot | undefined =>
+    root === undefined ? undefined : filesOf(root).of(name)
   const all = [...planned.values()]
   const share = all.reduce((sum, { bytes }) => sum + bytes, 0) / threads
   const isLarge = ({ bytes, isFile }: PlannedPartition): boolean =>
@@ -63,48 +69,56 @@ export function planUnits(
   return {
     partitions: all
       .filter((each) => !isLarge(each))
-      .map(({ dir, root }) => ({ kind: 'partition', path: dir, task: { dir, deep, root } })),
+      .map(({ dir, name, root }) => ({
+        kind: 'partition',
+        path: dir,
+        task: { dir, deep, root: inRoot(root, name) },
+      })),
     chunks: all.filter(isLarge).map(({ logs }) => planChunks(logs, { deep, chunkBytes })),
   }
 }
 
-function partitionsOf(fileSystem: FileSystem, path: string): PlannedPartition[] {
-  const target = resolvePath(path, fileSystem)
+function partitionsOf(fileSystem: FileSystem, target: ResolvedPath): PlannedPartition[] {
   switch (target.kind) {
     case 'file': {
       if (!target.name.endsWith(LOG_SUFFIX)) return []
       const log = plannedLog(fileSystem, target.shown, offsetOfFileName(target.name))
-      return [{ dir: log.path, root: undefined, logs: [log], bytes: log.size, isFile: true }]
+      return [
+        {
+          dir: log.path,
+          name: target.name,
+          root: undefined,
+          logs: [log],
+          bytes: log.size,
+          isFile: true,
+        },
+      ]
     }
-    case 'data-root': {
-      const root = new RootFiles(fileSystem, target.dir, silent())
-      return target.partitions.map(({ shown, name }) => planned(fileSystem, shown, root.of(name)))
-    }
-    case 'partition': {
-      const { shown, name, root } = target
-      const found =
-        root === undefined ? undefined : new RootFiles(fileSystem, root, silent()).of(name)
-      return [planned(fileSystem, shown, found)]
-    }
+    case 'data-root':
+      return target.partitions.map((each) => planned(fileSystem, each, target.dir))
+    case 'partition':
+      return [planned(fileSystem, target, target.root)]
   }
 }
 
 /** Bytes of the logs that `verify` would read. */
 export function bytesToVerify(fileSystem: FileSystem, paths: readonly string[]): number {
-  const partitions = paths.flatMap((path) => partitionsOf(fileSystem, path))
+  const partitions = resolveEach(paths, fileSystem).flatMap((each) =>
+    partitionsOf(fileSystem, each),
+  )
   return partitions.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
 function planned(
   fileSystem: FileSystem,
-  dir: string,
-  root: PartitionInRoot | undefined,
+  { shown: dir, name }: PartitionPath,
+  root: string | undefined,
 ): PlannedPartition {
   const logs = segmentsOf(fileSystem, dir).map(({ log, baseOffset }) =>
     plannedLog(fileSystem, log, baseOffset),
   )
   const bytes = logs.reduce((sum, { size }) => sum + size, 0)
-  return { dir, root, logs, bytes, isFile: false }
+  return { dir, name, root, logs, bytes, isFile: false }
 }
 
 /** None if the partition was just deleted, or may not be read. */

@@ -1,4 +1,5 @@
 import { basename, dirname, join, resolve, sep } from 'node:path'
+import { memoized } from '../../collections/memoized.ts'
 import { NotAPartitionError } from '../../errors.ts'
 import {
   type FileSystem,
@@ -28,7 +29,7 @@ import { reportLosses } from './losses.ts'
 import { verifyPartition, type PartitionReport } from './partition.ts'
 import {
   type FilePath,
-  resolvePath,
+  resolveEach,
   type PartitionPath,
   type ResolvedPath,
 } from '../locate/resolve-path.ts'
@@ -87,7 +88,7 @@ export function* verify(
   paths: readonly string[],
   options: VerifyOptions,
 ): Generator<number, VerifyTotals, void> {
-  const targets = paths.map((path) => resolvePath(path, options.fileSystem))
+  const targets = resolveEach(paths, options.fileSystem)
   const roots = targets.flatMap(({ kind, shown }) => (kind === 'data-root' ? [shown] : []))
   const run = new VerifyRun(options, options.nodes ?? [roots])
   for (const target of targets) yield* run.target(target)
@@ -147,6 +148,8 @@ class VerifyRun {
   /** Topic by topic id, and the directory that has it. */
   readonly #topics = new Map<string, { readonly topic: string; readonly dir: string }>()
   readonly #totals = { partitions: 0, segments: 0, bytes: 0, batches: 0, records: 0 }
+  /** The log directories around the partitions that are named one by one. */
+  readonly #around = memoized((root: string | undefined) => this.#rootOf(root, this.#reporter))
   #doneBytes = 0
 
   constructor(options: VerifyOptions, nodes: readonly (readonly string[])[]) {
@@ -197,7 +200,7 @@ class VerifyRun {
     this.#reporter.flush()
   }
 
-  #rootOf({ root }: PartitionPath, reporter: FindingReporter): RootFiles | undefined {
+  #rootOf(root: string | undefined, reporter: FindingReporter): RootFiles | undefined {
     if (root === undefined) return undefined
     return new RootFiles(this.#options.fileSystem, root, reporter, [], this.#logs)
   }
@@ -216,7 +219,7 @@ class VerifyRun {
 
   *#partition(partition: PartitionPath): Generator<number, void, void> {
     const { shown } = partition
-    const root = this.#rootOf(partition, this.#reporter)
+    const root = this.#around(partition.root)
     const report = yield* this.#walk(shown, root)
     if (report === undefined) {
       throw new NotAPartitionError(`${shown} was deleted while it was checked`, { file: shown })
@@ -360,7 +363,7 @@ class VerifyRun {
       checkBootstrap(fileSystem, path, reporter)
       return
     }
-    const root = this.#rootOf(partition, reporter)
+    const root = this.#rootOf(partition.root, reporter)
     const isOfQuorum = name === QUORUM_STATE_NAME || parsed?.kind === 'kraft-snapshot'
     if (isOfQuorum) this.#checkMetadata(partition, root, reporter)
     if (name === QUORUM_STATE_NAME && partition.name === METADATA_FOLDER) return

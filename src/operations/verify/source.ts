@@ -1,7 +1,6 @@
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { groupBy } from '../../collections/group-by.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { isDataRoot } from '../../storage/index.ts'
 import { type Finding, isAtLeast } from '../finding.ts'
@@ -108,10 +107,7 @@ export function verifiedRoot(
 /** Whether the metadata log knows the topic of each named partition. A lost segment is then an error, and not only a gap. */
 export function knowsTopics(opened: Source): boolean {
   const partitions = sourceToVerify(opened).chosen.flatMap(partitionsAt)
-  // Each named partition would read the metadata log again.
-  return [...groupBy(partitions, ({ root }) => root).values()].every((beside) =>
-    beside.every(
-      ({ name, topic }) => name === METADATA_FOLDER || beside[0]?.node?.topic(topic) !== undefined,
-    ),
+  return partitions.every(
+    ({ name, topic, node }) => name === METADATA_FOLDER || node?.topic(topic) !== undefined,
   )
 }

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import {
   type BrokerLogs,
-  damagedPartitionFiles,
+  readSideFiles,
   damagedRootFiles,
   damageOf,
   type FileSystem,
@@ -49,7 +49,7 @@ export function metadataNotes(
 export function sideFileNotes(fs: FileSystem, logs: BrokerLogs): readonly string[] {
   const damaged = [
     ...logs.directories.flatMap(({ path }) => damagedRootFiles(fs, path)),
-    ...[...logs.logs.values()].flatMap(({ log }) => damagedPartitionFiles(fs, log.dir)),
+    ...[...logs.logs.values()].flatMap(({ log }) => readSideFiles(fs, log.dir).damaged),
   ]
   return damaged.map(({ file, reason }) => `${file} cannot be read and is left out: ${reason}`)
 }

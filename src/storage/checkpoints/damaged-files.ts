@@ -1,8 +1,8 @@
-import { join } from 'node:path'
 import { CorruptCheckpointError, StorageIoError } from '../../errors.ts'
 import { throwIfMachineFailure } from '../../machine-failure.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME } from '../files/names.ts'
+import { pathIn } from '../files/path-in.ts'
 import { LeaderEpochs } from './leader-epochs.ts'
 import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
@@ -12,6 +12,7 @@ import {
   REPLICATION_OFFSET_CHECKPOINT_NAME,
 } from './offset-checkpoint.ts'
 import { readPartitionMetadata } from './partition-metadata.ts'
+import { readCheckpointBytes } from './text-checkpoint.ts'
 
 /** A file beside the logs that cannot be read. */
 export interface DamagedFile {
@@ -64,25 +65,34 @@ function failureOf(
 /** The id in the `partition.metadata` of a partition directory; undefined if that is missing or cannot be read. */
 export function topicIdIn(fs: FileSystem, dir: string): string | undefined {
   let topicId: string | undefined
-  failureOf(fs, join(dir, PARTITION_METADATA_NAME), (...file) => {
+  failureOf(fs, pathIn(dir, PARTITION_METADATA_NAME), (...file) => {
     topicId = readPartitionMetadata(...file).topicId
   })
   return topicId
 }
 
-/** The damaged ones of a partition's `leader-epoch-checkpoint` and `partition.metadata`. */
-export function damagedPartitionFiles(fs: FileSystem, dir: string): readonly DamagedFile[] {
-  return [
-    ...damaged(fs, join(dir, LEADER_EPOCH_CHECKPOINT_NAME), (...file) =>
-      LeaderEpochs.read(...file),
-    ),
-    ...damaged(fs, join(dir, PARTITION_METADATA_NAME), readPartitionMetadata),
-  ]
+/** What a partition's `leader-epoch-checkpoint` and `partition.metadata` say, as far as they are there and can be read. */
+export interface SideFiles {
+  readonly latestEpoch: number | undefined
+  readonly topicId: string | undefined
+  readonly damaged: readonly DamagedFile[]
+}
+
+export function readSideFiles(fs: FileSystem, dir: string): SideFiles {
+  let latestEpoch: number | undefined
+  let topicId: string | undefined
+  const ofEpochs = damaged(fs, pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME), (_, path) => {
+    latestEpoch = LeaderEpochs.parse(readCheckpointBytes(fs, path), path).latestEpoch
+  })
+  const ofId = damaged(fs, pathIn(dir, PARTITION_METADATA_NAME), (_, path) => {
+    topicId = readPartitionMetadata(fs, path).topicId
+  })
+  return { latestEpoch, topicId, damaged: [...ofEpochs, ...ofId] }
 }
 
 /** The damaged ones of {@link ROOT_CHECKPOINTS}. */
 export function damagedRootFiles(fs: FileSystem, root: string): readonly DamagedFile[] {
-  return ROOT_CHECKPOINTS.flatMap((name) => damaged(fs, join(root, name), readOffsetCheckpoint))
+  return ROOT_CHECKPOINTS.flatMap((name) => damaged(fs, pathIn(root, name), readOffsetCheckpoint))
 }
 
 function damaged(fs: FileSystem, file: string, read: Reader): DamagedFile[] {

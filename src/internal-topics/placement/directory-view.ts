@@ -1,0 +1,96 @@
+import { join } from 'node:path'
+import { CorruptCheckpointError } from '../../errors.ts'
+import {
+  checkpointedName,
+  CLEAN_SHUTDOWN_NAME,
+  type FileStat,
+  type FileSystem,
+  isDataRoot,
+  LOG_START_OFFSET_CHECKPOINT_NAME,
+  readOffsetCheckpoint,
+  RECOVERY_POINT_CHECKPOINT_NAME,
+  REPLICATION_OFFSET_CHECKPOINT_NAME,
+  type RootState,
+} from '../../storage/index.ts'
+import { ifReadable } from './directories.ts'
+
+/** By `topic-partition`. */
+type Offsets = ReadonlyMap<string, bigint>
+
+const NO_OFFSETS: Offsets = new Map()
+
+/**
+ * The files of a log directory that all its partitions share. A checkpoint has a line for each partition, so a view reads it once,
+ * when it is first asked. One that cannot be read counts as empty, as it does for a broker.
+ */
+export class DirectoryView {
+  readonly #fs: FileSystem
+  readonly #root: string
+  readonly #checkpoints = new Map<string, Offsets>()
+  /** Shared with the later views of the directory. */
+  #parsed = new Map<string, { readonly stat: FileStat; readonly offsets: Offsets }>()
+  #isDataRoot: boolean | undefined
+  #wasClosed: boolean | undefined
+
+  /** @param root absolute */
+  constructor(fs: FileSystem, root: string) {
+    this.#fs = fs
+    this.#root = root
+  }
+
+  /** A view of the directory as it is now. It reads only the checkpoints that have changed. */
+  renewed(fs: FileSystem): DirectoryView {
+    const view = new DirectoryView(fs, this.#root)
+    view.#parsed = this.#parsed
+    return view
+  }
+
+  get isDataRoot(): boolean {
+    return (this.#isDataRoot ??= isDataRoot(this.#fs, this.#root))
+  }
+
+  /** What is recorded about the partition directory of a name; undefined if this is no log directory. */
+  stateOf(folder: string): RootState | undefined {
+    if (!this.isDataRoot) return undefined
+    const name = checkpointedName(folder)
+    return {
+      root: this.#root,
+      recoveryPoint: this.checkpoint(RECOVERY_POINT_CHECKPOINT_NAME).get(name),
+      logStartOffset: this.checkpoint(LOG_START_OFFSET_CHECKPOINT_NAME).get(name),
+      highWatermark: this.checkpoint(REPLICATION_OFFSET_CHECKPOINT_NAME).get(name),
+      cleanShutdown: (this.#wasClosed ??= this.#fs.exists(join(this.#root, CLEAN_SHUTDOWN_NAME))),
+    }
+  }
+
+  checkpoint(name: string): Offsets {
+    const offsets = this.#checkpoints.get(name) ?? this.#read(join(this.#root, name))
+    if (offsets !== undefined) this.#checkpoints.set(name, offsets)
+    return offsets ?? NO_OFFSETS
+  }
+
+  /** Undefined if the disk has refused the read, which it may not do the next time. */
+  #read(path: string): Offsets | undefined {
+    const stat = this.#fs.stat(path)
+    if (stat === undefined) return NO_OFFSETS
+    const known = this.#parsed.get(path)
+    if (known !== undefined && this.#isSameFile(known.stat, stat)) return known.offsets
+    const offsets = ifReadable(() => offsetsIn(this.#fs, path))
+    if (offsets !== undefined) this.#parsed.set(path, { stat, offsets })
+    return offsets
+  }
+
+  /** A writer replaces a checkpoint by renaming a new file. Files in archives have no inode and never change. */
+  #isSameFile(a: FileStat, b: FileStat): boolean {
+    if (a.inode === undefined && this.#fs.mounts === undefined) return false
+    return a.inode === b.inode && a.size === b.size && a.mtimeMs === b.mtimeMs
+  }
+}
+
+function offsetsIn(fs: FileSystem, path: string): Offsets {
+  try {
+    return readOffsetCheckpoint(fs, path)
+  } catch (error) {
+    if (error instanceof CorruptCheckpointError) return NO_OFFSETS
+    throw error
+  }
+}

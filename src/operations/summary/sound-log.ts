@@ -1,0 +1,121 @@
+import { MAX_INT64 } from '../../bytes/limits.ts'
+import { highest, lowest } from '../../collections/highest.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
+import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
+import {
+  BatchScanner,
+  LogSegment,
+  parseLogConfig,
+  pathIn,
+  readSnapshotFile,
+  snapshotFileName,
+} from '../../storage/index.ts'
+import { MissingOffsets } from '../locate/missing-offsets.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
+import { headerProblem } from '../scan/log-walk.ts'
+
+const READ_ONLY = {
+  config: parseLogConfig(),
+  now: () => 0n,
+  random: () => 0,
+  readOnly: true,
+  usesUntrimmedIndexes: true,
+}
+
+/** A log that is all on this disk, and whose last batches are whole and agree with its offset index. */
+export interface SoundLog extends SoundEnd {
+  /** It shares the listing of the directory. */
+  readonly missing: MissingOffsets
+  readonly segments: readonly LogSegment[]
+  readonly logStartOffset: bigint
+  readonly highWatermark: bigint
+  /** Whether the log is empty, or a snapshot at its end shows that no transaction is open. */
+  isStable(): boolean
+  close(): void
+}
+
+interface SoundEnd {
+  readonly logEndOffset: bigint
+  /** The last offset of a batch near the end that has records outside of any transaction. */
+  readonly lastPlainOffset: bigint | undefined
+}
+
+/**
+ * What `openToInspect` would find, without the cost of a `Log`, for summaries of thousands of partitions. It judges nothing: for
+ * a log that is unusual in any way it returns undefined, and the caller asks the engine. Close it.
+ */
+export function openSoundLog(partition: PartitionPath): SoundLog | undefined {
+  const { fs, dir, node, keptStartOffset } = partition
+  if (fs.mounts?.remotePartOf(dir) !== undefined) return undefined
+  const missing = ifReadable(() => new MissingOffsets(partition))
+  if (missing?.former.fs !== fs) return undefined
+  const { root: state, bases, snapshots } = missing.former
+  const [firstBase = -1n] = bases
+  if (firstBase < 0n || new Set(bases).size < bases.length) return undefined
+  if (remoteOffsetsOf(node, dir, firstBase) !== undefined) return undefined
+  const logStartOffset = highest(firstBase, state && (keptStartOffset ?? state.logStartOffset))
+  const context = { fs, dir, ...READ_ONLY }
+  const segments: LogSegment[] = []
+  const close = (): void => {
+    for (const segment of segments) segment.closeHandles()
+  }
+  let end: SoundEnd | undefined
+  try {
+    end = ifReadable(() => {
+      for (const base of bases) segments.push(LogSegment.open(context, base))
+      const last = segments.at(-1)
+      return last && soundEndOf(last)
+    })
+  } finally {
+    if (end === undefined) close()
+  }
+  if (end === undefined) return undefined
+  const { logEndOffset, lastPlainOffset } = end
+  const { highWatermark: checkpoint = logEndOffset } = state ?? {}
+  const highWatermark =
+    checkpoint < logStartOffset ? logStartOffset : lowest(checkpoint, logEndOffset)
+  const isStable = (): boolean => {
+    if (logStartOffset >= logEndOffset) return logStartOffset === logEndOffset
+    if (!snapshots.includes(logEndOffset)) return false
+    const name = snapshotFileName(logEndOffset)
+    const producers = ifReadable(() => readSnapshotFile(fs, pathIn(dir, name)))
+    return producers?.every((each) => each.currentTxnFirstOffset === -1n) === true
+  }
+  return {
+    missing,
+    segments,
+    logStartOffset,
+    highWatermark,
+    logEndOffset,
+    lastPlainOffset,
+    isStable,
+    close,
+  }
+}
+
+/** Undefined unless batches without a gap lead from the last index entry to the end of the file. */
+function soundEndOf(segment: LogSegment): SoundEnd | undefined {
+  const { baseOffset, file, size, offsetIndex, untrimmedEnd } = segment
+  const { offset, position } = untrimmedEnd ?? offsetIndex.lookup(offsetIndex.lastOffset, true)
+  if (offset < offsetIndex.lastOffset || position < 0) return undefined
+  if (size === 0) return { logEndOffset: baseOffset, lastPlainOffset: undefined }
+  const scanner = new BatchScanner(file, { start: position, end: size, read: 'headers' })
+  let next = position === 0 ? baseOffset : undefined
+  let lastPlainOffset: bigint | undefined
+  try {
+    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
+      if (batch.magic !== MAGIC_VALUE_V2 || headerProblem(batch) !== undefined) return undefined
+      const { baseOffset: first, lastOffset } = batch
+      const fits = next === undefined ? first >= baseOffset && lastOffset <= offset : first === next
+      if (!fits || lastOffset < first || lastOffset === MAX_INT64) return undefined
+      if (!batch.isControl && !batch.isTransactional && batch.count !== 0)
+        lastPlainOffset = lastOffset
+      next = lastOffset + 1n
+    }
+  } finally {
+    scanner.close()
+  }
+  if (scanner.position !== size || next === undefined || next <= offset) return undefined
+  return { logEndOffset: next, lastPlainOffset }
+}
