@@ -4,6 +4,7 @@ import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { withCluster } from '../../src/client/cluster.ts'
 import { TopicAppender } from '../../src/operations/cluster/topic-appender.ts'
+import { TableFiller } from '../../src/operations/input/table-filler.ts'
 import { median } from '../peers/statistics.ts'
 import { cpuSecondsOf } from '../serve/brokers.ts'
 import type { Kafka, Topic } from './kafka.ts'
@@ -32,11 +33,13 @@ export async function followDelay(
   try {
     await withCluster({ bootstrap }, async (cluster) => {
       const appender = await TopicAppender.open(cluster, name, { compressionType: 'none' })
+      const filler = new TableFiller()
       for (let sent = 0; delays.length < SAMPLES; sent++) {
         if (sent === MAX_RECORDS)
           throw new Error(`${program} printed ${delays.length} of ${sent} records`)
         const now = Buffer.from(String(performance.now()))
-        appender.add(BigInt(Date.now()), { key: now, value: now })
+        const record = { timestamp: BigInt(Date.now()), key: now, value: now }
+        for (const rows of filler.rowsOf([record])) appender.add(rows)
         await Promise.all([appender.flush(), sleep(INTERVAL_MS)])
       }
     })

@@ -14,13 +14,20 @@ export function asDataView(bytes: Uint8Array): DataView {
  */
 export class Views {
   readonly bytes: Buffer
+  readonly length: number
   readonly #memory: ArrayBufferLike
   readonly #offset: number
+  #words: DataView | undefined
 
   constructor(bytes: Buffer = Buffer.alloc(0)) {
     this.bytes = bytes
+    this.length = bytes.length
     this.#memory = bytes.buffer
     this.#offset = bytes.byteOffset
+  }
+
+  get words(): DataView {
+    return (this.#words ??= asDataView(this.bytes))
   }
 
   of(start: number, end: number): Uint8Array {

@@ -1,6 +1,7 @@
 import type { PartitionerFactory } from '../operations/append/partitioner.ts'
-import type { ParsedRecord, RecordGroups } from '../operations/input/record.ts'
+import { type RecordGroups, takenRows } from '../operations/input/record.ts'
 import type { ReadEvent } from '../operations/read/record-pass.ts'
+import { type InputTable, KEY, VALUE } from '../records/input-table.ts'
 import type { OtherTools } from './other-tools.ts'
 
 /** The differences from kcat that show only in the records. Each is noted at the first record that it concerns. */
@@ -12,14 +13,14 @@ export function notingKeys(create: PartitionerFactory, tools: OtherTools): Parti
     const partitioner = create(options)
     let isDue = options.partitions > 1
     return {
-      partitionFor: (record, hasRoom) => {
-        if (isDue && record.key !== null) {
+      partitionFor: (table, row, hasRoom) => {
+        if (isDue && table.lengthOf(row, KEY) >= 0) {
           isDue = false
           tools.noteOnce(
             "keys go to the partitions that Kafka's Java producer chooses; --partitioner crc32 chooses those of kcat",
           )
         }
-        return partitioner.partitionFor(record, hasRoom)
+        return partitioner.partitionFor(table, row, hasRoom)
       },
     }
   }
@@ -31,15 +32,16 @@ export async function* notingEmptyLines(groups: RecordGroups, tools: OtherTools)
   const note = skips
     ? `with -Z empty lines are left out; a tombstone is a line "KEY:" with -K :, or --key KEY --value ''`
     : 'an empty line becomes a record; -Z leaves it out as kcat does, but also makes empty keys and values null'
-  function* checked(group: Iterable<ParsedRecord>): Generator<ParsedRecord, void, void> {
-    for (const record of group) {
-      const isEmpty = record.value?.length === 0 && record.key === null
-      if (isEmpty) tools.noteOnce(note)
-      if (!isEmpty || !skips) yield record
-    }
+  const takes = (isEmpty: boolean): boolean => {
+    if (isEmpty) tools.noteOnce(note)
+    return !isEmpty || !skips
   }
   if (!skips && !tools.has('-P -l')) return yield* groups
-  for await (const group of groups) yield checked(group)
+  for await (const group of groups) yield takenRows(group, isEmptyLine, takes)
+}
+
+function isEmptyLine(table: InputTable, row: number): boolean {
+  return table.lengthOf(row, VALUE) === 0 && table.lengthOf(row, KEY) < 0
 }
 
 /** What notes for each batch that kcat reads transactions in another way; undefined if there is nothing to note. */

@@ -1,6 +1,8 @@
 import { InvalidArgumentError } from '../errors.ts'
 import { crc32c } from '../bytes/checksum.ts'
 import { int64ToNumber, putInt64 } from '../bytes/int64.ts'
+import { encodeVarint } from '../bytes/varint.ts'
+import { Views } from '../bytes/views.ts'
 import {
   NO_PARTITION_LEADER_EPOCH,
   NO_PRODUCER_EPOCH,
@@ -10,8 +12,16 @@ import {
 } from './batch.ts'
 import { compress, compressionTypeId, type CompressionType } from './compression.ts'
 import { encodeEndTransactionMarker, type EndTransactionMarker } from './control-record.ts'
+import type { InputTable } from './input-table.ts'
 import { checkBigint, checkedRecord, type NewRecord } from './new-record.ts'
-import { encodeRecord, sizeOfRecord, sizeOfRecordBody, type RecordInput } from './record.ts'
+import {
+  encodeDeltas,
+  encodeRecord,
+  sizeOfDeltas,
+  sizeOfRecord,
+  sizeOfRecordBody,
+  type RecordInput,
+} from './record.ts'
 import { encodeAttributes } from './record-batch.ts'
 import {
   ATTRIBUTES_POSITION,
@@ -104,6 +114,7 @@ const DELTA_WITHOUT_BIGINT = 0x40000000
 const LEAST_CAPACITY = 1024
 const MAX_CAPACITY = 1024 * 1024
 let nextCapacity = LEAST_CAPACITY
+const NO_INT64 = 2n ** 64n
 const NO_MEMORY = Buffer.alloc(0)
 
 /**
@@ -126,6 +137,10 @@ export class BatchBuilder {
   #baseMs = NaN
   #maxTimestamp = NO_TIMESTAMP
   #maxMs = -1
+  #views: Views | undefined
+  /** The timestamp of the last row, which the next one mostly shares, and its delta. No int64 equals it at first. */
+  #rowTimestamp = NO_INT64
+  #rowDelta: number | bigint = 0
 
   constructor(options: BatchBuilderOptions = {}) {
     const { producerId = NO_PRODUCER_ID, producerEpoch = NO_PRODUCER_EPOCH } = options
@@ -167,7 +182,7 @@ export class BatchBuilder {
       delta < DELTA_WITHOUT_BIGINT &&
       Number.isSafeInteger(ms)
     ) {
-      return delta
+      return delta | 0
     }
     return BigInt.asIntN(64, timestamp - (this.#baseTimestamp ?? timestamp))
   }
@@ -220,6 +235,59 @@ export class BatchBuilder {
     this.#append(offsetDelta, ms, timestamp, checkedRecord(record), Infinity)
   }
 
+  /**
+   * {@link sizeWith} for a row of a table.
+   * @internal
+   */
+  sizeWithRow(table: InputTable, row: number): number {
+    const timestamp = table.timestampOf(row) ?? table.defaultTimestamp
+    const delta = this.#timestampDelta(int64ToNumber(timestamp), timestamp)
+    return (
+      this.#length +
+      sizeOfRecord(sizeOfDeltas(this.#lastOffsetDelta + 1, delta) + table.fieldsSize(row))
+    )
+  }
+
+  /**
+   * {@link appendWithin} for the rows of a table from `start` up to `end`.
+   * @returns the first row that was not added
+   * @internal
+   */
+  appendRows(maxBytes: number, table: InputTable, start: number, end: number): number {
+    for (let row = start; row < end; row++) {
+      const timestamp = table.timestampOf(row) ?? table.defaultTimestamp
+      const isOtherTime = this.#count === 0 || timestamp !== this.#rowTimestamp
+      const delta = isOtherTime ? this.#checkedDelta(timestamp) : this.#rowDelta
+      const offsetDelta = this.#lastOffsetDelta + 1
+      const bodySize = sizeOfDeltas(offsetDelta, delta) + table.fieldsSize(row)
+      const size = sizeOfRecord(bodySize)
+      if (this.#length + size > maxBytes && this.#count > 0) return row
+      this.#reserve(size)
+      const buffer = this.#buffer
+      if (this.#views?.bytes !== buffer) this.#views = new Views(buffer)
+      const at = encodeDeltas(
+        buffer,
+        encodeVarint(buffer, this.#length, bodySize),
+        offsetDelta,
+        delta,
+      )
+      this.#length = table.encodeFields(row, this.#views, at)
+      this.#count++
+      this.#lastOffsetDelta = offsetDelta
+      if (!isOtherTime) continue
+      this.#rowTimestamp = timestamp
+      this.#rowDelta = delta
+      this.#raiseMaxTimestamp(int64ToNumber(timestamp), timestamp)
+    }
+    return end
+  }
+
+  #checkedDelta(timestamp: bigint): number | bigint {
+    const ms = checkedTimestamp(timestamp, this.#options)
+    if (this.#baseTimestamp === undefined) this.#setBaseTimestamp(timestamp)
+    return this.#timestampDelta(ms, timestamp)
+  }
+
   get #lastOffset(): bigint {
     return this.#baseOffset + BigInt(this.#lastOffsetDelta)
   }
@@ -246,12 +314,16 @@ export class BatchBuilder {
     this.#length = encodeRecord(this.#buffer, at, bodySize, offsetDelta, timestampDelta, record)
     this.#count++
     this.#lastOffsetDelta = offsetDelta
+    this.#raiseMaxTimestamp(ms, timestamp)
+    return true
+  }
+
+  #raiseMaxTimestamp(ms: number, timestamp: bigint): void {
     // Rounded numbers keep the order of what they were made from, but for those that became equal.
     if (ms > this.#maxMs || (ms > Number.MAX_SAFE_INTEGER && timestamp > this.#maxTimestamp)) {
       this.#maxMs = ms
       this.#maxTimestamp = timestamp
     }
-    return true
   }
 
   #reserve(bytes: number): void {

@@ -7,12 +7,11 @@ const SEED = 0x9747b28c
 const M = 0x5bd1e995
 const R = 24
 
-/** The hash of a key as an int32. */
-export function murmur2(key: Uint8Array): number {
-  const { length } = key
-  let h = SEED ^ length
-  let at = 0
-  for (; at + 4 <= length; at += 4) {
+/** The hash of a key, or of a part of these bytes, as an int32. */
+export function murmur2(key: Uint8Array, start = 0, end = key.length): number {
+  let h = SEED ^ (end - start)
+  let at = start
+  for (; at + 4 <= end; at += 4) {
     let k =
       (key[at] ?? 0) |
       ((key[at + 1] ?? 0) << 8) |
@@ -22,8 +21,8 @@ export function murmur2(key: Uint8Array): number {
     k ^= k >>> R
     h = Math.imul(h, M) ^ Math.imul(k, M)
   }
-  if (at < length) {
-    for (let i = length - 1; i >= at; i--) h ^= (key[i] ?? 0) << (8 * (i - at))
+  if (at < end) {
+    for (let i = end - 1; i >= at; i--) h ^= (key[i] ?? 0) << (8 * (i - at))
     h = Math.imul(h, M)
   }
   h ^= h >>> 13
@@ -32,6 +31,11 @@ export function murmur2(key: Uint8Array): number {
 }
 
 /** The partition of a key, which may be empty, among all partitions of its topic, whether they are available or not. */
-export function partitionForKey(key: Uint8Array, partitionCount: number): number {
-  return (murmur2(key) & 0x7fffffff) % partitionCount
+export function partitionForKey(
+  key: Uint8Array,
+  partitionCount: number,
+  start = 0,
+  end = key.length,
+): number {
+  return (murmur2(key, start, end) & 0x7fffffff) % partitionCount
 }

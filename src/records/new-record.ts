@@ -1,6 +1,5 @@
 import { types } from 'node:util'
 import { InvalidArgumentError } from '../errors.ts'
-import { RecordSpans } from './record-spans.ts'
 import type { RecordInput } from './record.ts'
 
 /** A record as a program gives it to a builder. A missing key or value is null. */
@@ -18,7 +17,7 @@ export interface NewRecord {
  * @throws InvalidArgumentError for a field of the wrong type
  */
 export function checkedRecord(record: NewRecord): RecordInput {
-  if (record instanceof RecordSpans || isComplete(record)) return record
+  if (isComplete(record)) return record
   const given: unknown = record
   if (typeof given !== 'object' || given === null || Array.isArray(given) || isBytes(given)) {
     throw wrongType('a record', 'an object such as { key, value }', given)

@@ -1,6 +1,5 @@
 import { encodeVarint, encodeVarlong, sizeOfVarint, sizeOfVarlong } from '../bytes/varint.ts'
 import { DecompressedTooLargeError, InvalidRecordError, type Place } from '../errors.ts'
-import { RecordSpans } from './record-spans.ts'
 
 /**
  * One record inside a v2 batch.
@@ -398,12 +397,7 @@ export function sizeOfRecordBody(
   timestampDelta: number | bigint,
   record: RecordInput,
 ): number {
-  let size = 1 + sizeOfVarint(offsetDelta)
-  size +=
-    typeof timestampDelta === 'number'
-      ? sizeOfVarint(timestampDelta)
-      : sizeOfVarlong(timestampDelta)
-  if (record instanceof RecordSpans) return size + record.fieldsSize
+  let size = sizeOfDeltas(offsetDelta, timestampDelta)
   size += sizeOfNullable(record.key) + sizeOfNullable(record.value)
   const headers = record.headers ?? NO_HEADERS
   if (headers.length === 0) return size + 1
@@ -412,7 +406,17 @@ export function sizeOfRecordBody(
   return size
 }
 
-function sizeOfNullable(bytes: Uint8Array | null): number {
+/** Size of what {@link encodeDeltas} writes. */
+export function sizeOfDeltas(offsetDelta: number, timestampDelta: number | bigint): number {
+  const timestampSize =
+    typeof timestampDelta === 'number'
+      ? sizeOfVarint(timestampDelta)
+      : sizeOfVarlong(timestampDelta)
+  return 1 + timestampSize + sizeOfVarint(offsetDelta)
+}
+
+/** Size of what {@link encodeNullable} writes. */
+export function sizeOfNullable(bytes: Uint8Array | null): number {
   return bytes === null ? 1 : sizeOfVarint(bytes.length) + bytes.length
 }
 
@@ -434,14 +438,7 @@ export function encodeRecord(
   timestampDelta: number | bigint,
   record: RecordInput,
 ): number {
-  at = encodeVarint(target, at, bodySize)
-  target[at++] = 0
-  at =
-    typeof timestampDelta === 'number'
-      ? encodeVarint(target, at, timestampDelta)
-      : encodeVarlong(target, at, timestampDelta)
-  at = encodeVarint(target, at, offsetDelta)
-  if (record instanceof RecordSpans) return record.encodeFields(target, at)
+  at = encodeDeltas(target, encodeVarint(target, at, bodySize), offsetDelta, timestampDelta)
   at = encodeNullable(target, at, record.key)
   at = encodeNullable(target, at, record.value)
   const headers = record.headers ?? NO_HEADERS
@@ -453,7 +450,23 @@ export function encodeRecord(
   return at
 }
 
-function encodeNullable(target: Buffer, at: number, bytes: Uint8Array | null): number {
+/** Writes the attributes and the two deltas that follow the length of a record, and returns the index after them. */
+export function encodeDeltas(
+  target: Buffer,
+  at: number,
+  offsetDelta: number,
+  timestampDelta: number | bigint,
+): number {
+  target[at++] = 0
+  at =
+    typeof timestampDelta === 'number'
+      ? encodeVarint(target, at, timestampDelta)
+      : encodeVarlong(target, at, timestampDelta)
+  return encodeVarint(target, at, offsetDelta)
+}
+
+/** Writes a key or value after its length, and returns the index after it. */
+export function encodeNullable(target: Buffer, at: number, bytes: Uint8Array | null): number {
   if (bytes === null) {
     target[at] = 1 // -1
     return at + 1

@@ -85,6 +85,8 @@ export class Utf8Converter {
       this.#held.length === 0 ? chunk : Buffer.concat([this.#held, chunk]),
       false,
     )
+    // The caller may use the memory of the chunk again.
+    this.#held = Buffer.from(this.#held)
   }
 
   *end(): Generator<Buffer, void, void> {

@@ -12,6 +12,7 @@ import { startBroker, type Broker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { rowOf } from '../support/input.ts'
 
 const NASTY = [
   '{"timestamp":-1,"key":null,"value":null,"headers":[["a",null],["a",""],["a",{"base64":"/w=="}]]}',
@@ -131,9 +132,9 @@ describe('append to a topic', () => {
     opened.push(() => cluster.close())
     const options = { batchBytes: 1, compressionType: 'none' } as const
     const appender = await TopicAppender.open(cluster, 'orders', options)
-    appender.add(1n, { key: null, value: Buffer.from('one') })
-    appender.add(1n, { key: null, value: Buffer.alloc(2_000_000) })
-    appender.add(1n, { key: null, value: Buffer.from('three') })
+    appender.add(rowOf({ timestamp: 1n, key: null, value: Buffer.from('one') }))
+    appender.add(rowOf({ timestamp: 1n, key: null, value: Buffer.alloc(2_000_000) }))
+    appender.add(rowOf({ timestamp: 1n, key: null, value: Buffer.from('three') }))
     await expect(appender.flush()).rejects.toMatchObject({ kafkaError: 'MESSAGE_TOO_LARGE' })
     expect(appender.hasPending).toBe(false)
     expect(await contents(join(dir, 'orders-0'))).toHaveLength(1)

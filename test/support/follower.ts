@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { Kafka, logLevel } from 'kafkajs'
 import { onTestFinished } from 'vitest'
 import { appendToTopic } from '../../src/operations/cluster/append.ts'
+import { rowOf } from './input.ts'
 
 const BIN = fileURLToPath(new URL('../../bin/dev.js', import.meta.url))
 
@@ -43,7 +44,7 @@ export async function put(
     },
     async (sink) => {
       for (const [index, value] of values.entries())
-        sink.add(BigInt(firstTimestamp + index), { key: null, value: Buffer.from(value) })
+        sink.add(rowOf({ timestamp: BigInt(firstTimestamp + index), key: null, value: Buffer.from(value) }))
       await sink.flush()
     },
   )

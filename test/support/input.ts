@@ -3,6 +3,7 @@ import type { ImportFormat } from '../../src/operations/input/format-names.ts'
 import { type TextOptions, textRecords } from '../../src/operations/input/formats.ts'
 import { Input } from '../../src/operations/input/input.ts'
 import type { RecordGroups } from '../../src/operations/input/record.ts'
+import { type InputRecord, type InputRows, InputTable } from '../../src/records/input-table.ts'
 
 /** A record of an input, in memory of its own. */
 export interface KeptRecord {
@@ -12,16 +13,26 @@ export interface KeptRecord {
   readonly headers: { readonly key: Buffer; readonly value: Buffer | null }[]
 }
 
+/** A table that has one record. */
+export function rowOf(record: InputRecord): InputRows {
+  const table = new InputTable()
+  table.add(record)
+  return { table, start: 0, end: 1 }
+}
+
 export async function kept(groups: RecordGroups): Promise<KeptRecord[]> {
   const copy = (bytes: Uint8Array | null): Buffer | null => bytes && Buffer.from(bytes)
   const records: KeptRecord[] = []
   for await (const group of groups) {
-    for (const { timestamp, key, value, headers } of group) {
-      const copies = headers.map((each) => ({
-        key: Buffer.from(each.key),
-        value: copy(each.value),
-      }))
-      records.push({ timestamp, key: copy(key), value: copy(value), headers: copies })
+    for (const { table, start, end } of group) {
+      for (let row = start; row < end; row++) {
+        const { timestamp, key, value, headers } = table.recordAt(row)
+        const copies = headers.map((each) => ({
+          key: Buffer.from(each.key),
+          value: copy(each.value),
+        }))
+        records.push({ timestamp, key: copy(key), value: copy(value), headers: copies })
+      }
     }
   }
   return records

@@ -24,7 +24,8 @@ export function batchFeed(
     const splitter = new BatchSplitter(input.name, Math.max(segmentBytes, maxMessageBytes))
     try {
       for await (const chunk of untilAborted(input.chunks(), options.signal)) {
-        for (const bytes of splitter.push(chunk)) {
+        // The splitter keeps the end of a chunk, whose memory the input uses again.
+        for (const bytes of splitter.push(Buffer.from(chunk))) {
           if (as === 'follower' && !allowLowerEpoch) refuseLowerEpoch(log, bytes)
           appender.appendBatch(bytes, as)
         }

@@ -22,7 +22,12 @@ export function dryRunFileSystem(): FileSystem {
 export async function countRecords(feed: RecordFeed): Promise<number> {
   let count = 0
   const nothing = (): undefined => undefined
-  await feed({ hasPending: false, add: () => void count++, appendReady: nothing, flush: nothing })
+  await feed({
+    hasPending: false,
+    add: ({ start, end }) => void (count += end - start),
+    appendReady: nothing,
+    flush: nothing,
+  })
   return count
 }
 

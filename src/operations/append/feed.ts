@@ -1,6 +1,7 @@
-import type { RecordInput } from '../../records/record.ts'
+import { padded } from '../../bytes/copy-range.ts'
+import { type Headers, type InputRows, KEY, VALUE } from '../../records/input-table.ts'
 import { isSlower } from '../input/is-slower.ts'
-import type { Headers, ParsedRecord, RecordGroups } from '../input/record.ts'
+import type { RecordGroups } from '../input/record.ts'
 import { likelyUnit, timestampText } from '../scan/segment-age.ts'
 import type { RecordFeed, RecordSink } from './sink.ts'
 import { untilAborted } from '../../concurrency/unless-aborted.ts'
@@ -31,16 +32,19 @@ export interface FeedOptions {
 /** Adds the records of an input as they arrive. The records before an invalid one are appended. */
 export function recordFeed(input: RecordGroups, options: FeedOptions): RecordFeed {
   const groups = untilAborted(input, options.signal)
-  const { headers = [], key, emptyAsNull, lingerMs } = options
-  const isAsRead = headers.length === 0 && key === undefined && emptyAsNull !== true
+  const { lingerMs } = options
+  const complete = completing(options)
   let isUnitNoted = false
-  // A log refuses timestamps in larger units itself.
-  const noteSeconds = (timestamp: bigint): void => {
-    if (likelyUnit(timestamp) !== 'seconds') return
+  const add = (sink: RecordSink, rows: InputRows): void => {
+    const found = isUnitNoted ? undefined : findSeconds(rows)
+    if (found === undefined) return sink.add(rows)
+    const { row, timestamp } = found
+    if (row > rows.start) sink.add({ ...rows, end: row })
     isUnitNoted = true
     options.onNote(
       `the timestamp ${timestamp} is ${timestampText(timestamp)}; retention by time deletes records that old`,
     )
+    sink.add({ ...rows, start: row })
   }
   return async (sink) => {
     try {
@@ -49,12 +53,10 @@ export function recordFeed(input: RecordGroups, options: FeedOptions): RecordFee
         : withPauses(groups, lingerMs, sink)) {
         // One time for a whole group: asking the clock for each line took longer than checking its batch.
         const arrivedAt = options.now()
-        for (const record of group) {
-          const { timestamp } = record
-          if (timestamp !== undefined && !isUnitNoted && timestamp < MAX_SECONDS)
-            noteSeconds(timestamp)
-          const whole = isAsRead ? record : completed(record, options)
-          sink.add(timestamp ?? arrivedAt, whole, record.partition)
+        for (const rows of group) {
+          rows.table.defaultTimestamp = arrivedAt
+          complete(rows)
+          add(sink, rows)
         }
         const appended = sink.appendReady()
         if (appended !== undefined) await appended
@@ -66,13 +68,36 @@ export function recordFeed(input: RecordGroups, options: FeedOptions): RecordFee
   }
 }
 
-/** A record with what the options add to each. */
-function completed({ key, value, headers }: ParsedRecord, options: FeedOptions): RecordInput {
-  const { emptyAsNull = false } = options
-  return {
-    key: (emptyAsNull && key?.length === 0 ? null : key) ?? options.key ?? null,
-    value: emptyAsNull && value?.length === 0 ? null : value,
-    headers: [...headers, ...(options.headers ?? [])],
+/** The first timestamp that looks like seconds. A log refuses timestamps in larger units itself. */
+function findSeconds({
+  table,
+  start,
+  end,
+}: InputRows): { readonly row: number; readonly timestamp: bigint } | undefined {
+  for (let row = start; row < end; row++) {
+    const timestamp = table.timestampOf(row)
+    if (timestamp !== undefined && timestamp < MAX_SECONDS && likelyUnit(timestamp) === 'seconds')
+      return { row, timestamp }
+  }
+  return undefined
+}
+
+/** Returns the function that gives rows what the options add to each record. */
+function completing({
+  headers = [],
+  key,
+  emptyAsNull = false,
+}: FeedOptions): (rows: InputRows) => void {
+  const given = key && { source: padded(key), length: key.length }
+  return ({ table, start, end }) => {
+    table.setCommonHeaders(headers)
+    if (given === undefined && !emptyAsNull) return
+    for (let row = start; row < end; row++) {
+      if (emptyAsNull && table.lengthOf(row, KEY) === 0) table.setBytes(row, KEY, null)
+      if (emptyAsNull && table.lengthOf(row, VALUE) === 0) table.setBytes(row, VALUE, null)
+      if (given !== undefined && table.lengthOf(row, KEY) < 0)
+        table.setRange(row, KEY, given.source, 0, given.length)
+    }
   }
 }
 

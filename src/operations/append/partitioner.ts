@@ -1,9 +1,10 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { crc32 } from '../../bytes/checksum.ts'
+import type { Views } from '../../bytes/views.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { partitionForKey } from '../../records/murmur2.ts'
-import type { RecordInput } from '../../records/record.ts'
+import { type Headers, type InputTable, KEY } from '../../records/input-table.ts'
 import { messageOf } from '../../platform/system-errors.ts'
 import { nameLike } from '../../text/name-like.ts'
 
@@ -26,18 +27,17 @@ export interface RecordToPartition {
   readonly topic: string
   readonly key: Uint8Array | null
   readonly value: Uint8Array | null
-  readonly headers: NonNullable<RecordInput['headers']>
+  readonly headers: Headers
   /** How many partitions the topic has. */
   readonly partitions: number
 }
 
+/** Whether a record fits into an open batch of a partition. */
+export type HasRoom = (partition: number, row: number) => boolean
+
 export interface Partitioner {
-  /**
-   * The partition of the next record, from 0.
-   *
-   * @param hasRoom whether the record fits into an open batch of a partition
-   */
-  partitionFor(record: RecordInput, hasRoom: (partition: number) => boolean): number
+  /** The partition of the next record, from 0. */
+  partitionFor(table: InputTable, row: number, hasRoom: HasRoom): number
 }
 
 export interface PartitionerOptions {
@@ -70,14 +70,9 @@ export async function partitionerOf(name: string): Promise<PartitionerFactory> {
   }
   const choose = await loadFunction(name)
   return ({ topic, partitions }) => ({
-    partitionFor: ({ key, value, headers = [] }) => {
-      const partition = choose({
-        ...{ topic, key: copyOf(key), value: copyOf(value), partitions },
-        headers: headers.map((header) => ({
-          key: Buffer.from(header.key),
-          value: copyOf(header.value),
-        })),
-      })
+    partitionFor: (table, row) => {
+      const { key, value, headers } = table.recordAt(row)
+      const partition = choose({ topic, key, value, partitions, headers })
       if (Number.isInteger(partition) && Number(partition) >= 0 && Number(partition) < partitions) {
         return Number(partition)
       }
@@ -87,11 +82,6 @@ export async function partitionerOf(name: string): Promise<PartitionerFactory> {
       )
     },
   })
-}
-
-/** A module gets Buffers of its own, because the readers use their memory again. */
-function copyOf(bytes: Uint8Array | null): Buffer | null {
-  return bytes === null ? null : Buffer.from(bytes)
 }
 
 async function loadFunction(path: string): Promise<(record: RecordToPartition) => unknown> {
@@ -117,25 +107,22 @@ function builtIn(name: PartitionerName, options: PartitionerOptions): Partitione
   const { partitions } = options
   const sticky = new StickyPartitioner(options)
   const keyed = (
-    hash: (key: Uint8Array) => number,
-    isKey: (key: Uint8Array) => boolean,
+    leastKeyBytes: number,
+    choose: (source: Views, start: number, end: number) => number,
   ): Partitioner => ({
-    partitionFor: (record, hasRoom) => {
-      // A reader's record makes a new view each time that its key is asked for.
-      const { key } = record
-      return key !== null && isKey(key) ? hash(key) : sticky.partitionFor(record, hasRoom)
+    partitionFor: (table, row, hasRoom) => {
+      const length = table.lengthOf(row, KEY)
+      if (length < leastKeyBytes) return sticky.partitionFor(table, row, hasRoom)
+      const start = table.startOf(row, KEY)
+      return choose(table.sourceOf(row, KEY), start, start + length)
     },
   })
   switch (name) {
     case 'murmur2':
-      return keyed(
-        (key) => partitionForKey(key, partitions),
-        () => true,
-      )
+      return keyed(0, ({ bytes }, start, end) => partitionForKey(bytes, partitions, start, end))
     case 'crc32':
-      return keyed(
-        (key) => crc32PartitionForKey(key, partitions),
-        (key) => key.length > 0,
+      return keyed(1, (source, start, end) =>
+        crc32PartitionForKey(source.of(start, end), partitions),
       )
     case 'uniform-sticky':
       return sticky
@@ -151,8 +138,8 @@ export function crc32PartitionForKey(key: Uint8Array, partitions: number): numbe
   return crc32(key) % partitions
 }
 
-/** Bytes of a record around its key, value and headers, about. */
-const RECORD_OVERHEAD = 8
+/** Bytes of a record before its key, about. */
+const RECORD_OVERHEAD = 5
 
 /** Keeps one partition until it got a batch's worth of bytes and no open batch would be split, then draws another. */
 class StickyPartitioner implements Partitioner {
@@ -170,20 +157,14 @@ class StickyPartitioner implements Partitioner {
     return Math.floor(random() * partitions)
   }
 
-  partitionFor(record: RecordInput, hasRoom: (partition: number) => boolean): number {
+  partitionFor(table: InputTable, row: number, hasRoom: HasRoom): number {
     const { batchBytes } = this.#options
-    const isEnough = this.#bytes >= batchBytes && !hasRoom(this.#current)
+    const isEnough = this.#bytes >= batchBytes && !hasRoom(this.#current, row)
     if (isEnough || this.#bytes >= 2 * batchBytes) {
       this.#current = this.#draw()
       this.#bytes = 0
     }
-    this.#bytes += sizeOf(record)
+    this.#bytes += RECORD_OVERHEAD + table.fieldsSize(row)
     return this.#current
   }
-}
-
-function sizeOf({ key, value, headers = [] }: RecordInput): number {
-  let size = RECORD_OVERHEAD + (key?.length ?? 0) + (value?.length ?? 0)
-  for (const header of headers) size += 2 + header.key.length + (header.value?.length ?? 0)
-  return size
 }

@@ -1,7 +1,7 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { InvalidArgumentError } from '../../errors.ts'
-import type { RecordInput } from '../../records/record.ts'
+import type { InputRows, InputTable } from '../../records/input-table.ts'
 import {
   diskFileSystem,
   isDataRoot,
@@ -72,22 +72,25 @@ export async function appendToRoot(
 
 /** The directory of a record, undefined for one that is left out. */
 type FolderOf = (
-  record: RecordInput,
-  from: string | undefined,
-  hasRoom: (folder: string) => boolean,
+  table: InputTable,
+  row: number,
+  opened: ReadonlyMap<string, FolderAppender>,
 ) => string | undefined
 
 /** The log of a cluster is nothing without its elections and snapshots, and would keep brokers from the directory. */
 function exportedName(root: string, onNote: (text: string) => void): FolderOf {
   let isNoted = false
-  return (_, from) => {
+  let checked: string | undefined
+  return (table, row) => {
+    const from = table.partitionOf(row)
     if (from === METADATA_FOLDER) {
       if (!isNoted)
         onNote(`the records of ${METADATA_FOLDER} are left out: they describe another cluster`)
       isNoted = true
       return undefined
     }
-    if (from !== undefined && isLivePartitionFolder(from)) return from
+    if (from !== undefined && (from === checked || isLivePartitionFolder(from)))
+      return (checked = from)
     if (from === undefined) throw unnamedPartition(root)
     throw new InvalidArgumentError(`"${from}" is not the name of a partition`, {
       hint: 'give --topic for a log directory, or the directory of one partition',
@@ -120,12 +123,17 @@ function chosenName(
   { batchBytes = DEFAULT_BATCH_BYTES }: FolderAppendOptions,
 ): FolderOf {
   const chooser = partitioner({ topic, partitions, batchBytes })
-  return (record, _, hasRoom) => {
-    const partition = chooser.partitionFor(record, (each) =>
-      hasRoom(partitionFolderName(topic, each)),
+  const names: string[] = []
+  const nameOf = (partition: number): string =>
+    (names[partition] ??= partitionFolderName(topic, partition))
+  return (table, row, opened) =>
+    nameOf(
+      chooser.partitionFor(
+        table,
+        row,
+        (each) => opened.get(nameOf(each))?.appender.hasRoomFor(table, row) === true,
+      ),
     )
-    return partitionFolderName(topic, partition)
-  }
 }
 
 function partitionCount(
@@ -199,15 +207,13 @@ class RootSink implements RecordSink {
     return [...this.#folders.values()].some(({ appender }) => appender.hasPending)
   }
 
-  add(timestamp: bigint, record: RecordInput, from?: string): void {
-    const name = this.#folderOf(
-      record,
-      from,
-      (each) => this.#folders.get(each)?.appender.hasRoomFor(timestamp, record) === true,
-    )
-    if (name === undefined) return
-    const folder = this.#folders.get(name) ?? this.#open(name)
-    folder.appender.add(timestamp, record)
+  add({ table, start, end }: InputRows): void {
+    for (let row = start; row < end; row++) {
+      const name = this.#folderOf(table, row, this.#folders)
+      if (name === undefined) continue
+      const folder = this.#folders.get(name) ?? this.#open(name)
+      folder.appender.add({ table, start: row, end: row + 1 })
+    }
   }
 
   appendReady(): undefined {

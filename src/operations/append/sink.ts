@@ -1,4 +1,4 @@
-import type { RecordInput } from '../../records/record.ts'
+import type { InputRows } from '../../records/input-table.ts'
 import type { AppendTotals } from '../../storage/index.ts'
 
 /** The default size of a batch before compression. */
@@ -8,12 +8,8 @@ export const DEFAULT_BATCH_BYTES = 16_384
 export interface RecordSink {
   /** Whether records wait, for their batch to become full or to be appended. */
   readonly hasPending: boolean
-  /**
-   * Copies the record, whose bytes the caller may then use again.
-   *
-   * @param from name of the partition that the record was exported from
-   */
-  add(timestamp: bigint, record: RecordInput, from?: string): void
+  /** Copies the records, whose table the caller may then fill again. */
+  add(rows: InputRows): void
   /** Appends the full batches. */
   appendReady(): void | Promise<void>
   /** Appends everything that waits. */

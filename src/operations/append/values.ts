@@ -2,15 +2,14 @@ import { createReadStream, statSync } from 'node:fs'
 import { InvalidArgumentError, InvalidInputError } from '../../errors.ts'
 import { isStdin } from '../input/input.ts'
 import { inMebibytes, MAX_LINE_BYTES } from '../input/limits.ts'
-import { NO_HEADERS, type ParsedRecord, type RecordGroups } from '../input/record.ts'
+import type { RecordGroups } from '../input/record.ts'
+import { TableFiller } from '../input/table-filler.ts'
 
 /** A record without a key for each value. */
 export async function* valueRecords(values: readonly Uint8Array[]): RecordGroups {
-  function* records(): Generator<ParsedRecord, void, void> {
-    for (const value of values)
-      yield { key: null, value, headers: NO_HEADERS, timestamp: undefined, partition: undefined }
-  }
-  yield await Promise.resolve(records())
+  yield await Promise.resolve(
+    new TableFiller().rowsOf(values.map((value) => ({ key: null, value }))),
+  )
 }
 
 /** All bytes of a file or of stdin. Unlike an `Input` it leaves gzip packed, because the file itself is the value. */

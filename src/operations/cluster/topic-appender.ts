@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict'
 import {
   defaultPartitioner,
+  type HasRoom,
   type Partitioner,
   type PartitionerFactory,
 } from '../append/partitioner.ts'
 import { DEFAULT_BATCH_BYTES, type PartitionTotals, type RecordSink } from '../append/sink.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import type { CompressionType } from '../../records/compression.ts'
-import type { RecordInput } from '../../records/record.ts'
+import type { InputRows } from '../../records/input-table.ts'
 import { batchAt } from '../../records/batches.ts'
 import { incrementSequence, RecordBatch } from '../../records/record-batch.ts'
 import { rewriteBatch } from '../../records/rewrite.ts'
@@ -103,26 +104,37 @@ export class TopicAppender implements RecordSink {
     return this.#sender.hasPending || this.#lanes.some(({ builder }) => builder !== undefined)
   }
 
-  add(timestamp: bigint, record: RecordInput, from?: string): void {
-    const { partition, batchBytes = DEFAULT_BATCH_BYTES, compressionType } = this.#options
-    const hasRoom = (each: number): boolean =>
-      (this.#lane(each).builder?.sizeWith(timestamp, record) ?? Infinity) <= batchBytes
-    const to = partition === undefined ? this.#partitioner.partitionFor(record, hasRoom) : undefined
-    this.#options.onRecord?.(timestamp, from, to)
-    const lane = this.#lane(to ?? 0)
-    if (lane.builder?.appendWithin(batchBytes, timestamp, record) !== true) {
-      finishBatch(lane, this.#spare, this.#options)
-      lane.memory =
-        this.#spare.pop() ?? Buffer.allocUnsafeSlow(Math.min(batchBytes, DEFAULT_BATCH_BYTES))
-      lane.builder = new BatchBuilder({
-        memory: lane.memory,
-        compressionType,
-        allowsBefore1970: true,
-        ...(lane.producer && { ...lane.producer, baseSequence: lane.nextSequence }),
-      })
-      lane.builder.append(timestamp, record)
+  add({ table, start, end }: InputRows): void {
+    const { partition, batchBytes = DEFAULT_BATCH_BYTES, onRecord } = this.#options
+    const hasRoom: HasRoom = (each, row) =>
+      (this.#lane(each).builder?.sizeWithRow(table, row) ?? Infinity) <= batchBytes
+    for (let row = start; row < end; row++) {
+      const to =
+        partition === undefined ? this.#partitioner.partitionFor(table, row, hasRoom) : undefined
+      onRecord?.(table.timestampOf(row) ?? table.defaultTimestamp, table.partitionOf(row), to)
+      const lane = this.#lane(to ?? 0)
+      for (let isAdded = false; !isAdded;) {
+        const builder = (lane.builder ??= this.#newBuilder(lane))
+        isAdded = builder.appendRows(batchBytes, table, row, row + 1) > row
+        if (!isAdded || builder.uncompressedSize >= batchBytes)
+          finishBatch(lane, this.#spare, this.#options)
+      }
     }
-    if (lane.builder.uncompressedSize >= batchBytes) finishBatch(lane, this.#spare, this.#options)
+  }
+
+  #newBuilder(lane: Lane): BatchBuilder {
+    const { batchBytes = DEFAULT_BATCH_BYTES, compressionType } = this.#options
+    const { producer } = lane
+    lane.memory =
+      this.#spare.pop() ?? Buffer.allocUnsafeSlow(Math.min(batchBytes, DEFAULT_BATCH_BYTES))
+    return new BatchBuilder({
+      memory: lane.memory,
+      compressionType,
+      allowsBefore1970: true,
+      producerId: producer?.producerId,
+      producerEpoch: producer?.producerEpoch,
+      baseSequence: producer && lane.nextSequence,
+    })
   }
 
   #lane(partition: number): Lane {

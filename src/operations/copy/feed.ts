@@ -1,4 +1,5 @@
 import type { RecordFeed } from '../append/sink.ts'
+import { TableFiller } from '../input/table-filler.ts'
 import { consume, type ConsumeOptions } from '../read/consume.ts'
 import type { RecordSource } from '../read/record-source.ts'
 
@@ -13,6 +14,7 @@ export function recordsOf(
   },
 ): RecordFeed {
   return async (sink) => {
+    const filler = new TableFiller()
     let doneBytes = 0
     let batches = 0
     try {
@@ -23,9 +25,7 @@ export function recordsOf(
           await consume(pass, source, {
             ...options,
             take: async ({ batch, records }) => {
-              for (const { timestamp, key, value, headers } of records()) {
-                sink.add(timestamp, { key, value, headers }, source.name)
-              }
+              for (const rows of filler.rowsOf(records(), source.name)) sink.add(rows)
               options.onProgress?.((doneBytes += batch.sizeInBytes))
               if (++batches % APPEND_EVERY === 0) await sink.appendReady()
               return true

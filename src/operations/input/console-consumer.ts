@@ -1,7 +1,9 @@
+import type { Views } from '../../bytes/views.ts'
 import { InvalidArgumentError } from '../../errors.ts'
+import type { Headers, InputRecord, InputTable } from '../../records/input-table.ts'
 import type { Encoding, Encodings } from '../read/record-json.ts'
 import { decodeBytes } from './encoding.ts'
-import { atLine, type Headers, NO_HEADERS, type ParsedRecord } from './record.ts'
+import { atLine, NO_HEADERS } from './record.ts'
 import { LINE_FEED, lineFeedsIn, type TextReader } from './text-reader.ts'
 
 /**
@@ -43,13 +45,14 @@ export class ConsoleReader implements TextReader {
     this.#onNote = options.onNote
   }
 
-  *read(bytes: Buffer, isLast: boolean): Generator<ParsedRecord, void, void> {
-    this.position = 0
+  read({ bytes }: Views, isLast: boolean, to: InputTable): void {
     if (this.#fields === undefined && bytes.length < SAMPLE_BYTES && !isLast) return
-    const texts = [...recordTexts(bytes)].slice(0, isLast ? undefined : -1)
-    for (const text of texts) {
+    const sample =
+      this.#fields === undefined ? [...recordTexts(bytes)].slice(0, isLast ? undefined : -1) : []
+    for (const text of recordTexts(bytes.subarray(this.position))) {
+      if (to.isFull || (!isLast && this.position + text.length === bytes.length)) return
       try {
-        if (!SUMMARY.test(text)) yield this.#record(text, texts)
+        if (!SUMMARY.test(text)) to.add(this.#record(text, sample))
       } catch (error) {
         throw atLine(error, this.line)
       }
@@ -58,7 +61,7 @@ export class ConsoleReader implements TextReader {
     }
   }
 
-  #record(text: string, sample: readonly string[]): ParsedRecord {
+  #record(text: string, sample: readonly string[]): InputRecord {
     if (this.#fields === undefined && text.endsWith('\r\n')) this.#lineEnd = '\r\n'
     const { hasHeaders, hasKey } = (this.#fields ??= fieldsIn(sample))
     const line = text.endsWith(this.#lineEnd) ? text.slice(0, -this.#lineEnd.length) : text
@@ -73,7 +76,6 @@ export class ConsoleReader implements TextReader {
       key: hasKey ? this.#bytesOf(fields[count - 1] ?? '', this.#encodings.key, 'the key') : null,
       value: this.#bytesOf(value, this.#encodings.value, 'the value'),
       headers: hasHeaders ? this.#headersOf(fields[0] ?? '') : NO_HEADERS,
-      partition: undefined,
     }
   }
 

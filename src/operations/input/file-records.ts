@@ -5,7 +5,7 @@ import type { ImportFormat } from './format-names.ts'
 import { formatOf, type TextOptions, textRecords } from './formats.ts'
 import { Input } from './input.ts'
 import type { ValueOptions } from './parquet/values.ts'
-import { InvalidLineError, type ParsedRecord, type RecordGroups } from './record.ts'
+import { InvalidLineError, type RecordGroup, type RecordGroups } from './record.ts'
 
 export interface FileOptions extends TextOptions, ValueOptions {
   /** It is found out by default. */
@@ -74,7 +74,7 @@ async function* namingFile(groups: RecordGroups, file: string): RecordGroups {
     error instanceof InvalidLineError
       ? Object.assign(error, { file, message: `${file}, ${error.message}` })
       : error
-  function* recordsOf(group: Iterable<ParsedRecord>): Generator<ParsedRecord, void, void> {
+  function* recordsOf(group: RecordGroup): RecordGroup {
     try {
       yield* group
     } catch (error) {

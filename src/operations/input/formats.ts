@@ -8,7 +8,8 @@ import { JsonReader } from './json/reader.ts'
 import { LineReader, parseSeparator } from './lines.ts'
 import type { RecordGroups } from './record.ts'
 import type { TableOptions } from './table.ts'
-import { asUtf8, recordsIn } from './text-reader.ts'
+import { TableFiller } from './table-filler.ts'
+import { asUtf8, recordsIn, type TextReader } from './text-reader.ts'
 
 export interface TextOptions extends TableOptions {
   /** From `parseCharset`; it is found out by default. */
@@ -77,14 +78,14 @@ export async function* textRecords(
   const isBytes =
     format === 'console' ? isConsoleOutput(start) : KCAT.test(start.toString('latin1'))
   const chunks = isBytes && options.charset === undefined ? input.chunks() : asUtf8(input, options)
-  if (format === 'console') yield* recordsIn(chunks, new ConsoleReader(options))
-  else if (format === 'json' || format === 'ndjson')
-    yield* recordsIn(chunks, new JsonReader(options))
-  else
-    yield* recordsIn(
-      chunks,
-      new CsvReader(format === 'csv' ? ',' : '\t', { ...options, ...options.csv }),
-    )
+  const filler = new TableFiller(options.onNote)
+  yield* recordsIn(chunks, readerOf(format, { ...options, onNote: filler.onNote }), filler)
+}
+
+function readerOf(format: Exclude<ImportFormat, 'parquet'>, options: TextOptions): TextReader {
+  if (format === 'console') return new ConsoleReader(options)
+  if (format === 'json' || format === 'ndjson') return new JsonReader(options)
+  return new CsvReader(format === 'csv' ? ',' : '\t', { ...options, ...options.csv })
 }
 
 /**
@@ -107,6 +108,7 @@ export async function* lineRecords(
   }
   const isText = options.isText || options.charset !== undefined
   const separator = options.separator === undefined ? undefined : parseSeparator(options.separator)
-  const reader = new LineReader({ ...options, isText, separator })
-  yield* recordsIn(isText ? asUtf8(input, options) : input.chunks(), reader)
+  const filler = new TableFiller(options.onNote)
+  const reader = new LineReader({ ...options, isText, separator, onNote: filler.onNote })
+  yield* recordsIn(isText ? asUtf8(input, options) : input.chunks(), reader, filler)
 }

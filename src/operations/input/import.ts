@@ -1,6 +1,7 @@
 import { Readable } from 'node:stream'
 import { InvalidInputError } from '../../errors.ts'
 import { throwIfMachineFailure } from '../../machine-failure.ts'
+import type { InputRows, InputTable } from '../../records/input-table.ts'
 import { type DateOrder, YearLastDates } from './dates.ts'
 import type { ImportDecisions } from './decisions.ts'
 import { type FileOptions, FileRecords, parquetFromPipe } from './file-records.ts'
@@ -10,7 +11,7 @@ import { FORMAT_BYTES } from './formats.ts'
 import { Input } from './input.ts'
 import { lookAhead } from './look-ahead.ts'
 import { type PartitionChoice, PartitionFilter, severalPartitions, topicOf } from './partitions.ts'
-import { InvalidLineError, type ParsedRecord, type RecordGroups } from './record.ts'
+import { InvalidLineError, type RecordGroup, type RecordGroups, takenRows } from './record.ts'
 
 /** A pipe of up to this size is held in memory if it has to be read twice. */
 const MAX_HELD_BYTES = 16 * 1024 * 1024
@@ -70,7 +71,7 @@ export async function openImport(
         canRepeat &&
         !(await hasRecord(
           new FileRecords(files, quiet, replay),
-          ({ partition }) => partition !== first.partition,
+          (partition) => partition !== first.partition,
         ))
       if (!isOne) throw severalPartitions(name, first.partition, canRepeat)
     }
@@ -150,7 +151,7 @@ async function withTopicChoice(
   if (known === undefined) return { choice, groups }
   const topic = topicOf(known)
   if (topic === choice.name) return { choice: named, groups }
-  const isOfOther = ({ partition }: ParsedRecord): boolean =>
+  const isOfOther = (partition: string | undefined): boolean =>
     partition !== undefined && partition !== known && topicOf((known = partition)) !== topic
   const search =
     again === undefined
@@ -164,31 +165,37 @@ async function withTopicChoice(
   return { choice: search.isFound === true ? named : choice, groups: search.groups }
 }
 
+function partitionOf(table: InputTable, row: number): string | undefined {
+  return table.partitionOf(row)
+}
+
 async function* chosen(groups: RecordGroups, filter: PartitionFilter): RecordGroups {
-  function* taken(group: Iterable<ParsedRecord>): Generator<ParsedRecord, void, void> {
-    for (const record of group) if (filter.takes(record.partition)) yield record
-  }
-  for await (const group of groups) yield taken(group)
+  for await (const group of groups)
+    yield takenRows(group, partitionOf, (partition) => filter.takes(partition))
   filter.end()
 }
 
 /** Reads the first record, which stays part of the groups. */
 async function withFirst(
   groups: RecordGroups,
-): Promise<{ readonly first: ParsedRecord | undefined; readonly groups: RecordGroups }> {
+): Promise<{
+  readonly first: { readonly partition: string | undefined } | undefined
+  readonly groups: RecordGroups
+}> {
   for (let next = await groups.next(); next.done !== true; next = await groups.next()) {
     const group = next.value
     const first = group.next()
     if (first.done === true) continue
-    function* whole(record: ParsedRecord): Generator<ParsedRecord, void, void> {
-      yield record
+    function* whole(rows: InputRows): RecordGroup {
+      yield rows
       yield* group
     }
-    async function* all(record: ParsedRecord): RecordGroups {
-      yield whole(record)
+    async function* all(rows: InputRows): RecordGroups {
+      yield whole(rows)
       yield* groups
     }
-    return { first: first.value, groups: all(first.value) }
+    const { table, start } = first.value
+    return { first: { partition: table.partitionOf(start) }, groups: all(first.value) }
   }
   return { first: undefined, groups }
 }
@@ -204,11 +211,11 @@ async function replayOf(input: Input): Promise<Input | undefined> {
 /** Reads the input up to a record that decides what may be appended. */
 async function hasRecord(
   records: FileRecords,
-  isSought: (record: ParsedRecord) => boolean,
+  isSought: (partition: string | undefined) => boolean,
 ): Promise<boolean> {
   try {
     for await (const group of records.groups()) {
-      for (const record of group) if (isSought(record)) return true
+      if (takenRows(group, partitionOf, isSought).next().done !== true) return true
     }
   } catch (error) {
     throwIfMachineFailure(error)

@@ -1,14 +1,22 @@
-import { closeSync, createReadStream, fstatSync, openSync, ReadStream } from 'node:fs'
+import { closeSync, createReadStream, fstatSync, openSync, ReadStream, readSync } from 'node:fs'
 import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
+import { yieldEvery } from '../../concurrency/yield-every.ts'
 import { InvalidArgumentError, InvalidInputError } from '../../errors.ts'
 import { throwIfMachineFailure } from '../../machine-failure.ts'
 import { messageOf } from '../../platform/system-errors.ts'
+import { acquireIoBuffer, releaseIoBuffer } from '../../storage/index.ts'
 import { isGzip } from '../../text/text-file.ts'
 
 const CHUNK_BYTES = 256 * 1024
 const GZIP_FIRST_BYTE = 0x1f
 const GZIP_START_BYTES = 3
+const YIELD_EVERY_MS = 50
+
+/** A stream, or the part of one that an input uses. */
+interface Chunks extends AsyncIterable<Buffer> {
+  destroy(): void
+}
 
 /** The bytes of a file or of stdin, chunk by chunk. Gzip is recognised by its content and unpacked. */
 export class Input {
@@ -16,11 +24,11 @@ export class Input {
   readonly name: string
   /** Of a file, undefined for a pipe or a terminal. */
   readonly sizeInBytes: number | undefined
-  readonly #stream: Readable
+  readonly #stream: Chunks
   readonly #chunks: ReadAhead
   #doneBytes = 0
 
-  constructor(name: string, stream: Readable, sizeInBytes?: number) {
+  constructor(name: string, stream: Chunks, sizeInBytes?: number) {
     this.name = name
     this.sizeInBytes = sizeInBytes
     this.#stream = stream
@@ -38,8 +46,7 @@ export class Input {
       closeSync(fd)
       throw new InvalidArgumentError(`${path} is a directory`, { hint: 'name a file in it' })
     }
-    const stream = createReadStream(path, { fd, highWaterMark: CHUNK_BYTES })
-    return new Input(path, stream, sizeOfFile(fd))
+    return new Input(path, chunksOf(fd, { autoClose: true }), sizeOfFile(fd))
   }
 
   /** How much of {@link sizeInBytes} has been read. */
@@ -52,6 +59,7 @@ export class Input {
     return this.#chunks.start(count)
   }
 
+  /** A chunk is valid until the next one is asked for. */
   chunks(): AsyncIterable<Buffer> {
     return this.#chunks
   }
@@ -62,7 +70,7 @@ export class Input {
   }
 
   async *#counted(): AsyncGenerator<Buffer, void, void> {
-    for await (const chunk of this.#stream as AsyncIterable<Buffer>) {
+    for await (const chunk of this.#stream) {
       this.#doneBytes += chunk.length
       yield chunk
     }
@@ -74,10 +82,34 @@ export function isStdin(path: string | undefined): path is undefined | '-' {
 }
 
 /** Node reads a file on stdin in small chunks, each of which is handed over by another thread. */
-function stdinStream(): Readable {
+function stdinStream(): Chunks {
   const stdin: Readable = process.stdin
   if (!(stdin instanceof ReadStream)) return stdin
-  return createReadStream('', { fd: 0, autoClose: false, highWaterMark: CHUNK_BYTES })
+  return chunksOf(0, { autoClose: false })
+}
+
+/** A regular file waits for no writer, so this thread reads it, into one buffer. */
+function chunksOf(fd: number, { autoClose }: { readonly autoClose: boolean }): Chunks {
+  if (sizeOfFile(fd) === undefined)
+    return createReadStream('', { fd, autoClose, highWaterMark: CHUNK_BYTES })
+  let buffer: Buffer | undefined = acquireIoBuffer()
+  return {
+    async *[Symbol.asyncIterator]() {
+      const pause = yieldEvery(YIELD_EVERY_MS)
+      while (buffer !== undefined) {
+        const length = readSync(fd, buffer, 0, CHUNK_BYTES, null)
+        if (length === 0) return
+        yield buffer.subarray(0, length)
+        await pause()
+      }
+    },
+    destroy: () => {
+      if (buffer === undefined) return
+      releaseIoBuffer(buffer)
+      buffer = undefined
+      if (autoClose) closeSync(fd)
+    },
+  }
 }
 
 function sizeOfFile(fd: number): number | undefined {
@@ -95,7 +127,7 @@ async function* unzipped(source: ReadAhead, name: string): AsyncGenerator<Buffer
   if (!mayBeGzip || !isGzip(await source.start(GZIP_START_BYTES))) return yield* source
   const gunzip = createGunzip({ chunkSize: CHUNK_BYTES })
   // The errors of both streams reach the reader of the last one.
-  pipeline(Readable.from(source, { objectMode: false }), gunzip, () => undefined)
+  pipeline(Readable.from(copiesOf(source), { objectMode: false }), gunzip, () => undefined)
   try {
     yield* gunzip as AsyncIterable<Buffer>
   } catch (cause) {
@@ -103,6 +135,10 @@ async function* unzipped(source: ReadAhead, name: string): AsyncGenerator<Buffer
     const message = `${name} is compressed with gzip and cannot be decompressed: ${messageOf(cause)}`
     throw new InvalidInputError(message, { file: name, cause })
   }
+}
+
+async function* copiesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, void> {
+  for await (const chunk of chunks) yield Buffer.from(chunk)
 }
 
 /** Chunks whose beginning can be looked at before they are read. */
@@ -119,7 +155,7 @@ class ReadAhead implements AsyncIterable<Buffer> {
     while (length < count) {
       const next = await this.#source.next()
       if (next.done === true) break
-      this.#ahead.push(next.value)
+      this.#ahead.push(Buffer.from(next.value))
       length += next.value.length
     }
     return Buffer.concat(this.#ahead)

@@ -1,12 +1,12 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { clearTimeout, setTimeout } from 'node:timers'
 
 /** Whether a promise is still pending after a time. Rejects if the promise does before. */
 export async function isSlower(next: Promise<unknown>, ms: number): Promise<boolean> {
-  const timer = new AbortController()
-  const isLate = sleep(ms, true, { signal: timer.signal }).catch(() => false)
+  let timer: NodeJS.Timeout | undefined
+  const isLate = new Promise<boolean>((resolve) => (timer = setTimeout(resolve, ms, true)))
   try {
     return await Promise.race([next.then(() => false), isLate])
   } finally {
-    timer.abort()
+    clearTimeout(timer)
   }
 }

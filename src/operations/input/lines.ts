@@ -1,11 +1,12 @@
+import type { Views } from '../../bytes/views.ts'
 import { InvalidArgumentError } from '../../errors.ts'
-import { RecordSpans } from '../../records/record-spans.ts'
+import { type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { byteOrderMarkOf, utf16WithoutMark } from '../../text/charset.ts'
 import type { Encodings } from '../read/record-json.ts'
 import { isConsoleOutput } from './console-consumer.ts'
 import { decodeBytes } from './encoding.ts'
 import { MAX_LINE_BYTES } from './limits.ts'
-import { atLine, NO_HEADERS, type ParsedRecord } from './record.ts'
+import { atLine } from './record.ts'
 import { CARRIAGE_RETURN, LINE_FEED, type TextReader } from './text-reader.ts'
 
 export interface LineOptions {
@@ -15,12 +16,6 @@ export interface LineOptions {
   /** A carriage return before the line feed is not part of the line. Otherwise every byte is. */
   readonly isText: boolean
   readonly onNote: (text: string) => void
-}
-
-class LineRecord extends RecordSpans implements ParsedRecord {
-  readonly timestamp = undefined
-  readonly headers = NO_HEADERS
-  readonly partition = undefined
 }
 
 /** Makes a record of each line. The last line needs no line feed. */
@@ -36,50 +31,49 @@ export class LineReader implements TextReader {
     this.#options = options
   }
 
-  *read(bytes: Buffer, isLast: boolean): Generator<ParsedRecord, void, void> {
-    const record = new LineRecord(bytes)
-    const { separator, encodings, onNote } = this.#options
-    const isEncoded = encodings.key !== 'utf8' || encodings.value !== 'utf8'
-    for (this.position = 0; this.position < bytes.length; this.line++) {
-      const lineFeed = bytes.indexOf(LINE_FEED, this.position)
-      if (lineFeed === -1 && !isLast) return
-      const end = lineFeed === -1 ? bytes.length : lineFeed
-      if (this.line === 1) this.#noteStart(bytes.subarray(0, end + 1))
-      this.#split(record, bytes, end)
-      yield isEncoded ? this.#decoded(record) : record
-      this.position = Math.min(end + 1, bytes.length)
+  read(window: Views, isLast: boolean, to: InputTable): void {
+    const { bytes } = window
+    const { separator, onNote } = this.#options
+    if (this.line === 1) {
+      const end = bytes.indexOf(LINE_FEED) + 1
+      if (end > 0 || isLast) this.#noteStart(bytes.subarray(0, end || bytes.length))
     }
-    if (isLast && separator !== undefined && !this.#hasKeys && this.line > 1) {
+    this.#addLines(window, isLast ? bytes.length : bytes.lastIndexOf(LINE_FEED) + 1, to)
+    if (isLast && !to.isFull && separator !== undefined && !this.#hasKeys && this.line > 1) {
       onNote(
         `no line has the key separator ${JSON.stringify(String(separator))}, so all keys are null`,
       )
     }
   }
 
-  /** Moves the record to the line that begins at {@link position}. */
-  #split(record: LineRecord, bytes: Buffer, lineEnd: number): void {
-    const { separator } = this.#options
-    const start = this.position
-    const hasReturn = lineEnd > start && bytes[lineEnd - 1] === CARRIAGE_RETURN
-    const end = hasReturn && this.#dropsCarriageReturn() ? lineEnd - 1 : lineEnd
-    const keyEnd = separator === undefined ? -1 : indexIn(bytes, start, end, separator)
-    this.#hasKeys ||= keyEnd !== -1
-    record.keyStart = start
-    record.keyLength = keyEnd === -1 ? -1 : keyEnd - start
-    record.valueStart = keyEnd === -1 ? start : keyEnd + (separator?.length ?? 0)
-    record.valueLength = end - record.valueStart
+  #addLines(window: Views, linesEnd: number, to: InputTable): void {
+    const { bytes } = window
+    const { separator, encodings } = this.#options
+    const isEncoded = encodings.key !== 'utf8' || encodings.value !== 'utf8'
+    for (; this.position < linesEnd && !to.isFull; this.line++) {
+      const start = this.position
+      const lineFeed = bytes.indexOf(LINE_FEED, start)
+      let end = lineFeed === -1 ? linesEnd : lineFeed
+      this.position = Math.min(end + 1, linesEnd)
+      if (end > start && bytes[end - 1] === CARRIAGE_RETURN && this.#dropsCarriageReturn()) end--
+      const keyEnd = separator === undefined ? -1 : indexIn(bytes, start, end, separator)
+      const valueStart = keyEnd === -1 ? start : keyEnd + (separator?.length ?? 0)
+      if (keyEnd !== -1) this.#hasKeys = true
+      to.setRange(to.count, KEY, window, start, keyEnd === -1 ? -1 : keyEnd - start)
+      to.setRange(to.count, VALUE, window, valueStart, end - valueStart)
+      if (isEncoded) this.#decode(to)
+      to.endRow(undefined, undefined)
+    }
   }
 
-  #decoded({ key, value, timestamp, headers, partition }: LineRecord): ParsedRecord {
+  #decode(table: InputTable): void {
     const { encodings } = this.#options
+    const row = table.count
+    const key = table.bytesOf(row, KEY)
+    const value = table.bytesOf(row, VALUE)
     try {
-      return {
-        timestamp,
-        key: key === null ? null : decodeBytes(key, encodings.key, 'the key'),
-        value: decodeBytes(value, encodings.value, 'the value'),
-        headers,
-        partition,
-      }
+      table.setBytes(row, KEY, key && decodeBytes(key, encodings.key, 'the key'))
+      table.setBytes(row, VALUE, value && decodeBytes(value, encodings.value, 'the value'))
     } catch (error) {
       throw atLine(error, this.line)
     }
@@ -120,7 +114,7 @@ export class LineReader implements TextReader {
 /** Where `part` first stands between `start` and `end`, or -1. Keys are short, so a loop is quicker than a call. */
 function indexIn(bytes: Buffer, start: number, end: number, part: Buffer): number {
   const first = part[0]
-  for (let at = start; at + part.length <= end; at++) {
+  for (let at = start, last = end - part.length; at <= last; at++) {
     if (bytes[at] !== first) continue
     let same = 1
     while (same < part.length && bytes[at + same] === part[same]) same++

@@ -1,6 +1,8 @@
 import { isSlower } from './is-slower.ts'
 import { sizeOfRecordBody } from '../../records/record.ts'
-import type { ParsedRecord, RecordGroups } from './record.ts'
+import type { InputRecord } from '../../records/input-table.ts'
+import type { RecordGroups } from './record.ts'
+import { TableFiller } from './table-filler.ts'
 
 /** A pipe may never end, so its records are held back no longer than this. */
 const MAX_HELD_MS = 3000
@@ -13,10 +15,10 @@ const RECORD_OBJECT_BYTES = 128
  */
 export async function lookAhead(
   input: RecordGroups,
-  isSought: (record: ParsedRecord) => boolean,
+  isSought: (partition: string | undefined) => boolean,
   maxBytes: number,
 ): Promise<{ readonly isFound: boolean | undefined; readonly groups: RecordGroups }> {
-  const held: ParsedRecord[] = []
+  const held: InputRecord[] = []
   const endMs = performance.now() + MAX_HELD_MS
   let next = input.next()
   let isFound: boolean | undefined
@@ -30,10 +32,13 @@ export async function lookAhead(
       const group = await next
       if (group.done === true) isFound = false
       if (group.done === true || bytes >= maxBytes) break
-      for (const record of group.value) {
-        held.push(copyOf(record))
-        bytes += sizeOfRecordBody(0, 0, record) + RECORD_OBJECT_BYTES
-        if (isSought(record)) isFound = true
+      for (const { table, start, end } of group.value) {
+        for (let row = start; row < end; row++) {
+          const record = table.recordAt(row)
+          held.push(record)
+          bytes += sizeOfRecordBody(0, 0, record) + RECORD_OBJECT_BYTES
+          if (isSought(record.partition)) isFound = true
+        }
       }
       next = input.next()
       // It is awaited only after the held records were used.
@@ -43,29 +48,12 @@ export async function lookAhead(
     failure = { error }
     isFound ??= false
   }
-  function* heldGroup(): Generator<ParsedRecord, void, void> {
-    yield* held.splice(0)
-  }
   async function* groups(): RecordGroups {
-    yield heldGroup()
+    yield new TableFiller().rowsOf(held.splice(0))
     if (failure !== undefined) throw failure.error
     const group = await next
     if (group.done !== true) yield group.value
     yield* input
   }
   return { isFound, groups: groups() }
-}
-
-/** A reader uses the bytes of a record again for the next one. */
-function copyOf({ key, value, headers, timestamp, partition }: ParsedRecord): ParsedRecord {
-  return {
-    key: key && Buffer.from(key),
-    value: value && Buffer.from(value),
-    headers: headers.map((each) => ({
-      key: Buffer.from(each.key),
-      value: each.value && Buffer.from(each.value),
-    })),
-    timestamp,
-    partition,
-  }
 }

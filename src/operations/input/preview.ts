@@ -1,6 +1,7 @@
 import { asBuffer } from '../../bytes/views.ts'
+import { type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { encodeBytes } from '../read/record-json.ts'
-import type { ParsedRecord, RecordGroups } from './record.ts'
+import type { RecordGroup, RecordGroups } from './record.ts'
 
 const MAX_RECORDS = 3
 const MAX_BYTES = 1024
@@ -18,21 +19,24 @@ export interface PreviewRecord {
 
 /** The same records. The first ones are added to `preview` as they pass. */
 export async function* withPreview(groups: RecordGroups, preview: PreviewRecord[]): RecordGroups {
-  function* watched(group: Iterable<ParsedRecord>): Generator<ParsedRecord, void, void> {
-    for (const record of group) {
-      if (preview.length < MAX_RECORDS) preview.push(previewOf(record))
-      yield record
+  function* watched(group: RecordGroup): RecordGroup {
+    for (const rows of group) {
+      for (let row = rows.start; row < rows.end && preview.length < MAX_RECORDS; row++)
+        preview.push(previewOf(rows.table, row))
+      yield rows
     }
   }
   for await (const group of groups) yield preview.length < MAX_RECORDS ? watched(group) : group
 }
 
-function previewOf({ timestamp, key, value, headers }: ParsedRecord): PreviewRecord {
+function previewOf(table: InputTable, row: number): PreviewRecord {
+  const key = table.bytesOf(row, KEY)
+  const value = table.bytesOf(row, VALUE)
   return {
-    timestamp: timestamp ?? null,
+    timestamp: table.timestampOf(row) ?? null,
     key: key && startOf(key),
     value: value && startOf(value),
-    headerCount: headers.length,
+    headerCount: table.headerCountOf(row),
     isCut: Math.max(key?.length ?? 0, value?.length ?? 0) > MAX_BYTES,
   }
 }

@@ -1,24 +1,32 @@
 import { InvalidArgumentError } from '../../errors.ts'
-import type { RecordInput } from '../../records/record.ts'
-
-export type Headers = NonNullable<RecordInput['headers']>
+import type { Headers, InputRows, InputTable } from '../../records/input-table.ts'
 
 export const NO_HEADERS: Headers = []
 
-/** A record as a line or a row holds it. Its bytes are views of the reader's buffers, valid until the next record is read. */
-export interface ParsedRecord extends RecordInput {
-  /** Milliseconds since 1970; undefined if the input has none. */
-  readonly timestamp: bigint | undefined
-  readonly headers: Headers
-  /** The partition that it was exported from, if the input names one. */
-  readonly partition: string | undefined
-}
-
 /**
- * The records of an input, in a group for each piece that was read. A group parses each record when it is asked for it, so an invalid
- * one is thrown after those before it were used. Use up a group before you ask for the next.
+ * The records of one piece of an input. Rows are valid until the next ones are asked for, and an invalid record is thrown after
+ * those before it were used.
  */
-export type RecordGroups = AsyncGenerator<Generator<ParsedRecord, void, void>, void, void>
+export type RecordGroup = Generator<InputRows, void, void>
+
+/** The records of an input. Use up a group before you ask for the next. */
+export type RecordGroups = AsyncGenerator<RecordGroup, void, void>
+
+/** The rows that `takes` accepts by their kind. It is asked once for neighbours of the same kind, when those before them were used. */
+export function* takenRows<Kind>(
+  group: RecordGroup,
+  kindOf: (table: InputTable, row: number) => Kind,
+  takes: (kind: Kind) => boolean,
+): RecordGroup {
+  for (const rows of group) {
+    const { table } = rows
+    for (let { start } = rows, end = start; start < rows.end; start = end) {
+      const kind = kindOf(table, end++)
+      while (end < rows.end && kindOf(table, end) === kind) end++
+      if (takes(kind)) yield { table, start, end }
+    }
+  }
+}
 
 /** A line or row of the input is not a record. */
 export class InvalidLineError extends InvalidArgumentError {

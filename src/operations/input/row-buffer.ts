@@ -1,5 +1,7 @@
+import { copyRange, padded } from '../../bytes/copy-range.ts'
 import { grownBuffer } from '../../bytes/grown-buffer.ts'
 import { Views } from '../../bytes/views.ts'
+import type { Field, InputTable } from '../../records/input-table.ts'
 
 const QUOTE = 0x22
 const ZERO = 0x30
@@ -10,11 +12,12 @@ const ESCAPES = Array.from({ length: 256 }, (_, byte) => {
   const text = JSON.stringify(String.fromCharCode(byte)).slice(1, -1)
   return text.length === 1 ? undefined : text
 })
-const IS_ESCAPED = Uint8Array.from(ESCAPES, (escape) => (escape === undefined ? 0 : 1))
+/** It has 1 for each byte that JSON escapes. */
+export const IS_ESCAPED = Uint8Array.from(ESCAPES, (escape) => (escape === undefined ? 0 : 1))
 
-/** Memory for what a reader makes of one row, such as its JSON. It is used again for the next row. */
+/** Memory for what a reader makes of rows, such as their JSON. It is used again once they are no longer needed. */
 export class RowBuffer {
-  /** Bytes written since the row began. Whoever writes into {@link reserve}'s buffer advances it. */
+  /** Bytes written so far. Whoever writes into {@link reserve}'s buffer advances it. */
   length = 0
   #views = new Views(Buffer.allocUnsafeSlow(CAPACITY))
 
@@ -29,6 +32,32 @@ export class RowBuffer {
   /** What was written from `start` on. */
   since(start: number): Uint8Array {
     return this.#views.of(start, this.length)
+  }
+
+  /** Makes what was written from `start` on a field of the table's next row. */
+  place(start: number, to: InputTable, field: Field): void {
+    to.setRange(to.count, field, this.#views, start, this.length - start)
+  }
+
+  range(source: Views, start: number, length: number): void {
+    this.reserve(length)
+    this.length = copyRange(source, start, length, this.#views, this.length)
+  }
+
+  /** A member of an object whose value is a string in which JSON escapes nothing. */
+  plainMember(
+    { prefix, prefixBytes }: JsonMember,
+    source: Views,
+    start: number,
+    length: number,
+  ): void {
+    const target = this.reserve(prefixBytes + length + 2)
+    const views = this.#views
+    const quote = copyRange(prefix, 0, prefixBytes, views, this.length)
+    target[quote] = QUOTE
+    const end = copyRange(source, start, length, views, quote + 1)
+    target[end] = QUOTE
+    this.length = end + 1
   }
 
   byte(value: number): void {
@@ -93,7 +122,8 @@ export class RowBuffer {
 export interface JsonMember {
   readonly column: number
   /** All that stands before its value, such as `,"name":`. */
-  readonly prefix: Uint8Array
+  readonly prefix: Views
+  readonly prefixBytes: number
 }
 
 /**
@@ -106,8 +136,8 @@ export function jsonMembersOf(names: readonly (string | undefined)[]): JsonMembe
   const entries = names.flatMap((name, column) =>
     name === undefined ? [] : [[name, column] as const],
   )
-  return Object.entries(Object.fromEntries(entries)).map(([name, column], index) => ({
-    column,
-    prefix: Buffer.from(`${index === 0 ? '{' : ','}${JSON.stringify(name)}:`),
-  }))
+  return Object.entries(Object.fromEntries(entries)).map(([name, column], index) => {
+    const prefix = Buffer.from(`${index === 0 ? '{' : ','}${JSON.stringify(name)}:`)
+    return { column, prefix: padded(prefix), prefixBytes: prefix.length }
+  })
 }

@@ -1,3 +1,5 @@
+import type { Field, InputTable } from '../../records/input-table.ts'
+
 /**
  * What a cell holds:
  *
@@ -17,6 +19,10 @@ export interface Row {
   jsonOf?(column: number): Uint8Array
   /** All columns as one JSON object. */
   json(): Uint8Array
+  /** Makes {@link bytesOf} a cell of text a field of the table's next row, without a copy. */
+  placeText?(column: number, to: InputTable, field: Field): void
+  /** Makes {@link json} the value of the table's next row, without a copy. */
+  placeJson?(to: InputTable): void
   /** Milliseconds since 1970, if the format has a type for times and the cell is of it. */
   timeOf?(column: number): bigint | undefined
 }

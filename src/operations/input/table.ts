@@ -1,5 +1,6 @@
 import { asBuffer } from '../../bytes/views.ts'
 import { InvalidArgumentError } from '../../errors.ts'
+import { type Headers, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { partitionNameOf } from '../export/partition-name.ts'
 import type { Encoding, Encodings } from '../read/record-json.ts'
 import { type ColumnChoice, type Layout, layoutOf } from './columns.ts'
@@ -9,7 +10,7 @@ import { decodeBytes } from './encoding.ts'
 import { exactBytesOf, parseHeaders } from './json/record-fields.ts'
 import { jsonKindOf } from './json/items.ts'
 import { type PathColumn, withPathColumns } from './path-columns.ts'
-import { type Headers, listed, NO_HEADERS, type ParsedRecord, quoted } from './record.ts'
+import { listed, NO_HEADERS, quoted } from './record.ts'
 import type { Row } from './row.ts'
 import { timestampOf } from './timestamp.ts'
 
@@ -107,20 +108,37 @@ export class Table {
     this.#options.onNote(`${what} left out; ${flag} keeps all columns, as a JSON value`)
   }
 
-  recordOf(own: Row): ParsedRecord {
+  /** Adds the record of a row. */
+  add(own: Row, to: InputTable): void {
     const row = this.#withPathColumns?.(own) ?? own
     const layout = this.#layout
     if (layout.isControl !== -1) this.#refuseControl(row)
     if (layout.offset !== -1) this.#refuseOtherOffset(row)
-    return {
-      timestamp: layout.timestamp === -1 ? undefined : this.#timestampOf(row, layout.timestamp),
-      key: this.#bytesOf(row, layout.key, layout.keyEncoding, 'key'),
-      value: layout.isWholeRow
-        ? row.json()
-        : this.#bytesOf(row, layout.value, layout.valueEncoding, 'value'),
-      headers: layout.headers === -1 ? NO_HEADERS : this.#headersOf(row, layout.headers),
-      partition: layout.partition === -1 ? undefined : this.#partitionOf(row),
-    }
+    const timestamp = layout.timestamp === -1 ? undefined : this.#timestampOf(row, layout.timestamp)
+    this.#place(row, layout.key, layout.keyEncoding, 'key', to)
+    if (!layout.isWholeRow) this.#place(row, layout.value, layout.valueEncoding, 'value', to)
+    else if (row.placeJson === undefined) to.setBytes(to.count, VALUE, row.json())
+    else row.placeJson(to)
+    if (layout.headers !== -1) to.setHeaders(to.count, this.#headersOf(row, layout.headers))
+    to.endRow(timestamp, layout.partition === -1 ? undefined : this.#partitionOf(row))
+  }
+
+  #place(
+    row: Row,
+    column: number,
+    encodingColumn: number,
+    name: 'key' | 'value',
+    to: InputTable,
+  ): void {
+    const field = name === 'key' ? KEY : VALUE
+    if (
+      row.placeText !== undefined &&
+      column !== -1 &&
+      row.kindOf(column) === 'text' &&
+      this.#encodingOf(row, encodingColumn, name) === 'utf8'
+    )
+      row.placeText(column, to, field)
+    else to.setBytes(to.count, field, this.#bytesOf(row, column, encodingColumn, name))
   }
 
   #bytesOf(

@@ -1,8 +1,11 @@
 import { grownBuffer } from '../../bytes/grown-buffer.ts'
+import { Views } from '../../bytes/views.ts'
+import type { InputTable } from '../../records/input-table.ts'
 import { CharsetError, Utf8Converter } from '../../text/charset.ts'
 import type { Input } from './input.ts'
 import { inMebibytes, MAX_ROW_BYTES } from './limits.ts'
-import { InvalidLineError, type ParsedRecord, type RecordGroups } from './record.ts'
+import { InvalidLineError, type RecordGroup, type RecordGroups } from './record.ts'
+import type { TableFiller } from './table-filler.ts'
 
 export const LINE_FEED = 0x0a
 export const CARRIAGE_RETURN = 0x0d
@@ -13,13 +16,13 @@ const SMALL_ROW_BYTES = 4096
 /** Parses a format of text. It never sees half a character, or a byte order mark. */
 export interface TextReader {
   /**
-   * The records of the complete rows at the start of `bytes`. What it leaves is given to it again, with more after it.
+   * Adds the records of the complete rows from {@link position} on, until the table is full. What it leaves is given to it again.
    *
-   * @param isLast nothing follows, so it must use all bytes or throw
+   * @param isLast nothing follows, so it must fill the table, use all bytes or throw
    */
-  read(bytes: Buffer, isLast: boolean): Generator<ParsedRecord, void, void>
-  /** Where the bytes begin that `read` has left. */
-  readonly position: number
+  read(window: Views, isLast: boolean, to: InputTable): void
+  /** Where the bytes begin that `read` has left. It is set to 0 for a new window. */
+  position: number
   /** The line at {@link position}, from 1. */
   readonly line: number
   /** {@link MAX_ROW_BYTES} by default. */
@@ -45,15 +48,21 @@ export async function* asUtf8(
 }
 
 /** Gives a reader the chunks of a text, in one buffer that is used again. Throws InvalidLineError for a row above the limit. */
-export async function* recordsIn(chunks: AsyncIterable<Buffer>, reader: TextReader): RecordGroups {
+export async function* recordsIn(
+  chunks: AsyncIterable<Buffer>,
+  reader: TextReader,
+  filler: TableFiller,
+): RecordGroups {
   const maxRowBytes = (): number => reader.maxRowBytes ?? MAX_ROW_BYTES
   let buffer: Buffer = Buffer.alloc(0)
   let length = 0
   /** The bytes at the start of the buffer that the reader has left. */
   let left = buffer
   let leftHasLines = false
-  function* read(isLast: boolean): Generator<ReturnType<TextReader['read']>, void, void> {
-    yield reader.read(buffer.subarray(0, length), isLast)
+  function* read(isLast: boolean): Generator<RecordGroup, void, void> {
+    const window = new Views(buffer.subarray(0, length))
+    reader.position = 0
+    yield filler.rows((table) => reader.read(window, isLast, table))
     buffer.copyWithin(0, reader.position, length)
     length -= reader.position
     left = buffer.subarray(0, length)

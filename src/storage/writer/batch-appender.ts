@@ -1,7 +1,7 @@
 import { batchAt } from '../../records/batches.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../records/batch-builder.ts'
 import type { CompressionType } from '../../records/compression.ts'
-import type { RecordInput } from '../../records/record.ts'
+import type { InputRows, InputTable } from '../../records/input-table.ts'
 import { incrementSequence } from '../../records/record-batch.ts'
 import type { AppendInfo } from '../append/info.ts'
 import type { LogAppend } from '../opening/options.ts'
@@ -101,21 +101,19 @@ export class BatchAppender {
   }
 
   /** Whether a record fits into the batch that is being filled. */
-  hasRoomFor(timestamp: bigint, record: RecordInput): boolean {
-    const size = this.#builder?.sizeWith(timestamp, record)
+  hasRoomFor(table: InputTable, row: number): boolean {
+    const size = this.#builder?.sizeWithRow(table, row)
     return size !== undefined && size <= this.#options.batchBytes
   }
 
-  /** Adds a record, and appends the batch before it if that is full. */
-  add(timestamp: bigint, record: RecordInput): void {
+  /** Adds records, and finishes the batches that they fill. */
+  add({ table, start, end }: InputRows): void {
     const { batchBytes } = this.#options
-    let builder = (this.#builder ??= this.#newBuilder())
-    if (!builder.appendWithin(batchBytes, timestamp, record)) {
-      this.#finishBatch()
-      builder = this.#builder = this.#newBuilder()
-      builder.append(timestamp, record)
+    for (let row = start; row < end;) {
+      const builder = (this.#builder ??= this.#newBuilder())
+      row = builder.appendRows(batchBytes, table, row, end)
+      if (row < end || builder.uncompressedSize >= batchBytes) this.#finishBatch()
     }
-    if (builder.uncompressedSize >= batchBytes) this.#finishBatch()
   }
 
   #newBuilder(): BatchBuilder {

@@ -9,13 +9,15 @@ import {
 } from '../../../src/operations/append/partitioner.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { rowOf } from '../../support/input.ts'
 
 const always = (): boolean => true
 const never = (): boolean => false
-const record = (key: string | null, value = 'v') => ({
-  key: key === null ? null : Buffer.from(key),
-  value: Buffer.from(value),
-})
+const record = (key: string | null, value = 'v') =>
+  rowOf({
+    key: key === null ? null : Buffer.from(key),
+    value: Buffer.from(value),
+  }).table
 
 async function partitioner(
   name: string,
@@ -65,11 +67,11 @@ describe('without a key', () => {
       const draws = [0.3, 0.9]
       const sticky = await partitioner(name, 4, () => draws.shift() ?? 0)
       const big = record(null, 'x'.repeat(600))
-      expect(sticky.partitionFor(big, always)).toBe(1)
-      expect(sticky.partitionFor(big, always)).toBe(1)
+      expect(sticky.partitionFor(big, 0, always)).toBe(1)
+      expect(sticky.partitionFor(big, 0, always)).toBe(1)
       // Enough bytes, but the open batch has room: it is not split.
-      expect(sticky.partitionFor(record(null), always)).toBe(1)
-      expect(sticky.partitionFor(record(null), never)).toBe(3)
+      expect(sticky.partitionFor(record(null), 0, always)).toBe(1)
+      expect(sticky.partitionFor(record(null), 0, never)).toBe(3)
     },
   )
 
@@ -77,7 +79,7 @@ describe('without a key', () => {
     const draws = [0.3, 0.9]
     const sticky = await partitioner('murmur2', 4, () => draws.shift() ?? 0)
     const big = record(null, 'x'.repeat(600))
-    const found = Array.from({ length: 5 }, () => sticky.partitionFor(big, always))
+    const found = Array.from({ length: 5 }, () => sticky.partitionFor(big, 0, always))
     expect(found).toEqual([1, 1, 1, 1, 3])
   })
 })
@@ -85,7 +87,7 @@ describe('without a key', () => {
 test('keys decide with murmur2 and crc32 only', async () => {
   const byName = async (name: string): Promise<number[]> => {
     const each = await partitioner(name, 7, () => 0)
-    return ['abc', 'abc', 'foobar'].map((key) => each.partitionFor(record(key), always))
+    return ['abc', 'abc', 'foobar'].map((key) => each.partitionFor(record(key), 0, always))
   }
   expect(await byName('murmur2')).toEqual([4, 4, 0])
   expect(await byName('crc32')).toEqual([0x352441c2 % 7, 0x352441c2 % 7, 0x9ef61f95 % 7])
@@ -97,8 +99,8 @@ test('a module decides by anything in the record', async () => {
   const path = join(temporaryFolder(), 'last.mjs')
   writeFileSync(path, 'export default ({ key, partitions }) => (key === null ? 9 : partitions - 1)')
   const own = await partitioner(path, 5)
-  expect(own.partitionFor(record('a'), always)).toBe(4)
-  expect(() => own.partitionFor(record(null), always)).toThrow('returned 9')
+  expect(own.partitionFor(record('a'), 0, always)).toBe(4)
+  expect(() => own.partitionFor(record(null), 0, always)).toThrow('returned 9')
   await expect(partitionerOf('murmur')).rejects.toThrow('"murmur" is not a partitioner')
   await expect(partitionerOf('./none.mjs')).rejects.toThrow('cannot be loaded')
 })

@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest'
+import { Views } from '../../../src/bytes/views.ts'
 import { YearLastDates } from '../../../src/operations/input/dates.ts'
 import { JsonReader } from '../../../src/operations/input/json/reader.ts'
+import { InputTable } from '../../../src/records/input-table.ts'
 import { readText } from '../../support/input.ts'
 
 async function valuesOf(...input: Parameters<typeof readText>): Promise<(string | null)[]> {
@@ -89,9 +91,9 @@ describe('a tombstone', () => {
       encodings: { key: 'utf8', value: 'utf8' },
       onNote: () => undefined,
     })
-    expect([
-      ...reader.read(Buffer.from('{"key":"a","value":"1"}\n{"key":"b"}\n'), false),
-    ]).toHaveLength(2)
+    const table = new InputTable()
+    reader.read(new Views(Buffer.from('{"key":"a","value":"1"}\n{"key":"b"}\n')), false, table)
+    expect(table.count).toBe(2)
   })
 
   test.each(['offset', 'sequence', 'topic', 'partition', 'producerId'])(

@@ -1,6 +1,7 @@
 import { InvalidArgumentError } from '../../../errors.ts'
+import type { Field, InputTable } from '../../../records/input-table.ts'
 import { MAX_COLUMNS } from '../limits.ts'
-import type { RowBuffer } from '../row-buffer.ts'
+import { IS_ESCAPED, type JsonMember, type RowBuffer } from '../row-buffer.ts'
 import { CARRIAGE_RETURN, LINE_FEED } from '../text-reader.ts'
 import { Views } from '../../../bytes/views.ts'
 
@@ -25,6 +26,12 @@ const NOT_QUOTED = -2
 const QUOTE = 0x22
 const BACKSLASH = 0x5c
 const BLANK = 0x20
+const CLOSE_OBJECT = 0x7d
+
+/** The bits of a field's form. */
+const IS_QUOTED = 1
+const HAS_ESCAPES = 2
+const NEEDS_JSON_ESCAPES = 4
 
 /**
  * Finds the fields of one row of CSV, and only notes where they are. The libraries for CSV make a string of every field, and the
@@ -38,7 +45,9 @@ export class CsvFields {
   bareQuotes = 0
   readonly #starts: number[] = []
   readonly #ends: number[] = []
-  readonly #forms: ('plain' | 'quoted' | 'escaped')[] = []
+  readonly #forms: number[] = []
+  /** It has 1 for each byte that may end a field without quotes, or that JSON escapes. */
+  readonly #isSpecial = IS_ESCAPED.slice()
   readonly #syntax: CsvSyntax
   readonly #buffer: RowBuffer
   #views = new Views()
@@ -47,6 +56,7 @@ export class CsvFields {
   constructor(syntax: CsvSyntax, buffer: RowBuffer) {
     this.#syntax = syntax
     this.#buffer = buffer
+    this.#isSpecial[syntax.delimiter] = 1
   }
 
   /**
@@ -75,7 +85,7 @@ export class CsvFields {
 
   /** An empty field without quotes. */
   isNull(field: number): boolean {
-    return this.#starts[field] === this.#ends[field] && this.#forms[field] === 'plain'
+    return this.#starts[field] === this.#ends[field] && this.#forms[field] === 0
   }
 
   /** How many fields there are up to the last one that is not null. */
@@ -86,9 +96,25 @@ export class CsvFields {
   }
 
   bytesOf(field: number): Uint8Array {
+    if (this.#hasEscapes(field)) return this.#buffer.since(this.#unescape(field))
+    return this.#views.of(this.#starts[field] ?? 0, this.#ends[field] ?? 0)
+  }
+
+  /** Makes {@link bytesOf} a field the key or value of the table's next row. */
+  place(field: number, to: InputTable, as: Field): void {
+    if (this.#hasEscapes(field)) return this.#buffer.place(this.#unescape(field), to, as)
+    const start = this.#starts[field] ?? 0
+    to.setRange(to.count, as, this.#views, start, (this.#ends[field] ?? 0) - start)
+  }
+
+  #hasEscapes(field: number): boolean {
+    return ((this.#forms[field] ?? 0) & HAS_ESCAPES) !== 0
+  }
+
+  /** Writes the text of a field to the buffer, and returns where it begins. */
+  #unescape(field: number): number {
     const start = this.#starts[field] ?? 0
     const end = this.#ends[field] ?? 0
-    if (this.#forms[field] !== 'escaped') return this.#views.of(start, end)
     const { bytes } = this.#views
     const buffer = this.#buffer
     const target = buffer.reserve(end - start)
@@ -96,13 +122,25 @@ export class CsvFields {
     let to = first
     for (let at = start; at < end; at++) target[to++] = bytes[this.#isEscape(at) ? ++at : at] ?? 0
     buffer.length = to
-    return buffer.since(first)
+    return first
   }
 
-  /** Writes the field as a string of JSON, to another buffer than the one for escapes. */
-  writeJson(field: number, target: RowBuffer): void {
-    if (this.#forms[field] === 'escaped') target.jsonString(this.bytesOf(field))
-    else target.jsonString(this.#views.bytes, this.#starts[field], this.#ends[field])
+  /** Writes the row as an object of JSON, to another buffer than the one for escapes. */
+  writeJson(members: readonly JsonMember[], target: RowBuffer): void {
+    for (const member of members) {
+      const { column } = member
+      const start = this.#starts[column] ?? 0
+      const end = this.#ends[column] ?? 0
+      if (end > start && (this.#forms[column] ?? 0) <= IS_QUOTED) {
+        target.plainMember(member, this.#views, start, end - start)
+        continue
+      }
+      target.range(member.prefix, 0, member.prefixBytes)
+      if (this.isNull(column)) target.ascii('null')
+      else if (this.#hasEscapes(column)) target.jsonString(this.bytesOf(column))
+      else target.jsonString(this.#views.bytes, start, end)
+    }
+    target.byte(CLOSE_OBJECT)
   }
 
   /** Whether the byte at `at` of a quoted field only protects the next one. */
@@ -114,37 +152,42 @@ export class CsvFields {
   }
 
   #plain(start: number): number {
-    const { bytes } = this.#views
+    const { bytes, length } = this.#views
     const { delimiter } = this.#syntax
+    const isSpecial = this.#isSpecial
     let hasQuote = false
+    let form = 0
     let at = start
-    for (; at < bytes.length; at++) {
-      const byte = bytes[at] ?? 0
-      if (byte === delimiter) break
-      if (byte > QUOTE) continue
+    for (; ; at++) {
+      while (at < length && isSpecial[bytes[at] ?? 0] === 0) at++
+      const byte = at < length ? bytes[at] : delimiter
+      if (byte === delimiter || byte === LINE_FEED) break
+      if (byte === CARRIAGE_RETURN && this.#afterLineEnd(at) > at) break
       if (byte === QUOTE) hasQuote = true
-      else if (byte <= CARRIAGE_RETURN && this.#afterLineEnd(at) > at) break
+      form = NEEDS_JSON_ESCAPES
     }
     if (hasQuote) this.bareQuotes++
-    this.#set(start, at, 'plain')
+    this.#set(start, at, form)
     return at
   }
 
   #quoted(start: number, isLast: boolean): number {
     const { bytes } = this.#views
-    let isEscaped = false
+    const isEscaped = IS_ESCAPED
+    let form = IS_QUOTED
     let lines = 0
     for (let at = start + 1; at < bytes.length; at++) {
-      const byte = bytes[at]
+      const byte = bytes[at] ?? 0
+      if (isEscaped[byte] === 0) continue
       if (byte === LINE_FEED) lines++
-      if (byte !== QUOTE && byte !== BACKSLASH) continue
+      if (byte !== QUOTE) form |= NEEDS_JSON_ESCAPES
       if (this.#isEscape(at)) {
-        isEscaped = true
+        form |= HAS_ESCAPES
         at++
       } else if (byte === QUOTE) {
         const end = this.#afterClosingQuote(at)
         if (end === NOT_QUOTED) return end
-        this.#set(start + 1, at, isEscaped ? 'escaped' : 'quoted')
+        this.#set(start + 1, at, form)
         this.lines += lines
         return end
       }
@@ -177,7 +220,7 @@ export class CsvFields {
     return end > at && this.#syntax.endsAtReturn ? at + 1 : at
   }
 
-  #set(start: number, end: number, form: 'plain' | 'quoted' | 'escaped'): void {
+  #set(start: number, end: number, form: number): void {
     this.#starts[this.count] = start
     this.#ends[this.count] = end
     this.#forms[this.count] = form

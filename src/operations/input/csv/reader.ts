@@ -1,17 +1,17 @@
 import { InvalidArgumentError } from '../../../errors.ts'
+import { type Field, type InputTable, VALUE } from '../../../records/input-table.ts'
 import { MAX_LARGE_ROW_BYTES } from '../limits.ts'
 import { distinctNames } from '../names.ts'
-import { atLine, type ParsedRecord, quoted } from '../record.ts'
+import { atLine, quoted } from '../record.ts'
 import { type JsonMember, jsonMembersOf, RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
 import { Table, type TableOptions } from '../table.ts'
 import type { TextReader } from '../text-reader.ts'
-import { asBuffer, Views } from '../../../bytes/views.ts'
+import { asBuffer, type Views } from '../../../bytes/views.ts'
 import { type CsvDialect, type CsvOptions, delimiterNameOf, dialectOf } from './dialect.ts'
 import { CsvFields, INCOMPLETE } from './fields.ts'
 import { hasData, hasWanted, looksLikeData } from './header.ts'
 
-const CLOSE_OBJECT = 0x7d
 const BLANK = 0x20
 /** A spreadsheet counts the days from 2009 to 2036 with these numbers. */
 const SERIAL_DATE = /^4\d{4}$/
@@ -31,16 +31,16 @@ export class CsvReader implements TextReader {
     this.#options = options
   }
 
-  *read(bytes: Buffer, isLast: boolean): Generator<ParsedRecord, void, void> {
-    const views = new Views(bytes)
-    this.position = 0
+  read(window: Views, isLast: boolean, to: InputTable): void {
+    const { bytes } = window
     try {
       const rows = (this.#rows ??= this.#begin(bytes, isLast))
-      while (rows !== undefined && this.position < bytes.length) {
-        const next = rows.fields.scan(views, this.position, isLast)
+      if (rows === undefined) return
+      rows.clear()
+      while (this.position < bytes.length && !to.isFull) {
+        const next = rows.fields.scan(window, this.position, isLast)
         if (next === INCOMPLETE) return
-        const record = rows.take(this.line, views.bytes, this.position, next)
-        if (record !== undefined) yield record
+        rows.add(this.line, bytes, this.position, next, to)
         this.position = next
         this.line += rows.fields.lines
       }
@@ -96,19 +96,23 @@ class CsvRows implements Row {
     this.#options = options
   }
 
-  /** The record of the row between `start` and `end`; undefined for the header and for a blank row. */
-  take(line: number, bytes: Buffer, start: number, end: number): ParsedRecord | undefined {
+  /** Takes back the memory of the rows that were added. */
+  clear(): void {
+    this.#unescaped.length = this.#json.length = 0
+  }
+
+  /** Adds the record of the row between `start` and `end`, unless it is the header or blank. */
+  add(line: number, bytes: Buffer, start: number, end: number, to: InputTable): void {
     const { fields } = this
     const { extent } = fields
-    this.#unescaped.length = this.#json.length = 0
-    if (extent === 0) return undefined
+    if (extent === 0) return
     if (this.#columns === undefined) {
       this.#columns = this.#columnsOf(line, bytes.subarray(start, end))
-      if (this.#columns.header !== undefined) return undefined
+      if (this.#columns.header !== undefined) return
     }
     const { table, count, empty, header } = this.#columns
     if (extent > count || fields.count < count) {
-      if (extent === 1 && fields.bytesOf(0).every((byte) => byte <= BLANK)) return undefined
+      if (extent === 1 && fields.bytesOf(0).every((byte) => byte <= BLANK)) return
       throw this.#wrongCount(extent > count ? extent : fields.count, count)
     }
     for (const column of empty) {
@@ -119,7 +123,7 @@ class CsvRows implements Row {
     }
     if (header?.length === end - start && header[0] === bytes[start] && count > 1)
       this.#noteRepeat(line, header, bytes.subarray(start, end))
-    return table.recordOf(this)
+    table.add(this, to)
   }
 
   #noteRepeat(line: number, header: Buffer, row: Buffer): void {
@@ -207,14 +211,22 @@ class CsvRows implements Row {
     return this.fields.bytesOf(column)
   }
 
+  placeText(column: number, to: InputTable, field: Field): void {
+    this.fields.place(column, to, field)
+  }
+
   json(): Uint8Array {
-    const json = this.#json
-    for (const { column, prefix } of this.#columns?.members ?? []) {
-      json.bytes(prefix)
-      if (this.fields.isNull(column)) json.ascii('null')
-      else this.fields.writeJson(column, json)
-    }
-    json.byte(CLOSE_OBJECT)
-    return json.since(0)
+    return this.#json.since(this.#writeJson())
+  }
+
+  placeJson(to: InputTable): void {
+    this.#json.place(this.#writeJson(), to, VALUE)
+  }
+
+  /** Returns where the JSON of the row begins. */
+  #writeJson(): number {
+    const start = this.#json.length
+    this.fields.writeJson(this.#columns?.members ?? [], this.#json)
+    return start
   }
 }

@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../../errors.ts'
+import type { Field, InputTable } from '../../../records/input-table.ts'
 import { compactJson } from '../../../text/compact-json.ts'
 import {
   BACKSLASH,
@@ -111,16 +112,27 @@ export class JsonItems {
     const end = this.#ends[item] ?? 0
     if (this.#views.bytes[start] !== QUOTE) return this.#views.of(start, end)
     return this.#hasEscapes[item] === true
-      ? this.#unescaped(start + 1, end - 1)
+      ? this.#buffer.since(this.#unescape(start + 1, end - 1))
       : this.#views.of(start + 1, end - 1)
+  }
+
+  /** Makes the UTF-8 of a string a field of the table's next row. */
+  placeText(item: number, to: InputTable, field: Field): void {
+    const start = (this.#starts[item] ?? 0) + 1
+    const end = (this.#ends[item] ?? 0) - 1
+    if (this.#hasEscapes[item] === true) this.#buffer.place(this.#unescape(start, end), to, field)
+    else to.setRange(to.count, field, this.#views, start, end - start)
   }
 
   /** The UTF-8 of a member's name. */
   nameOf(item: number): Uint8Array {
-    return this.#unescaped((this.nameStarts[item] ?? 0) + 1, (this.nameEnds[item] ?? 0) - 1)
+    return this.#buffer.since(
+      this.#unescape((this.nameStarts[item] ?? 0) + 1, (this.nameEnds[item] ?? 0) - 1),
+    )
   }
 
-  #unescaped(start: number, end: number): Uint8Array {
+  /** Writes the UTF-8 of a string to the buffer, and returns where it begins. */
+  #unescape(start: number, end: number): number {
     const { bytes } = this.#views
     const buffer = this.#buffer
     const target = buffer.reserve(end - start)
@@ -141,7 +153,7 @@ export class JsonItems {
       }
     }
     buffer.length = to
-    return buffer.since(first)
+    return first
   }
 
   // The methods below return the length of the bytes for what does not end before them.

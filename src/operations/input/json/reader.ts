@@ -1,6 +1,7 @@
 import { InvalidArgumentError } from '../../../errors.ts'
+import type { Field, InputTable } from '../../../records/input-table.ts'
 import { inMebibytes, MAX_LARGE_ROW_BYTES, MAX_NAMES_BYTES } from '../limits.ts'
-import { atLine, type ParsedRecord } from '../record.ts'
+import { atLine } from '../record.ts'
 import { RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
 import type { Table, TableOptions } from '../table.ts'
@@ -42,9 +43,9 @@ export class JsonReader implements TextReader, Row {
     if (options.hasLargeRows === true) this.maxRowBytes = MAX_LARGE_ROW_BYTES
   }
 
-  *read(bytes: Buffer, isLast: boolean): Generator<ParsedRecord, void, void> {
-    this.#views = new Views(bytes)
-    this.position = 0
+  read(window: Views, isLast: boolean, to: InputTable): void {
+    const { bytes } = (this.#views = window)
+    this.#buffer.length = 0
     try {
       while (this.#findObject(bytes)) {
         this.#end = this.#items.scan(this.#views, this.position)
@@ -53,13 +54,13 @@ export class JsonReader implements TextReader, Row {
         if (this.#end === INCOMPLETE && this.#isAtExport(bytes))
           this.maxRowBytes = MAX_LARGE_ROW_BYTES
         if (this.#end === INCOMPLETE || !this.#isLineComplete(bytes, isLast)) return
-        this.#buffer.length = 0
         const table = this.#table(bytes, isLast)
         if (table === undefined) return
-        yield table.recordOf(this)
+        table.add(this, to)
         this.#place = 'object'
         this.position = this.#end
         this.line += this.#items.lineFeeds
+        if (to.isFull) return
       }
       if (isLast && this.#isList) throw notJson('the input ends before the list does')
     } catch (error) {
@@ -149,6 +150,10 @@ export class JsonReader implements TextReader, Row {
 
   bytesOf(column: number): Uint8Array {
     return this.#items.bytesOf(column)
+  }
+
+  placeText(column: number, to: InputTable, field: Field): void {
+    this.#items.placeText(column, to, field)
   }
 
   jsonOf(column: number): Uint8Array {

@@ -4,13 +4,15 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { InvalidInputError, KafkatsError } from '../../../errors.ts'
 import { isMachineFailure } from '../../../machine-failure.ts'
 import { messageOf } from '../../../platform/system-errors.ts'
+import { type InputTable, VALUE } from '../../../records/input-table.ts'
 import { JsonValue } from '../../decode/json-text.ts'
 import { MAX_COLUMNS } from '../limits.ts'
 import { distinctNames } from '../names.ts'
-import { atLine, InvalidLineError, type ParsedRecord, type RecordGroups } from '../record.ts'
+import { atLine, InvalidLineError, type RecordGroup, type RecordGroups } from '../record.ts'
 import { type JsonMember, jsonMembersOf, RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
 import { Table, type TableOptions } from '../table.ts'
+import { TableFiller } from '../table-filler.ts'
 import { ColumnCursor } from './column.ts'
 import { applyDescription, type Exported } from './exported.ts'
 import { type Field, fieldOf } from './fields.ts'
@@ -47,15 +49,16 @@ export async function* parquetRecords(
     }
     refuseOtherFile(path, size, read)
     const { metadata, groups } = readFooter(read, size)
+    const filler = new TableFiller(options.onNote)
     let rows: ParquetRows | undefined
     // The footer's own count of rows is 0 in the files of some writers.
     for (const [index, readGroup] of groups.entries()) {
       const group = readGroup()
       if (group.rowCount === 0) continue
-      rows ??= new ParquetRows(path, metadata, options)
+      rows ??= new ParquetRows(path, metadata, { ...options, onNote: filler.onNote })
       rows.beginGroup(group, read)
       while (rows.left > 0) {
-        yield rows.take()
+        yield rows.take(filler)
         onProgress(Math.floor((size * (index + 1 - rows.left / group.rowCount)) / groups.length))
         await nextTurn()
       }
@@ -163,19 +166,18 @@ class ParquetRows implements Row {
     })
   }
 
-  *take(): Generator<ParsedRecord, void, void> {
-    for (
-      let rows = 0, bytes = 0;
-      this.left > 0 && rows < GROUP_ROWS && bytes < GROUP_BYTES;
-      rows++
-    ) {
-      const record = this.#next()
-      bytes += record.value?.length ?? 0
-      yield record
-    }
+  take(filler: TableFiller): RecordGroup {
+    let rows = 0
+    let bytes = 0
+    return filler.rows((table) => {
+      for (; this.left > 0 && rows < GROUP_ROWS && bytes < GROUP_BYTES && !table.isFull; rows++) {
+        this.#addNext(table)
+        bytes += Math.max(0, table.lengthOf(table.count - 1, VALUE))
+      }
+    })
   }
 
-  #next(): ParsedRecord {
+  #addNext(to: InputTable): void {
     const fields = this.#fields
     this.#buffer.length = 0
     this.#count++
@@ -183,7 +185,7 @@ class ParquetRows implements Row {
     try {
       for (let column = 0; column < fields.length; column++)
         this.#values[column] = fields[column]?.()
-      return this.#table.recordOf(this)
+      this.#table.add(this, to)
     } catch (error) {
       throw unreadable(this.#path, atLine(error, this.#count))
     }
@@ -214,8 +216,8 @@ class ParquetRows implements Row {
   json(): Uint8Array {
     const buffer = this.#buffer
     const start = buffer.length
-    for (const { column, prefix } of this.#members) {
-      buffer.bytes(prefix)
+    for (const { column, prefix, prefixBytes } of this.#members) {
+      buffer.range(prefix, 0, prefixBytes)
       writeJson(buffer, this.#values[column])
     }
     buffer.ascii('}')

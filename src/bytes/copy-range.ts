@@ -1,0 +1,36 @@
+import { Views } from './views.ts'
+
+const STEP_BYTES = 16
+/** Up to this length a loop copies bytes faster than a view and a call of `set` do. */
+const MAX_LOOP_BYTES = 160
+
+/** Copies bytes to `at` in another buffer, and returns the index after them. It may also overwrite the 15 bytes from that index on. */
+export function copyRange(
+  source: Views,
+  start: number,
+  length: number,
+  target: Views,
+  at: number,
+): number {
+  let done = 0
+  const reach = length + STEP_BYTES
+  if (length <= MAX_LOOP_BYTES && start + reach <= source.length && at + reach <= target.length) {
+    const from = source.words
+    const to = target.words
+    for (; done < length; done += STEP_BYTES) {
+      const first = from.getFloat64(start + done, true)
+      const second = from.getFloat64(start + done + 8, true)
+      // The bits of a NaN need not survive.
+      if (Number.isNaN(first + second)) break
+      to.setFloat64(at + done, first, true)
+      to.setFloat64(at + done + 8, second, true)
+    }
+  }
+  if (done < length) target.bytes.set(source.of(start, start + length), at)
+  return at + length
+}
+
+/** A copy of bytes that are copied often, with the room after them that the loop of {@link copyRange} needs. */
+export function padded(bytes: Uint8Array): Views {
+  return new Views(Buffer.concat([bytes], bytes.length + STEP_BYTES))
+}

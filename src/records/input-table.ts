@@ -1,0 +1,231 @@
+import { copyRange, padded } from '../bytes/copy-range.ts'
+import { decodeVarint, encodeVarint, sizeOfVarint } from '../bytes/varint.ts'
+import { asBuffer, Views } from '../bytes/views.ts'
+import { NO_TIMESTAMP } from './batch.ts'
+import { encodeNullable, type RecordInput, sizeOfNullable } from './record.ts'
+
+export type Headers = NonNullable<RecordInput['headers']>
+
+export const KEY = 0
+export const VALUE = 1
+/** The headers are encoded as in a record, without their count. */
+export const HEADERS = 2
+export type Field = typeof KEY | typeof VALUE | typeof HEADERS
+const FIELD_COUNT = 3
+
+const MAX_ROWS = 2048
+/** A table is full with so many bytes, so that they stay in the processor's cache. */
+const WINDOW_BYTES = 256 * 1024
+const NO_BYTES = padded(Buffer.alloc(0))
+
+/** A record that is to be appended, as an object. */
+export interface InputRecord extends RecordInput {
+  /** Milliseconds since 1970; undefined if the input has none. */
+  readonly timestamp?: bigint | undefined
+  /** The partition that it was exported from, if the input names one. */
+  readonly partition?: string | undefined
+}
+
+/** The rows of a table from `start` up to `end`, which is excluded. There is at least one. */
+export interface InputRows {
+  readonly table: InputTable
+  readonly start: number
+  readonly end: number
+}
+
+/**
+ * The records of a window of input, a row for each. A row notes where its key, value and headers lie, mostly in the reader's own
+ * buffers, so it is valid until the reader fills the table again. To add a row, set the fields of row {@link count} and call
+ * {@link endRow}. Add none to a table that {@link isFull}.
+ */
+export class InputTable {
+  count = 0
+  /** The time of the rows that have none. */
+  defaultTimestamp = NO_TIMESTAMP
+  readonly #sources = new Array<Views>(FIELD_COUNT * MAX_ROWS).fill(NO_BYTES)
+  readonly #starts = new Int32Array(FIELD_COUNT * MAX_ROWS)
+  readonly #lengths = new Int32Array(FIELD_COUNT * MAX_ROWS)
+  readonly #headerCounts = new Int32Array(MAX_ROWS)
+  readonly #timestamps = new Array<bigint | undefined>(MAX_ROWS).fill(undefined)
+  readonly #partitions = new Array<string | undefined>(MAX_ROWS).fill(undefined)
+  #common: { headers: Headers; source: Views; length: number } = {
+    headers: [],
+    source: NO_BYTES,
+    length: 0,
+  }
+  #copies = NO_BYTES
+  #copiedBytes = 0
+  #sizeInBytes = 0
+  #maxRows = MAX_ROWS
+
+  get isFull(): boolean {
+    return this.count >= this.#maxRows || this.#sizeInBytes >= WINDOW_BYTES
+  }
+
+  clear(maxRows = MAX_ROWS): void {
+    // Only the last row can hold a buffer that is larger than a window, which must not stay in memory.
+    if (this.count > 0)
+      this.#sources.fill(NO_BYTES, FIELD_COUNT * (this.count - 1), FIELD_COUNT * this.count)
+    this.#lengths.fill(0, 0, FIELD_COUNT * (this.count + 1))
+    this.#headerCounts.fill(0, 0, this.count + 1)
+    this.count = this.#copiedBytes = this.#sizeInBytes = 0
+    this.#maxRows = maxRows
+  }
+
+  /** Sets a field to bytes that stay where they are. @param length -1 for null */
+  setRange(row: number, field: Field, source: Views, start: number, length: number): void {
+    const cell = FIELD_COUNT * row + field
+    this.#sources[cell] = source
+    this.#starts[cell] = start
+    this.#lengths[cell] = length
+    if (length > 0) this.#sizeInBytes += length
+  }
+
+  /** Sets a field to bytes that are valid until the next row is read. They are copied, unless they fill the table. */
+  setBytes(row: number, field: Field, bytes: Uint8Array | null): void {
+    if (bytes === null) return this.setRange(row, field, NO_BYTES, 0, -1)
+    const { length } = bytes
+    if (length >= WINDOW_BYTES)
+      return this.setRange(row, field, new Views(asBuffer(bytes)), 0, length)
+    const at = this.#reserve(length)
+    this.#copies.bytes.set(bytes, at)
+    this.setRange(row, field, this.#copies, at, length)
+  }
+
+  /** Copies the headers of a row, which otherwise has none. */
+  setHeaders(row: number, headers: Headers): void {
+    if (headers.length === 0) return
+    const length = sizeOfHeaders(headers)
+    const at = this.#reserve(length)
+    encodeHeaders(this.#copies.bytes, at, headers)
+    this.setRange(row, HEADERS, this.#copies, at, length)
+    this.#headerCounts[row] = headers.length
+  }
+
+  /** Every row has these headers after its own. */
+  setCommonHeaders(headers: Headers): void {
+    if (headers === this.#common.headers) return
+    const bytes = Buffer.alloc(sizeOfHeaders(headers))
+    encodeHeaders(bytes, 0, headers)
+    this.#common = { headers, source: padded(bytes), length: bytes.length }
+  }
+
+  /** Returns where a copy goes. Earlier rows keep the buffer that they have. */
+  #reserve(length: number): number {
+    if (this.#copies === NO_BYTES || this.#copiedBytes + length > this.#copies.length) {
+      this.#copies = new Views(Buffer.allocUnsafeSlow(Math.max(length, 2 * WINDOW_BYTES)))
+      this.#copiedBytes = 0
+    }
+    return (this.#copiedBytes += length) - length
+  }
+
+  endRow(timestamp: bigint | undefined, partition: string | undefined): void {
+    this.#timestamps[this.count] = timestamp
+    this.#partitions[this.count++] = partition
+  }
+
+  /** Adds a whole row, as {@link setBytes} does. */
+  add(record: InputRecord, partition = record.partition): void {
+    const { key, value, headers, timestamp } = record
+    this.setBytes(this.count, KEY, key)
+    this.setBytes(this.count, VALUE, value)
+    if (headers !== undefined) this.setHeaders(this.count, headers)
+    this.endRow(timestamp, partition)
+  }
+
+  sourceOf(row: number, field: Field): Views {
+    return this.#sources[FIELD_COUNT * row + field] ?? NO_BYTES
+  }
+
+  startOf(row: number, field: Field): number {
+    return this.#starts[FIELD_COUNT * row + field] ?? 0
+  }
+
+  /** It is -1 for null. */
+  lengthOf(row: number, field: Field): number {
+    return this.#lengths[FIELD_COUNT * row + field] ?? 0
+  }
+
+  bytesOf(row: number, field: Field): Uint8Array | null {
+    const start = this.startOf(row, field)
+    const length = this.lengthOf(row, field)
+    return length < 0 ? null : this.sourceOf(row, field).of(start, start + length)
+  }
+
+  /** It is undefined for a row that gets {@link defaultTimestamp}. */
+  timestampOf(row: number): bigint | undefined {
+    return this.#timestamps[row]
+  }
+
+  partitionOf(row: number): string | undefined {
+    return this.#partitions[row]
+  }
+
+  /** A row as an object, with Buffers of its own. */
+  recordAt(row: number): InputRecord & { readonly headers: Headers } {
+    const bytes = Buffer.allocUnsafe(this.fieldsSize(row))
+    this.encodeFields(row, new Views(bytes), 0)
+    let at = 0
+    const nextNumber = (): number => {
+      const decoded = decodeVarint(bytes, at, bytes.length)
+      at = decoded?.next ?? at
+      return decoded?.value ?? 0
+    }
+    const take = (length: number): Buffer => bytes.subarray(at, (at += length))
+    const nextNullable = (): Buffer | null => {
+      const length = nextNumber()
+      return length < 0 ? null : take(length)
+    }
+    return {
+      key: nextNullable(),
+      value: nextNullable(),
+      headers: Array.from({ length: nextNumber() }, () => ({
+        key: take(nextNumber()),
+        value: nextNullable(),
+      })),
+      timestamp: this.timestampOf(row),
+      partition: this.partitionOf(row),
+    }
+  }
+
+  headerCountOf(row: number): number {
+    return (this.#headerCounts[row] ?? 0) + this.#common.headers.length
+  }
+
+  /** The size of what {@link encodeFields} writes. */
+  fieldsSize(row: number): number {
+    const key = this.lengthOf(row, KEY)
+    const value = this.lengthOf(row, VALUE)
+    const headers = this.lengthOf(row, HEADERS) + this.#common.length
+    return (
+      (key < 0 ? 1 : sizeOfVarint(key) + key) +
+      (value < 0 ? 1 : sizeOfVarint(value) + value) +
+      (headers === 0 ? 1 : sizeOfVarint(this.headerCountOf(row)) + headers)
+    )
+  }
+
+  /** Writes key, value and headers as a record has them, and returns the index after them. It may overwrite bytes from there on. */
+  encodeFields(row: number, target: Views, position: number): number {
+    let at = position
+    for (let field = KEY, cell = FIELD_COUNT * row; field <= HEADERS; field++, cell++) {
+      const length = this.#lengths[cell] ?? 0
+      at = encodeVarint(target.bytes, at, field === HEADERS ? this.headerCountOf(row) : length)
+      if (length > 0)
+        at = copyRange(this.#sources[cell] ?? NO_BYTES, this.#starts[cell] ?? 0, length, target, at)
+    }
+    const { source, length } = this.#common
+    return length === 0 ? at : copyRange(source, 0, length, target, at)
+  }
+}
+
+function sizeOfHeaders(headers: Headers): number {
+  let size = 0
+  for (const { key, value } of headers) size += sizeOfNullable(key) + sizeOfNullable(value)
+  return size
+}
+
+function encodeHeaders(target: Buffer, position: number, headers: Headers): void {
+  let at = position
+  for (const { key, value } of headers)
+    at = encodeNullable(target, encodeNullable(target, at, key), value)
+}
