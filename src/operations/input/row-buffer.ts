@@ -12,8 +12,7 @@ const ESCAPES = Array.from({ length: 256 }, (_, byte) => {
   const text = JSON.stringify(String.fromCharCode(byte)).slice(1, -1)
   return text.length === 1 ? undefined : text
 })
-/** It has 1 for each byte that JSON escapes. */
-export const IS_ESCAPED = Uint8Array.from(ESCAPES, (escape) => (escape === undefined ? 0 : 1))
+const IS_ESCAPED = Uint8Array.from(ESCAPES, (escape) => (escape === undefined ? 0 : 1))
 
 /** Memory for what a reader makes of rows, such as their JSON. It is used again once they are no longer needed. */
 export class RowBuffer {
@@ -30,34 +29,18 @@ export class RowBuffer {
   }
 
   /** What was written from `start` on. */
-  since(start: number): Uint8Array {
-    return this.#views.of(start, this.length)
+  since(start: number, end = this.length): Uint8Array {
+    return this.#views.of(start, end)
   }
 
   /** Makes what was written from `start` on a field of the table's next row. */
-  place(start: number, to: InputTable, field: Field): void {
-    to.setRange(to.count, field, this.#views, start, this.length - start)
+  place(start: number, to: InputTable, field: Field, end = this.length): void {
+    to.setRange(to.count, field, this.#views, start, end - start)
   }
 
   range(source: Views, start: number, length: number): void {
     this.reserve(length)
     this.length = copyRange(source, start, length, this.#views, this.length)
-  }
-
-  /** A member of an object whose value is a string in which JSON escapes nothing. */
-  plainMember(
-    { prefix, prefixBytes }: JsonMember,
-    source: Views,
-    start: number,
-    length: number,
-  ): void {
-    const target = this.reserve(prefixBytes + length + 2)
-    const views = this.#views
-    const quote = copyRange(prefix, 0, prefixBytes, views, this.length)
-    target[quote] = QUOTE
-    const end = copyRange(source, start, length, views, quote + 1)
-    target[end] = QUOTE
-    this.length = end + 1
   }
 
   byte(value: number): void {

@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from '../../../errors.ts'
 import type { Field, InputTable } from '../../../records/input-table.ts'
 import { MAX_COLUMNS } from '../limits.ts'
-import { IS_ESCAPED, type JsonMember, type RowBuffer } from '../row-buffer.ts'
+import type { JsonMember, RowBuffer } from '../row-buffer.ts'
 import { CARRIAGE_RETURN, LINE_FEED } from '../text-reader.ts'
 import { Views } from '../../../bytes/views.ts'
 
@@ -28,10 +28,15 @@ const BACKSLASH = 0x5c
 const BLANK = 0x20
 const CLOSE_OBJECT = 0x7d
 
+/** A field is noted as three numbers, here and in `packages/loops/csv.c`. */
+export const FIELD_NUMBERS = 3
+const START = 0
+const END = 1
+const FORM = 2
+
 /** The bits of a field's form. */
 const IS_QUOTED = 1
 const HAS_ESCAPES = 2
-const NEEDS_JSON_ESCAPES = 4
 
 /**
  * Finds the fields of one row of CSV, and only notes where they are. The libraries for CSV make a string of every field, and the
@@ -43,11 +48,10 @@ export class CsvFields {
   lines = 0
   /** How many fields have a quote that is text. */
   bareQuotes = 0
-  readonly #starts: number[] = []
-  readonly #ends: number[] = []
-  readonly #forms: number[] = []
-  /** It has 1 for each byte that may end a field without quotes, or that JSON escapes. */
-  readonly #isSpecial = IS_ESCAPED.slice()
+  #scanned = new Int32Array(16 * FIELD_NUMBERS)
+  /** The fields of the row are noted here, from {@link #first} on. */
+  #numbers: Int32Array = this.#scanned
+  #first = 0
   readonly #syntax: CsvSyntax
   readonly #buffer: RowBuffer
   #views = new Views()
@@ -56,7 +60,6 @@ export class CsvFields {
   constructor(syntax: CsvSyntax, buffer: RowBuffer) {
     this.#syntax = syntax
     this.#buffer = buffer
-    this.#isSpecial[syntax.delimiter] = 1
   }
 
   /**
@@ -65,7 +68,8 @@ export class CsvFields {
    * @param isLast no bytes follow these
    */
   scan(views: Views, start: number, isLast: boolean): number {
-    const { bytes } = (this.#views = views)
+    this.moveTo(views, this.#scanned, 0)
+    const { bytes } = views
     const { delimiter, quoting, skipsBlanks } = this.#syntax
     this.count = this.lines = this.bareQuotes = 0
     for (let at = start; this.count < MAX_COLUMNS; at++) {
@@ -83,9 +87,16 @@ export class CsvFields {
     throw new InvalidArgumentError(`it has more than ${MAX_COLUMNS} columns, which is the limit`)
   }
 
+  /** Takes the fields that are noted in `numbers` from the index `first` on. */
+  moveTo(views: Views, numbers: Int32Array, first: number): void {
+    this.#views = views
+    this.#numbers = numbers
+    this.#first = first
+  }
+
   /** An empty field without quotes. */
   isNull(field: number): boolean {
-    return this.#starts[field] === this.#ends[field] && this.#forms[field] === 0
+    return this.#get(field, START) === this.#get(field, END) && this.#get(field, FORM) === 0
   }
 
   /** How many fields there are up to the last one that is not null. */
@@ -97,24 +108,24 @@ export class CsvFields {
 
   bytesOf(field: number): Uint8Array {
     if (this.#hasEscapes(field)) return this.#buffer.since(this.#unescape(field))
-    return this.#views.of(this.#starts[field] ?? 0, this.#ends[field] ?? 0)
+    return this.#views.of(this.#get(field, START), this.#get(field, END))
   }
 
   /** Makes {@link bytesOf} a field the key or value of the table's next row. */
   place(field: number, to: InputTable, as: Field): void {
     if (this.#hasEscapes(field)) return this.#buffer.place(this.#unescape(field), to, as)
-    const start = this.#starts[field] ?? 0
-    to.setRange(to.count, as, this.#views, start, (this.#ends[field] ?? 0) - start)
+    const start = this.#get(field, START)
+    to.setRange(to.count, as, this.#views, start, this.#get(field, END) - start)
   }
 
   #hasEscapes(field: number): boolean {
-    return ((this.#forms[field] ?? 0) & HAS_ESCAPES) !== 0
+    return (this.#get(field, FORM) & HAS_ESCAPES) !== 0
   }
 
   /** Writes the text of a field to the buffer, and returns where it begins. */
   #unescape(field: number): number {
-    const start = this.#starts[field] ?? 0
-    const end = this.#ends[field] ?? 0
+    const start = this.#get(field, START)
+    const end = this.#get(field, END)
     const { bytes } = this.#views
     const buffer = this.#buffer
     const target = buffer.reserve(end - start)
@@ -127,18 +138,11 @@ export class CsvFields {
 
   /** Writes the row as an object of JSON, to another buffer than the one for escapes. */
   writeJson(members: readonly JsonMember[], target: RowBuffer): void {
-    for (const member of members) {
-      const { column } = member
-      const start = this.#starts[column] ?? 0
-      const end = this.#ends[column] ?? 0
-      if (end > start && (this.#forms[column] ?? 0) <= IS_QUOTED) {
-        target.plainMember(member, this.#views, start, end - start)
-        continue
-      }
-      target.range(member.prefix, 0, member.prefixBytes)
+    for (const { column, prefix, prefixBytes } of members) {
+      target.range(prefix, 0, prefixBytes)
       if (this.isNull(column)) target.ascii('null')
       else if (this.#hasEscapes(column)) target.jsonString(this.bytesOf(column))
-      else target.jsonString(this.#views.bytes, start, end)
+      else target.jsonString(this.#views.bytes, this.#get(column, START), this.#get(column, END))
     }
     target.byte(CLOSE_OBJECT)
   }
@@ -152,42 +156,37 @@ export class CsvFields {
   }
 
   #plain(start: number): number {
-    const { bytes, length } = this.#views
+    const { bytes } = this.#views
     const { delimiter } = this.#syntax
-    const isSpecial = this.#isSpecial
     let hasQuote = false
-    let form = 0
     let at = start
-    for (; ; at++) {
-      while (at < length && isSpecial[bytes[at] ?? 0] === 0) at++
-      const byte = at < length ? bytes[at] : delimiter
-      if (byte === delimiter || byte === LINE_FEED) break
-      if (byte === CARRIAGE_RETURN && this.#afterLineEnd(at) > at) break
+    for (; at < bytes.length; at++) {
+      const byte = bytes[at] ?? 0
+      if (byte === delimiter) break
+      if (byte > QUOTE) continue
       if (byte === QUOTE) hasQuote = true
-      form = NEEDS_JSON_ESCAPES
+      else if (byte <= CARRIAGE_RETURN && this.#afterLineEnd(at) > at) break
     }
     if (hasQuote) this.bareQuotes++
-    this.#set(start, at, form)
+    this.#set(start, at, 0)
     return at
   }
 
   #quoted(start: number, isLast: boolean): number {
     const { bytes } = this.#views
-    const isEscaped = IS_ESCAPED
-    let form = IS_QUOTED
+    let isEscaped = false
     let lines = 0
     for (let at = start + 1; at < bytes.length; at++) {
-      const byte = bytes[at] ?? 0
-      if (isEscaped[byte] === 0) continue
+      const byte = bytes[at]
       if (byte === LINE_FEED) lines++
-      if (byte !== QUOTE) form |= NEEDS_JSON_ESCAPES
+      if (byte !== QUOTE && byte !== BACKSLASH) continue
       if (this.#isEscape(at)) {
-        form |= HAS_ESCAPES
+        isEscaped = true
         at++
       } else if (byte === QUOTE) {
         const end = this.#afterClosingQuote(at)
         if (end === NOT_QUOTED) return end
-        this.#set(start + 1, at, form)
+        this.#set(start + 1, at, isEscaped ? IS_QUOTED | HAS_ESCAPES : IS_QUOTED)
         this.lines += lines
         return end
       }
@@ -221,8 +220,18 @@ export class CsvFields {
   }
 
   #set(start: number, end: number, form: number): void {
-    this.#starts[this.count] = start
-    this.#ends[this.count] = end
-    this.#forms[this.count] = form
+    const at = FIELD_NUMBERS * this.count
+    if (at === this.#scanned.length) {
+      this.#scanned = new Int32Array(2 * at)
+      this.#scanned.set(this.#numbers)
+      this.#numbers = this.#scanned
+    }
+    this.#scanned[at + START] = start
+    this.#scanned[at + END] = end
+    this.#scanned[at + FORM] = form
+  }
+
+  #get(field: number, which: number): number {
+    return this.#numbers[this.#first + FIELD_NUMBERS * field + which] ?? 0
   }
 }

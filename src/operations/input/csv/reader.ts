@@ -11,6 +11,7 @@ import { asBuffer, type Views } from '../../../bytes/views.ts'
 import { type CsvDialect, type CsvOptions, delimiterNameOf, dialectOf } from './dialect.ts'
 import { CsvFields, INCOMPLETE } from './fields.ts'
 import { hasData, hasWanted, looksLikeData } from './header.ts'
+import { type CsvLoop, DECLINED, findCsvLoop } from './loop.ts'
 
 const BLANK = 0x20
 /** A spreadsheet counts the days from 2009 to 2036 with these numbers. */
@@ -38,7 +39,7 @@ export class CsvReader implements TextReader {
       if (rows === undefined) return
       rows.clear()
       while (this.position < bytes.length && !to.isFull) {
-        const next = rows.fields.scan(window, this.position, isLast)
+        const next = rows.scan(window, this.position, isLast)
         if (next === INCOMPLETE) return
         rows.add(this.line, bytes, this.position, next, to)
         this.position = next
@@ -88,6 +89,10 @@ class CsvRows implements Row {
   readonly #unescaped = new RowBuffer()
   readonly #json = new RowBuffer()
   #columns: Columns | undefined
+  #loop: CsvLoop | undefined
+  /** Where the JSON of the row lies; they are equal until it is written. */
+  #jsonStart = 0
+  #jsonEnd = 0
   #isRepeatNoted = false
 
   constructor(dialect: CsvDialect, options: CsvOptions & TableOptions) {
@@ -99,6 +104,20 @@ class CsvRows implements Row {
   /** Takes back the memory of the rows that were added. */
   clear(): void {
     this.#unescaped.length = this.#json.length = 0
+    this.#loop?.reset()
+  }
+
+  /** Does what {@link CsvFields.scan} does, for one row after the other. */
+  scan(window: Views, start: number, isLast: boolean): number {
+    const loop = this.#loop
+    const next = loop?.scan(window, start, this.fields) ?? DECLINED
+    if (loop === undefined || next === DECLINED) {
+      this.#jsonStart = this.#jsonEnd = 0
+      return this.fields.scan(window, start, isLast)
+    }
+    this.#jsonStart = loop.jsonStart
+    this.#jsonEnd = loop.jsonEnd
+    return next
   }
 
   /** Adds the record of the row between `start` and `end`, unless it is the header or blank. */
@@ -108,6 +127,12 @@ class CsvRows implements Row {
     if (extent === 0) return
     if (this.#columns === undefined) {
       this.#columns = this.#columnsOf(line, bytes.subarray(start, end))
+      const { table, members } = this.#columns
+      this.#loop = findCsvLoop(
+        this.#dialect.syntax,
+        table.layout.isWholeRow ? members : [],
+        this.#json,
+      )
       if (this.#columns.header !== undefined) return
     }
     const { table, count, empty, header } = this.#columns
@@ -216,17 +241,19 @@ class CsvRows implements Row {
   }
 
   json(): Uint8Array {
-    return this.#json.since(this.#writeJson())
+    this.#writeJson()
+    return this.#json.since(this.#jsonStart, this.#jsonEnd)
   }
 
   placeJson(to: InputTable): void {
-    this.#json.place(this.#writeJson(), to, VALUE)
+    this.#writeJson()
+    this.#json.place(this.#jsonStart, to, VALUE, this.#jsonEnd)
   }
 
-  /** Returns where the JSON of the row begins. */
-  #writeJson(): number {
-    const start = this.#json.length
+  #writeJson(): void {
+    if (this.#jsonEnd > this.#jsonStart) return
+    this.#jsonStart = this.#json.length
     this.fields.writeJson(this.#columns?.members ?? [], this.#json)
-    return start
+    this.#jsonEnd = this.#json.length
   }
 }

@@ -1,0 +1,122 @@
+import { endianness } from 'node:os'
+import { Views } from '../../../bytes/views.ts'
+import { findLoops, type Loops } from '../../../platform/loops.ts'
+import type { JsonMember, RowBuffer } from '../row-buffer.ts'
+import { type CsvFields, type CsvSyntax, FIELD_NUMBERS, QUOTINGS } from './fields.ts'
+
+interface Calls {
+  readonly csvInput: () => number
+  readonly csvJson: () => number
+  readonly csvJsonBytes: () => number
+  readonly csvFormat: () => number
+  readonly csvRows: () => number
+  readonly csvScan: (origin: number, start: number, end: number) => number
+}
+
+/** These sizes and indexes are those of `packages/loops/csv.c`. */
+const INPUT_BYTES = 64 * 1024
+const FORMAT_BYTES = 64 * 1024
+const SYNTAX_BYTES = 16
+const MEMBER_BYTES = 12
+const NEXT = 0
+const LINES = 1
+const JSON_END = 2
+const COUNT = 3
+const FIELDS = 4
+
+/** The loop leaves the row to {@link CsvFields.scan}. */
+export const DECLINED = -1
+
+/**
+ * Undefined where WebAssembly cannot run, and for names that are too long together.
+ * @param members of the JSON of a row; none if that is not needed
+ * @param json takes that JSON
+ */
+export function findCsvLoop(
+  syntax: CsvSyntax,
+  members: readonly JsonMember[],
+  json: RowBuffer,
+): CsvLoop | undefined {
+  const loops = endianness() === 'LE' ? findLoops() : undefined
+  const size = members.reduce(
+    (sum, { prefixBytes }) => sum + MEMBER_BYTES + prefixBytes,
+    SYNTAX_BYTES,
+  )
+  if (loops === undefined || size > FORMAT_BYTES) return undefined
+  const address = (loops.calls as Calls).csvFormat()
+  const format = Buffer.alloc(size)
+  const numbers = [
+    syntax.delimiter,
+    QUOTINGS.indexOf(syntax.quoting),
+    Number(syntax.skipsBlanks),
+    members.length,
+  ]
+  let at = SYNTAX_BYTES + MEMBER_BYTES * members.length
+  for (const { column, prefix, prefixBytes } of members) {
+    numbers.push(column, prefixBytes, address + at)
+    at += prefix.bytes.copy(format, at, 0, prefixBytes)
+  }
+  format.set(new Uint8Array(Int32Array.from(numbers).buffer))
+  return new CsvLoop(loops, format, json)
+}
+
+/** Scans many ordinary rows with one call of WebAssembly, and hands them out one by one. */
+export class CsvLoop {
+  /** Where the JSON of the last row lies in its buffer. */
+  jsonStart = 0
+  jsonEnd = 0
+  readonly #calls: Calls
+  readonly #memory: Views
+  readonly #rows: Int32Array
+  readonly #format: Buffer
+  readonly #json: RowBuffer
+  /** The part of the window that the module's memory has. */
+  #origin = 0
+  #end = 0
+  #rowsLeft = 0
+  #rowIndex = 0
+  #jsonOrigin = 0
+
+  constructor({ calls, memory }: Loops, format: Buffer, json: RowBuffer) {
+    this.#calls = calls as Calls
+    this.#memory = new Views(Buffer.from(memory))
+    this.#rows = new Int32Array(memory, this.#calls.csvRows())
+    this.#format = format
+    this.#json = json
+  }
+
+  /** Call it if the window or the buffer of JSON has changed, or another loop may have used the module. */
+  reset(): void {
+    this.#rowsLeft = this.#end = 0
+  }
+
+  /** Moves `fields` to the next row, which begins at `start`. Returns where it ends, or {@link DECLINED}. */
+  scan(window: Views, start: number, fields: CsvFields): number {
+    if (this.#rowsLeft === 0) this.#scanAhead(window, start)
+    if (this.#rowsLeft === 0) return DECLINED
+    const rows = this.#rows
+    const at = this.#rowIndex
+    fields.moveTo(window, rows, at + FIELDS)
+    fields.count = rows[at + COUNT] ?? 0
+    fields.lines = rows[at + LINES] ?? 0
+    this.jsonStart = this.jsonEnd
+    this.jsonEnd = this.#jsonOrigin + (rows[at + JSON_END] ?? 0)
+    this.#rowIndex = at + FIELDS + FIELD_NUMBERS * fields.count
+    this.#rowsLeft--
+    return rows[at + NEXT] ?? 0
+  }
+
+  #scanAhead(window: Views, start: number): void {
+    const calls = this.#calls
+    if (this.#end < Math.min(start + INPUT_BYTES / 4, window.length)) {
+      this.#origin = start
+      this.#end = Math.min(start + INPUT_BYTES, window.length)
+      this.#memory.bytes.set(window.of(start, this.#end), calls.csvInput())
+      this.#memory.bytes.set(this.#format, calls.csvFormat())
+    }
+    this.#rowsLeft = calls.csvScan(this.#origin, start, this.#end)
+    this.#rowIndex = 0
+    this.#jsonOrigin = this.jsonEnd = this.#json.length
+    this.#json.range(this.#memory, calls.csvJson(), calls.csvJsonBytes())
+  }
+}
