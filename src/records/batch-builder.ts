@@ -12,6 +12,7 @@ import {
 } from './batch.ts'
 import { compress, compressionTypeId, type CompressionType } from './compression.ts'
 import { encodeEndTransactionMarker, type EndTransactionMarker } from './control-record.ts'
+import type { RowsToEncode } from './encode-loop.ts'
 import type { InputTable } from './input-table.ts'
 import { checkBigint, checkedRecord, type NewRecord } from './new-record.ts'
 import {
@@ -249,19 +250,26 @@ export class BatchBuilder {
   }
 
   /**
-   * {@link appendWithin} for the rows of a table from `start` up to `end`.
-   * @returns the first row that was not added
+   * {@link appendWithin} for the rows of a table from the index `start` on.
+   * @returns the index of the first row that was not added
    * @internal
    */
-  appendRows(maxBytes: number, table: InputTable, start: number, end: number): number {
-    for (let row = start; row < end; row++) {
+  appendRows(maxBytes: number, rows: RowsToEncode, start: number): number {
+    const { table, order, end, loop } = rows
+    for (let index = start; index < end; index++) {
+      const row = order?.[index] ?? index
       const timestamp = table.timestampOf(row) ?? table.defaultTimestamp
       const isOtherTime = this.#count === 0 || timestamp !== this.#rowTimestamp
       const delta = isOtherTime ? this.#checkedDelta(timestamp) : this.#rowDelta
       const offsetDelta = this.#lastOffsetDelta + 1
+      if (loop !== undefined && !isOtherTime && typeof delta === 'number') {
+        const next = loop.encode(rows, index, maxBytes - this.#length, offsetDelta, delta)
+        this.#appendEncoded(loop.output, next - index)
+        return next
+      }
       const bodySize = sizeOfDeltas(offsetDelta, delta) + table.fieldsSize(row)
       const size = sizeOfRecord(bodySize)
-      if (this.#length + size > maxBytes && this.#count > 0) return row
+      if (this.#length + size > maxBytes && this.#count > 0) return index
       this.#reserve(size)
       const buffer = this.#buffer
       if (this.#views?.bytes !== buffer) this.#views = new Views(buffer)
@@ -280,6 +288,14 @@ export class BatchBuilder {
       this.#raiseMaxTimestamp(int64ToNumber(timestamp), timestamp)
     }
     return end
+  }
+
+  #appendEncoded(records: Uint8Array, count: number): void {
+    this.#reserve(records.length)
+    this.#buffer.set(records, this.#length)
+    this.#length += records.length
+    this.#count += count
+    this.#lastOffsetDelta += count
   }
 
   #checkedDelta(timestamp: bigint): number | bigint {

@@ -9,9 +9,10 @@ export type Headers = NonNullable<RecordInput['headers']>
 export const KEY = 0
 export const VALUE = 1
 /** The headers are encoded as in a record, without their count. */
-export const HEADERS = 2
+const HEADERS = 2
 export type Field = typeof KEY | typeof VALUE | typeof HEADERS
 const FIELD_COUNT = 3
+export const ROW_NUMBERS = 2 * FIELD_COUNT
 
 const MAX_ROWS = 2048
 /** A table is full with so many bytes, so that they stay in the processor's cache. */
@@ -24,6 +25,12 @@ export interface InputRecord extends RecordInput {
   readonly timestamp?: bigint | undefined
   /** The partition that it was exported from, if the input names one. */
   readonly partition?: string | undefined
+}
+
+interface EncodedHeaders {
+  readonly headers: Headers
+  readonly source: Views
+  readonly length: number
 }
 
 /** The rows of a table from `start` up to `end`, which is excluded. There is at least one. */
@@ -42,43 +49,62 @@ export class InputTable {
   count = 0
   /** The time of the rows that have none. */
   defaultTimestamp = NO_TIMESTAMP
-  readonly #sources = new Array<Views>(FIELD_COUNT * MAX_ROWS).fill(NO_BYTES)
-  readonly #starts = new Int32Array(FIELD_COUNT * MAX_ROWS)
-  readonly #lengths = new Int32Array(FIELD_COUNT * MAX_ROWS)
+  /** The start and the length of each field, row after row. */
+  readonly ranges = new Int32Array(ROW_NUMBERS * MAX_ROWS)
+  /** Most rows have a field in the same buffer, so only the exceptions are noted for each row. */
+  readonly #usualSources = [NO_BYTES, NO_BYTES, NO_BYTES]
+  readonly #otherSources = new Array<Views | undefined>(FIELD_COUNT * MAX_ROWS).fill(undefined)
   readonly #headerCounts = new Int32Array(MAX_ROWS)
   readonly #timestamps = new Array<bigint | undefined>(MAX_ROWS).fill(undefined)
   readonly #partitions = new Array<string | undefined>(MAX_ROWS).fill(undefined)
-  #common: { headers: Headers; source: Views; length: number } = {
-    headers: [],
-    source: NO_BYTES,
-    length: 0,
-  }
+  #common: EncodedHeaders = { headers: [], source: NO_BYTES, length: 0 }
   #copies = NO_BYTES
   #copiedBytes = 0
   #sizeInBytes = 0
   #maxRows = MAX_ROWS
+  #isUniform = true
 
   get isFull(): boolean {
     return this.count >= this.#maxRows || this.#sizeInBytes >= WINDOW_BYTES
   }
 
+  /** Whether the rows have only keys and values, and the keys lie in one buffer, as do the values. */
+  get isUniform(): boolean {
+    return this.#isUniform
+  }
+
+  get commonHeaders(): EncodedHeaders {
+    return this.#common
+  }
+
   clear(maxRows = MAX_ROWS): void {
-    // Only the last row can hold a buffer that is larger than a window, which must not stay in memory.
-    if (this.count > 0)
-      this.#sources.fill(NO_BYTES, FIELD_COUNT * (this.count - 1), FIELD_COUNT * this.count)
-    this.#lengths.fill(0, 0, FIELD_COUNT * (this.count + 1))
-    this.#headerCounts.fill(0, 0, this.count + 1)
+    const used = this.count + 1
+    this.ranges.fill(0, 0, ROW_NUMBERS * used)
+    this.#usualSources.fill(NO_BYTES)
+    if (!this.#isUniform) {
+      this.#otherSources.fill(undefined, 0, FIELD_COUNT * used)
+      this.#headerCounts.fill(0, 0, used)
+      this.#timestamps.fill(undefined, 0, used)
+      this.#partitions.fill(undefined, 0, used)
+    }
     this.count = this.#copiedBytes = this.#sizeInBytes = 0
     this.#maxRows = maxRows
+    this.#isUniform = true
   }
 
   /** Sets a field to bytes that stay where they are. @param length -1 for null */
   setRange(row: number, field: Field, source: Views, start: number, length: number): void {
     const cell = FIELD_COUNT * row + field
-    this.#sources[cell] = source
-    this.#starts[cell] = start
-    this.#lengths[cell] = length
-    if (length > 0) this.#sizeInBytes += length
+    this.ranges[2 * cell] = length > 0 ? start : 0
+    this.ranges[2 * cell + 1] = length
+    if (length <= 0) return
+    this.#sizeInBytes += length
+    if (source === this.#usualSources[field] && this.#isUniform) return
+    if (this.#usualSources[field] === NO_BYTES) this.#usualSources[field] = source
+    else {
+      this.#otherSources[cell] = source
+      this.#isUniform = false
+    }
   }
 
   /** Sets a field to bytes that are valid until the next row is read. They are copied, unless they fill the table. */
@@ -100,6 +126,7 @@ export class InputTable {
     encodeHeaders(this.#copies.bytes, at, headers)
     this.setRange(row, HEADERS, this.#copies, at, length)
     this.#headerCounts[row] = headers.length
+    this.#isUniform = false
   }
 
   /** Every row has these headers after its own. */
@@ -120,8 +147,11 @@ export class InputTable {
   }
 
   endRow(timestamp: bigint | undefined, partition: string | undefined): void {
-    this.#timestamps[this.count] = timestamp
-    this.#partitions[this.count++] = partition
+    const row = this.count++
+    if (timestamp === undefined && partition === undefined) return
+    this.#isUniform = false
+    this.#timestamps[row] = timestamp
+    this.#partitions[row] = partition
   }
 
   /** Adds a whole row, as {@link setBytes} does. */
@@ -134,16 +164,16 @@ export class InputTable {
   }
 
   sourceOf(row: number, field: Field): Views {
-    return this.#sources[FIELD_COUNT * row + field] ?? NO_BYTES
+    return this.#otherSources[FIELD_COUNT * row + field] ?? this.#usualSources[field] ?? NO_BYTES
   }
 
   startOf(row: number, field: Field): number {
-    return this.#starts[FIELD_COUNT * row + field] ?? 0
+    return this.ranges[ROW_NUMBERS * row + 2 * field] ?? 0
   }
 
   /** It is -1 for null. */
   lengthOf(row: number, field: Field): number {
-    return this.#lengths[FIELD_COUNT * row + field] ?? 0
+    return this.ranges[ROW_NUMBERS * row + 2 * field + 1] ?? 0
   }
 
   bytesOf(row: number, field: Field): Uint8Array | null {
@@ -206,15 +236,21 @@ export class InputTable {
 
   /** Writes key, value and headers as a record has them, and returns the index after them. It may overwrite bytes from there on. */
   encodeFields(row: number, target: Views, position: number): number {
-    let at = position
-    for (let field = KEY, cell = FIELD_COUNT * row; field <= HEADERS; field++, cell++) {
-      const length = this.#lengths[cell] ?? 0
-      at = encodeVarint(target.bytes, at, field === HEADERS ? this.headerCountOf(row) : length)
-      if (length > 0)
-        at = copyRange(this.#sources[cell] ?? NO_BYTES, this.#starts[cell] ?? 0, length, target, at)
-    }
+    const { bytes } = target
+    let at = this.#copy(row, KEY, target, encodeVarint(bytes, position, this.lengthOf(row, KEY)))
+    at = this.#copy(row, VALUE, target, encodeVarint(bytes, at, this.lengthOf(row, VALUE)))
+    const headerCount = this.headerCountOf(row)
+    at = encodeVarint(bytes, at, headerCount)
+    if (headerCount === 0) return at
     const { source, length } = this.#common
-    return length === 0 ? at : copyRange(source, 0, length, target, at)
+    return copyRange(source, 0, length, target, this.#copy(row, HEADERS, target, at))
+  }
+
+  #copy(row: number, field: Field, target: Views, at: number): number {
+    const length = this.lengthOf(row, field)
+    return length <= 0
+      ? at
+      : copyRange(this.sourceOf(row, field), this.startOf(row, field), length, target, at)
   }
 }
 

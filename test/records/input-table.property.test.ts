@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Views } from '../../src/bytes/views.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
+import { findEncodeLoop, type RowsToEncode } from '../../src/records/encode-loop.ts'
 import { InputTable, KEY, VALUE } from '../../src/records/input-table.ts'
 
 /** Its middle reads as doubles that are signalling NaNs. */
@@ -44,7 +45,11 @@ test('the rows of a table give the same batches as their records one by one', ()
       for (let start = 0; start < given.length;) {
         const ofRows = new BatchBuilder({ allowsBefore1970: true })
         const ofRecords = new BatchBuilder({ allowsBefore1970: true })
-        const end = ofRows.appendRows(maxBytes, table, start, given.length)
+        const end = ofRows.appendRows(
+          maxBytes,
+          { table, order: undefined, end: given.length, loop: undefined },
+          start,
+        )
         for (const { timestamp = 1n, ...own } of given.slice(start)) {
           const record = { ...own, headers: [...own.headers, ...common] }
           if (ofRecords.appendWithin(maxBytes, timestamp, record)) continue
@@ -56,4 +61,77 @@ test('the rows of a table give the same batches as their records one by one', ()
       }
     }),
   )
+})
+
+const LARGE = new Views(Buffer.alloc(2_000_000, SOURCE))
+
+/** Each row is the start and the length of a key, and of a value. */
+function tableOf(rows: readonly (readonly [number, number, number, number])[]): InputTable {
+  const table = new InputTable()
+  for (const [row, [keyStart, keyLength, valueStart, valueLength]] of rows.entries()) {
+    table.setRange(row, KEY, LARGE, keyStart, keyLength)
+    table.setRange(row, VALUE, LARGE, valueStart, valueLength)
+    table.endRow(undefined, undefined)
+  }
+  return table
+}
+
+test('the loop in WebAssembly gives the same batches as TypeScript', () => {
+  const length = fc.oneof(
+    { weight: 30, arbitrary: fc.integer({ min: -1, max: 70 }) },
+    fc.integer({ min: 8100, max: 8200 }),
+  )
+  const start = fc.nat(100_000)
+  const rows = fc.array(fc.tuple(start, length, start, length), {
+    minLength: 20,
+    maxLength: 100,
+    size: 'max',
+  })
+  const order = fc.option(fc.uniqueArray(fc.integer({ min: 2, max: 19 })), {
+    nil: undefined,
+    freq: 2,
+  })
+  fc.assert(
+    fc.property(
+      rows,
+      order,
+      headers,
+      fc.nat(60_000),
+      fc.integer(),
+      (given, chosen, common, maxBytes, time) => {
+        const table = tableOf(given)
+        table.setCommonHeaders(common)
+        table.defaultTimestamp = BigInt(time)
+        const end = chosen?.length ?? table.count
+        const batchesOf = (loop: RowsToEncode['loop']): unknown[] => {
+          const batches = []
+          for (let index = 2; index < end;) {
+            const builder = new BatchBuilder({ allowsBefore1970: true })
+            if (batches.length === 0) builder.append(0n, {})
+            index = builder.appendRows(maxBytes, { table, order: chosen, end, loop }, index)
+            batches.push(builder.build()?.toString('hex'))
+          }
+          return batches
+        }
+        const loop = findEncodeLoop({ table, start: 2, end: table.count })
+        expect(batchesOf(loop ?? expect.fail('the loop declines'))).toEqual(batchesOf(undefined))
+      },
+    ),
+  )
+})
+
+test.each<[string, (table: InputTable) => void]>([
+  ['a large value', (table) => table.setRange(19, VALUE, LARGE, 0, 1_100_000)],
+  ['a distant value', (table) => table.setRange(19, VALUE, LARGE, 1_100_000, 1)],
+  ['a key in another buffer', (table) => table.setBytes(19, KEY, SOURCE)],
+  [
+    'large common headers',
+    (table) => table.setCommonHeaders([{ key: LARGE.of(0, 60_000), value: null }]),
+  ],
+  ['headers of a row', (table) => table.setHeaders(19, [{ key: SOURCE, value: null }])],
+  ['a timestamp', (table) => table.add({ key: null, value: null, timestamp: 1n })],
+])('the loop leaves %s to TypeScript', (_, change) => {
+  const table = tableOf(Array.from({ length: 20 }, () => [0, 1, 1, 1] as const))
+  change(table)
+  expect(findEncodeLoop({ table, start: 0, end: table.count })).toBeUndefined()
 })

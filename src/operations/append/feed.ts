@@ -36,7 +36,7 @@ export function recordFeed(input: RecordGroups, options: FeedOptions): RecordFee
   const complete = completing(options)
   let isUnitNoted = false
   const add = (sink: RecordSink, rows: InputRows): void => {
-    const found = isUnitNoted ? undefined : findSeconds(rows)
+    const found = isUnitNoted || rows.table.isUniform ? undefined : findSeconds(rows)
     if (found === undefined) return sink.add(rows)
     const { row, timestamp } = found
     if (row > rows.start) sink.add({ ...rows, end: row })

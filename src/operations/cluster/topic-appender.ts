@@ -8,7 +8,8 @@ import {
 import { DEFAULT_BATCH_BYTES, type PartitionTotals, type RecordSink } from '../append/sink.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import type { CompressionType } from '../../records/compression.ts'
-import type { InputRows } from '../../records/input-table.ts'
+import { type EncodeLoop, findEncodeLoop } from '../../records/encode-loop.ts'
+import type { InputRows, InputTable } from '../../records/input-table.ts'
 import { batchAt } from '../../records/batches.ts'
 import { incrementSequence, RecordBatch } from '../../records/record-batch.ts'
 import { rewriteBatch } from '../../records/rewrite.ts'
@@ -40,6 +41,8 @@ interface Lane {
   /** Undefined if the cluster gives out no producer id. */
   readonly producer: Producer | undefined
   nextSequence: number
+  /** The rows that were chosen for it, and are not encoded yet. */
+  rows: number[]
   builder: BatchBuilder | undefined
   /** What the builder was given to build in. */
   memory?: Buffer
@@ -89,6 +92,7 @@ export class TopicAppender implements RecordSink {
       partition: sender.to(each),
       producer,
       nextSequence: 0,
+      rows: [],
       builder: undefined,
       totals: undefined,
     }))
@@ -104,21 +108,40 @@ export class TopicAppender implements RecordSink {
     return this.#sender.hasPending || this.#lanes.some(({ builder }) => builder !== undefined)
   }
 
-  add({ table, start, end }: InputRows): void {
+  add(rows: InputRows): void {
+    const { table, start, end } = rows
     const { partition, batchBytes = DEFAULT_BATCH_BYTES, onRecord } = this.#options
-    const hasRoom: HasRoom = (each, row) =>
-      (this.#lane(each).builder?.sizeWithRow(table, row) ?? Infinity) <= batchBytes
-    for (let row = start; row < end; row++) {
-      const to =
-        partition === undefined ? this.#partitioner.partitionFor(table, row, hasRoom) : undefined
-      onRecord?.(table.timestampOf(row) ?? table.defaultTimestamp, table.partitionOf(row), to)
-      const lane = this.#lane(to ?? 0)
-      for (let isAdded = false; !isAdded;) {
-        const builder = (lane.builder ??= this.#newBuilder(lane))
-        isAdded = builder.appendRows(batchBytes, table, row, row + 1) > row
-        if (!isAdded || builder.uncompressedSize >= batchBytes)
-          finishBatch(lane, this.#spare, this.#options)
+    const loop = findEncodeLoop(rows)
+    const hasRoom: HasRoom = (each, row) => {
+      const lane = this.#lane(each)
+      this.#encode(lane, table, loop)
+      return (lane.builder?.sizeWithRow(table, row) ?? Infinity) <= batchBytes
+    }
+    const chosen: Lane[] = []
+    try {
+      for (let row = start; row < end; row++) {
+        const to =
+          partition === undefined ? this.#partitioner.partitionFor(table, row, hasRoom) : undefined
+        onRecord?.(table.timestampOf(row) ?? table.defaultTimestamp, table.partitionOf(row), to)
+        const lane = this.#lane(to ?? 0)
+        if (lane.rows.push(row) === 1) chosen.push(lane)
       }
+    } finally {
+      // If a partitioner fails, the records before that are still appended.
+      for (const lane of chosen) this.#encode(lane, table, loop)
+    }
+  }
+
+  /** Moves the rows that were chosen for a partition into its batches. */
+  #encode(lane: Lane, table: InputTable, loop: EncodeLoop | undefined): void {
+    const { batchBytes = DEFAULT_BATCH_BYTES } = this.#options
+    const rows = { table, order: lane.rows, end: lane.rows.length, loop }
+    lane.rows = []
+    for (let index = 0; index < rows.end;) {
+      const builder = (lane.builder ??= this.#newBuilder(lane))
+      index = builder.appendRows(batchBytes, rows, index)
+      if (index < rows.end || builder.uncompressedSize >= batchBytes)
+        finishBatch(lane, this.#spare, this.#options)
     }
   }
 

@@ -50,19 +50,20 @@ export class LineReader implements TextReader {
     const { bytes } = window
     const { separator, encodings } = this.#options
     const isEncoded = encodings.key !== 'utf8' || encodings.value !== 'utf8'
-    for (; this.position < linesEnd && !to.isFull; this.line++) {
-      const start = this.position
+    const separatorBytes = separator?.length ?? 0
+    for (let start = this.position; start < linesEnd && !to.isFull; start = this.position) {
       const lineFeed = bytes.indexOf(LINE_FEED, start)
       let end = lineFeed === -1 ? linesEnd : lineFeed
       this.position = Math.min(end + 1, linesEnd)
       if (end > start && bytes[end - 1] === CARRIAGE_RETURN && this.#dropsCarriageReturn()) end--
       const keyEnd = separator === undefined ? -1 : indexIn(bytes, start, end, separator)
-      const valueStart = keyEnd === -1 ? start : keyEnd + (separator?.length ?? 0)
+      const valueStart = keyEnd === -1 ? start : keyEnd + separatorBytes
       if (keyEnd !== -1) this.#hasKeys = true
       to.setRange(to.count, KEY, window, start, keyEnd === -1 ? -1 : keyEnd - start)
       to.setRange(to.count, VALUE, window, valueStart, end - valueStart)
       if (isEncoded) this.#decode(to)
       to.endRow(undefined, undefined)
+      this.line++
     }
   }
 

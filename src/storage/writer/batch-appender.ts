@@ -1,6 +1,7 @@
 import { batchAt } from '../../records/batches.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../records/batch-builder.ts'
 import type { CompressionType } from '../../records/compression.ts'
+import { findEncodeLoop } from '../../records/encode-loop.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import { incrementSequence } from '../../records/record-batch.ts'
 import type { AppendInfo } from '../append/info.ts'
@@ -107,11 +108,13 @@ export class BatchAppender {
   }
 
   /** Adds records, and finishes the batches that they fill. */
-  add({ table, start, end }: InputRows): void {
+  add(given: InputRows): void {
+    const { table, start, end } = given
+    const rows = { table, order: undefined, end, loop: findEncodeLoop(given) }
     const { batchBytes } = this.#options
     for (let row = start; row < end;) {
       const builder = (this.#builder ??= this.#newBuilder())
-      row = builder.appendRows(batchBytes, table, row, end)
+      row = builder.appendRows(batchBytes, rows, row)
       if (row < end || builder.uncompressedSize >= batchBytes) this.#finishBatch()
     }
   }
