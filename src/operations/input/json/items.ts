@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from '../../../errors.ts'
 import type { Field, InputTable } from '../../../records/input-table.ts'
-import { compactJson } from '../../../text/compact-json.ts'
 import {
+  afterValue,
   BACKSLASH,
   BLANK,
   CLOSE_LIST,
@@ -30,6 +30,10 @@ const UNESCAPED = new Uint8Array(256)
 for (const letter of '"\\/bfnrt') {
   UNESCAPED[letter.charCodeAt(0)] = (JSON.parse(`"\\${letter}"`) as string).charCodeAt(0)
 }
+/** The value of each hexadecimal digit; -1 for other bytes. */
+const HEX_DIGITS = Int8Array.from({ length: 256 }, (_, byte) =>
+  '0123456789abcdef'.indexOf(String.fromCharCode(byte).toLowerCase()),
+)
 const UNICODE_ESCAPE_BYTES = 6
 const WORDS = ['null', 'true', 'false'].map((word) => Buffer.from(word))
 
@@ -101,6 +105,14 @@ export class JsonItems {
     )
   }
 
+  /** Scans an item of another's if it is an object or a list, and returns its first byte. */
+  scanItem(outer: JsonItems, item: number): number | undefined {
+    const start = outer.#starts[item] ?? 0
+    const first = outer.#views.bytes[start]
+    if (first === OPEN_OBJECT || first === OPEN_LIST) this.scan(outer.#views, start)
+    return first
+  }
+
   kindOf(item: number): Exclude<CellKind, 'bytes'> {
     const first = this.#views.bytes[this.#starts[item] ?? 0]
     return first === QUOTE ? 'text' : first === LETTER_N ? 'null' : 'json'
@@ -147,9 +159,9 @@ export class JsonItems {
         target[to++] = UNESCAPED[bytes[at + 1] ?? 0] ?? 0
         at += 2
       } else {
-        const character = characterAt(bytes, at)
-        to += target.write(character, to)
-        at += character.length * UNICODE_ESCAPE_BYTES
+        const code = codePointAt(bytes, at)
+        to = writeCodePoint(code, target, to)
+        at += (code > 0xffff ? 2 : 1) * UNICODE_ESCAPE_BYTES
       }
     }
     buffer.length = to
@@ -192,7 +204,7 @@ export class JsonItems {
       this.#stringHasEscapes = true
       if (UNESCAPED[bytes[at] ?? 0] !== 0) continue
       if (at + 5 > length) break
-      if (bytes[at] !== LETTER_U || Number.isNaN(unitAt(bytes, at - 1)))
+      if (bytes[at] !== LETTER_U || unitAt(bytes, at - 1) < 0)
         throw notJson('a backslash begins no escape')
     }
     return length
@@ -239,7 +251,7 @@ export class JsonItems {
 
   #checked(start: number, end: number): number {
     const { bytes } = this.#views
-    if (compactJson(bytes.subarray(start, end)) !== undefined) return end
+    if (afterValue(bytes, start, end) === end) return end
     throw notJson(
       `the value that begins with ${bytes.toString('utf8', start, Math.min(end, start + 20))} is invalid`,
     )
@@ -270,22 +282,31 @@ function isWord(bytes: Buffer, start: number, end: number): boolean {
   return false
 }
 
-/** The UTF-16 unit of the escape `\uXXXX` at `at`; NaN if it is no such escape. */
+/** The UTF-16 unit of the escape `\uXXXX` at `at`; negative if it is no such escape. */
 function unitAt(bytes: Buffer, at: number): number {
-  if (bytes[at] !== BACKSLASH || bytes[at + 1] !== LETTER_U) return NaN
+  if (bytes[at] !== BACKSLASH || bytes[at + 1] !== LETTER_U) return -1
   let unit = 0
   for (let i = at + 2; i < at + UNICODE_ESCAPE_BYTES; i++) {
-    unit = unit * 16 + Number.parseInt(String.fromCharCode(bytes[i] ?? 0), 16)
+    unit = (unit << 4) | (HEX_DIGITS[bytes[i] ?? 0] ?? -1)
   }
   return unit
 }
 
 /** The character of the escape at `at`, or of the two escapes of a surrogate pair. */
-function characterAt(bytes: Buffer, at: number): string {
+function codePointAt(bytes: Buffer, at: number): number {
   const unit = unitAt(bytes, at)
-  if (unit < 0xd800 || unit > 0xdfff) return String.fromCharCode(unit)
+  if (unit < 0xd800 || unit > 0xdfff) return unit
   const second = unitAt(bytes, at + UNICODE_ESCAPE_BYTES)
   if (unit < 0xdc00 && second >= 0xdc00 && second <= 0xdfff)
-    return String.fromCharCode(unit, second)
+    return 0x10000 + ((unit & 0x3ff) << 10) + (second & 0x3ff)
   throw new InvalidArgumentError('a string has half a surrogate pair, which is not text')
+}
+
+/** Writes a character as UTF-8, and returns the index after it. A call of `Buffer.write` takes many times as long. */
+function writeCodePoint(code: number, target: Buffer, position: number): number {
+  let following = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3
+  let at = position
+  target[at++] = following === 0 ? code : (0xff80 >> following) | (code >> (6 * following))
+  while (following-- > 0) target[at++] = 0x80 | ((code >> (6 * following)) & 0x3f)
+  return at
 }

@@ -5,8 +5,8 @@ import { decodeBytes, decodeText } from '../encoding.ts'
 import { NO_HEADERS, quoted } from '../record.ts'
 import { RowBuffer } from '../row-buffer.ts'
 import { asBuffer, Views } from '../../../bytes/views.ts'
-import { CLOSE_LIST, OPEN_LIST, OPEN_OBJECT } from '../../../text/json-scan.ts'
-import { INCOMPLETE, isBlank, JsonItems, jsonKindOf } from './items.ts'
+import { afterBlanks, CLOSE_LIST, OPEN_LIST, OPEN_OBJECT } from '../../../text/json-scan.ts'
+import { INCOMPLETE, JsonItems, jsonKindOf } from './items.ts'
 
 /** The parts of a record that are JSON inside a cell. They are read as bytes, because kcat prints headers that are not UTF-8. */
 
@@ -64,7 +64,7 @@ export function parseHeaders(json: Uint8Array, encoding: Encoding): Headers {
 
 /** Scans the headers into {@link list}, and returns whether they are an object. */
 function scanWhole(bytes: Buffer): boolean {
-  const start = bytes.findIndex((byte) => !isBlank(byte))
+  const start = afterBlanks(bytes, 0, bytes.length)
   const fail = (cause?: unknown): InvalidArgumentError =>
     new InvalidArgumentError(
       `headers ${quoted(bytes.toString('utf8', 0, 100))} is not a list or an object of JSON`,
@@ -79,22 +79,19 @@ function scanWhole(bytes: Buffer): boolean {
       ? fail(error)
       : error
   }
-  if (end === INCOMPLETE || !bytes.subarray(end).every(isBlank)) throw fail()
+  if (end === INCOMPLETE || afterBlanks(bytes, end, bytes.length) < bytes.length) throw fail()
   return bytes[start] === OPEN_OBJECT
 }
 
 function headerAt(index: number, encoding: Encoding): Headers[number] {
-  const json = list.kindOf(index) === 'json' ? asBuffer(list.bytesOf(index)) : undefined
-  if (json?.[0] === OPEN_LIST || json?.[0] === OPEN_OBJECT) {
-    header.scan(new Views(json), 0)
-    const names =
-      json[0] === OPEN_LIST ? ['key', 'value', ''].slice(0, header.count) : namesOf(header)
+  const first = header.scanItem(list, index)
+  if (first === OPEN_LIST && header.count === 2)
+    return { key: keyOf(header, 0, index), value: valueOf(header, 1, encoding, index) }
+  if (first === OPEN_OBJECT) {
+    const names = namesOf(header)
     const [key, value] = [names.indexOf('key'), names.indexOf('value')]
     // rpk leaves out a value that is null.
-    if (
-      key !== -1 &&
-      (value === -1 ? json[0] === OPEN_OBJECT && names.length === 1 : names.length === 2)
-    ) {
+    if (key !== -1 && names.length === (value === -1 ? 1 : 2)) {
       return {
         key: keyOf(header, key, index),
         value: value === -1 ? null : valueOf(header, value, encoding, index),
@@ -113,7 +110,7 @@ function namesOf(items: JsonItems): string[] {
 }
 
 function keyOf(items: JsonItems, item: number, index: number): Uint8Array {
-  const key = bytesOf(items, item, 'utf8', `the key of headers[${index}]`)
+  const key = bytesOf(items, item, 'utf8', 'key', index)
   if (key === null) throw new InvalidArgumentError(`the key of headers[${index}] is null`)
   return key
 }
@@ -124,18 +121,21 @@ function valueOf(
   encoding: Encoding,
   index: number,
 ): Uint8Array | null {
-  return bytesOf(items, item, encoding, `the value of headers[${index}]`)
+  return bytesOf(items, item, encoding, 'value', index)
 }
 
 function bytesOf(
   items: JsonItems,
   item: number,
   encoding: Encoding,
-  what: string,
+  part: 'key' | 'value',
+  index: number,
 ): Uint8Array | null {
   const kind = items.kindOf(item)
   if (kind === 'null') return null
   const bytes = items.bytesOf(item)
+  if (kind === 'text' && encoding === 'utf8') return bytes
+  const what = `the ${part} of headers[${index}]`
   const exact = kind === 'text' ? decodeBytes(bytes, encoding, what) : exactBytesOf(bytes, what)
   if (exact !== undefined) return exact
   throw new InvalidArgumentError(
