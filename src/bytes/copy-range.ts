@@ -21,7 +21,7 @@ export function copyRange(
       const first = from.getFloat64(start + done, true)
       const second = from.getFloat64(start + done + 8, true)
       // The bits of a NaN need not survive.
-      if (Number.isNaN(first + second)) break
+      if (Number.isNaN(first) || Number.isNaN(second)) break
       to.setFloat64(at + done, first, true)
       to.setFloat64(at + done + 8, second, true)
     }

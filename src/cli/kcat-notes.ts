@@ -1,7 +1,6 @@
 import type { PartitionerFactory } from '../operations/append/partitioner.ts'
-import { type RecordGroups, takenRows } from '../operations/input/record.ts'
+import { isEmptyLine, type RecordGroups, takenRows } from '../operations/input/record.ts'
 import type { ReadEvent } from '../operations/read/record-pass.ts'
-import { type InputTable, KEY, VALUE } from '../records/input-table.ts'
 import type { OtherTools } from './other-tools.ts'
 
 /** The differences from kcat that show only in the records. Each is noted at the first record that it concerns. */
@@ -14,7 +13,7 @@ export function notingKeys(create: PartitionerFactory, tools: OtherTools): Parti
     let isDue = options.partitions > 1
     return {
       partitionFor: (table, row, hasRoom) => {
-        if (isDue && table.lengthOf(row, KEY) >= 0) {
+        if (isDue && table.hasKey(row)) {
           isDue = false
           tools.noteOnce(
             "keys go to the partitions that Kafka's Java producer chooses; --partitioner crc32 chooses those of kcat",
@@ -38,10 +37,6 @@ export async function* notingEmptyLines(groups: RecordGroups, tools: OtherTools)
   }
   if (!skips && !tools.has('-P -l')) return yield* groups
   for await (const group of groups) yield takenRows(group, isEmptyLine, takes)
-}
-
-function isEmptyLine(table: InputTable, row: number): boolean {
-  return table.lengthOf(row, VALUE) === 0 && table.lengthOf(row, KEY) < 0
 }
 
 /** What notes for each batch that kcat reads transactions in another way; undefined if there is nothing to note. */

@@ -176,6 +176,10 @@ export class InputTable {
     return this.ranges[ROW_NUMBERS * row + 2 * field + 1] ?? 0
   }
 
+  hasKey(row: number): boolean {
+    return this.lengthOf(row, KEY) >= 0
+  }
+
   bytesOf(row: number, field: Field): Uint8Array | null {
     const start = this.startOf(row, field)
     const length = this.lengthOf(row, field)

@@ -95,7 +95,7 @@ function completing({
     for (let row = start; row < end; row++) {
       if (emptyAsNull && table.lengthOf(row, KEY) === 0) table.setBytes(row, KEY, null)
       if (emptyAsNull && table.lengthOf(row, VALUE) === 0) table.setBytes(row, VALUE, null)
-      if (given !== undefined && table.lengthOf(row, KEY) < 0)
+      if (given !== undefined && !table.hasKey(row))
         table.setRange(row, KEY, given.source, 0, given.length)
     }
   }

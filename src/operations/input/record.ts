@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../../errors.ts'
-import type { Headers, InputRows, InputTable } from '../../records/input-table.ts'
+import { type Headers, type InputRows, type InputTable, VALUE } from '../../records/input-table.ts'
 
 export const NO_HEADERS: Headers = []
 
@@ -26,6 +26,10 @@ export function* takenRows<Kind>(
       if (takes(kind)) yield { table, start, end }
     }
   }
+}
+
+export function isEmptyLine(table: InputTable, row: number): boolean {
+  return table.lengthOf(row, VALUE) === 0 && !table.hasKey(row)
 }
 
 /** A line or row of the input is not a record. */
