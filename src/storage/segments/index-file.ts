@@ -8,6 +8,7 @@ import {
 } from '../../errors.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
+import { isZeroBytes } from '../files/zeros.ts'
 
 /** The default of `segment.index.bytes`. */
 export const DEFAULT_MAX_INDEX_BYTES = 10_485_760
@@ -19,6 +20,8 @@ const REMEMBERED_STEPS = 9
 const MAX_PROBES = 1 << REMEMBERED_STEPS
 /** The end of an index that a search tries first, as most readers follow the writer closely. */
 const WARM_BYTES = 8192
+/** So many slots of either size lie in the first page of a file. */
+const FIRST_PAGE_SLOTS = 256
 
 export interface IndexOptions {
   /** Base offset of the segment. */
@@ -116,6 +119,7 @@ export abstract class IndexFile {
   #fileLength: number
   #entries: number
   #writtenBytes: number
+  #usedSlotsBound: number | undefined
   #tail: Window | undefined
   #window: Window | undefined
   /** Slots read one by one. */
@@ -148,6 +152,18 @@ export abstract class IndexFile {
   /** Number of entries; in a file that was not trimmed, unused slots count. */
   get entries(): number {
     return this.#entries
+  }
+
+  /**
+   * A number of slots that includes the used ones of a read-only file that was not trimmed. A search within it reads few zeros.
+   * @internal
+   */
+  get usedSlotsBound(): number {
+    if (this.writable) return this.#entries
+    if (this.#usedSlotsBound !== undefined) return this.#usedSlotsBound
+    let n = FIRST_PAGE_SLOTS
+    while (n < this.#entries && !isZeroBytes(this.#probe(n, 0))) n *= 2
+    return (this.#usedSlotsBound = Math.min(n, this.#entries))
   }
 
   /** How many entries fit into the file. */
@@ -264,8 +280,8 @@ export abstract class IndexFile {
   }
 
   /** Greatest slot that compares as not above the target; -1 when there is none. */
-  protected lowerBound(compare: SlotComparison): number {
-    return this.#search(compare).lower
+  protected lowerBound(compare: SlotComparison, slots?: number): number {
+    return this.#search(compare, slots).lower
   }
 
   /** Smallest slot that compares as not below the target; -1 when there is none. */
@@ -274,8 +290,7 @@ export abstract class IndexFile {
   }
 
   /** The search of Kafka, step by step, so that even an index with unsorted (zero) slots returns the same answer. */
-  #search(compare: SlotComparison): { lower: number; upper: number } {
-    const entries = this.#entries
+  #search(compare: SlotComparison, entries = this.#entries): { lower: number; upper: number } {
     if (entries === 0) return { lower: -1, upper: -1 }
     const probe = (n: number, first: number, last: number): number => {
       const { bytes, at } = this.slot(n, { first, last })

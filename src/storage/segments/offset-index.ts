@@ -68,8 +68,11 @@ export class OffsetIndex extends IndexFile {
   #slotAtOrBelow(target: bigint, mayBeUntrimmed = false): number {
     // Numbers compare faster; what lies outside int32 compares alike with every entry.
     const relative = Math.min(Number(target - this.baseOffset), MAX_OFFSET_DELTA + 1)
-    return this.lowerBound((bytes, at) =>
-      mayBeUntrimmed && bytes.readInt32BE(at + 4) === 0 ? 1 : bytes.readInt32BE(at) - relative,
+    const isUntrimmed = mayBeUntrimmed && this.#lastOffset === this.baseOffset
+    return this.lowerBound(
+      (bytes, at) =>
+        mayBeUntrimmed && bytes.readInt32BE(at + 4) === 0 ? 1 : bytes.readInt32BE(at) - relative,
+      isUntrimmed ? this.usedSlotsBound : this.entries,
     )
   }
 

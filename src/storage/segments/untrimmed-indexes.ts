@@ -32,7 +32,7 @@ export function findUntrimmedEnd(segment: IndexedSegment): OffsetPosition | unde
   if (segment.size < MIN_SEGMENT_BYTES) return undefined
   const { offsetIndex: index, baseOffset, size } = segment
   if (index.lastOffset !== baseOffset) return undefined
-  const count = countWhile(index.entries, (n) => {
+  const count = countWhile(index.usedSlotsBound, (n) => {
     const { position } = index.entry(n)
     return position > 0 && position < size
   })
@@ -50,7 +50,7 @@ export function findUntrimmedTime(
 ): TimestampOffset | undefined {
   const { untrimmedEnd: end, timeIndex: index } = segment
   if (end === undefined || index.lastEntry.timestamp !== 0n) return undefined
-  const count = countWhile(index.entries, (n) => {
+  const count = countWhile(index.usedSlotsBound, (n) => {
     const { timestamp, offset } = index.entry(n)
     return timestamp > 0n && timestamp <= target && offset <= end.offset
   })
