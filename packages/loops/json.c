@@ -45,6 +45,9 @@ INLINE const uint8_t *after_blanks(const uint8_t *at) {
   return at;
 }
 
+// Passes blanks, which most JSON does not have.
+INLINE bool is_next(const uint8_t **at, uint8_t byte) { return __builtin_expect(**at == byte, true) || *(*at = after_blanks(*at)) == byte; }
+
 INLINE const uint8_t *after_escape(const uint8_t *at) {
   switch (at[1]) {
     case '"': case '\\': case '/': case 'b': case 'f': case 'n': case 'r': case 't':
@@ -68,7 +71,7 @@ INLINE const uint8_t *after_string(const uint8_t *at) {
       continue;
     }
     at += __builtin_ctz(marks);
-    if (*at == '"') return at + 1;
+    if (__builtin_expect(*at == '"', true)) return at + 1;
     if (*at != '\\' || !(at = after_escape(at))) return NULL;
   }
 }
@@ -138,15 +141,17 @@ static const uint8_t *after_object(const uint8_t *at, Field *field, int depth) {
   if (depth > MAX_DEPTH) return NULL;
   at = after_blanks(at + 1);
   if (*at == '}') return at + 1;
-  for (;; at = after_blanks(at + 1)) {
+  // Most names that are not wanted differ in their first byte, so each possible one has a bit here.
+  uint64_t initials = 0;
+  if (field) FOR_CHILDREN(child, field) initials |= 1ull << child->name[1] % 64 | 1ull << '\\' % 64;
+  for (;; at++) {
+    if (!is_next(&at, '"')) return NULL;
     const uint8_t *name = at;
     Field *child = NULL;
-    if (*at != '"' || !(at = after_string(at))) return NULL;
-    if (field && !find_named(field, name, &child)) return NULL;
-    at = after_blanks(at);
-    if (*at != ':' || !(at = after_value(after_blanks(at + 1), child, depth))) return NULL;
-    at = after_blanks(at);
-    if (*at != ',') return *at == '}' ? at + 1 : NULL;
+    if (!(at = after_string(at))) return NULL;
+    if (initials >> name[1] % 64 & 1 && !find_named(field, name, &child)) return NULL;
+    if (!is_next(&at, ':') || !(at = after_value(after_blanks(at + 1), child, depth))) return NULL;
+    if (!is_next(&at, ',')) return *at == '}' ? at + 1 : NULL;
   }
 }
 

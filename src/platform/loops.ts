@@ -19,10 +19,11 @@ let loaded: { readonly loops: Loops | undefined } | undefined
 
 /** Loads the module at the first call. Returns undefined where it cannot run, and the caller then does the work in TypeScript. */
 export function findLoops(): Loops | undefined {
-  return (loaded ??= { loops: load() }).loops
+  return (loaded ??= { loops: newLoops() }).loops
 }
 
-function load(): Loops | undefined {
+/** An instance with a memory of its own, for a loop that keeps something there between its calls. */
+export function newLoops(): Loops | undefined {
   try {
     const { WebAssembly: wasm } = globalThis as unknown as { WebAssembly: WebAssemblyGlobal }
     const bytes = readFileSync(packagedFile('packages/loops/prebuilt/loops.wasm'))

@@ -17,18 +17,25 @@ export function compactJson(json: Buffer): Buffer | undefined {
   takePassedBlank()
   const end = afterValue(json, afterBlanks(json, 0, length), length)
   if (end === NOT_JSON || afterBlanks(json, end, length) < length) return undefined
-  return takePassedBlank() ? withoutBlanks(json) : json
+  if (!takePassedBlank()) return json
+  const compact = Buffer.allocUnsafe(length)
+  return compact.subarray(0, writeWithoutBlanks(json, 0, length, compact, 0))
 }
 
-function withoutBlanks(json: Buffer): Buffer {
-  const compact = Buffer.allocUnsafe(json.length)
-  let size = 0
+/** Writes a range of checked JSON, and returns the position after it. */
+export function writeWithoutBlanks(
+  json: Buffer,
+  start: number,
+  end: number,
+  to: Buffer,
+  position: number,
+): number {
   let isInString = false
-  for (let at = 0; at < json.length; at++) {
+  for (let at = start; at < end; at++) {
     const byte = json[at] ?? 0
-    if (isInString || byte > BLANK) compact[size++] = byte
+    if (byte > BLANK || isInString) to[position++] = byte
     if (byte === QUOTE) isInString = !isInString
-    else if (byte === BACKSLASH) compact[size++] = json[++at] ?? 0
+    else if (byte === BACKSLASH) to[position++] = json[++at] ?? 0
   }
-  return compact.subarray(0, size)
+  return position
 }

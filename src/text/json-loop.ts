@@ -97,6 +97,11 @@ export class JsonLoop {
     return this.#resultOf(field, ITEM_COUNT_POSITION)
   }
 
+  /** The address of a range in the module's memory, for another loop over it, or -1 if it is too large. */
+  addressOf(window: ByteWindow, start: number, end: number): number {
+    return this.#holds(window, start, end) ? start + this.#shift : -1
+  }
+
   #resultOf(field: number, position: number): number {
     return this.#view.getInt32(this.#fieldsAddress + field * FIELD_BYTES + position, true)
   }

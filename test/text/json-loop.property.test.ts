@@ -4,9 +4,7 @@ import { expect, test } from 'vitest'
 import { compactJson } from '../../src/text/compact-json.ts'
 import { JsonField } from '../../src/text/json-fields.ts'
 import { findJsonLoop } from '../../src/text/json-loop.ts'
-
-/** `FUZZ_SECONDS=300` repeats the comparison for so much CPU time. */
-const FUZZ_SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 0)
+import { fuzz } from '../support/fuzz.ts'
 
 const NAMES = ['a', 'ab', '', 'é', '/', '0', '1', 'length', 'a name of more than a vector']
 const name = fc.constantFrom(...NAMES.map((it) => `"${it}"`), '"\\u0061"', '"x\\n"', '"\\/"')
@@ -62,12 +60,7 @@ function compare(paths: string[][], text: string, changed: number): void {
 
 test('WebAssembly finds what TypeScript finds', { timeout: 0 }, async () => {
   const paths = fc.array(fc.array(fc.constantFrom(...NAMES), { maxLength: 3 }))
-  const property = fc.property(paths, around(around(around(scalar))), byte, compare)
-  let { seed = 1 } = fc.readConfigureGlobal()
-  do {
-    fc.assert(property, { seed: seed++, numRuns: 300 })
-    await new Promise((resolve) => setImmediate(resolve))
-  } while (process.cpuUsage().user < FUZZ_SECONDS * 1e6)
+  await fuzz(fc.property(paths, around(around(around(scalar))), byte, compare), 300)
 })
 
 test('UTF-8 has the limits that Node gives it', () => {

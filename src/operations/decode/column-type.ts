@@ -65,6 +65,7 @@ export function unifiedType(a: ColumnType, b: ColumnType): ColumnType {
   if (a.kind === 'decimal' && b.kind === 'decimal') {
     const scale = Math.max(a.scale, b.scale)
     const whole = Math.max(a.precision - a.scale, b.precision - b.scale)
+    if (scale === a.scale && whole + scale === a.precision) return a
     return { kind: 'decimal', precision: whole + scale, scale }
   }
   if (a.kind === 'timestamp' && b.kind === 'timestamp') {

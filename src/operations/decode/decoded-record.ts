@@ -1,12 +1,12 @@
 import type { LogRecord, RecordHeader } from '../../records/record.ts'
 import { RecordView, type ViewedRecord } from '../read/record-view.ts'
-import { decodedBytesOf } from './json-text.ts'
+import { decodedBytesOf, JsonValue } from './json-text.ts'
 
 /** A record with decoded parts. The formats take its view, so bigints and buffers are made only for a caller that asks. */
 export class DecodedRecord implements ViewedRecord {
   readonly view: RecordView
-  keyJson: LogRecord['keyJson']
-  valueJson: LogRecord['valueJson']
+  #keyJson: LogRecord['keyJson']
+  #valueJson: LogRecord['valueJson']
   readonly decoded: { key: unknown; value: unknown } = { key: undefined, value: undefined }
 
   /** Copies the view, which moves on to the next record. */
@@ -24,10 +24,24 @@ export class DecodedRecord implements ViewedRecord {
   /** Puts the text of what a decoder has made of `bytes` in their place. */
   replace(part: 'key' | 'value', bytes: Buffer, decoded: unknown): void {
     const { text, json } = decodedBytesOf(decoded, bytes)
-    if (part === 'key') this.keyJson = json
-    else this.valueJson = json
+    if (part === 'key') this.#keyJson = json
+    else this.#valueJson = json
     this.view[part].set(text, 0, text.length)
     this.decoded[part] = decoded
+  }
+
+  /** {@link replace} for JSON, which is its own text. A null stays as it is. */
+  replaceByJson(part: 'key' | 'value', json: JsonValue | undefined): void {
+    if (json !== undefined) this.view[part].set(json.source, json.start, json.end - json.start)
+    this.decoded[part] = json
+  }
+
+  get keyJson(): LogRecord['keyJson'] {
+    return this.decoded.key instanceof JsonValue ? this.decoded.key.bytes : this.#keyJson
+  }
+
+  get valueJson(): LogRecord['valueJson'] {
+    return this.decoded.value instanceof JsonValue ? this.decoded.value.bytes : this.#valueJson
   }
 
   get offset(): bigint {

@@ -1,8 +1,8 @@
 import { isAscii, isUtf8 } from 'node:buffer'
 import { asBuffer } from '../../bytes/views.ts'
 import { compactJson } from '../../text/compact-json.ts'
+import type { ByteWindow } from '../../text/json-loop.ts'
 import { LARGE_BYTES } from '../../text/text-pieces.ts'
-import { parseJsonExact } from '../../text/exact-json.ts'
 import { TypedValue } from './column-type.ts'
 
 /**
@@ -28,14 +28,22 @@ export function jsonTextOf(value: unknown): string {
 
 /** An object, list, number or word of JSON as it was written, but for blanks: a large one would take many times its size if it were parsed. */
 export class JsonValue {
-  readonly bytes: Buffer
+  readonly source: Buffer
+  readonly start: number
+  readonly end: number
+  /** Has the source, and maybe further values in it. */
+  readonly window: ByteWindow
 
-  constructor(bytes: Buffer) {
-    this.bytes = bytes
+  constructor(source: Buffer, start = 0, end = source.length, window?: ByteWindow) {
+    this.source = source
+    this.start = start
+    this.end = end
+    this.window = window ?? { bytes: source, end, generation: 0 }
   }
 
-  parse(): unknown {
-    return parseJsonExact(this.bytes.toString())
+  get bytes(): Buffer {
+    const { source, start, end } = this
+    return end - start === source.length ? source : source.subarray(start, end)
   }
 }
 

@@ -2,11 +2,14 @@ import { isDamage } from '../read/damage.ts'
 import type { RecordFilter } from '../read/filter.ts'
 import type { ReadEvent, SelectedBatch, SourcePass } from '../read/record-pass.ts'
 import { derivedSource, type RecordSource } from '../read/record-source.ts'
-import type { NextView } from '../read/record-view.ts'
-import { viewsOf } from '../read/selected-records.ts'
+import { type NextView, viewsOfRecords } from '../read/record-view.ts'
+import { windowOf } from '../read/selected-records.ts'
+import type { RecordTable } from '../../records/record-table.ts'
 import type { RecordHeader } from '../../records/record.ts'
 import { messageOf } from '../../platform/system-errors.ts'
 import { DecodedRecord } from './decoded-record.ts'
+import { findJsonValue, JsonRows } from './json-in-place.ts'
+import { decodeJson } from './json-text.ts'
 import { SchemaRegistryError } from './registry-error.ts'
 import { throwIfMachineFailure } from '../../machine-failure.ts'
 
@@ -58,6 +61,9 @@ class DecodedPass implements SourcePass {
   readonly #source: RecordSource
   readonly #decoders: Decoders
   readonly #filter: RecordFilter | undefined
+  readonly #onlyDecodesJson: boolean
+  /** Has the records of the batch at hand, unless they are objects. */
+  #table: RecordTable | undefined
   #waiting: ReadEvent | undefined
   #problem: string | undefined
   #isReported = false
@@ -72,6 +78,7 @@ class DecodedPass implements SourcePass {
     this.#source = source
     this.#decoders = decoders
     this.#filter = filter
+    this.#onlyDecodesJson = decoders.value === decodeJson && (decoders.key ?? filter) === undefined
   }
 
   get isDone(): boolean {
@@ -95,7 +102,12 @@ class DecodedPass implements SourcePass {
       return { ...event, count: 0, records: () => [] }
     const records: DecodedRecord[] = []
     try {
-      const next = viewsOf(event)
+      const stored = event.records()
+      const window = windowOf(stored)
+      const rows = window && this.#onlyDecodesJson ? JsonRows.find(window) : undefined
+      if (rows !== undefined) return this.#selected(event, rows)
+      const next = window?.next ?? viewsOfRecords(event.batch, stored)
+      this.#table = window?.table
       const pending = this.#decodeSome(next, records)
       return pending === undefined
         ? this.#selected(event, records)
@@ -137,7 +149,7 @@ class DecodedPass implements SourcePass {
   }
 
   /** The batch with these records, or the note that has to come before it. */
-  #selected(event: SelectedBatch, records: readonly DecodedRecord[]): ReadEvent {
+  #selected(event: SelectedBatch, records: Iterable<DecodedRecord>): ReadEvent {
     const selected = { ...event, count: undefined, records: () => records }
     if (this.#problem === undefined || this.#isReported) return selected
     this.#isReported = true
@@ -147,6 +159,15 @@ class DecodedPass implements SourcePass {
 
   #decode(record: DecodedRecord, part: Part, decode: Decoder | undefined): Pending {
     if (decode === undefined) return undefined
+    const { start, end } = record.view[part]
+    const json =
+      decode === decodeJson ? this.#table && findJsonValue(this.#table, start, end) : undefined
+    if (json === undefined) return this.#callDecoder(record, part, decode)
+    record.replaceByJson(part, json)
+    return undefined
+  }
+
+  #callDecoder(record: DecodedRecord, part: Part, decode: Decoder): Pending {
     const bytes = part === 'key' ? record.key : record.value
     if (bytes === null) return undefined
     try {

@@ -6,8 +6,8 @@ import type { RecordSource } from '../read/record-source.ts'
 import { csvHeader, csvWriter, type CsvOptions, type Delimiter } from './csv.ts'
 import { ExportFile } from './file.ts'
 import { jsonListWriter, ndjsonWriter } from './ndjson.ts'
-import { decodedTypes } from './decoded-types.ts'
-import { type ParquetOptions, parquetWriter } from './parquet.ts'
+import { exportParquet } from './parquet-passes.ts'
+import type { ParquetOptions } from './parquet.ts'
 import { ExportedRows } from './exported-rows.ts'
 import { resumedSources } from './resume.ts'
 import type { ExportWriter } from './row.ts'
@@ -103,20 +103,17 @@ export async function exportToFile(
   const isResumable = reason === undefined && !isGzip(path)
   const file = ExportFile.open(path, { ...options, isResumable })
   let writtenBytes = 0
+  const write = (bytes: Uint8Array): boolean => {
+    // Streams one after the other are one stream to every program.
+    if (bytes.length > 0) file.write(isGzip(path) ? gzipSync(bytes) : bytes)
+    writtenBytes += bytes.length
+    return true
+  }
   try {
-    const { from, lastName, ...prepared } = await (format === 'parquet'
-      ? parquetExport(sources, options)
-      : textExport(sources, file, { ...options, format }))
-    const { partitions, isComplete, uncommittedRecords } = await exportRecords(from, {
-      ...options,
-      ...prepared,
-      write: (bytes) => {
-        // Streams one after the other are one stream to every program.
-        if (bytes.length > 0) file.write(isGzip(path) ? gzipSync(bytes) : bytes)
-        writtenBytes += bytes.length
-        return true
-      },
-    })
+    const { partitions, isComplete, uncommittedRecords, lastName }: FileOutcome = await (format ===
+    'parquet'
+      ? exportParquet(sources, file, options)
+      : exportText(sources, file, { ...options, format, write }))
     const records = partitions.reduce((sum, each) => sum + each.records, 0)
     // As in earlier releases, the partitions that the file had finished are not listed, unless they have new records.
     const resumedAt = partitions.findIndex(({ partition }) => partition === lastName)
@@ -156,24 +153,20 @@ export async function exportToStream(
   return exportRecords(sources, { ...options, writer })
 }
 
-/** The sources to read, and the options that depend on the format. */
-interface PreparedExport extends Pick<
-  ExportOptions,
-  'writer' | 'onProgress' | 'isContinued' | 'hasFirstLayout'
-> {
-  readonly from: readonly RecordSource[]
+interface FileOutcome extends ExportOutcome {
   /** The partition with which a continued file ends. */
   readonly lastName?: string | undefined
 }
 
-async function textExport(
+async function exportText(
   sources: readonly RecordSource[],
   file: ExportFile,
-  options: ExportFileOptions & { readonly format: Exclude<ExportFormat, 'parquet'> },
-): Promise<PreparedExport> {
+  options: ExportFileOptions &
+    Pick<ExportOptions, 'write'> & { readonly format: Exclude<ExportFormat, 'parquet'> },
+): Promise<FileOutcome> {
   const { format, isLabelled, signal } = options
   const writer = writerFor(format, options)
-  if (!options.resume) return { writer, from: sources }
+  if (!options.resume) return exportRecords(sources, { ...options, writer })
   const delimiter = DELIMITERS[format]
   const rows = new ExportedRows(file, { delimiter, isLabelled })
   file.cut(rows.endPosition)
@@ -186,27 +179,8 @@ async function textExport(
   // After the signal the export ends before its first record, whatever its sources are.
   const from = (await unlessAborted(resuming, signal)) ?? sources
   const { hasFirstLayout, lastName } = rows
-  return { writer, from, lastName, isContinued: file.size > 0, hasFirstLayout }
-}
-
-/** Where the types of decoded columns are wanted, the records are read twice. */
-async function parquetExport(
-  sources: readonly RecordSource[],
-  options: ExportFileOptions,
-): Promise<PreparedExport> {
-  const { parquet, isLabelled } = options
-  const parts = (['key', 'value'] as const).filter((part) => parquet[part] === 'decoded')
-  if (parts.length === 0) return { writer: await parquetWriter(isLabelled, parquet), from: sources }
-  // Each of the two passes is half of the progress.
-  let firstPassBytes = 0
-  const onFirstPass = (doneBytes: number): void =>
-    options.onProgress?.(Math.floor((firstPassBytes = doneBytes) / 2))
-  const found = await decodedTypes(sources, { ...options, onProgress: onFirstPass }, parts)
-  return {
-    writer: await parquetWriter(isLabelled, parquet, found.types),
-    from: found.sources,
-    onProgress: (doneBytes) => options.onProgress?.(Math.floor((firstPassBytes + doneBytes) / 2)),
-  }
+  const continued = { ...options, writer, isContinued: file.size > 0, hasFirstLayout }
+  return { ...(await exportRecords(from, continued)), lastName }
 }
 
 function writerFor(format: Exclude<ExportFormat, 'parquet'>, options: CsvOptions): ExportWriter {

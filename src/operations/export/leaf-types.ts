@@ -87,7 +87,7 @@ const JSON_TEXT: LeafType = {
 }
 
 /** Equal values get equal texts, except for those that are nested too deeply for the stack. */
-function normalJson(text: string): string {
+export function normalJson(text: string): string {
   try {
     return jsonTextOf(parseJsonExact(text))
   } catch (error) {

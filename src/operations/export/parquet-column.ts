@@ -2,6 +2,7 @@ import type { ColumnChunk, Encoding, PageHeader, ParquetType, SchemaElement } fr
 import { ByteWriter } from 'hyparquet-writer'
 import { writePageHeader } from 'hyparquet-writer/src/datapage.js'
 import { grownBuffer } from '../../bytes/grown-buffer.ts'
+import { asDataView } from '../../bytes/views.ts'
 import { compress } from '../../records/compression.ts'
 import { writeSnappyBlock } from '../../records/snappy-framing.ts'
 import type { ByteRange } from '../read/record-view.ts'
@@ -15,13 +16,21 @@ const SHORT_BYTES = 64
 /** A buffer is given back if a row group has used less than this part of it, because each of many columns may be large in turn. */
 const LEAST_USE = 1 / 4
 const NOTHING = Buffer.alloc(0)
-const NO_VIEW = new DataView(NOTHING.buffer)
+const NO_VIEW = asDataView(NOTHING)
 const VALUE_BYTES: Partial<Record<ParquetType, number>> = {
   INT32: 4,
   INT64: 8,
   FLOAT: 4,
   DOUBLE: 8,
 }
+
+/** A buffer of this size has many values, so a view pays through which four bytes are copied at a time. */
+const VIEWED_FROM_BYTES = 4096
+const NOT_VIEWED: { readonly source: Buffer; readonly view: DataView } = {
+  source: NOTHING,
+  view: NO_VIEW,
+}
+let viewed = NOT_VIEWED
 
 const CODECS = {
   none: { name: 'UNCOMPRESSED', pack: (page: Buffer): Buffer => page },
@@ -55,6 +64,12 @@ export class LeafColumn {
   #values = NOTHING
   #view = NO_VIEW
   #length = 0
+  /** Where the last value begins. */
+  #lastAt = 0
+  /** The last values have these levels, and are not yet counted in the page. */
+  #definition = 0
+  #repetition = 0
+  #runCount = 0
   #pages = new ByteWriter(0)
   #page = { values: 0, rows: 0, nulls: 0 }
   #chunk = { values: 0, bytes: 0, plainBytes: 0 }
@@ -75,7 +90,6 @@ export class LeafColumn {
   /** Adds nulls, or empty lists. @param definition how many of the elements that may be absent are there */
   addNull(definition = 0, repetition = 0, count = 1): void {
     this.#addLevels(definition, repetition, count)
-    this.#page.nulls += count
   }
 
   addBoolean(value: boolean, repetition = 0): void {
@@ -129,12 +143,49 @@ export class LeafColumn {
     this.#values.write(text, at)
   }
 
-  addBytes({ source, start, length }: ByteRange, repetition = 0): void {
-    if (length < 0) return this.addNull(this.#present - 1, repetition)
+  /** Returns true if the bytes are null or ASCII. False proves nothing. */
+  addBytes({ source, start, length }: ByteRange, repetition = 0): boolean {
+    if (length < 0) {
+      this.addNull(this.#present - 1, repetition)
+      return true
+    }
     const at = this.#addByteArray(length, repetition)
-    const values = this.#values
-    if (length > SHORT_BYTES) source.copy(values, at, start, start + length)
-    else for (let i = 0; i < length; i++) values[at + i] = source[start + i] ?? 0
+    if (length <= SHORT_BYTES)
+      return (copyShort(source, start, length, this.#view, at) & 0x80808080) === 0
+    source.copy(this.#values, at, start, start + length)
+    return false
+  }
+
+  /**
+   * Adds whole rows of decoded JSON.
+   * @param levels an int32 for each value or null, with the definition level in its upper half and the repetition level below
+   * @param plain the values; a boolean takes a byte
+   */
+  addRows(levels: DataView, plain: Buffer): void {
+    for (let at = 0, end = levels.byteLength; at < end;) {
+      const start = at
+      const both = levels.getInt32(at, true)
+      do at += 4
+      while (at < end && levels.getInt32(at, true) === both)
+      this.#addLevels(both >> 16, both & 0xffff, (at - start) >> 2)
+    }
+    this.#statistics.addNumbers(this.#type, plain)
+    if (this.#type === 'BOOLEAN') for (const value of plain) this.#booleans.add(value, 1)
+    else {
+      const at = this.#reserve(plain.length)
+      this.#values.set(plain, at)
+    }
+  }
+
+  /** Adds the last value or null so many more times, to the same page. It must be a whole row. */
+  repeat(count: number): void {
+    this.#runCount += count
+    if (this.#definition < this.#present) return
+    if (this.#type === 'BOOLEAN') return this.#booleans.repeat(count)
+    const start = this.#lastAt
+    const end = this.#reserve(count * (this.#length - start))
+    for (let at = end; at < this.#length; at += at - start)
+      this.#values.copyWithin(at, start, Math.min(at, start + this.#length - at))
   }
 
   /** Writes the chunk of a row group, and begins again. */
@@ -163,6 +214,7 @@ export class LeafColumn {
   }
 
   #beginChunk(): void {
+    viewed = NOT_VIEWED
     if (this.#chunk.plainBytes < LEAST_USE * this.#values.length) {
       this.#values = NOTHING
       this.#view = NO_VIEW
@@ -176,26 +228,45 @@ export class LeafColumn {
   }
 
   #addLevels(definition: number, repetition: number, count: number): void {
-    if (repetition === 0) {
-      // A page begins with a row.
-      if (this.#length >= PAGE_BYTES) this.#endPage()
-      this.#page.rows += count
-    }
+    const isSame = definition === this.#definition && repetition === this.#repetition
+    if (!isSame || this.#length >= PAGE_BYTES) this.#beginRun(definition, repetition)
+    this.#runCount += count
+  }
+
+  #beginRun(definition: number, repetition: number): void {
+    // A page begins with a row.
+    if (repetition === 0 && this.#length >= PAGE_BYTES) this.#endPage()
+    else this.#endRun()
+    this.#definition = definition
+    this.#repetition = repetition
+  }
+
+  #endRun(): void {
+    const count = this.#runCount
+    if (count === 0) return
+    this.#runCount = 0
     this.#page.values += count
-    this.#definitions.add(definition, count)
-    this.#repetitions.add(repetition, count)
+    if (this.#repetition === 0) this.#page.rows += count
+    if (this.#definition < this.#present) this.#page.nulls += count
+    this.#definitions.add(this.#definition, count)
+    this.#repetitions.add(this.#repetition, count)
   }
 
   /** Returns the position for the bytes of the value. */
   #addValue(size: number, repetition: number): number {
     this.#addLevels(this.#present, repetition, 1)
+    return (this.#lastAt = this.#reserve(size))
+  }
+
+  #reserve(size: number): number {
     const at = this.#length
-    this.#length += size
-    if (this.#length > this.#values.length) {
-      const grown = (this.#values = grownBuffer(this.#values, at, this.#length))
-      this.#view = new DataView(grown.buffer, grown.byteOffset, grown.length)
-    }
+    if ((this.#length += size) > this.#values.length) this.#grow(at)
     return at
+  }
+
+  #grow(usedBytes: number): void {
+    this.#values = grownBuffer(this.#values, usedBytes, this.#length)
+    this.#view = asDataView(this.#values)
   }
 
   #addByteArray(length: number, repetition: number): number {
@@ -205,6 +276,7 @@ export class LeafColumn {
   }
 
   #endPage(): void {
+    this.#endRun()
     const { values, rows, nulls } = this.#page
     const { encoding, bytes } = this.#encodedValues()
     const repetitions = this.#repetitions.take()
@@ -269,6 +341,32 @@ export class LeafColumn {
     to.appendBytes(levels)
     to.appendBytes(packed)
   }
+}
+
+/** Returns all bytes combined with OR, in any of the four bytes of the result. */
+function copyShort(
+  source: Buffer,
+  start: number,
+  length: number,
+  to: DataView,
+  at: number,
+): number {
+  let bits = 0
+  let i = 0
+  if (source.length >= VIEWED_FROM_BYTES) {
+    if (source !== viewed.source) viewed = { source, view: asDataView(source) }
+    for (const { view } = viewed; i + 4 <= length; i += 4) {
+      const word = view.getInt32(start + i, true)
+      to.setInt32(at + i, word, true)
+      bits |= word
+    }
+  }
+  for (; i < length; i++) {
+    const byte = source[start + i] ?? 0
+    to.setUint8(at + i, byte)
+    bits |= byte
+  }
+  return bits
 }
 
 function withLength(bytes: Uint8Array): Buffer {

@@ -34,6 +34,11 @@ export class Runs {
     this.#repeats += count
   }
 
+  /** Adds the last number so many more times. */
+  repeat(count: number): void {
+    this.#repeats += count
+  }
+
   /** Returns the encoded numbers, and begins again. */
   take(): Uint8Array {
     this.#endRun()

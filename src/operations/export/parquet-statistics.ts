@@ -1,4 +1,5 @@
 import type { ColumnMetaData, ParquetType } from 'hyparquet'
+import { asDataView } from '../../bytes/views.ts'
 
 /** The library shortens the smallest and the largest text of a column to less than this. */
 const BOUND_BYTES = 64
@@ -26,13 +27,31 @@ export class Statistics {
     if (value > bounds.most) bounds.most = value
   }
 
+  /** Takes the doubles, signed int64s or booleans of a byte each in `plain`, and no other type. */
+  addNumbers(type: ParquetType, plain: Buffer): void {
+    if (type === 'BOOLEAN')
+      for (const value of [0, 1]) if (plain.includes(value)) this.addNumber(value)
+    if (type !== 'DOUBLE' && type !== 'INT64') return
+    const view = asDataView(plain)
+    for (let at = 0; at < plain.length; at += 8) {
+      const value =
+        type === 'DOUBLE'
+          ? view.getFloat64(at, true)
+          : view.getInt32(at + 4, true) * 2 ** 32 + view.getUint32(at, true)
+      if (type === 'DOUBLE' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) this.addNumber(value)
+      else this.addBigint(view.getBigInt64(at, true))
+    }
+  }
+
   /** @param plain values that each begin with their length */
   addByteArrays(plain: Buffer): void {
     if (plain.length === 0) return
-    let [least, most] = [0, 0]
-    for (let at = 0; at < plain.length; at += 4 + plain.readInt32LE(at)) {
-      if (isBefore(plain, most, at)) most = at
-      else if (isBefore(plain, at, least)) least = at
+    const view = asDataView(plain)
+    let least = 0
+    let most = 0
+    for (let at = 0; at < plain.length; at += 4 + view.getInt32(at, true)) {
+      if (isBefore(view, most, at)) most = at
+      else if (isBefore(view, at, least)) least = at
     }
     const [low, high] = [boundAt(plain, least), boundAt(plain, most)]
     if (Buffer.compare(low, this.#leastBytes ?? low) <= 0) this.#leastBytes = low
@@ -60,11 +79,19 @@ export class Statistics {
 }
 
 /** Whether the value at `first` sorts before that at `second`. */
-function isBefore(plain: Buffer, first: number, second: number): boolean {
-  const firstLength = plain.readInt32LE(first)
-  const secondLength = plain.readInt32LE(second)
-  for (let i = 4, end = 4 + Math.min(firstLength, secondLength, BOUND_BYTES); i < end; i++) {
-    const difference = (plain[first + i] ?? 0) - (plain[second + i] ?? 0)
+function isBefore(plain: DataView, first: number, second: number): boolean {
+  const firstLength = plain.getInt32(first, true)
+  const secondLength = plain.getInt32(second, true)
+  const end = 4 + Math.min(firstLength, secondLength, BOUND_BYTES)
+  let i = 4
+  // Big-endian numbers sort as their bytes do.
+  for (; i + 4 <= end; i += 4) {
+    const own = plain.getUint32(first + i)
+    const other = plain.getUint32(second + i)
+    if (own !== other) return own < other
+  }
+  for (; i < end; i++) {
+    const difference = plain.getUint8(first + i) - plain.getUint8(second + i)
     if (difference !== 0) return difference < 0
   }
   return firstLength < secondLength

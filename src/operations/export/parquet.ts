@@ -2,7 +2,7 @@ import type { SchemaElement } from 'hyparquet'
 import { isUtf8 } from 'node:buffer'
 import { InvalidInputError } from '../../errors.ts'
 import type { PartitionColumns } from '../read/record-json.ts'
-import { ByteRange, type RecordView } from '../read/record-view.ts'
+import { ByteRange, type RecordContext, type RecordView } from '../read/record-view.ts'
 import { type DecodedTypes, isUndecoded, NO_TYPES } from './decoded-types.ts'
 import { writeDescription } from './description.ts'
 import type { LeafColumn } from './parquet-column.ts'
@@ -31,6 +31,21 @@ const GROUP_ROWS = 50_000
 const GROUP_BYTES = 16 * 1024 * 1024
 const GROUP_LIST_LEVELS = 50_000_000
 
+/** These have one value for all records of a batch. */
+const BATCH_COLUMNS: readonly string[] = [
+  'topic',
+  'partition',
+  'timestampType',
+  'partitionLeaderEpoch',
+  'producerId',
+  'producerEpoch',
+  'isTransactional',
+  'isControl',
+  'controlType',
+] satisfies Column[]
+/** Repeated values go into one page, which must not grow much beyond its size. */
+const MAX_REPEATS = 1024
+
 const required = { repetition_type: 'REQUIRED' } as const
 const optional = { repetition_type: 'OPTIONAL' } as const
 const text = { type: 'BYTE_ARRAY', converted_type: 'UTF8' } as const
@@ -49,7 +64,8 @@ interface TableColumn {
 }
 
 /**
- * Loads the Parquet library.
+ * Loads the Parquet library. The writer throws InvalidInputError for a record that does not fit its columns, and has then no
+ * valid file.
  *
  * @param hasLabel whether there are columns that name the partition
  * @param types of the decoded columns
@@ -68,27 +84,33 @@ export async function parquetWriter(
   const root = { name: 'root', num_children: columns.length }
   const schema = [root, ...columns.flatMap((column) => column.schema)]
   const file = new library.ParquetFile(schema)
+  const isOfBatch = (column: TableColumn): boolean =>
+    BATCH_COLUMNS.includes(column.schema[0]?.name ?? '')
+  const ofBatch = new BatchColumns(columns.filter(isOfBatch))
+  const ofRecord = columns.filter((column) => !isOfBatch(column))
   let rows = 0
   let size = 0
   const writeGroup = (): Uint8Array => {
+    ofBatch.flush()
     if (rows > 0)
       file.writeGroup(
         columns.flatMap((column) => column.leaves()),
         rows,
       )
     rows = 0
-    size = 0
+    size = table.headerBytes = 0
     return file.take()
   }
   return {
     begin: () => file.take(),
     add: (view, from) => {
-      for (const column of columns) column.add(view, from)
+      ofBatch.add(view, from)
+      for (const column of ofRecord) column.add(view, from)
       rows++
       size += 64 + view.key.length + view.value.length
-      for (const { key, value } of view.headers) size += 64 + key.length + (value?.length ?? 0)
       const levels = (table.typed.key?.listLevels ?? 0) + (table.typed.value?.listLevels ?? 0)
-      const hasRoom = rows < GROUP_ROWS && size < GROUP_BYTES && levels < GROUP_LIST_LEVELS
+      const hasRoom =
+        rows < GROUP_ROWS && size + table.headerBytes < GROUP_BYTES && levels < GROUP_LIST_LEVELS
       return hasRoom ? undefined : [writeGroup()]
     },
     flush: writeGroup,
@@ -99,9 +121,42 @@ export async function parquetWriter(
   }
 }
 
+/** Takes the values of a batch from its first record, and only counts the others. */
+class BatchColumns {
+  readonly #columns: readonly TableColumn[]
+  readonly #leaves: readonly LeafColumn[]
+  #context: RecordContext | undefined
+  #from: PartitionColumns | undefined
+  #repeats = 0
+
+  constructor(columns: readonly TableColumn[]) {
+    this.#columns = columns
+    this.#leaves = columns.flatMap((column) => column.leaves())
+  }
+
+  add(view: RecordView, from: PartitionColumns | undefined): void {
+    if (view.context === this.#context && from === this.#from && this.#repeats < MAX_REPEATS) {
+      this.#repeats++
+      return
+    }
+    this.flush()
+    this.#context = view.context
+    this.#from = from
+    for (const column of this.#columns) column.add(view, from)
+  }
+
+  flush(): void {
+    if (this.#repeats > 0) for (const leaf of this.#leaves) leaf.repeat(this.#repeats)
+    this.#repeats = 0
+    this.#context = undefined
+  }
+}
+
 /** The columns of an export. Bytes stay bytes, and times a number of milliseconds that any int64 fits into. */
 class TableColumns {
   readonly typed: Partial<Record<Part, TypedColumn>> = {}
+  /** About how much memory the headers of the row group take. */
+  headerBytes = 0
   readonly #library: typeof Library
   readonly #options: ParquetOptions
   readonly #types: DecodedTypes
@@ -173,25 +228,34 @@ class TableColumns {
       case 'bytes':
         return this.#plain({ name, ...bytes, ...optional }, (to, view) => to.addBytes(view[name]))
       case 'utf8':
-        return this.#plain({ name, ...text, ...optional }, (to, view) =>
-          to.addBytes(checkedText(view, name)),
-        )
+        return this.#plain({ name, ...text, ...optional }, (to, view) => {
+          if (!to.addBytes(view[name])) checkedText(view, name)
+        })
       case 'json':
         return this.#text({ name, ...text, ...optional }, (view) =>
           view.context.isControl ? undefined : jsonOf(view, name),
         )
-      case 'decoded': {
-        const options = { codec: this.#options.codec, isDecoded: true }
-        const column = new TypedColumn(
-          name,
-          this.#types[name],
-          (path) => new this.#library.LeafColumn(path, options),
-        )
-        this.typed[name] = column
-        const add = ({ record }: RecordView): void => column.add(record?.decoded?.[name])
-        return { schema: column.schema, leaves: () => column.leaves(), add }
-      }
+      case 'decoded':
+        return this.#decoded(name)
     }
+  }
+
+  #decoded(part: Part): TableColumn {
+    const options = { codec: this.#options.codec, isDecoded: true }
+    const { [part]: type, undecoded, isGuess } = this.#types
+    const column = new TypedColumn(
+      part,
+      type,
+      (path) => new this.#library.LeafColumn(path, options),
+      isGuess,
+    )
+    this.typed[part] = column
+    const takesUndecoded = undecoded.includes(part)
+    const add = (view: RecordView): void => {
+      const hasColumn = takesUndecoded || view.context.isControl || !isUndecoded(view, part)
+      if (!hasColumn || !column.add(view.record?.decoded?.[part])) throw otherTypeError(view, part)
+    }
+    return { schema: column.schema, leaves: () => column.leaves(), add }
   }
 
   #headers(): TableColumn {
@@ -204,15 +268,15 @@ class TableColumns {
     const value = { name: 'value', ...bytes, ...optional }
     const keys = new this.#library.LeafColumn([...list, key], this.#options)
     const values = new this.#library.LeafColumn([...list, value], this.#options)
-    const add = ({ headers }: RecordView): void => {
-      if (headers.length === 0) {
-        keys.addNull()
-        values.addNull()
-      }
-      headers.forEach((header, index) => {
-        keys.addBytes(ByteRange.of(header.key), index > 0 ? 1 : 0)
-        values.addBytes(ByteRange.of(header.value), index > 0 ? 1 : 0)
-      })
+    const addHeader = (name: ByteRange, content: ByteRange, index: number): void => {
+      keys.addBytes(name, index > 0 ? 1 : 0)
+      values.addBytes(content, index > 0 ? 1 : 0)
+      this.headerBytes += 64 + name.length + Math.max(content.length, 0)
+    }
+    const add = (view: RecordView): void => {
+      if (view.hasHeaders) return view.visitHeaders(addHeader)
+      keys.addNull()
+      values.addNull()
     }
     return { schema: [...list, key, value], leaves: () => [keys, values], add }
   }
@@ -250,6 +314,16 @@ class TableColumns {
       add: (view, from) => add(column, view, from),
     }
   }
+}
+
+function otherTypeError({ offset }: RecordView, part: Part): InvalidInputError {
+  return new InvalidInputError(
+    `the ${part} at offset ${offset} has a type that an earlier pass over the records did not find`,
+    {
+      offset: BigInt(offset),
+      hint: 'the log or the result of the decoder has changed meanwhile; run the export again',
+    },
+  )
 }
 
 /** Throws InvalidInputError for bytes that could not be decoded. */

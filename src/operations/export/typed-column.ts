@@ -4,6 +4,8 @@ import { afterValue, LETTER_N, OPEN_LIST } from '../../text/json-scan.ts'
 import { type ColumnType, type RecordType, TypedValue } from '../decode/column-type.ts'
 import { ABSENT, JsonMembers } from '../decode/json-members.ts'
 import { JsonValue } from '../decode/json-text.ts'
+import { type ColumnLoop, findColumnLoop, type LoopField } from './column-loop.ts'
+import { typeWith } from './decoded-types.ts'
 import { type LeafType, leafType } from './leaf-types.ts'
 import type { LeafColumn } from './parquet-column.ts'
 
@@ -29,20 +31,67 @@ export class TypedColumn {
   readonly #leaves: LeafColumn[] = []
   readonly #newLeaf: (path: Path) => LeafColumn
   readonly #root: Field
+  /** The type, if it is that of the first values only. */
+  readonly #guess: ColumnType | undefined
+  readonly #loopFields: LoopField[] = []
+  #loop: ColumnLoop | undefined
+  #hasJson = false
 
-  constructor(name: string, type: ColumnType, newLeaf: (path: Path) => LeafColumn) {
+  constructor(
+    name: string,
+    type: ColumnType,
+    newLeaf: (path: Path) => LeafColumn,
+    isGuess = false,
+  ) {
     this.#newLeaf = newLeaf
+    this.#guess = isGuess ? type : undefined
     this.#root = this.#field(name, type, [])
   }
 
-  /** @param decoded what a decoder has returned; it must fit the type */
-  add(decoded: unknown): void {
-    if (decoded instanceof JsonValue) this.#root.addJson(decoded.bytes, 0, decoded.bytes.length, 0)
+  /** Takes what a decoder has returned, which must fit the type unless that is a guess. Returns false if the guess proves wrong. */
+  add(decoded: unknown): boolean {
+    const isJson = decoded instanceof JsonValue
+    if ((isJson || decoded === undefined) && this.#addInLoop(decoded)) return true
+    if (this.#guess !== undefined && typeWith(this.#guess, decoded) !== this.#guess) {
+      this.#closeLoop()
+      return false
+    }
+    this.#flushLoop()
+    if (isJson) this.#root.addJson(decoded.source, decoded.start, decoded.end, 0)
     else this.#root.add(decoded instanceof TypedValue ? decoded.value : decoded, 0)
+    return true
+  }
+
+  #addInLoop(json: JsonValue | undefined): boolean {
+    if (!this.#hasJson && json !== undefined) {
+      this.#hasJson = true
+      this.#loop = findColumnLoop(this.#loopFields)
+    }
+    const levels = this.#loop?.add(json) ?? -1
+    // The loop may only have been full.
+    if (levels === -1) return this.#flushLoop() && this.#addInLoop(json)
+    this.listLevels += levels
+    return true
+  }
+
+  /** Returns whether the loop had rows. The nulls that the fields have counted come before them. */
+  #flushLoop(): boolean {
+    if (this.#loop?.hasRows !== true) return false
+    this.#root.flush()
+    this.#loop.flush()
+    return true
+  }
+
+  #closeLoop(): void {
+    this.#flushLoop()
+    this.#loop?.close()
+    this.#loop = undefined
+    this.#hasJson = false
   }
 
   /** The leaves in the order of the schema, with all rows so far, which end a row group. */
   leaves(): readonly LeafColumn[] {
+    this.#closeLoop()
     this.#root.flush()
     this.listLevels = 0
     return this.#leaves
@@ -56,6 +105,24 @@ export class TypedColumn {
   }
 
   #field(name: string, type: ColumnType, above: Path): Field {
+    const index = this.#loopFields.length++
+    const leavesBefore = this.#leaves.length
+    const field = this.#newField(name, type, above)
+    const fieldCount = this.#loopFields.length - index
+    this.#loopFields[index] = {
+      name,
+      type,
+      depth: above.length,
+      listDepth: listDepthOf(above),
+      fieldCount,
+      leafCount: this.#leaves.length - leavesBefore,
+      leaf: fieldCount === 1 ? this.#leaves.at(-1) : undefined,
+      nulls: field,
+    }
+    return field
+  }
+
+  #newField(name: string, type: ColumnType, above: Path): Field {
     const pathTo = (...elements: SchemaElement[]): Path => {
       this.schema.push(...elements)
       return [...above, ...elements]
@@ -168,10 +235,14 @@ function noJson(): void {
   assert.fail('a column whose type comes from a schema is given JSON')
 }
 
+function listDepthOf(path: Path): number {
+  return path.filter((each) => each.repetition_type === 'REPEATED').length
+}
+
 /** @param path down to the repeated group */
 function listContent(item: Field, path: Path, onItems: (count: number) => void): Content {
   const empty = path.length - 1
-  const continued = path.filter((each) => each.repetition_type === 'REPEATED').length
+  const continued = listDepthOf(path)
   return {
     below: [item],
     add: (value, repetition) => {

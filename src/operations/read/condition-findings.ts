@@ -59,6 +59,10 @@ export class ConditionFindings {
     return this.known[UNPARSED] === 1
   }
 
+  get hasSelected(): boolean {
+    return this.#hasSelected
+  }
+
   hasAllFields(): boolean {
     if (this.#hasAllFields) return true
     const unseen = this.known.indexOf(0, PARSED)

@@ -1,4 +1,5 @@
 import { JsonField } from '../../text/json-fields.ts'
+import type { ByteWindow } from '../../text/json-loop.ts'
 import { BACKSLASH, CLOSE_OBJECT, OPEN_OBJECT } from '../../text/json-scan.ts'
 import { comparisonTest, isOnlyText } from './comparison.ts'
 import { ConditionFindings, type RecordPlace } from './condition-findings.ts'
@@ -8,6 +9,7 @@ import type { Condition, Expression } from './condition-syntax.ts'
 
 /** From this size on, a search for a text costs less than reading the JSON. */
 const TEXT_SEARCH_FROM_BYTES = 256
+const ANY_TEXT = (): boolean => true
 
 /** The conditions of `--where`, compiled to run on the bytes of JSON values. `condition-syntax.ts` has the grammar. */
 export class ConditionTest {
@@ -17,6 +19,7 @@ export class ConditionTest {
   readonly #fields = new Map<JsonField, string>()
   readonly #holds: () => boolean
   readonly #hasTexts: (value: Buffer) => boolean
+  #hasMatch = false
 
   /** @param known the {@link ConditionFindings.known} of the same conditions in another thread */
   constructor(conditions: readonly Condition[], known?: Uint8Array) {
@@ -30,10 +33,16 @@ export class ConditionTest {
   }
 
   /** False if {@link holds} would be false for the value in this range, and would find nothing new in it. */
-  matters(bytes: Buffer, start: number, end: number): boolean {
-    if (this.#lacksTexts(bytes, start, end)) return false
-    if (!this.#root.read(bytes, start, end)) return !this.findings.hasUnparsed
-    return this.#holds() || this.findings.isNew()
+  matters(window: ByteWindow, start: number, end: number): boolean {
+    this.#hasMatch = false
+    if (this.#lacksTexts(window.bytes, start, end)) return false
+    if (!this.#root.readIn(window, start, end)) return !this.findings.hasUnparsed
+    return (this.#hasMatch = this.#holds()) || this.findings.isNew()
+  }
+
+  /** Whether the last value of {@link matters} is selected and would add no finding, so that {@link holds} need not read it again. */
+  get isPlainMatch(): boolean {
+    return this.#hasMatch && this.findings.hasSelected && !this.findings.isNew()
   }
 
   /** Whether a value meets all conditions. The value counts for the findings. */
@@ -50,7 +59,8 @@ export class ConditionTest {
 
   /** An object that lacks a wanted text cannot match, whether it is valid or not. */
   #lacksTexts(bytes: Buffer, start: number, end: number): boolean {
-    if (end - start < TEXT_SEARCH_FROM_BYTES || !this.findings.hasAllFields()) return false
+    if (end - start < TEXT_SEARCH_FROM_BYTES || this.#hasTexts === ANY_TEXT) return false
+    if (!this.findings.hasAllFields()) return false
     if (bytes[start] !== OPEN_OBJECT || bytes[end - 1] !== CLOSE_OBJECT) return false
     const value = bytes.subarray(start, end)
     // JSON can write any character of a text as an escape, which a search for the text would miss.
@@ -81,12 +91,13 @@ function allOf(tests: readonly (() => boolean)[]): () => boolean {
 function textSearch(expression: Expression): (value: Buffer) => boolean {
   if ('parts' in expression) {
     const tests = expression.parts.map(textSearch)
+    if (tests.every((test) => test === ANY_TEXT)) return ANY_TEXT
     return expression.kind === 'and'
       ? (value) => tests.every((test) => test(value))
       : (value) => tests.some((test) => test(value))
   }
-  if (expression.kind !== '=' || !isOnlyText(expression.operand)) return () => true
+  if (expression.kind !== '=' || !isOnlyText(expression.operand)) return ANY_TEXT
   const wanted = Buffer.from(expression.operand.text)
   // Bytes that are not UTF-8 are read as the replacement character.
-  return wanted.includes('\ufffd') ? () => true : (value) => value.includes(wanted)
+  return wanted.includes('\ufffd') ? ANY_TEXT : (value) => value.includes(wanted)
 }

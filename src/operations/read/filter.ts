@@ -166,15 +166,14 @@ export class RecordFilter {
     if (valuePattern && !matchesAt(payload, valueStart, valueLength, valuePattern)) return false
     if (conditions.length === 0) return true
     return (
-      valueLength >= 0 &&
-      this.#test?.matters(payload, valueStart, valueStart + valueLength) === true
+      valueLength >= 0 && this.#test?.matters(table, valueStart, valueStart + valueLength) === true
     )
   }
 
-  /** Whether a row that {@link mayAccept} has let through is selected, if its batch is. */
+  /** Whether a row that {@link mayAccept} has just let through is selected, if its batch is. */
   confirms(table: RecordTable, row: number): boolean {
     if (this.#partition?.printed !== undefined) return this.accepts(table.record(row))
-    if (this.#test === undefined) return true
+    if (this.#test === undefined || this.#test.isPlainMatch) return true
     const json = table.value(row)
     const place = { offset: BigInt(table.offset(row)), partition: this.#partition?.name }
     return json !== null && this.#test.holds(json, place)

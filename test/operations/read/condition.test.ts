@@ -12,7 +12,7 @@ const VALUES = [
 function selected(text: string, onNote?: (note: string) => void, values = VALUES): string {
   const condition = new ConditionTest([parseCondition(text, { onNote })])
   const holds = (json: Buffer): boolean =>
-    condition.matters(json, 0, json.length) &&
+    condition.matters({ bytes: json, end: json.length, generation: 0 }, 0, json.length) &&
     condition.holds(json, { offset: 0n, partition: 't-0' })
   return values.flatMap((json, index) => (holds(Buffer.from(json)) ? [index] : [])).join('')
 }

@@ -1,0 +1,87 @@
+import { writeWithoutBlanks } from '../../text/compact-json.ts'
+import { type ByteWindow, findJsonLoop } from '../../text/json-loop.ts'
+import { QUOTE } from '../../text/json-scan.ts'
+import type { NextView } from '../read/record-view.ts'
+import type { RecordWindow } from '../read/record-window.ts'
+import { DecodedRecord } from './decoded-record.ts'
+import { JsonValue } from './json-text.ts'
+
+const SHARED_BYTES = 32 * 1024
+
+/** Values that have lost their blanks share a buffer, which is replaced when it is full. */
+let shared = { bytes: Buffer.alloc(0), end: 0, generation: 0 }
+
+/** What `decodeJson` returns for a key or value in a window, but without a buffer of its own. Undefined if that has to be asked. */
+export function findJsonValue(
+  window: ByteWindow,
+  start: number,
+  end: number,
+): JsonValue | undefined {
+  const source = window.bytes
+  const form = end > start ? findJsonLoop()?.formOf(window, start, end) : undefined
+  if (form === undefined || form === 'unknown') return undefined
+  const value =
+    form === 'compact' ? new JsonValue(source, start, end, window) : compacted(source, start, end)
+  return value.source[value.start] === QUOTE ? undefined : value
+}
+
+function compacted(json: Buffer, start: number, end: number): JsonValue {
+  if (shared.end + end - start > shared.bytes.length)
+    shared = {
+      bytes: Buffer.allocUnsafe(Math.max(end - start, SHARED_BYTES)),
+      end: 0,
+      generation: 0,
+    }
+  const position = shared.end
+  shared.end = writeWithoutBlanks(json, start, end, shared.bytes, position)
+  return new JsonValue(shared.bytes, position, shared.end, shared)
+}
+
+/** The selected rows of a window whose values are all JSON or null. Formats take them through one record, as they do stored rows. */
+export class JsonRows implements Iterable<DecodedRecord> {
+  readonly #window: RecordWindow
+  readonly #rows: number[] = []
+  readonly #values: readonly (JsonValue | undefined)[]
+
+  private constructor(window: RecordWindow, values: readonly (JsonValue | undefined)[]) {
+    this.#window = window
+    this.#values = values
+    for (let row = window.nextRow(); row >= 0; row = window.nextRow()) this.#rows.push(row)
+  }
+
+  /** Returns undefined, and takes no row, if the decoder has to see a value. */
+  static find(window: RecordWindow): JsonRows | undefined {
+    const { table } = window
+    const values: (JsonValue | undefined)[] = []
+    for (let row = 0; row < table.rowCount; row++) {
+      const start = table.valueStart(row)
+      const length = table.valueLength(row)
+      const value = findJsonValue(table, start, start + length)
+      if (value === undefined && length >= 0) return undefined
+      values.push(value)
+    }
+    return new JsonRows(window, values)
+  }
+
+  *[Symbol.iterator](): Iterator<DecodedRecord> {
+    for (const row of this.#rows) {
+      const record = new DecodedRecord(this.#window.viewOf(row))
+      record.replaceByJson('value', this.#values[row])
+      yield record
+    }
+  }
+
+  views(): NextView {
+    const window = this.#window
+    let record: DecodedRecord | undefined
+    let index = 0
+    return () => {
+      if (index === this.#rows.length) return undefined
+      const row = this.#rows[index++] ?? 0
+      record ??= new DecodedRecord(window.viewOf(row))
+      record.view.moveTo(window.table, row)
+      record.replaceByJson('value', this.#values[row])
+      return record.view
+    }
+  }
+}

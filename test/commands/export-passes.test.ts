@@ -1,0 +1,90 @@
+import { parquetReadObjects } from 'hyparquet'
+import { execFileSync } from 'node:child_process'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { expect, test } from 'vitest'
+import Append from '../../src/commands/append.ts'
+import Export from '../../src/commands/export.ts'
+import { SAMPLE_RECORDS } from '../../src/operations/export/parquet-passes.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { runCommand } from '../support/run-command.ts'
+
+const FIRST = '{"a":1}\n'.repeat(SAMPLE_RECORDS + 10)
+
+async function partitionOf(...appends: string[]): Promise<string> {
+  const dir = join(temporaryFolder(), 'orders-0')
+  for (const stdin of appends) await runCommand(Append, [dir], { stdin })
+  return dir
+}
+
+async function exported(...argv: string[]) {
+  const path = join(temporaryFolder(), 'out.parquet')
+  const run = await runCommand(Export, [...argv, '--value-as', 'decoded', '-o', path])
+  const rows = () => parquetReadObjects({ file: new Uint8Array(readFileSync(path)).buffer })
+  return { ...run, rows, files: readdirSync(dirname(path)) }
+}
+
+test.each([
+  ['{ "a": 2 }', { a: 1n }, { a: 2n }],
+  ['{"a":2.5}', { a: 1 }, { a: 2.5 }],
+  ['{"a":2.5}\n{"a":"x"}', { a: '1' }, { a: '"x"' }],
+  ['{"b":true}', { a: 1n, b: null }, { a: null, b: true }],
+  ['{"a":2,"a":3}', { a: 1n }, { a: 3n }],
+  ['"text"', '{"a":1}', '"text"'],
+])('the types take %j behind the first records', async (late, first, last) => {
+  const run = await exported(await partitionOf(FIRST + late))
+  const rows = await run.rows()
+  expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
+  expect(rows).toHaveLength((FIRST + late).split('\n').length)
+  expect([rows[0]?.['value'], rows.at(-1)?.['value']]).toEqual([first, last])
+  expect(new Set(rows.map((row): unknown => row['timestampType']))).toEqual(new Set(['CreateTime']))
+})
+
+test.each([
+  ['early', `no\n${FIRST}`],
+  ['late', `${FIRST}no`],
+])('a value that is not JSON and comes %s has its column and one note', async (_, lines) => {
+  const run = await exported(await partitionOf(lines))
+  expect(run.stderr.match(/cannot be decoded/g)).toHaveLength(1)
+  expect((await run.rows()).filter((row) => row['undecodedValue'] === 'no')).toHaveLength(1)
+})
+
+test.each([
+  ['never change', '{"a":1}', 1],
+  ['change often', '{"b":1}\n{"c":1}\n{"d":1}', 2],
+])('a late record is decoded at most twice if the types %s', async (_, late, times) => {
+  const decoder = join(temporaryFolder(), 'counting.mjs')
+  writeFileSync(
+    decoder,
+    'let a = 0\nexport default (bytes) => bytes.length === 4 ? { a: ++a } : JSON.parse(bytes)',
+  )
+  const run = await exported(await partitionOf(FIRST + late, 'last'), '--value-decoder', decoder)
+  expect((await run.rows()).at(-1)).toMatchObject({ value: { a: BigInt(times) } })
+})
+
+test.each([
+  ['a few records', '{"a":1}'],
+  ['a right guess', FIRST],
+  ['a wrong guess', `${FIRST}{"a":1,"b":1}`],
+])('damage behind the last match is reported after %s', async (_, lines) => {
+  const dir = await partitionOf(lines, '{"a":2}', '{"a":1,"damage":1}', '{"a":2}')
+  const log = join(dir, '00000000000000000000.log')
+  writeFileSync(log, readFileSync(log, 'latin1').replace('damage', 'DAMAGE'), 'latin1')
+  expect(await exported(dir, '--where', 'a = 1')).toMatchObject({ exitStatus: 3, files: [] })
+  const skipping = await exported(dir, '--where', 'a = 1', '--skip-damaged')
+  expect(skipping).toMatchObject({ exitStatus: 3, files: ['out.parquet'] })
+  expect(skipping.stderr.match(/skipped/g)).toHaveLength(1)
+})
+
+test('TypeScript searches and exports where there is no WebAssembly', async () => {
+  const path = join(temporaryFolder(), 'out.parquet')
+  execFileSync(process.execPath, [
+    ...['--import', 'data:text/javascript,WebAssembly.Instance = undefined'],
+    fileURLToPath(new URL('../../bin/dev.js', import.meta.url)),
+    ...['export', await partitionOf('{"a":1}\n{"a":2}'), '--where', 'a = 2'],
+    ...['--value-as', 'decoded', '-o', path],
+  ])
+  const file = new Uint8Array(readFileSync(path)).buffer
+  expect(await parquetReadObjects({ file })).toMatchObject([{ value: { a: 2n } }])
+})
