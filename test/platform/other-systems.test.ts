@@ -154,6 +154,12 @@ describe.each(['linux', 'darwin'])('on a disk of %s that ignores letter case', (
       expect(await succeeds(command, [typed, '--json'])).not.toMatch(/^\[|Orders/)
   })
 
+  test('salvage copies an intact partition that was named', async () => {
+    const copy = temporaryFolder()
+    await succeeds(Recover, [join(await logDirectory(), 'Orders-0'), '--salvage', copy])
+    expect(await values(join(copy, 'orders-0'))).toBe('ab')
+  })
+
   test('the library takes the stored name, also that of a link', async () => {
     const root = await logDirectory()
     const target = join(temporaryFolder(), 'ORDERS-0')

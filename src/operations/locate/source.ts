@@ -3,7 +3,12 @@ import { groupBy } from '../../collections/group-by.ts'
 import { InvalidArgumentError, type KafkatsError, NotAPartitionError } from '../../errors.ts'
 import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { absenceNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
-import { type FileSystem, parseFileName, type TopicPartition } from '../../storage/index.ts'
+import {
+  type FileSystem,
+  inStoredCase,
+  parseFileName,
+  type TopicPartition,
+} from '../../storage/index.ts'
 import { damageNotes } from './damage-notes.ts'
 import {
   mirrorNotes,
@@ -90,7 +95,7 @@ export class Source implements TopicChoice {
 
   constructor(fs: FileSystem, paths: readonly string[], options: SourceOptions = {}) {
     this.fs = fs
-    this.paths = paths
+    this.paths = paths.map(inStoredCase)
     this.topic = options.topic
     this.partition = options.partition
     this.allReplicas = options.allReplicas === true
