@@ -4,6 +4,7 @@ import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { type CheckedInfo, checkedInfoOf } from '../operations/summary/info.ts'
 import { infoText } from '../render/summary/info.ts'
+import { bashQuoted, shellQuoted } from '../text/shell-quoted.ts'
 
 export default class Info extends ReadingCommand<CheckedInfo> {
   static override summary = 'Summarize a path, and suggest what to run next.'
@@ -33,7 +34,8 @@ directories get only quick checks; "kafkats verify" checks everything. The comma
 
   override async run(): Promise<CheckedInfo> {
     const { argv, flags } = await this.parse(Info)
-    const result = await checkedInfoOf(await this.open(argv, flags))
+    const quote = this.jsonEnabled() ? bashQuoted : shellQuoted
+    const result = await checkedInfoOf(await this.open(argv, flags), {}, quote)
     const { found } = result
     if (found !== null && found.fatal + found.error > 0) this.setExitStatus(EXIT.corrupt)
     const { width, color } = this

@@ -31,9 +31,10 @@ export function bashQuoted(word: string): string {
   return `'${word.replaceAll("'", `'\\''`)}'`
 }
 
+/** Quotes and backslashes are escaped outside the quotes, where bash agrees: SHELL still names fish in a bash that it has started. */
 function fishQuoted(word: string): string {
   if (PLAIN_ON_UNIX.test(word)) return word
-  const escaped = word.replace(/['\\]/g, '\\$&')
+  const escaped = word.replace(/['\\]/g, `'\\$&'`)
   return `'${replaceControls(escaped, (each) => `'${escapeForShell(each)}'`)}'`
 }
 

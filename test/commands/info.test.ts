@@ -1,8 +1,9 @@
-import { writeFileSync } from 'node:fs'
+import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import Info from '../../src/commands/info.ts'
 import Transactions from '../../src/commands/transactions.ts'
+import { info } from '../../src/operations/index.ts'
 import type { CheckedInfo, PathInfo } from '../../src/operations/summary/info.ts'
 import { parseJsonExact } from '../../src/render/json.ts'
 import { FIXTURES } from '../support/fixtures.ts'
@@ -75,4 +76,15 @@ it('transactional ids are those of the coordinator', async () => {
   const run = await runCommand(Transactions, [ROOT])
   expect(run.stdout).toContain('No transaction blocks read_committed consumers')
   expect(run.stdout).toMatch(/pay-1 +9 +123 +CompleteCommit/)
+})
+
+it("only the text quotes the next commands for the user's shell", async () => {
+  const dir = join(temporaryFolder(), 'a b', 'keyed-0')
+  cpSync(join(ROOT, 'keyed-0'), dir, { recursive: true })
+  const { next } = await infoOf(dir)
+  vi.stubEnv('SHELL', 'pwsh')
+  onTestFinished(() => void vi.unstubAllEnvs())
+  expect((await infoOf(dir)).next).toEqual(next)
+  expect((await info(dir)).next).toEqual(next)
+  expect((await runCommand(Info, [dir])).stdout).toContain('kafkats stats "')
 })

@@ -27,7 +27,8 @@ test.each([
   ['cmd', '', '""'],
   ['pwsh', 'a,b', '"a,b"'],
   ['pwsh', '$a `b”\n', '"`$a ``b`”$([char]10)"'],
-  ['fish', "a\\'b\x1b", "'a\\\\\\'b'\\x1b''"],
+  ['fish', "a\\'b\x1b", String.raw`'a'\\''\''b'\x1b''`],
+  ['fish', "it's", String.raw`'it'\''s'`],
 ])('a hint for %s quotes %j', (shell, word, quoted) => {
   vi.stubEnv('SHELL', shell)
   expect(shellQuoted(word)).toBe(quoted)

@@ -30,7 +30,7 @@ import { zooKeeperReleases } from '../verify/writer-era.ts'
 import { attempt } from '../attempt.ts'
 import { logBytesIn } from './log-bytes.ts'
 import { segmentStats } from './segment-stats.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { bashQuoted, shellQuoted } from '../../text/shell-quoted.ts'
 import { livePartitions, needDataRoot } from '../locate/nodes.ts'
 import { placementNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { expiryText, expiryTimeOf } from '../loading/expiry.ts'
@@ -76,14 +76,20 @@ const VERIFIED_BYTES = 64 * 1024 * 1024
 const VERIFIED_PARTITIONS = 500
 const SHOWN_FINDINGS = 5
 
-/** {@link infoOf}, with what verify finds if that takes but a moment. */
+type Quote = (word: string) => string
+
+/**
+ * {@link infoOf}, with what verify finds if that takes but a moment.
+ * @param quote quotes the words of `next`. Programs run those commands, so the default does not depend on the user's shell.
+ */
 export async function checkedInfoOf(
   source: Source,
   options: OperationOptions = {},
+  quote: Quote = bashQuoted,
 ): Promise<CheckedInfo> {
   const { fs, chosenPaths: paths } = source
   options.signal?.throwIfAborted()
-  const info = infoOf(source)
+  const info = infoOf(source, BigInt(Date.now()), quote)
   const hasLogs = info.kind !== 'file' || info.facts['fileKind'] === 'log'
   if (!hasLogs || Number(info.facts['partitions'] ?? 1) > VERIFIED_PARTITIONS) {
     return { ...info, found: null }
@@ -112,7 +118,7 @@ export async function checkedInfoOf(
   ]
   if (worst.length > SHOWN_FINDINGS) problems.push(`and ${worst.length - SHOWN_FINDINGS} more`)
   const others = info.next.filter(({ command }) => !command.startsWith('verify '))
-  const next = problems.length === 0 ? others : withVerify(wordsOf(source), problems, others)
+  const next = problems.length === 0 ? others : withVerify(wordsOf(source, quote), problems, others)
   return { ...info, problems, next, found: list.counts }
 }
 
@@ -121,7 +127,11 @@ function problemText({ message, file }: Finding, { cluster }: Source): string {
 }
 
 /** Looks at a path without reading whole logs. Throws NotAPartitionError for a path that is nothing of Kafka's. */
-export function infoOf(source: Source, now = BigInt(Date.now())): PathInfo {
+export function infoOf(
+  source: Source,
+  now = BigInt(Date.now()),
+  quote: Quote = shellQuoted,
+): PathInfo {
   const [only] = source.isList
     ? []
     : source
@@ -130,9 +140,9 @@ export function infoOf(source: Source, now = BigInt(Date.now())): PathInfo {
           found.kind === 'data-root' ? found.partitions : found,
         )
   let info: PathInfo
-  if (only === undefined) info = nodeInfo(source, now)
-  else if (only.kind === 'file') info = fileInfo(only, wordsOf(source))
-  else info = partitionInfo(only, wordsOf(source), now)
+  if (only === undefined) info = nodeInfo(source, now, quote)
+  else if (only.kind === 'file') info = fileInfo(only, wordsOf(source, quote))
+  else info = partitionInfo(only, wordsOf(source, quote), now)
   if (only?.kind !== 'file') info = withMirror(info, source, only)
   const shown = (text: string): string => source.shown(text)
   return { ...info, problems: info.problems.map(shown), notes: info.notes.map(shown) }
@@ -158,7 +168,7 @@ function withMirror(info: PathInfo, source: Source, only: PartitionPath | undefi
 }
 
 /** The arguments with which another command reads the same. */
-function wordsOf(source: Source, { topic, partition }: TopicChoice = source): string {
+function wordsOf(source: Source, quote: Quote, { topic, partition }: TopicChoice = source): string {
   const words = [
     ...(source.cluster === undefined
       ? source.named.map(({ shown }) => shown)
@@ -167,10 +177,10 @@ function wordsOf(source: Source, { topic, partition }: TopicChoice = source): st
     ...(partition === undefined ? [] : ['--partition', String(partition)]),
     ...source.remoteFlags,
   ]
-  return words.map(shellQuoted).join(' ')
+  return words.map(quote).join(' ')
 }
 
-function nodeInfo(source: Source, now: bigint): PathInfo {
+function nodeInfo(source: Source, now: bigint, quote: Quote): PathInfo {
   const { fs, cluster } = source
   const { node, roots } = source.chosenNode()
   const { dir = '', shown = '' } = roots[0] ?? {}
@@ -204,7 +214,7 @@ function nodeInfo(source: Source, now: bigint): PathInfo {
         : `${cluster === undefined ? 'the' : 'a'} broker was not shut down cleanly, so logs may end inside a batch`,
     )
   }
-  const words = wordsOf(source)
+  const words = wordsOf(source, quote)
   return {
     path: cluster === undefined ? shown : source.shown(source.paths[0] ?? ''),
     kind: 'data-root',
@@ -229,7 +239,7 @@ function nodeInfo(source: Source, now: bigint): PathInfo {
     next: withVerify(words, problems, [
       { command: `topics ${words}`, why: 'lists the topics and their configs' },
       {
-        command: `groups ${wordsOf(source, { topic: source.topic })}`,
+        command: `groups ${wordsOf(source, quote, { topic: source.topic })}`,
         why: 'lists the consumer groups and their lag',
       },
       {
