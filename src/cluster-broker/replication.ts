@@ -106,10 +106,7 @@ export class Replication {
           this.#diskFailed(failure, partition)
       },
     )
-    replicas.onReadFailure = (partition, error) => {
-      if (isMachineFailure(error)) this.#setup.failed('replicas')(error)
-      else this.#diskFailed(error, partition)
-    }
+    replicas.onReadFailure = (partition, error) => this.#diskFailed(error, partition)
     return createServices(options, {
       ...{ authorizer, config, logs, metadata, replicas },
       node: { roles: 'broker', listenerName },

@@ -109,6 +109,7 @@ export function createServices(
   const { config, logs, metadata, producerIds, replicas } = own
   const clock = options.clock && withPromptTimers(options.clock)
   const { onTaskFailure, readOnly = false, lenientReplication = false } = options
+  replicas.onMachineFailure = ({ key }, error) => onTaskFailure?.(key, error)
   const image = (): MetadataImage => metadata.image
   const common = { config, replicas, image, readOnly, clock }
   const groups = new GroupCoordinator({

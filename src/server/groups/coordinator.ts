@@ -1,5 +1,6 @@
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import type { ErrorName } from '../../error-codes.ts'
+import { machineFailureOf } from '../../machine-failure.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
@@ -87,6 +88,7 @@ export interface GroupCoordinatorOptions {
 export class GroupCoordinator {
   readonly #config: BrokerConfig
   readonly #readOnly: boolean
+  readonly #onFailure: (error: unknown) => void
   readonly #table: GroupTable
   readonly #membership: GroupMembership
   readonly #joins: GroupJoins
@@ -106,6 +108,7 @@ export class GroupCoordinator {
     const { config, onFailure = () => undefined } = options
     const clock = guarded(options.clock ?? SYSTEM_CLOCK, onFailure)
     this.#config = config
+    this.#onFailure = onFailure
     this.#readOnly = options.readOnly
     const maxProtocolBytes = options.maxProtocolBytes ?? MAX_PROTOCOL_BYTES
     this.#image = options.image
@@ -238,11 +241,18 @@ export class GroupCoordinator {
     const { groupId, subscribedTopicRegex } = request
     const refusal = this.#table.refusal(groupId)
     if (refusal !== undefined) throw new GroupRefusal(refusal, '')
-    if (!this.#patterns.isNew(groupId, subscribedTopicRegex)) {
-      return yield* this.#consumers.heartbeat(request)
+    try {
+      if (!this.#patterns.isNew(groupId, subscribedTopicRegex)) {
+        return yield* this.#consumers.heartbeat(request)
+      }
+      const patternFault = yield* awaitInSteps(this.#patterns.fault(subscribedTopicRegex ?? ''))
+      return yield* this.#consumers.heartbeat({ ...request, patternFault })
+    } catch (error) {
+      const failure = machineFailureOf(error)
+      if (failure === undefined) throw error
+      this.#onFailure(failure)
+      throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'The broker has logged a failure.')
     }
-    const patternFault = yield* awaitInSteps(this.#patterns.fault(subscribedTopicRegex ?? ''))
-    return yield* this.#consumers.heartbeat({ ...request, patternFault })
   }
 
   sync(groupId: string, request: SyncRequest, answer: (answer: SyncAnswer) => void): void {

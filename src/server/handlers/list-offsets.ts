@@ -2,6 +2,7 @@ import { performance } from '../../platform/timers.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import { CompressionFailedError } from '../../errors.ts'
+import { isMachineFailure } from '../../machine-failure.ts'
 import {
   LIST_OFFSETS_REQUEST,
   type ListOffsetsPartition,
@@ -79,6 +80,7 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
         try {
           return yield* lookup(request, wanted, partition, { apiVersion, codecs })
         } catch (error) {
+          if (isMachineFailure(error)) replicas.onMachineFailure(partition, error)
           return refused(wanted, errorNameOf(error))
         }
       }

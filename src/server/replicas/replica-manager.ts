@@ -58,6 +58,8 @@ export class ReplicaManager {
   followers: ReadonlyMap<string, Followers> | undefined
   /** Called when reading a partition fails with an I/O error. */
   onReadFailure: (partition: Partition, error: StorageIoError) => void = () => undefined
+  /** Called when a failure of the machine fails a read, because the response has no room for its cause. */
+  onMachineFailure: (partition: Partition, error: unknown) => void = () => undefined
   /** Some logs are in a bucket or an archive. */
   hasMounts = false
   /** Called when a bucket or an archive fails a read, or is damaged. */
@@ -212,7 +214,8 @@ export class ReplicaManager {
 
   /** The result of a read that has thrown an error of the engine. Throws any other. */
   failedToRead(partition: Partition, error: unknown): ReadResult {
-    if (error instanceof StorageIoError) this.onReadFailure(partition, error)
+    if (isMachineFailure(error)) this.onMachineFailure(partition, error)
+    else if (error instanceof StorageIoError) this.onReadFailure(partition, error)
     if (!(error instanceof StoreError || error instanceof CorruptObjectError))
       return failedRead(errorNameOf(error))
     this.onRemoteFailure(partition, error)

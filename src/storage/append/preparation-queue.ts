@@ -64,7 +64,7 @@ export class PreparationQueue {
 
   /** Ends the thread; what waits is refused. */
   close(): void {
-    const error = new CompressionFailedError('the broker stops')
+    const error = unwanted('the broker stops')
     for (const jobs of Object.values(this.#waiting))
       while (!jobs.isEmpty) jobs.shift()?.failed(error)
     this.#stop(error)
@@ -156,8 +156,9 @@ export class PreparationQueue {
   }
 }
 
-function unwanted(): CompressionFailedError {
-  return new CompressionFailedError('nobody waits for the batch any more')
+/** The batch may be intact, so a client is told to send it again. */
+function unwanted(message = 'nobody waits for the batch any more'): CompressionFailedError {
+  return new CompressionFailedError(message, { kafkaError: 'REQUEST_TIMED_OUT' })
 }
 
 function noThread(cause: unknown): ResourceUnavailableError {

@@ -1,5 +1,8 @@
-import { expect, it, vi } from 'vitest'
+import { createRequire } from 'node:module'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
+import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { CodecUnavailableError } from '../../../src/errors.ts'
 import { REQUEST_DEFAULTS } from '../../support/conversation.ts'
 import { callJson, type JsonObject } from '../../support/protocol/json-requests.ts'
 import type { RawClient } from '../../support/server/raw-client.ts'
@@ -157,4 +160,20 @@ it.each([
     await callJson(client, api, 2, request)
     expect(enter).toHaveBeenCalledTimes(times)
   }
+})
+
+it('a member joins at the retry after the library for hashes has failed to load', async () => {
+  const onTaskFailure = vi.fn()
+  const client = await connected(await served({ topics: { orders: {} }, onTaskFailure }))
+  const { xxh3 } = createRequire(import.meta.url)('@node-rs/xxhash') as {
+    xxh3: { xxh64(): bigint }
+  }
+  const failure = new CodecUnavailableError('it does not load')
+  onTestFinished(() => void vi.restoreAllMocks())
+  vi.spyOn(xxh3, 'xxh64').mockImplementationOnce(() => {
+    throw failure
+  })
+  expect((await join(client, 'g'))['errorCode']).toBe(ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS)
+  expect(onTaskFailure.mock.calls).toEqual([['groups', failure]])
+  expect((await join(client, 'g'))['errorCode']).toBe(ERROR_CODES.NONE)
 })

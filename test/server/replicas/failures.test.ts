@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { existsSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { StorageIoError } from '../../../src/errors.ts'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { readResponse } from '../../../src/protocol/frame.ts'
@@ -23,6 +23,7 @@ import { PRODUCE_RESPONSE } from '../../../src/protocol/messages/produce-respons
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
+import { DecompressedOutput } from '../../../src/records/decompressed-output.ts'
 import { startBroker, type Broker } from '../../../src/server/index.ts'
 import type { Log } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/concurrency/steps.ts'
@@ -360,4 +361,32 @@ describe('a file that is removed while it is sent', () => {
       expect(seen).toBe(COUNT)
     },
   )
+})
+
+it('the cause is reported when the machine fails a Fetch or a ListOffsets', async () => {
+  const onTaskFailure = vi.fn()
+  const broker = await served({
+    topics: { orders: { config: { 'compression.type': 'gzip' } } },
+    onTaskFailure,
+  })
+  const client = await connected(broker)
+  await produce(client, Buffer.from('a'))
+  const fail = (): never => {
+    throw new RangeError('Array buffer allocation failed')
+  }
+  onTestFinished(() => void vi.restoreAllMocks())
+  vi.spyOn(DecompressedOutput.prototype, 'add').mockImplementation(fail)
+  const partitions = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: 0n }]
+  const { topics } = await client.call(LIST_OFFSETS, 7, {
+    replicaId: -1,
+    isolationLevel: 0,
+    topics: [{ name: 'orders', partitions }],
+    timeoutMs: 0,
+  })
+  vi.spyOn(broker.services.replicas.scans, 'canRead').mockImplementationOnce(fail)
+  const { responses } = await client.call(FETCH, 12, fetchOf('orders'))
+  for (const [topic] of [topics, responses])
+    expect(topic?.partitions[0]?.errorCode).toBe(ERROR_CODES.KAFKA_STORAGE_ERROR)
+  const reported: unknown = expect.stringMatching(/^orders-0,.*allocation failed/)
+  expect(onTaskFailure.mock.calls.map(String)).toEqual([reported, reported])
 })

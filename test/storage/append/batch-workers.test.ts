@@ -139,6 +139,16 @@ it('a batch that stays as it is does not wait for one that is compressed', async
   expect(await end).toContain('the broker stops')
 })
 
+it('a batch that waits when the broker stops is not called corrupt', async () => {
+  const own = new BatchWorkers()
+  const log = openLog()
+  await stuck(own, log)
+  const waiting = log.appendPrepared(batch('zstd', ['b']), {}, own)
+  own.close()
+  await expect(waiting).rejects.toMatchObject({ kafkaError: 'REQUEST_TIMED_OUT' })
+  log.close()
+})
+
 it('the late answer of a thread that was given up is not taken for the next batch', async () => {
   const [own, log] = [new BatchWorkers(), openLog()]
   const { end, worker } = await stuck(own, log)

@@ -1,17 +1,16 @@
-import { loadPackage } from '../../../platform/lazy-packages.ts'
+import { loadCodecLibrary } from '../../../records/codec-library.ts'
 import { parseUuid, UUID_BYTES } from '../../../bytes/uuid.ts'
 import type { TopicImage } from '../../../internal-topics/metadata/image.ts'
 import { eachInSteps, sortInSteps, type Steps } from '../../../concurrency/steps.ts'
 
 type Xxh3 = (input: Uint8Array) => bigint
 
-let loaded: Xxh3 | undefined
-
 /** XXH3 with 64 bits and seed 0, by a native library that is loaded when a first group needs it. */
 function hashOf(bytes: Uint8Array): bigint {
-  loaded ??= (loadPackage('@node-rs/xxhash') as { readonly xxh3: { readonly xxh64: Xxh3 } }).xxh3
-    .xxh64
-  return BigInt.asIntN(64, loaded(bytes))
+  const { xxh3 } = loadCodecLibrary('@node-rs/xxhash') as {
+    readonly xxh3: { readonly xxh64: Xxh3 }
+  }
+  return BigInt.asIntN(64, xxh3.xxh64(bytes))
 }
 
 const hashes = new WeakMap<TopicImage, bigint>()
