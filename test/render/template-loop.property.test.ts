@@ -9,7 +9,10 @@ import { recordFormat } from '../../src/render/record-format.ts'
 import { loopParts } from '../../src/render/record-template.ts'
 import { writeRows } from '../../src/render/template-loop.ts'
 import { TextBuffer } from '../../src/text/text-buffer.ts'
-import { runs } from '../support/part.ts'
+import { runs, SEED } from '../support/part.ts'
+
+/** `FUZZ_SECONDS=300` repeats the comparison for so much CPU time. */
+const FUZZ_SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 0)
 
 const place = { topic: 'bücher', partition: -1 }
 const window = new RecordWindow({ startOffset: 0n, onEnd: () => undefined })
@@ -43,7 +46,7 @@ function expectSame(template: string, batch: RecordBatch, most = Infinity): void
   expect(print(() => new SelectedRecords(batch, window))).toEqual(print(() => batch.records()))
 }
 
-test('the loop prints what TypeScript prints', () => {
+test('the loop prints what TypeScript prints', FUZZ_SECONDS > 0 ? { timeout: 0 } : {}, async () => {
   const bytes = fc
     .tuple(fc.nat(140), fc.uint8Array({ minLength: 1 }))
     .map(([size, fill]) => Buffer.alloc(size, fill))
@@ -53,23 +56,23 @@ test('the loop prints what TypeScript prints', () => {
     fc.bigInt({ min: 1n, max: 15n }).map((digits) => 10n ** digits - 9n),
     fc.constant(2n ** 32n - 9n),
   )
-  fc.assert(
-    fc.property(
-      fc.array(fc.constantFrom(...'%t %p %o %T %k %K %s %S %R %h %% \\0 \\xff é'.split(' '))),
-      fc.array(fc.record({ key: fc.option(bytes), value: fc.option(bytes), headers }), {
-        minLength: 1,
-      }),
-      fc.tuple(number, number, fc.constantFrom(1n, -1n), fc.integer({ min: 16, max: 50 })),
-      (parts, records, [offset, time, sign, most]) => {
-        const template = parts.join('')
-        expectSame(template, batchOf(records, 30, offset, sign * time), most)
-        expect(writeRows(new TextBuffer(), loopParts(template, place), window.table, 3, 20)).toBe(
-          20,
-        )
-      },
-    ),
-    { numRuns: runs(100) },
+  const property = fc.property(
+    fc.array(fc.constantFrom(...'%t %p %o %T %k %K %s %S %R %h %% \\0 \\xff é'.split(' '))),
+    fc.array(fc.record({ key: fc.option(bytes), value: fc.option(bytes), headers }), {
+      minLength: 1,
+    }),
+    fc.tuple(number, number, fc.constantFrom(1n, -1n), fc.integer({ min: 16, max: 50 })),
+    (parts, records, [offset, time, sign, most]) => {
+      const template = parts.join('')
+      expectSame(template, batchOf(records, 30, offset, sign * time), most)
+      expect(writeRows(new TextBuffer(), loopParts(template, place), window.table, 3, 20)).toBe(20)
+    },
   )
+  let seed = SEED
+  do {
+    fc.assert(property, { seed: seed++, numRuns: runs(100) })
+    await new Promise((resolve) => setImmediate(resolve))
+  } while (process.cpuUsage().user < FUZZ_SECONDS * 1e6)
 })
 
 test('the loop stops at each limit of its memory', () => {
