@@ -31,6 +31,7 @@ export {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   readOffsetCheckpoint,
+  rereadOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   writeOffsetCheckpoint,

@@ -7,7 +7,7 @@ import {
   type FileSystem,
   isDataRoot,
   LOG_START_OFFSET_CHECKPOINT_NAME,
-  readOffsetCheckpoint,
+  rereadOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   type RootState,
@@ -88,7 +88,7 @@ export class DirectoryView {
 
 function offsetsIn(fs: FileSystem, path: string): Offsets {
   try {
-    return readOffsetCheckpoint(fs, path)
+    return rereadOffsetCheckpoint(fs, path)
   } catch (error) {
     if (error instanceof CorruptCheckpointError) return NO_OFFSETS
     throw error

@@ -26,7 +26,7 @@ import {
   lostRecords,
   OverlayFileSystem,
   parseKafkaVersion,
-  readOffsetCheckpoint,
+  rereadOffsetCheckpoint,
   replaceFile,
   segmentBases,
   type VerifiedLogs,
@@ -322,10 +322,10 @@ function checkpointedBefore(
   const paths = changes
     .map(({ path }) => path)
     .filter((path) => dirname(path) === dirname(dir) && path.endsWith(CHECKPOINT_SUFFIX))
-    .filter((path) => corruptionOf(fs, path, readOffsetCheckpoint) === undefined)
+    .filter((path) => corruptionOf(fs, path, rereadOffsetCheckpoint) === undefined)
   return Object.fromEntries(
     paths.map((path) => {
-      const offsets = fs.exists(path) ? readOffsetCheckpoint(fs, path) : undefined
+      const offsets = fs.exists(path) ? rereadOffsetCheckpoint(fs, path) : undefined
       return [basename(path), offsets?.get(name)?.toString() ?? null]
     }),
   )

@@ -15,7 +15,7 @@ import {
   offsetOfFileName,
   parsePartitionFolder,
   PARTITION_METADATA_NAME,
-  readOffsetCheckpoint,
+  rereadOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   ROOT_CHECKPOINTS,
   writeOffsetCheckpoint,
@@ -58,7 +58,7 @@ export function rebuildRootCheckpoints(
   if (root === undefined) return
   for (const name of ROOT_CHECKPOINTS) {
     const path = join(root, name)
-    const reason = corruptionOf(overlay, path, readOffsetCheckpoint)
+    const reason = corruptionOf(overlay, path, rereadOffsetCheckpoint)
     if (reason === undefined) continue
     const starts = firstOffsets(overlay, root)
     const lines =

@@ -7,7 +7,7 @@ import { LeaderEpochs } from './leader-epochs.ts'
 import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   LOG_START_OFFSET_CHECKPOINT_NAME,
-  readOffsetCheckpoint,
+  rereadOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
 } from './offset-checkpoint.ts'
@@ -92,7 +92,7 @@ export function readSideFiles(fs: FileSystem, dir: string): SideFiles {
 
 /** The damaged ones of {@link ROOT_CHECKPOINTS}. */
 export function damagedRootFiles(fs: FileSystem, root: string): readonly DamagedFile[] {
-  return ROOT_CHECKPOINTS.flatMap((name) => damaged(fs, pathIn(root, name), readOffsetCheckpoint))
+  return ROOT_CHECKPOINTS.flatMap((name) => damaged(fs, pathIn(root, name), rereadOffsetCheckpoint))
 }
 
 function damaged(fs: FileSystem, file: string, read: Reader): DamagedFile[] {

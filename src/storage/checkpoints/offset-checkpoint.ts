@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { basename } from 'node:path'
 import {
   checkpointHead,
   checkpointLines,
@@ -31,8 +32,33 @@ export const CLEANER_OFFSET_CHECKPOINT_NAME = 'cleaner-offset-checkpoint'
  * @throws StorageIoError when there is no such file
  */
 export function readOffsetCheckpoint(fileSystem: FileSystem, path: string): Map<string, bigint> {
-  const offsets = new Map<string, bigint>()
+  return parseOffsets(readCheckpointBytes(fileSystem, path), path)
+}
+
+/** What was parsed last, for each of the four names. */
+const PARSED = new Map<
+  string,
+  { readonly bytes: Buffer; readonly offsets: ReadonlyMap<string, bigint> }
+>()
+
+/**
+ * {@link readOffsetCheckpoint} for those who read the file again and again, as repairs must for each partition. Comparing its bytes costs
+ * far less than parsing them, and cannot miss a change.
+ */
+export function rereadOffsetCheckpoint(
+  fileSystem: FileSystem,
+  path: string,
+): ReadonlyMap<string, bigint> {
   const bytes = readCheckpointBytes(fileSystem, path)
+  const known = PARSED.get(basename(path))
+  if (known?.bytes.equals(bytes) === true) return known.offsets
+  const offsets = parseOffsets(bytes, path)
+  PARSED.set(basename(path), { bytes: Buffer.from(bytes), offsets })
+  return offsets
+}
+
+function parseOffsets(bytes: Buffer, path: string): Map<string, bigint> {
+  const offsets = new Map<string, bigint>()
   for (const { fields, error } of checkpointLines(bytes, path, 3)) {
     const [topic = '', partitionText = '', offsetText = ''] = fields
     const partition = parseInt32(partitionText)

@@ -7,7 +7,7 @@ import {
   LOG_START_OFFSET_CHECKPOINT_NAME,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
-  readOffsetCheckpoint,
+  rereadOffsetCheckpoint,
 } from '../checkpoints/offset-checkpoint.ts'
 
 /** Its existence in a log directory means that every log there was closed. */
@@ -48,21 +48,16 @@ export function dataRootOf(fs: FileSystem, partitionDir: string): string | undef
 
 /**
  * Reads what the log directory of a partition directory knows about it; changes nothing.
- * @param read gives the offsets of a checkpoint; for those who can do without a damaged one
  * @returns undefined for a directory that is in no log directory
  * @throws CorruptCheckpointError for a checkpoint that cannot be read
  */
-export function readRootState(
-  fs: FileSystem,
-  partitionDir: string,
-  read: typeof readOffsetCheckpoint = readOffsetCheckpoint,
-): RootState | undefined {
+export function readRootState(fs: FileSystem, partitionDir: string): RootState | undefined {
   const root = dataRootOf(fs, partitionDir)
   if (root === undefined) return undefined
   const name = checkpointedName(basename(resolve(partitionDir)))
   const offsetIn = (checkpoint: string): bigint | undefined => {
     const path = join(root, checkpoint)
-    return fs.exists(path) ? read(fs, path).get(name) : undefined
+    return fs.exists(path) ? rereadOffsetCheckpoint(fs, path).get(name) : undefined
   }
   return {
     root,

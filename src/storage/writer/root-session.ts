@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import {
-  readOffsetCheckpoint,
+  rereadOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   writeOffsetCheckpoint,
@@ -136,9 +136,7 @@ export class RootSession {
     this.#isWritten = true
     if (!isCheckpointedFolder(partition)) return
     const path = join(this.dir, checkpoint)
-    const offsets = this.#fs.exists(path)
-      ? readOffsetCheckpoint(this.#fs, path)
-      : new Map<string, bigint>()
+    const offsets = new Map(this.#fs.exists(path) ? rereadOffsetCheckpoint(this.#fs, path) : [])
     writeOffsetCheckpoint(this.#fs, path, offsets.set(checkpointedName(partition), offset))
   }
 

@@ -14,6 +14,7 @@ import {
   type FileSystem,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
+  rereadOffsetCheckpoint,
   writeOffsetCheckpoint,
 } from '../../../src/storage/index.ts'
 import { CountingFileSystem } from '../../support/counting-file-system.ts'
@@ -126,6 +127,15 @@ describe('a log directory of many partitions', () => {
     expect(starts()).toEqual([1n])
     checkpoint(root, LOG_START_OFFSET_CHECKPOINT_NAME, 1, 7n)
     expect(starts()).toEqual([7n])
+  })
+
+  it('parses a checkpoint again only if its bytes differ', () => {
+    const root = broker(1)
+    const read = () =>
+      rereadOffsetCheckpoint(diskFileSystem, join(root, LOG_START_OFFSET_CHECKPOINT_NAME))
+    expect(read()).toBe(read())
+    checkpoint(root, LOG_START_OFFSET_CHECKPOINT_NAME, 1, 7n)
+    expect(read().get('t0-0')).toBe(7n)
   })
 
   it('shows a second call of the library what has changed', async () => {
