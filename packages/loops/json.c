@@ -11,7 +11,7 @@
 #define EXPORT(name) __attribute__((export_name(name)))
 #define INLINE static inline __attribute__((always_inline))
 
-enum { INPUT_BYTES = 1 << 20, FIELDS_BYTES = 1 << 16, VECTOR_BYTES = 16, MAX_DEPTH = 128 };
+enum { INPUT_BYTES = 1 << 20, FIELDS_BYTES = 1 << 16, VECTOR_BYTES = 16, MAX_DEPTH = 128, EXACT_DIGITS = 15 };
 
 // A wanted field. The fields inside it follow it in memory.
 typedef struct {
@@ -26,6 +26,8 @@ typedef struct {
   int32_t index;
   // This field and all fields inside it.
   int32_t field_count;
+  // The value of a number, or NaN if that is left to TypeScript.
+  double number;
 } Field;
 
 // A vector may be loaded from the last byte on.
@@ -91,6 +93,18 @@ INLINE const uint8_t *after_number(const uint8_t *at) {
   return after_digits(at[1] == '+' || at[1] == '-' ? at + 2 : at + 1);
 }
 
+// The quotient of two exact numbers is rounded only once.
+INLINE const uint8_t *after_wanted_number(const uint8_t *start, Field *field) {
+  const uint8_t *first = start + (*start == '-'), *at = first;
+  uint64_t digits = 0, divisor = 1;
+  while (is_digit(*at)) digits = 10 * digits + (*at++ - '0');
+  bool is_plain = at > first && (*first != '0' || at == first + 1);
+  if (*at == '.') for (at++; is_digit(*at); divisor *= 10) digits = 10 * digits + (*at++ - '0');
+  is_plain = is_plain && at[-1] != '.' && (*at | 0x20) != 'e' && at - first <= EXACT_DIGITS;
+  field->number = is_plain ? (double)(int64_t)digits / (int64_t)(first == start ? divisor : -divisor) : __builtin_nan("");
+  return is_plain ? at : after_number(start);
+}
+
 INLINE const uint8_t *after_four(const uint8_t *at, const char *letters) {
   return at[0] == letters[0] && at[1] == letters[1] && at[2] == letters[2] && at[3] == letters[3] ? at + 4 : NULL;
 }
@@ -106,7 +120,7 @@ INLINE const uint8_t *after_value(const uint8_t *at, Field *field, int depth) {
     for (int i = 1; i < field->field_count; i++) field[i].start = NULL;
   }
   if (*at == '"') at = after_string(at);
-  else if (*at <= '9') at = after_number(at);
+  else if (*at <= '9') at = field ? after_wanted_number(at, field) : after_number(at);
   else if (*at == '{') at = after_object(at, field, depth + 1);
   else if (*at == '[') at = after_list(at, field, depth + 1);
   else if (*at == 'f') at = after_four(at + 1, "alse");

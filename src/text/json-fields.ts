@@ -72,6 +72,10 @@ export class JsonField {
   #tree: FieldTree | undefined
   #start = 0
   #end = 0
+  /** NaN unless WebAssembly has found it. */
+  #number = Number.NaN
+  /** False for a field that only leads to others, which {@link readIn} passes over. */
+  #isWanted = false
 
   constructor(name = '') {
     this.#name = new WantedString(name)
@@ -79,6 +83,7 @@ export class JsonField {
   }
 
   fieldAt([name, ...rest]: readonly string[]): JsonField {
+    this.#isWanted ||= name === undefined || name === 'length'
     if (name === undefined) return this
     this.#tree = undefined
     let child = this.#children.find((each) => each.#name.text === name)
@@ -102,10 +107,12 @@ export class JsonField {
     // Children come first, because a list then sets its `length`.
     for (let i = fields.length - 1; i >= 0; i--) {
       const field = fields[i] as JsonField
+      if (!field.#isWanted) continue
       const at = loop.startOf(i)
       if (at === -1) field.kind = 'missing'
       else {
         field.#end = loop.endOf(i)
+        field.#number = loop.numberOf(i)
         if (field.#beginAt(bytes, at) === OPEN_LIST) field.#setLength(loop.itemCountOf(i))
       }
     }
@@ -141,7 +148,7 @@ export class JsonField {
 
   /** The double that is nearest to a number. */
   number(): number {
-    return numberAt(this.#bytes, this.#start, this.#end)
+    return Number.isNaN(this.#number) ? numberAt(this.#bytes, this.#start, this.#end) : this.#number
   }
 
   #forgetChildren(): void {
@@ -165,6 +172,7 @@ export class JsonField {
 
   #afterOwn(bytes: Buffer, start: number, end: number): number {
     const first = this.#beginAt(bytes, start)
+    this.#number = Number.NaN
     if (this.#children.length > 0) {
       this.#forgetChildren()
       if (first === OPEN_OBJECT) return (this.#end = this.#afterObject(bytes, start, end))

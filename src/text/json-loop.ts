@@ -27,10 +27,11 @@ interface Calls {
 /** These sizes and positions are those of `packages/loops/json.c`. */
 const INPUT_BYTES = 1024 * 1024
 const FIELDS_BYTES = 64 * 1024
-const FIELD_BYTES = 28
+const FIELD_BYTES = 40
 const END_POSITION = 4
 const ITEM_COUNT_POSITION = 8
 const NAME_POSITION = 12
+const NUMBER_POSITION = 32
 const FORMS = ['unknown', 'compact', 'with blanks'] as const
 
 /** One copy serves many small values. It is no whole window, because a merge of partitions changes the window at every record. */
@@ -90,6 +91,11 @@ export class JsonLoop {
 
   endOf(field: number): number {
     return this.#resultOf(field, END_POSITION) - this.#shift
+  }
+
+  /** The value of a field that is a number, or NaN if it has many digits or an exponent. */
+  numberOf(field: number): number {
+    return this.#view.getFloat64(this.#fieldsAddress + field * FIELD_BYTES + NUMBER_POSITION, true)
   }
 
   /** The length of a field that is a list. */

@@ -10,6 +10,7 @@ const NAMES = ['a', 'ab', '', 'é', '/', '0', '1', 'length', 'a name of more tha
 const name = fc.constantFrom(...NAMES.map((it) => `"${it}"`), '"\\u0061"', '"x\\n"', '"\\/"')
 const blank = fc.constantFrom('', '', '', '', ' ', '\r\n\t')
 const scalar = fc.oneof(
+  fc.stringMatching(/^-?(0|[1-9]\d{0,9})(\.\d{1,9})?$/),
   fc.constantFrom('null', 'true', 'false', '0', '-0.0', '12.50', '1e5', '-3E-07', '1.5e+300'),
   fc
     .array(fc.constantFrom('a', '1234567', ' ', 'é', '日', '😀', '\\"', '\\\\', '\\t', '\\uD8fA'))
@@ -39,7 +40,13 @@ function compare(paths: string[][], text: string, changed: number): void {
   const root = new JsonField()
   const fields = paths.map((path) => root.fieldAt(path))
   const found = (): string =>
-    fields.map((it) => (it.kind === 'missing' ? '' : it.kind + it.text())).join()
+    fields
+      .map((it) =>
+        it.kind === 'missing'
+          ? ''
+          : it.kind + it.text() + (it.kind === 'number' ? it.number() : ''),
+      )
+      .join()
   const window = windowOf(Buffer.from(text))
   const { bytes } = window
   const check = (start: number, end: number): void => {

@@ -1,7 +1,7 @@
 import { writeWithoutBlanks } from '../../text/compact-json.ts'
 import { type ByteWindow, findJsonLoop } from '../../text/json-loop.ts'
 import { QUOTE } from '../../text/json-scan.ts'
-import type { NextView } from '../read/record-view.ts'
+import { type NextView, RecordViews } from '../read/record-view.ts'
 import type { RecordWindow } from '../read/record-window.ts'
 import { DecodedRecord } from './decoded-record.ts'
 import { JsonValue } from './json-text.ts'
@@ -37,51 +37,57 @@ function compacted(json: Buffer, start: number, end: number): JsonValue {
   return new JsonValue(shared.bytes, position, shared.end, shared)
 }
 
-/** The selected rows of a window whose values are all JSON or null. Formats take them through one record, as they do stored rows. */
-export class JsonRows implements Iterable<DecodedRecord> {
-  readonly #window: RecordWindow
-  readonly #rows: number[] = []
-  readonly #values: readonly (JsonValue | undefined)[]
+interface JsonRows {
+  readonly window: RecordWindow
+  readonly selected: readonly number[]
+  /** By row. */
+  readonly values: readonly (JsonValue | undefined)[]
+}
 
-  private constructor(window: RecordWindow, values: readonly (JsonValue | undefined)[]) {
-    this.#window = window
-    this.#values = values
-    for (let row = window.nextRow(); row >= 0; row = window.nextRow()) this.#rows.push(row)
+/** The decoded records of a window whose values are all JSON or null. For any other it returns undefined, and takes no row. */
+export function findJsonRecords(window: RecordWindow): (() => RecordViews) | undefined {
+  const { table } = window
+  const values: (JsonValue | undefined)[] = []
+  for (let row = 0; row < table.rowCount; row++) {
+    const start = table.valueStart(row)
+    const length = table.valueLength(row)
+    const value = findJsonValue(table, start, start + length)
+    if (value === undefined && length >= 0) return undefined
+    values.push(value)
+  }
+  const selected: number[] = []
+  for (let row = window.nextRow(); row >= 0; row = window.nextRow()) selected.push(row)
+  return () => new JsonRecords({ window, selected, values })
+}
+
+/** The views share one record. A caller that iterates gets one for each row, because it may keep them. */
+class JsonRecords extends RecordViews {
+  readonly #rows: JsonRows
+
+  constructor(rows: JsonRows) {
+    super(viewsOfRows(rows))
+    this.#rows = rows
   }
 
-  /** Returns undefined, and takes no row, if the decoder has to see a value. */
-  static find(window: RecordWindow): JsonRows | undefined {
-    const { table } = window
-    const values: (JsonValue | undefined)[] = []
-    for (let row = 0; row < table.rowCount; row++) {
-      const start = table.valueStart(row)
-      const length = table.valueLength(row)
-      const value = findJsonValue(table, start, start + length)
-      if (value === undefined && length >= 0) return undefined
-      values.push(value)
-    }
-    return new JsonRows(window, values)
-  }
-
-  *[Symbol.iterator](): Iterator<DecodedRecord> {
-    for (const row of this.#rows) {
-      const record = new DecodedRecord(this.#window.viewOf(row))
-      record.replaceByJson('value', this.#values[row])
+  override *[Symbol.iterator](): Generator<DecodedRecord, void, void> {
+    const { window, selected, values } = this.#rows
+    for (const row of selected) {
+      const record = new DecodedRecord(window.viewOf(row))
+      record.replaceByJson('value', values[row])
       yield record
     }
   }
+}
 
-  views(): NextView {
-    const window = this.#window
-    let record: DecodedRecord | undefined
-    let index = 0
-    return () => {
-      if (index === this.#rows.length) return undefined
-      const row = this.#rows[index++] ?? 0
-      record ??= new DecodedRecord(window.viewOf(row))
-      record.view.moveTo(window.table, row)
-      record.replaceByJson('value', this.#values[row])
-      return record.view
-    }
+function viewsOfRows({ window, selected, values }: JsonRows): NextView {
+  let record: DecodedRecord | undefined
+  let index = 0
+  return () => {
+    if (index === selected.length) return undefined
+    const row = selected[index++] ?? 0
+    record ??= new DecodedRecord(window.viewOf(row))
+    record.view.moveTo(window.table, row)
+    record.replaceByJson('value', values[row])
+    return record.view
   }
 }

@@ -8,7 +8,7 @@ import type { RecordTable } from '../../records/record-table.ts'
 import type { RecordHeader } from '../../records/record.ts'
 import { messageOf } from '../../platform/system-errors.ts'
 import { DecodedRecord } from './decoded-record.ts'
-import { findJsonValue, JsonRows } from './json-in-place.ts'
+import { findJsonRecords, findJsonValue } from './json-in-place.ts'
 import { decodeJson } from './json-text.ts'
 import { SchemaRegistryError } from './registry-error.ts'
 import { throwIfMachineFailure } from '../../machine-failure.ts'
@@ -104,8 +104,8 @@ class DecodedPass implements SourcePass {
     try {
       const stored = event.records()
       const window = windowOf(stored)
-      const rows = window && this.#onlyDecodesJson ? JsonRows.find(window) : undefined
-      if (rows !== undefined) return this.#selected(event, rows)
+      const json = window && this.#onlyDecodesJson ? findJsonRecords(window) : undefined
+      if (json !== undefined) return { ...event, count: undefined, records: json }
       const next = window?.next ?? viewsOfRecords(event.batch, stored)
       this.#table = window?.table
       const pending = this.#decodeSome(next, records)
@@ -149,7 +149,7 @@ class DecodedPass implements SourcePass {
   }
 
   /** The batch with these records, or the note that has to come before it. */
-  #selected(event: SelectedBatch, records: Iterable<DecodedRecord>): ReadEvent {
+  #selected(event: SelectedBatch, records: readonly DecodedRecord[]): ReadEvent {
     const selected = { ...event, count: undefined, records: () => records }
     if (this.#problem === undefined || this.#isReported) return selected
     this.#isReported = true

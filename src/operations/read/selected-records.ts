@@ -82,10 +82,10 @@ export function windowOf(records: Iterable<LogRecord>): RecordWindow | undefined
 /** The selected records of a batch. It throws for a damaged record before it returns the first one. */
 export function viewsOf(selected: {
   readonly batch: Batch
-  readonly records: () => Iterable<LogRecord> & { readonly views?: () => NextView }
+  readonly records: () => Iterable<LogRecord>
 }): NextView {
   const records = selected.records()
-  return records.views?.() ?? windowOf(records)?.next ?? viewsOfRecords(selected.batch, records)
+  return windowOf(records)?.next ?? viewsOfRecords(selected.batch, records)
 }
 
 function* recordsOfWindow(window: RecordWindow): Generator<LogRecord, void, void> {
