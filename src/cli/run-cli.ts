@@ -54,6 +54,7 @@ export async function runCli(
   // oclif documents this variable, but reads it only for its own help.
   const columns = Number(process.env['OCLIF_COLUMNS'])
   if (columns > 0) settings.columns = columns
+  process.env['NODE_ENV'] ??= 'production'
   guardStandardStreams()
   if (argv.length === 2 && /^(--version|-v) --verbose$/.test(argv.join(' ')))
     return runCli(['version', '--verbose'], options)

@@ -32,16 +32,18 @@ function outputAfter(script: string, argv: readonly string[]): string {
   return stdout
 }
 
-test('a user needs no account, HOME or SHELL, and the command of serve gets no invented ones', () => {
+test('a user needs no account, HOME or SHELL, and the command of serve gets only NODE_ENV', () => {
   const withoutAccount = `
     const os = require('node:os')
     os.userInfo = os.homedir = () => { throw new Error('no account') }`
   const child = [
     process.execPath,
     '-p',
-    '["HOME", "SHELL", "NODE_ENV"].filter((name) => name in process.env)',
+    '["HOME", "SHELL", "NODE_ENV"].flatMap((name) => process.env[name] ?? []).join()',
   ]
-  expect(outputAfter(withoutAccount, ['serve', temporaryFolder(), '--', ...child])).toBe('[]\n')
+  expect(outputAfter(withoutAccount, ['serve', temporaryFolder(), '--', ...child])).toBe(
+    'production\n',
+  )
 })
 
 test('on Windows no process is started to find the shell', () => {
