@@ -1,6 +1,5 @@
 import { PartitionsCommand } from '../cli/base/partitions-command.ts'
-import { epochsOf, type EpochRange } from '../operations/summary/epoch-ends.ts'
-import { inspectToEnd } from '../operations/summary/inspect.ts'
+import { type EpochRange, inspectEpochs } from '../operations/summary/epoch-ends.ts'
 import { epochsText } from '../render/summary/epochs.ts'
 import type { RowError, RowName } from '../operations/summary/row-names.ts'
 
@@ -32,7 +31,7 @@ list with one {partition, epochs} for each partition.`
   override async run(): Promise<Result | readonly (NamedEpochs | RowError)[]> {
     const { argv, flags } = await this.parse(Epochs)
     const source = await this.open(argv, flags)
-    const outcomes = await this.outcomes(source, (partition) => inspectToEnd(partition, epochsOf))
+    const outcomes = await this.outcomes(source, inspectEpochs)
     this.printEach(outcomes, (epochs) => epochsText(epochs, this.color))
     return this.resultOf(source, outcomes, (name, epochs) => ({ ...name, epochs }))
   }

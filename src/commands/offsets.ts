@@ -82,7 +82,7 @@ prints a list of objects, each with "partition".`
         ? await this.outcomes(
             source,
             (partition, label) => {
-              const found = inspectOffsets(partition, flags.timestamp)
+              const found = inspectOffsets(partition, { timestamp: flags.timestamp })
               if (found.isUnread) unread.add(label)
               return found
             },

@@ -8,6 +8,7 @@ import { type OperationOptions, walkToEnd } from '../operation.ts'
 import { logBytesIn } from '../summary/log-bytes.ts'
 import { groupsOf, type GroupsOfRoot, groupsReading } from '../summary/groups.ts'
 import { infoOf, type PathInfo } from '../summary/info.ts'
+import { inspectOffsets, type OffsetsLookup } from '../summary/offsets.ts'
 import {
   addRate,
   mergeRate,
@@ -106,8 +107,10 @@ export async function collectReport(source: OpenedSource, options: ReportOptions
     topics = counted.topics.map((topic) => {
       return { ...topic, rate: rateStats(rateOf(topic.topic)) }
     })
+    const offsetsAt: OffsetsLookup = (partition) =>
+      inspectOffsets(partition, { plainEnd: watched.get(partition.dir)?.plainEnd })
     const read = await run('Reading groups', (progress) =>
-      walkToEnd(groupsOf(source.node(), now), progress),
+      walkToEnd(groupsOf(source.node(), now, offsetsAt), progress),
     )
     groups = { ...read, groups: groupsReading(read.groups, [source]) }
     errors.push(...counted.errors, ...groups.errors)
@@ -149,6 +152,7 @@ async function draw(
   const walk = partitionPicture(partition.fs, partition, {
     findings: found.findings,
     watched: watched?.picture,
+    plainEnd: watched?.plainEnd,
   })
   const picture = await run(`Drawing ${partition.name}`, (progress) => walkToEnd(walk, progress))
   const counts = found.of(partition.name)

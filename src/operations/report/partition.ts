@@ -7,7 +7,7 @@ import { findSegments, type SegmentFiles } from '../locate/segment-files.ts'
 import { countedAfter } from '../operation.ts'
 import { attempt } from '../attempt.ts'
 import { type EpochRange, epochsOf } from '../summary/epoch-ends.ts'
-import { offsetsOf, type PartitionOffsets } from '../summary/offsets.ts'
+import { inspectOffsets, type PartitionOffsets } from '../summary/offsets.ts'
 import { segmentStats, type SegmentStats } from '../summary/segment-stats.ts'
 import { type RateStats, rateStats } from '../summary/stats-rate.ts'
 import { readTransactions } from '../summary/transactions.ts'
@@ -77,6 +77,7 @@ export interface PartitionPicture {
 /**
  * Reads the indexes of a partition, and its headers unless `watched` has them. Yields the bytes it has passed.
  * @param options.mostBlocks how many segments and leader epochs are kept
+ * @param options.plainEnd see {@link inspectOffsets}
  * @param options.findings of verify, of which those in the partition's log are marked
  */
 export function* partitionPicture(
@@ -86,16 +87,22 @@ export function* partitionPicture(
     mostBlocks = MAX_BLOCKS,
     findings = [],
     watched,
+    plainEnd,
   }: {
     readonly mostBlocks?: number
     readonly findings?: readonly Finding[]
     readonly watched?: PictureSums | undefined
+    readonly plainEnd?: bigint | undefined
   } = {},
 ): Generator<number, Omit<PartitionPicture, 'found' | 'samples'>, void> {
   const errors: KafkatsError[] = []
   const files = findSegments(fs, partition.shown).filter(({ log }) => fs.exists(log))
-  const log = attempt(errors, () => inspectLog(partition, (each) => offsetsOf(each)))
-  const epochs = attempt(errors, () => inspectLog(partition, epochsOf)) ?? []
+  const log = attempt(errors, () => inspectOffsets(partition, { plainEnd }).result)
+  // The index may lead past damage, unless `verify` has found none.
+  const epochs =
+    attempt(errors, () =>
+      inspectLog(partition, epochsOf, { usesUntrimmedIndexes: watched !== undefined }),
+    ) ?? []
   const sizes = files.map((segment) => fs.stat(segment.log)?.size ?? 0)
   const bytes = sizes.reduce((sum, size) => sum + size, 0)
   const density = new DensitySums(bytes)

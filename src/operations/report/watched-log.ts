@@ -19,6 +19,8 @@ export class WatchedLog implements PartitionWatcher {
   readonly #rate = newRate()
   #logStartOffset: bigint
   #count: RecordCount | undefined
+  #lastOffset = -1n
+  #hasTransactions = false
   #state: 'walking' | 'failed' | 'complete' = 'walking'
 
   constructor(partition: PartitionPath, { isDrawn }: { readonly isDrawn: boolean }) {
@@ -36,6 +38,8 @@ export class WatchedLog implements PartitionWatcher {
   batch(batch: Batch, reader: Pick<LogWalk, 'whole'>): void {
     if (this.#state === 'failed') return
     try {
+      this.#lastOffset = batch.lastOffset
+      this.#hasTransactions ||= batch.isTransactional
       addRate(this.#rate, batch.maxTimestamp, this.#count?.add(batch, reader) ?? 0)
       this.#picture?.add(batch, reader)
     } catch (error) {
@@ -50,6 +54,11 @@ export class WatchedLog implements PartitionWatcher {
 
   get picture(): PictureSums | undefined {
     return this.#state === 'complete' ? this.#picture : undefined
+  }
+
+  /** The offset after the last batch, if none belongs to a transaction. */
+  get plainEnd(): bigint | undefined {
+    return this.#state === 'complete' && !this.#hasTransactions ? this.#lastOffset + 1n : undefined
   }
 
   /** Undefined if records below `logStartOffset` were counted. */

@@ -1,5 +1,14 @@
 import { join } from 'node:path'
-import { LEADER_EPOCH_CHECKPOINT_NAME, LeaderEpochs, type Log } from '../../storage/index.ts'
+import {
+  hasLiveWriter,
+  LEADER_EPOCH_CHECKPOINT_NAME,
+  LeaderEpochs,
+  type Log,
+} from '../../storage/index.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
+import { resultOf } from '../operation.ts'
+import { walkSegment } from '../scan/segment-walk.ts'
+import { type Inspected, inspectToEnd } from './inspect.ts'
 
 /** A leader epoch and the offsets that it wrote. */
 export interface EpochRange {
@@ -27,4 +36,22 @@ export function epochsOf(log: Log): readonly EpochRange[] {
     startOffset,
     endOffset: epochs.endOffsetFor(epoch, logEndOffset).endOffset,
   }))
+}
+
+/**
+ * {@link epochsOf} a partition directory. After a crash the index may lead past damage at which recovery will end the log, and with it
+ * the last epoch. So the last segment is walked, unless its writer still runs.
+ */
+export function inspectEpochs(partition: PartitionPath): Inspected<readonly EpochRange[]> {
+  const { fs, dir, root } = partition
+  return inspectToEnd(partition, (log) => {
+    const last = log.segments.at(-1)
+    if (last?.untrimmedEnd !== undefined && !hasLiveWriter(fs, dir, root)) {
+      const range = { read: 'headers', end: last.size, isFollowed: () => false } as const
+      const end = resultOf(walkSegment(last.file, range, () => undefined))
+      // `inspectLog` then repeats the work without the index.
+      if (end?.kind === 'damage') throw end.error
+    }
+    return epochsOf(log)
+  })
 }

@@ -20,7 +20,7 @@ import type { Absence } from '../locate/absence.ts'
 import { MissingOffsets } from '../locate/missing-offsets.ts'
 import { attempt } from '../attempt.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
-import { inspectOffsets, type PartitionOffsets } from './offsets.ts'
+import { inspectOffsets, type OffsetsLookup, type PartitionOffsets } from './offsets.ts'
 import { withoutRecords, type WithoutRecords } from './unread.ts'
 import { livePartitions, type NodePaths } from '../locate/nodes.ts'
 import { absenceNotes } from '../../internal-topics/placement/notes.ts'
@@ -144,13 +144,17 @@ export function groupsReading(
  * Yields the bytes of those two topics that it has read.
  * @param now in milliseconds, for offsets that expire
  */
-export function* groupsOf(named: NodePaths, now: bigint): Generator<number, GroupsOfRoot, void> {
+export function* groupsOf(
+  named: NodePaths,
+  now: bigint,
+  offsetsAt: OffsetsLookup = inspectOffsets,
+): Generator<number, GroupsOfRoot, void> {
   const partitions = livePartitions(named)
   const errors: KafkatsError[] = []
   const { replay, shareState, doubts } = yield* replayGroupTopics(partitions, errors)
   const { found, error } = named.node.metadata
   if (error !== undefined) errors.push(error)
-  const ends = new LogEnds(partitions, errors)
+  const ends = new LogEnds(partitions, errors, offsetsAt)
   const groups = replay.groups().map((group) => {
     const offsets: GroupOffset[] = []
     const committed = replay.offsets.ofGroup(group.groupId)
@@ -222,8 +226,9 @@ interface Place {
 class LogEnds {
   readonly #partitions: ReadonlyMap<string, PartitionPath>
   readonly #errors: KafkatsError[]
+  readonly #offsetsAt: OffsetsLookup
   readonly #endOf = memoized((path: PartitionPath) => {
-    const { result, damage, sound } = attempt(this.#errors, () => inspectOffsets(path)) ?? {}
+    const { result, damage, sound } = attempt(this.#errors, () => this.#offsetsAt(path)) ?? {}
     if (damage !== undefined) this.#errors.push(damage)
     const absence = ifReadable(() =>
       (sound?.missing ?? new MissingOffsets(path)).atEnd(sound?.logEndOffset),
@@ -231,9 +236,14 @@ class LogEnds {
     return { offsets: result, absence, lastPlainOffset: sound?.lastPlainOffset }
   })
 
-  constructor(partitions: readonly PartitionPath[], errors: KafkatsError[]) {
+  constructor(
+    partitions: readonly PartitionPath[],
+    errors: KafkatsError[],
+    offsetsAt: OffsetsLookup,
+  ) {
     this.#partitions = new Map(partitions.map((each) => [`${each.topic}-${each.partition}`, each]))
     this.#errors = errors
+    this.#offsetsAt = offsetsAt
   }
 
   has({ topic, partition }: Place): boolean {

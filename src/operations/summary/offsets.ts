@@ -36,16 +36,28 @@ export const NAMED_TIMES = {
   max: MAX_TIMESTAMP,
 } as const
 
+/** {@link inspectOffsets}, from a caller that knows more of the logs. */
+export type OffsetsLookup = (partition: PartitionPath) => InspectedOffsets
+
 export interface InspectedOffsets extends Inspected<PartitionOffsets> {
   /** See {@link hasUnreadStart}. */
   readonly isUnread: boolean
 }
 
-/** {@link offsetsOf} a partition directory. It opens a `Log` only if the files do not tell them at once. */
-export function inspectOffsets(partition: PartitionPath, timestamp?: bigint): InspectedOffsets {
+/**
+ * {@link offsetsOf} a partition directory. It opens a `Log` only if the files do not tell them at once.
+ * @param options.plainEnd the caller has found all batches below this offset intact and outside of transactions
+ */
+export function inspectOffsets(
+  partition: PartitionPath,
+  {
+    timestamp,
+    plainEnd,
+  }: { readonly timestamp?: bigint | undefined; readonly plainEnd?: bigint | undefined } = {},
+): InspectedOffsets {
   const sound = timestamp === undefined ? openSoundLog(partition) : undefined
   sound?.close()
-  if (sound?.isStable() === true) {
+  if (sound?.isStable(plainEnd) === true) {
     const { logStartOffset, highWatermark, logEndOffset } = sound
     const result = { logStartOffset, highWatermark, lastStableOffset: highWatermark, logEndOffset }
     return { result, isUnread: false, sound }

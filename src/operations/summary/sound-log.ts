@@ -30,8 +30,11 @@ export interface SoundLog extends SoundEnd {
   readonly segments: readonly LogSegment[]
   readonly logStartOffset: bigint
   readonly highWatermark: bigint
-  /** Whether the log is empty, or a snapshot at its end shows that no transaction is open. */
-  isStable(): boolean
+  /**
+   * Whether the log is empty, or its newest snapshot shows that no transaction is open.
+   * @param plainEnd see `inspectOffsets`; without it only a snapshot at the log end counts
+   */
+  isStable(plainEnd?: bigint): boolean
   close(): void
 }
 
@@ -75,10 +78,12 @@ export function openSoundLog(partition: PartitionPath): SoundLog | undefined {
   const { highWatermark: checkpoint = logEndOffset } = state ?? {}
   const highWatermark =
     checkpoint < logStartOffset ? logStartOffset : lowest(checkpoint, logEndOffset)
-  const isStable = (): boolean => {
+  const isStable = (plainEnd = -1n): boolean => {
     if (logStartOffset >= logEndOffset) return logStartOffset === logEndOffset
-    if (!snapshots.includes(logEndOffset)) return false
-    const name = snapshotFileName(logEndOffset)
+    const newest = snapshots.findLast((offset) => offset <= logEndOffset)
+    if (newest !== logEndOffset && plainEnd < highWatermark) return false
+    if (newest === undefined) return true
+    const name = snapshotFileName(newest)
     const producers = ifReadable(() => readSnapshotFile(fs, pathIn(dir, name)))
     return producers?.every((each) => each.currentTxnFirstOffset === -1n) === true
   }

@@ -1,5 +1,6 @@
 import { highest } from '../../collections/highest.ts'
 import { CorruptBatchError } from '../../errors.ts'
+import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import { JavaLongHashMap } from '../producers/java-long-hash-map.ts'
 import type { CompletedTxn, ProducerAppendInfo } from '../producers/append-info.ts'
 import { MANY_PRODUCERS, type ProducerState } from '../producers/state.ts'
@@ -85,8 +86,9 @@ function* replaySegment(
   end: number,
 ): Steps<CorruptBatchError | undefined> {
   if (segment.isReadOnly) yield* segment.approach(startOffset)
+  const { untrimmedEnd } = segment
   const start = segment.translateOffsetAsKafka(startOffset)
-  if (start === undefined) return segment.untrimmedEnd && falseSize(segment)
+  if (start === undefined) return untrimmedEnd && falseHeader(segment)
   let damage: CorruptBatchError | undefined
   let infos = new JavaLongHashMap<ProducerAppendInfo>()
   let completed: CompletedTxn[] = []
@@ -106,6 +108,8 @@ function* replaySegment(
   try {
     for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       if (isStepOver()) yield
+      if (untrimmedEnd !== undefined && (batch.magic < 0 || batch.magic > MAGIC_VALUE_V2))
+        throw falseHeader(segment)
       if (!batch.hasProducerId) continue
       if (infos.size >= MANY_PRODUCERS) {
         yield* takeOver()
@@ -124,7 +128,7 @@ function* replaySegment(
       // A segment may have millions, and nothing is kept of those below the high watermark.
       if (txn.lastOffset >= highWatermark || !info.forget(txn)) completed.push(txn)
     }
-    if (scanner.position < (segment.untrimmedEnd?.position ?? 0)) damage = falseSize(segment)
+    if (scanner.position < (untrimmedEnd?.position ?? 0)) damage = falseHeader(segment)
   } catch (error) {
     if (!segment.isReadOnly || !(error instanceof CorruptBatchError)) throw error
     damage = error
@@ -135,7 +139,7 @@ function* replaySegment(
   return damage
 }
 
-/** A scanner takes a false size for a torn tail, and a log end that was found by an untrimmed index may lie beyond it. */
-function falseSize({ logPath: file }: LogSegment): CorruptBatchError {
+/** A scanner passes an unknown magic and takes a false size for a torn tail. A log end that was found by an untrimmed index may lie beyond either. */
+function falseHeader({ logPath: file }: LogSegment): CorruptBatchError {
   return new CorruptBatchError('the batches end before the last entry of the index', { file })
 }

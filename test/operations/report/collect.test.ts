@@ -10,12 +10,17 @@ import { logBytesIn } from '../../../src/operations/summary/log-bytes.ts'
 import { topicsOf } from '../../../src/operations/summary/topics.ts'
 import { verifyInThreads } from '../../../src/operations/verify/threads.ts'
 import { diskFileSystem as fs, type OpenFile } from '../../../src/storage/index.ts'
-import { sizedLog } from '../../support/folders/sized-log.ts'
+import { asRunning, sizedLog } from '../../support/folders/sized-log.ts'
 
-it.each([350, 1050])(
-  'a report reads segments of %i batches once, and shows what separate walks find',
-  async (batches) => {
-    const dir = sizedLog({ segments: 2, batches, isTransactional: true })
+it.each([
+  [350, 'closed'],
+  [1050, 'closed'],
+  [1050, 'running'],
+])(
+  'a report reads segments of %i batches of a %s log once, and shows what separate walks find',
+  async (batches, state) => {
+    const dir = sizedLog({ segments: 2, batches, isTransactional: state === 'closed' })
+    if (state === 'running') asRunning(dir, 24_000)
     // A source always reads the disk itself.
     const file = fs.open(`${dir}/00000000000000000000.log`, 'read')
     file.close()

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { inspectLog } from '../../../src/operations/locate/partition-log.ts'
 import { type PartitionPath, resolvePath } from '../../../src/operations/locate/resolve-path.ts'
+import { epochsOf, inspectEpochs } from '../../../src/operations/summary/epoch-ends.ts'
 import { inspectToEnd } from '../../../src/operations/summary/inspect.ts'
 import { offsetsOf } from '../../../src/operations/summary/offsets.ts'
 import { diskFileSystem, type Log, MAX_TIMESTAMP } from '../../../src/storage/index.ts'
@@ -49,31 +50,44 @@ describe('the active segment of a running or crashed broker', () => {
       false,
     ],
     ['a lost page', (name) => change(`${name}.log`, (bytes) => bytes.fill(0, 8192, 12_288)), true],
+    [
+      'an unknown magic',
+      (name) => change(`${name}.log`, (bytes) => bytes.writeInt8(9, size(bytes) + 16)),
+      true,
+    ],
     ['a false first size', (name) => change(`${name}.log`, (bytes) => bytes.writeInt8(1, 8)), true],
     [
       'a false later size',
       (name) => change(`${name}.log`, (bytes) => bytes.writeInt8(1, size(bytes) + 8)),
       true,
     ],
-  ])('has the offsets that a walk from its start finds, with %s', (_, harm, isDamaged) => {
-    const dir = asRunning(sizedLog({ batches: 300, isTransactional: true }), 24_000)
-    harm(join(dir, FIRST))
-    const partition = resolvePath(dir, diskFileSystem) as PartitionPath
-    const work = (log: Log): unknown => offsetsOf(log, isDamaged ? undefined : MAX_TIMESTAMP)
-    const outcome = (inspect: () => unknown): unknown => {
-      try {
-        return inspect()
-      } catch (error) {
-        return error
+  ])(
+    'has the offsets and epochs that a walk from its start finds, with %s',
+    (_, harm, isDamaged) => {
+      const dir = asRunning(sizedLog({ batches: 300, isTransactional: true }), 24_000)
+      harm(join(dir, FIRST))
+      const partition = resolvePath(dir, diskFileSystem) as PartitionPath
+      const work = (log: Log): unknown => offsetsOf(log, isDamaged ? undefined : MAX_TIMESTAMP)
+      const outcome = (inspect: () => unknown): unknown => {
+        try {
+          return inspect()
+        } catch (error) {
+          return error
+        }
       }
-    }
-    const found = outcome(() => {
-      const { result, damage } = inspectToEnd(partition, work)
-      expect(damage !== undefined).toBe(isDamaged)
-      return result
-    })
-    expect(found).toEqual(
-      outcome(() => inspectLog(partition, work, { usesUntrimmedIndexes: false })),
-    )
-  })
+      const found = outcome(() => {
+        const { result, damage } = inspectToEnd(partition, work)
+        expect(damage !== undefined).toBe(isDamaged)
+        return result
+      })
+      const epochs = inspectEpochs(partition)
+      expect(epochs.damage !== undefined).toBe(isDamaged)
+      expect(epochs.result).toEqual(
+        inspectLog(partition, epochsOf, { usesUntrimmedIndexes: false }),
+      )
+      expect(found).toEqual(
+        outcome(() => inspectLog(partition, work, { usesUntrimmedIndexes: false })),
+      )
+    },
+  )
 })
