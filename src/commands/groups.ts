@@ -100,16 +100,14 @@ and otherwise group,topic,partition,offset. Groups and rows that are left out ge
     const { group: ids, now } = flags
     return this.printSummary(
       async (options) => {
+        const topics = topicChoicesOf(flags.topic)
         const all =
           connection === undefined
-            ? await listGroups(source, { ...options, now })
+            ? await listGroups(source, { ...options, now }, { groupIds: ids, topics })
             : await (
                 await import('../operations/cluster/summary/groups.ts')
               ).groupsOfCluster(connection, { ...options, only: ids })
-        return groupsReading(
-          ids?.map((id) => groupNamed(all, id)) ?? all,
-          topicChoicesOf(flags.topic),
-        )
+        return groupsReading(ids?.map((id) => groupNamed(all, id)) ?? all, topics)
       },
       (shown) =>
         ids === undefined

@@ -110,7 +110,7 @@ export async function collectReport(source: OpenedSource, options: ReportOptions
     const offsetsAt: OffsetsLookup = (partition) =>
       inspectOffsets(partition, { plainEnd: watched.get(partition.dir)?.plainEnd })
     const read = await run('Reading groups', (progress) =>
-      walkToEnd(groupsOf(source.node(), now, offsetsAt), progress),
+      walkToEnd(groupsOf(source.node(), now, { topics: [source], offsetsAt }), progress),
     )
     groups = { ...read, groups: groupsReading(read.groups, [source]) }
     errors.push(...counted.errors, ...groups.errors)

@@ -96,13 +96,21 @@ export interface ListGroupsOptions extends SummaryOptions {
   readonly now?: bigint | undefined
 }
 
+/** What a caller will show. Other offsets are left out, so that their logs are not opened. */
+interface OffsetChoice {
+  readonly groupIds?: readonly string[] | undefined
+  readonly topics?: readonly TopicChoice[]
+}
+
 /** The groups of one node. With a topic, only those that read it. */
 export async function listGroups(
   source: Source,
   options: ListGroupsOptions,
+  { groupIds, topics = [source] }: OffsetChoice = {},
 ): Promise<readonly GroupSummary[]> {
   const { now = BigInt(Date.now()), onNote } = options
-  const found = await walkToEnd(groupsOf(source.notedNode(), now), options)
+  const node = source.notedNode((each) => keepsGroups(each) || isAmong(topics, each))
+  const found = await walkToEnd(groupsOf(node, now, { groupIds, topics }), options)
   for (const text of found.notes) onNote?.(source.shown(text))
   const { unreadable } = found
   if (unreadable > 0) {
@@ -134,9 +142,16 @@ export function groupsReading(
 ): readonly GroupSummary[] {
   if (choices.every(({ topic }) => topic === undefined)) return groups
   return groups.flatMap((group) => {
-    const offsets = group.offsets.filter((each) => choices.some((choice) => isChosen(choice, each)))
+    const offsets = group.offsets.filter((each) => isAmong(choices, each))
     return offsets.length === 0 ? [] : { ...group, lag: totalLag(offsets), offsets }
   })
+}
+
+function isAmong(choices: readonly TopicChoice[], place: Place): boolean {
+  return (
+    choices.every(({ topic }) => topic === undefined) ||
+    choices.some((each) => isChosen(each, place))
+  )
 }
 
 /**
@@ -147,15 +162,21 @@ export function groupsReading(
 export function* groupsOf(
   named: NodePaths,
   now: bigint,
-  offsetsAt: OffsetsLookup = inspectOffsets,
+  {
+    groupIds,
+    topics = [],
+    offsetsAt = inspectOffsets,
+  }: OffsetChoice & { readonly offsetsAt?: OffsetsLookup } = {},
 ): Generator<number, GroupsOfRoot, void> {
   const partitions = livePartitions(named)
   const errors: KafkatsError[] = []
   const { replay, shareState, doubts } = yield* replayGroupTopics(partitions, errors)
   const { found, error } = named.node.metadata
   if (error !== undefined) errors.push(error)
-  const ends = new LogEnds(partitions, errors, offsetsAt)
+  const chosen = partitions.filter((each) => isAmong(topics, each))
+  const ends = new LogEnds(chosen, errors, offsetsAt)
   const groups = replay.groups().map((group) => {
+    if (groupIds?.includes(group.groupId) === false) return summaryOf(group, [], found?.image)
     const offsets: GroupOffset[] = []
     const committed = replay.offsets.ofGroup(group.groupId)
     for (const [topic, partitions] of committed) {
@@ -171,7 +192,8 @@ export function* groupsOf(
     for (const state of group.type === 'Share' ? shareState.ofGroup(group.groupId) : []) {
       offsets.push(shareOffset(state, ends, found?.image))
     }
-    return summaryOf(group, offsets.sort(byTopicAndNumber), found?.image)
+    const shown = offsets.filter((each) => isAmong(topics, each))
+    return summaryOf(group, shown.sort(byTopicAndNumber), found?.image)
   })
   const hasOffsets = partitions.some(({ topic }) => topic === OFFSETS_TOPIC)
   const absent = named.node.absentPartitions().filter(keepsGroups)
