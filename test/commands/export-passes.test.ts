@@ -51,6 +51,16 @@ test.each([
 })
 
 test.each([
+  ['--where', 'a = 1'],
+  ['--max-records', String(SAMPLE_RECORDS + 10)],
+  ['--max-messages', String(SAMPLE_RECORDS + 10)],
+])('a value behind the last record that %s selects has no note of the decoder', async (...flag) => {
+  const run = await exported(await partitionOf(`${FIRST}no\n`), ...flag)
+  expect(run.stderr).not.toContain('cannot be decoded')
+  expect(await run.rows()).toHaveLength(SAMPLE_RECORDS + 10)
+})
+
+test.each([
   ['never change', '{"a":1}', 1],
   ['change often', '{"b":1}\n{"c":1}\n{"d":1}', 2],
 ])('a late record is decoded at most twice if the types %s', async (_, late, times) => {

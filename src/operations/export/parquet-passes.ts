@@ -53,7 +53,8 @@ export async function exportParquet(
   }
   for (const part of parts)
     for (const note of widthNotes(pass.types[part], part)) onNote(note, false)
-  if (pass.hasWritten) return pass.finish(onNote)
+  // Decoding comes before filters and limits, so a note may be about a record behind the last selected one, where the last pass ends.
+  if (pass.hasWritten && !(pass.hasHarmlessNotes && isNarrowed(options))) return pass.finish(onNote)
 
   file.cut(0)
   const told = new Set<string>()
@@ -75,6 +76,10 @@ export async function exportParquet(
     if (isDamage && !told.has(text)) onNote(text, isDamage)
   })
   return outcome
+}
+
+function isNarrowed({ selection, maxRecords, maxTotal }: ExportSelection): boolean {
+  return selection.filter !== undefined || Math.min(maxRecords, maxTotal) < Infinity
 }
 
 interface LastRecord {
@@ -114,6 +119,11 @@ class TypePass implements ExportWriter {
   /** Whether the writer has taken all records. */
   get hasWritten(): boolean {
     return this.#writer !== undefined
+  }
+
+  /** Whether it has notes that are not about damage. */
+  get hasHarmlessNotes(): boolean {
+    return this.#notes.some(([, isDamage]) => !isDamage)
   }
 
   async read(
