@@ -4,6 +4,7 @@ import { Views } from '../../src/bytes/views.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { findEncodeLoop, type RowsToEncode } from '../../src/records/encode-loop.ts'
 import { InputTable, KEY, VALUE } from '../../src/records/input-table.ts'
+import { fuzz } from '../support/fuzz.ts'
 
 /** Its middle reads as doubles that are signalling NaNs. */
 const SOURCE = Buffer.from(Array.from({ length: 1000 }, (_, index) => index * 7))
@@ -76,7 +77,7 @@ function tableOf(rows: readonly (readonly [number, number, number, number])[]): 
   return table
 }
 
-test('the loop in WebAssembly gives the same batches as TypeScript', () => {
+test('the loop in WebAssembly gives the same batches as TypeScript', { timeout: 0 }, async () => {
   const length = fc.oneof(
     { weight: 30, arbitrary: fc.integer({ min: -1, max: 70 }) },
     fc.integer({ min: 8100, max: 8200 }),
@@ -91,7 +92,7 @@ test('the loop in WebAssembly gives the same batches as TypeScript', () => {
     nil: undefined,
     freq: 2,
   })
-  fc.assert(
+  await fuzz(
     fc.property(
       rows,
       order,
@@ -117,6 +118,7 @@ test('the loop in WebAssembly gives the same batches as TypeScript', () => {
         expect(batchesOf(loop ?? expect.fail('the loop declines'))).toEqual(batchesOf(undefined))
       },
     ),
+    100,
   )
 })
 

@@ -9,10 +9,8 @@ import { recordFormat } from '../../src/render/record-format.ts'
 import { loopParts } from '../../src/render/record-template.ts'
 import { writeRows } from '../../src/render/template-loop.ts'
 import { TextBuffer } from '../../src/text/text-buffer.ts'
-import { runs, SEED } from '../support/part.ts'
-
-/** `FUZZ_SECONDS=300` repeats the comparison for so much CPU time. */
-const FUZZ_SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 0)
+import { fuzz } from '../support/fuzz.ts'
+import { runs } from '../support/part.ts'
 
 const place = { topic: 'bücher', partition: -1 }
 const window = new RecordWindow({ startOffset: 0n, onEnd: () => undefined })
@@ -46,7 +44,7 @@ function expectSame(template: string, batch: RecordBatch, most = Infinity): void
   expect(print(() => new SelectedRecords(batch, window))).toEqual(print(() => batch.records()))
 }
 
-test('the loop prints what TypeScript prints', FUZZ_SECONDS > 0 ? { timeout: 0 } : {}, async () => {
+test('the loop prints what TypeScript prints', { timeout: 0 }, async () => {
   const bytes = fc
     .tuple(fc.nat(140), fc.uint8Array({ minLength: 1 }))
     .map(([size, fill]) => Buffer.alloc(size, fill))
@@ -68,11 +66,7 @@ test('the loop prints what TypeScript prints', FUZZ_SECONDS > 0 ? { timeout: 0 }
       expect(writeRows(new TextBuffer(), loopParts(template, place), window.table, 3, 20)).toBe(20)
     },
   )
-  let seed = SEED
-  do {
-    fc.assert(property, { seed: seed++, numRuns: runs(100) })
-    await new Promise((resolve) => setImmediate(resolve))
-  } while (process.cpuUsage().user < FUZZ_SECONDS * 1e6)
+  await fuzz(property, runs(100))
 })
 
 test('the loop stops at each limit of its memory', () => {

@@ -4,6 +4,7 @@ import { Views } from '../../../src/bytes/views.ts'
 import { CsvFields, type CsvSyntax, QUOTINGS } from '../../../src/operations/input/csv/fields.ts'
 import { DECLINED, findCsvLoop } from '../../../src/operations/input/csv/loop.ts'
 import { jsonMembersOf, RowBuffer } from '../../../src/operations/input/row-buffer.ts'
+import { fuzz } from '../../support/fuzz.ts'
 
 const USUAL: CsvSyntax = {
   delimiter: 0x2c,
@@ -45,36 +46,40 @@ function compare(text: string, syntax: CsvSyntax, names: readonly (string | unde
   return taken
 }
 
-test('the loop finds the fields and writes the JSON that TypeScript does', () => {
-  const piece = fc.constantFrom(
-    ...',,,""\n\n\r\\ \t\b\f\0\x1f\x7fü'.split(''),
-    '\r\n',
-    ',"',
-    '",',
-    '"\n',
-    '""',
-    'a',
-    'longer than one vector',
-  )
-  const syntax = fc.record({
-    delimiter: fc.constantFrom(...Buffer.from(',,,\t \\\0')),
-    quoting: fc.constantFrom(...QUOTINGS),
-    skipsBlanks: fc.boolean(),
-    endsAtReturn: fc.boolean(),
-  })
-  const names = fc.shuffledSubarray(['a', '1', undefined, 'a "name" that is long'])
-  fc.assert(
-    fc.property(
-      fc.array(piece, { maxLength: 80, size: 'max' }),
-      syntax,
-      names,
-      (pieces, each, columns) => {
-        compare(pieces.join(''), each, columns)
-      },
-    ),
-    { numRuns: 500 },
-  )
-})
+test(
+  'the loop finds the fields and writes the JSON that TypeScript does',
+  { timeout: 0 },
+  async () => {
+    const piece = fc.constantFrom(
+      ...',,,""\n\n\r\\ \t\b\f\0\x1f\x7fü'.split(''),
+      '\r\n',
+      ',"',
+      '",',
+      '"\n',
+      '""',
+      'a',
+      'longer than one vector',
+    )
+    const syntax = fc.record({
+      delimiter: fc.constantFrom(...Buffer.from(',,,\t \\\0')),
+      quoting: fc.constantFrom(...QUOTINGS),
+      skipsBlanks: fc.boolean(),
+      endsAtReturn: fc.boolean(),
+    })
+    const names = fc.shuffledSubarray(['a', '1', undefined, 'a "name" that is long'])
+    await fuzz(
+      fc.property(
+        fc.array(piece, { maxLength: 80, size: 'max' }),
+        syntax,
+        names,
+        (pieces, each, columns) => {
+          compare(pieces.join(''), each, columns)
+        },
+      ),
+      500,
+    )
+  },
+)
 
 test.each([
   ['quotes and text outside ASCII', `${'ü'.repeat(50)},"{""a"":\n[1]}"\r\n`.repeat(1000), 1000],
