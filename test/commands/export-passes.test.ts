@@ -85,6 +85,10 @@ test.each([
   const skipping = await exported(dir, '--where', 'a = 1', '--skip-damaged')
   expect(skipping).toMatchObject({ exitStatus: 3, files: ['out.parquet'] })
   expect(skipping.stderr.match(/skipped/g)).toHaveLength(1)
+  const matches = lines.trim().split('\n').length
+  const until = (end: number) => exported(dir, '--where', 'a = 1', '--until-offset', String(end))
+  expect(await until(matches + 1)).toMatchObject({ exitStatus: 0, stderr: '' })
+  expect(await until(matches + 2)).toMatchObject({ exitStatus: 3, files: [] })
 })
 
 test('TypeScript searches and exports where there is no WebAssembly', async () => {

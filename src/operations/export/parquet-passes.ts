@@ -6,6 +6,7 @@
 import { InvalidInputError, type KafkatsError } from '../../errors.ts'
 import { isDamage } from '../read/damage.ts'
 import type { PartitionColumns } from '../read/record-json.ts'
+import type { ReadEvent } from '../read/record-pass.ts'
 import { derivedSource, type RecordSource } from '../read/record-source.ts'
 import type { RecordView } from '../read/record-view.ts'
 import { type DecodedTypes, NO_TYPES, type Part, typesWith } from './decoded-types.ts'
@@ -43,13 +44,18 @@ export async function exportParquet(
   if (parts.length === 0)
     return exportRecords(sources, { ...options, write, writer: await writerFor(NO_TYPES) })
 
+  const { filter, endOffset } = options.selection
+  const searched =
+    filter && endOffset !== undefined
+      ? sources.map((it) => withoutDamageAt(endOffset, it))
+      : sources
   let pass = new TypePass(parts, NO_TYPES)
-  await pass.read(sources, { ...options, write: () => false })
+  await pass.read(searched, { ...options, write: () => false })
   if (pass.isSampleFull) {
     const { types, shownBytes } = pass
     pass = new TypePass(parts, types, await writerFor({ ...types, isGuess: true }))
     const onProgress = (bytes: number): void => options.onProgress?.(Math.max(bytes, shownBytes))
-    await pass.read(sources, { ...options, write, onProgress })
+    await pass.read(searched, { ...options, write, onProgress })
   }
   for (const part of parts)
     for (const note of widthNotes(pass.types[part], part)) onNote(note, false)
@@ -80,6 +86,30 @@ export async function exportParquet(
 
 function isNarrowed({ selection, maxRecords, maxTotal }: ExportSelection): boolean {
   return selection.filter !== undefined || Math.min(maxRecords, maxTotal) < Infinity
+}
+
+/** Damage that begins at the end offset hides no match, and earlier releases did not fail a filtered export for it. */
+function withoutDamageAt(endOffset: bigint, source: RecordSource): RecordSource {
+  return derivedSource(source, {
+    selectsLast: source.selectsLast,
+    open: async (selection) => {
+      const pass = await source.open(selection)
+      let hasEnded = false
+      return {
+        get isDone() {
+          return hasEnded || pass.isDone
+        },
+        next: async (): Promise<ReadEvent | undefined> => {
+          const event = hasEnded ? undefined : await pass.next()
+          if (event?.kind === 'damage' || event?.kind === 'tail')
+            hasEnded = event.error.offset === endOffset
+          return hasEnded ? undefined : event
+        },
+        refresh: () => pass.refresh(),
+        close: () => pass.close(),
+      }
+    },
+  })
 }
 
 interface LastRecord {
