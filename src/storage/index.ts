@@ -31,11 +31,11 @@ export {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   readOffsetCheckpoint,
-  rereadOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   writeOffsetCheckpoint,
 } from './checkpoints/offset-checkpoint.ts'
+export { rereadOffsetCheckpoint, setCheckpointedOffsets } from './checkpoints/parsed-checkpoints.ts'
 export {
   encodePartitionMetadata,
   readPartitionMetadata,

@@ -230,12 +230,20 @@ class RootSink implements RecordSink {
   end(failure?: unknown): AppendOutcome<readonly PartitionTotals[]> {
     let problem = failure
     const totals: PartitionTotals[] = []
-    for (const [partition, folder] of [...this.#folders].sort(byPartition)) {
-      const outcome = folder.end(failure)
-      problem ??= outcome.failure
-      const { firstOffset, lastOffset, records, batches, bytes } = outcome.totals
-      if (firstOffset === null || lastOffset === null) continue
-      totals.push({ partition, firstOffset, lastOffset, records, batches, bytes })
+    const close = (): void => {
+      for (const [partition, folder] of [...this.#folders].sort(byPartition)) {
+        const outcome = folder.end(failure)
+        problem ??= outcome.failure
+        const { firstOffset, lastOffset, records, batches, bytes } = outcome.totals
+        if (firstOffset === null || lastOffset === null) continue
+        totals.push({ partition, firstOffset, lastOffset, records, batches, bytes })
+      }
+    }
+    try {
+      if (this.#session === undefined) close()
+      else this.#session.checkpointOnce(close)
+    } catch (error) {
+      problem ??= error
     }
     return problem === undefined ? { totals } : { totals, failure: problem }
   }

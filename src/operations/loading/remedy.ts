@@ -14,6 +14,7 @@ import {
   noTopicIdHint,
   rewriteTopicId,
   topicIdProblem,
+  type Siblings,
   type TopicIdSource,
 } from '../locate/topic-ids.ts'
 import { topicIdsInLogs } from './metadata-log.ts'
@@ -84,8 +85,9 @@ export function missingTopicIdHint(
   fs: FileSystem,
   shown: string,
   topicIdOf?: TopicIdSource,
+  siblings?: Siblings,
 ): string {
-  const { overlay } = withTopicId(fs, shown, topicIdOf)
+  const { overlay } = withTopicId(fs, shown, topicIdOf, siblings)
   if (overlay.exists(join(resolve(shown), PARTITION_METADATA_NAME))) {
     return `"kafkats reindex ${shellQuoted(shown)}" writes it`
   }
@@ -102,11 +104,15 @@ function withTopicId(
   fs: FileSystem,
   shown: string,
   topicIdOf = topicIdsInLogs(fs),
+  siblings?: Siblings,
 ): { readonly overlay: FileSystem; readonly damage: KafkatsError | undefined } {
   const dir = resolve(shown)
   const overlay = new OverlayFileSystem(fs)
   if (topicIdProblem(fs, dir) === undefined) return { overlay, damage: undefined }
-  return { overlay, damage: rewriteTopicId(overlay, dir, knownTopicId(fs, dir, topicIdOf)) }
+  return {
+    overlay,
+    damage: rewriteTopicId(overlay, dir, knownTopicId(fs, dir, topicIdOf, siblings)),
+  }
 }
 
 /** Whether `reindex` rebuilds a file of this name if it cannot be read. */

@@ -1,8 +1,9 @@
 import { basename } from 'node:path'
+import { memoized } from '../../collections/memoized.ts'
 import { damagedRootFiles, PARTITION_METADATA_NAME } from '../../storage/index.ts'
 import { type PartitionPath, sideFilesOf } from './resolve-path.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
-import { mayFindTopicId, noTopicIdHint } from './topic-ids.ts'
+import { mayFindTopicId, noTopicIdHint, siblingsOn } from './topic-ids.ts'
 
 /**
  * Files beside the logs of partitions that cannot be read, one sentence each. A command that only looks does
@@ -10,6 +11,7 @@ import { mayFindTopicId, noTopicIdHint } from './topic-ids.ts'
  */
 export function damageNotes(partitions: readonly PartitionPath[]): readonly string[] {
   const roots = new Set<string>()
+  const siblings = memoized(siblingsOn)
   return partitions.flatMap((partition) => {
     const { fs, dir, shown, root, denial } = partition
     const isNew = root !== undefined && !roots.has(root)
@@ -20,7 +22,10 @@ export function damageNotes(partitions: readonly PartitionPath[]): readonly stri
       ...(denial === undefined ? sideFilesOf(partition).damaged : []),
     ]
     return damaged.map(({ file, reason, isCorrupt }) => {
-      const isLost = basename(file) === PARTITION_METADATA_NAME && !mayFindTopicId(fs, dir)
+      const isLost =
+        isCorrupt &&
+        basename(file) === PARTITION_METADATA_NAME &&
+        !mayFindTopicId(siblings(fs), dir)
       const cure = isLost
         ? noTopicIdHint(shown)
         : `"kafkats reindex ${shellQuoted(shown)}" rebuilds it`

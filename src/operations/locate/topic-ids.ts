@@ -1,4 +1,6 @@
 import { basename, dirname, join } from 'node:path'
+import { groupBy } from '../../collections/group-by.ts'
+import { memoized } from '../../collections/memoized.ts'
 import { CorruptCheckpointError } from '../../errors.ts'
 import {
   corruptionOf,
@@ -36,33 +38,56 @@ export function topicIdProblem(fs: FileSystem, dir: string): string | undefined 
   return isNeeded ? 'it is missing' : undefined
 }
 
-/** The id of a partition's topic by `topicIdOf`, or that of another partition of it in the same log directory. */
+/** For a partition with a {@link topicIdProblem}: the id of its topic by `topicIdOf`, or that of another partition of it in the same log directory. */
 export function knownTopicId(
   fs: FileSystem,
   dir: string,
   topicIdOf: TopicIdSource = () => undefined,
+  siblings: Siblings = siblingsOn(fs),
 ): string | undefined {
   const topic = parsePartitionFolder(basename(dir))?.topic
   if (topic === undefined) return undefined
-  return topicIdOf(dataRootOf(fs, dir), topic) ?? siblingTopicId(fs, dir, topic)
+  return topicIdOf(dataRootOf(fs, dir), topic) ?? siblings(dirname(dir)).idOf(topic)
 }
 
 /** Whether something in the log directory may name the topic id of a partition, without a look into the metadata log. */
-export function mayFindTopicId(fs: FileSystem, dir: string): boolean {
+export function mayFindTopicId(siblings: Siblings, dir: string): boolean {
   const topic = parsePartitionFolder(basename(dir))?.topic
   if (topic === undefined) return false
-  // Of the live partitions only that of the metadata log is in no checkpoint.
-  const hasMetadataLog = fs
-    .list(dirname(dir))
-    .some((name) => isLivePartitionFolder(name) && !isCheckpointedFolder(name))
-  return hasMetadataLog || siblingTopicId(fs, dir, topic) !== undefined
+  const { hasMetadataLog, idOf } = siblings(dirname(dir))
+  return hasMetadataLog || idOf(topic) !== undefined
 }
 
-/** The one topic id that the other partitions of a topic in the same directory have. */
-function siblingTopicId(fs: FileSystem, dir: string, topic: string): string | undefined {
-  const ids = new Set(topicIdsBeside(fs, dir, (other) => other === topic).map(({ id }) => id))
-  const [id] = ids
-  return ids.size === 1 ? id : undefined
+/** What the partitions in a directory know of topic ids. */
+export type Siblings = (parent: string) => {
+  readonly hasMetadataLog: boolean
+  /** The one id in the intact files of a topic's partitions. */
+  readonly idOf: (topic: string) => string | undefined
+}
+
+/** Lists each directory once, and reads the ids of each topic once. */
+export function siblingsOn(fs: FileSystem): Siblings {
+  return memoized((parent: string) => {
+    const names = fs.list(parent).filter(isLivePartitionFolder)
+    const byTopic = groupBy(names, (name) => parsePartitionFolder(name)?.topic)
+    return {
+      // Of the live partitions only that of the metadata log is in no checkpoint.
+      hasMetadataLog: names.some((name) => !isCheckpointedFolder(name)),
+      idOf: memoized((topic: string) => {
+        const ids = new Set(
+          byTopic.get(topic)?.flatMap((name) => intactTopicId(fs, join(parent, name)) ?? []),
+        )
+        const [id] = ids
+        return ids.size === 1 ? id : undefined
+      }),
+    }
+  })
+}
+
+function intactTopicId(fs: FileSystem, dir: string): string | undefined {
+  const path = join(dir, PARTITION_METADATA_NAME)
+  const isIntact = fs.exists(path) && corruptionOf(fs, path, readPartitionMetadata) === undefined
+  return isIntact ? readPartitionMetadata(fs, path).topicId : undefined
 }
 
 /** The topic ids that can be read of the other partitions in the same directory. */
@@ -76,9 +101,8 @@ export function topicIdsBeside(
     const topic = parsePartitionFolder(name)?.topic
     if (topic === undefined || !concerns(topic)) return []
     if (!isLivePartitionFolder(name) || name === basename(dir)) return []
-    const path = join(parent, name, PARTITION_METADATA_NAME)
-    if (!fs.exists(path) || corruptionOf(fs, path, readPartitionMetadata) !== undefined) return []
-    return [{ topic, id: readPartitionMetadata(fs, path).topicId }]
+    const id = intactTopicId(fs, join(parent, name))
+    return id === undefined ? [] : [{ topic, id }]
   })
 }
 

@@ -164,7 +164,7 @@ function rebuild(
   rebuildMetaProperties(target, overlay, sideFiles, options)
   const damage = rebuildPartitionMetadata(target, overlay, sideFiles, options)
   if (damage !== undefined) throw withoutTopicId(target, damage)
-  const left = [...withoutMetadata(target, overlay)]
+  const left = [...withoutMetadata(target, overlay, options)]
   const state = readRootState(overlay, dir)
   const isTiered = hasRemoteOffsets(target, options)
   // Only this snapshot knows the producers and the open transactions of the remote segments.
@@ -452,13 +452,17 @@ function keepRootFile(fs: FileSystem, path: string, options: RepairOptions): voi
 }
 
 /** What is said of a `partition.metadata` that stays missing; brokers with ZooKeeper did without it. */
-function withoutMetadata(target: RepairTarget, fs: FileSystem): readonly RepairFinding[] {
+function withoutMetadata(
+  target: RepairTarget,
+  fs: FileSystem,
+  { topicIdOf }: TopicIds,
+): readonly RepairFinding[] {
   const root = dataRootOf(fs, target.dir)
   if (root === undefined || !needsTopicId(target, fs) || isOfZooKeeper(fs, root)) return []
   return [
     {
       file: join(target.shown, PARTITION_METADATA_NAME),
-      message: `the file stays missing, because no other file has the topic id, so a broker would rename the directory as a stray partition: ${missingTopicIdHint(fs, target.shown)}`,
+      message: `the file stays missing, because no other file has the topic id, so a broker would rename the directory as a stray partition: ${missingTopicIdHint(fs, target.shown, topicIdOf)}`,
     },
   ]
 }

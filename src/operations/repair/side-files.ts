@@ -24,6 +24,7 @@ import {
   knownTopicId,
   noTopicIdHint,
   rewriteTopicId,
+  siblingsOn,
   topicIdProblem,
   topicIdsBeside,
   type TopicIdSource,
@@ -190,9 +191,10 @@ export function ensureTopicId(
     string | undefined,
     RepairTarget & { readonly known?: string | undefined }
   >()
+  const siblings = siblingsOn(fs)
   for (const target of targets.filter((each) => needsTopicId(each, fs))) {
     const topic = parsePartitionFolder(basename(target.dir))?.topic
-    lacking.set(topic, { ...target, known: knownTopicId(fs, target.dir, topicIdOf) })
+    lacking.set(topic, { ...target, known: knownTopicId(fs, target.dir, topicIdOf, siblings) })
   }
   const unknown = [...lacking].filter(([, { known }]) => known === undefined)
   const [[topic, target] = []] = unknown

@@ -10,8 +10,9 @@ import {
   PartitionLock,
   PartitionWriter,
   type PartitionWriterOptions,
-  readOffsetCheckpoint,
   readRootState,
+  rereadOffsetCheckpoint,
+  setCheckpointedOffsets,
   writeOffsetCheckpoint,
 } from '../../storage/index.ts'
 import type { RepairTarget } from './result.ts'
@@ -91,7 +92,7 @@ export function checkpointedOffset(
   if (writer.root === undefined) return undefined
   const path = join(writer.root, checkpoint)
   return fs.exists(path)
-    ? readOffsetCheckpoint(fs, path).get(checkpointedName(basename(writer.log.dir)))
+    ? rereadOffsetCheckpoint(fs, path).get(checkpointedName(basename(writer.log.dir)))
     : undefined
 }
 
@@ -104,8 +105,7 @@ export function writeCheckpointedOffset(
 ): void {
   if (writer.root === undefined || !isCheckpointedFolder(basename(writer.log.dir))) return
   const path = join(writer.root, checkpoint)
-  const offsets = fs.exists(path) ? readOffsetCheckpoint(fs, path) : new Map<string, bigint>()
-  writeOffsetCheckpoint(fs, path, offsets.set(checkpointedName(basename(writer.log.dir)), offset))
+  setCheckpointedOffsets(fs, path, new Map([[checkpointedName(basename(writer.log.dir)), offset]]))
 }
 
 /** Changes the offset of a partition in a checkpoint; `next` gives undefined for none. Writes nothing if it stays. */
@@ -115,13 +115,13 @@ export function updateCheckpoint(
   name: string,
   next: (before: bigint | undefined) => bigint | undefined,
 ): void {
-  const offsets = fs.exists(path) ? readOffsetCheckpoint(fs, path) : new Map<string, bigint>()
+  const offsets = fs.exists(path) ? rereadOffsetCheckpoint(fs, path) : new Map<string, bigint>()
   const before = offsets.get(name)
   const after = next(before)
   if (after === before) return
-  if (after === undefined) offsets.delete(name)
-  else offsets.set(name, after)
-  writeOffsetCheckpoint(fs, path, offsets)
+  if (after === undefined)
+    writeOffsetCheckpoint(fs, path, new Map([...offsets].filter(([each]) => each !== name)))
+  else setCheckpointedOffsets(fs, path, new Map([[name, after]]))
 }
 
 /** The cleaner never works on the active segment, so its checkpoint must not lie inside it. */

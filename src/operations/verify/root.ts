@@ -25,6 +25,7 @@ import type { PartitionInRoot, PartitionReport } from './partition.ts'
 import { reportUnchecked } from './unchecked.ts'
 import { BEFORE_0_11, zooKeeperReleases } from './writer-era.ts'
 import { missingTopicIdHint } from '../loading/remedy.ts'
+import { type Siblings, siblingsOn } from '../locate/topic-ids.ts'
 import { metaProblem } from '../loading/data-root.ts'
 import { identityHint, rootsOfNode } from '../loading/log-directories.ts'
 import {
@@ -80,6 +81,7 @@ export class RootFiles implements PlacedRoot {
   #withoutTopicId = 0
   readonly #logs: MetadataLogs
   readonly #node: NodeLayout
+  #siblings: Siblings | undefined
   #isForeign: boolean | undefined
 
   /** @param named all log directories that were named */
@@ -362,7 +364,12 @@ export class RootFiles implements PlacedRoot {
       { file: path },
       'the partition has no topic id, so a broker would rename the directory as a stray partition',
       instead.reindex ??
-        missingTopicIdHint(this.#fileSystem, dir, (_, topic) => this.#node.topic(topic)?.topicId),
+        missingTopicIdHint(
+          this.#fileSystem,
+          dir,
+          (_, topic) => this.#node.topic(topic)?.topicId,
+          (this.#siblings ??= siblingsOn(this.#fileSystem)),
+        ),
     )
   }
 

@@ -7,10 +7,10 @@ import { LeaderEpochs } from './leader-epochs.ts'
 import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   LOG_START_OFFSET_CHECKPOINT_NAME,
-  rereadOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
 } from './offset-checkpoint.ts'
+import { rereadOffsetCheckpoint } from './parsed-checkpoints.ts'
 import { readPartitionMetadata } from './partition-metadata.ts'
 import { readCheckpointBytes } from './text-checkpoint.ts'
 

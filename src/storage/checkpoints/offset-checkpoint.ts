@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict'
-import { basename } from 'node:path'
 import {
   checkpointHead,
   checkpointLines,
@@ -35,29 +34,8 @@ export function readOffsetCheckpoint(fileSystem: FileSystem, path: string): Map<
   return parseOffsets(readCheckpointBytes(fileSystem, path), path)
 }
 
-/** What was parsed last, for each of the four names. */
-const PARSED = new Map<
-  string,
-  { readonly bytes: Buffer; readonly offsets: ReadonlyMap<string, bigint> }
->()
-
-/**
- * {@link readOffsetCheckpoint} for those who read the file again and again, as repairs must for each partition. Comparing its bytes costs
- * far less than parsing them, and cannot miss a change.
- */
-export function rereadOffsetCheckpoint(
-  fileSystem: FileSystem,
-  path: string,
-): ReadonlyMap<string, bigint> {
-  const bytes = readCheckpointBytes(fileSystem, path)
-  const known = PARSED.get(basename(path))
-  if (known?.bytes.equals(bytes) === true) return known.offsets
-  const offsets = parseOffsets(bytes, path)
-  PARSED.set(basename(path), { bytes: Buffer.from(bytes), offsets })
-  return offsets
-}
-
-function parseOffsets(bytes: Buffer, path: string): Map<string, bigint> {
+/** {@link readOffsetCheckpoint} for the bytes of a file. */
+export function parseOffsets(bytes: Buffer, path: string): Map<string, bigint> {
   const offsets = new Map<string, bigint>()
   for (const { fields, error } of checkpointLines(bytes, path, 3)) {
     const [topic = '', partitionText = '', offsetText = ''] = fields
@@ -80,7 +58,11 @@ export function writeOffsetCheckpoint(
   path: string,
   offsets: ReadonlyMap<string, bigint>,
 ): void {
-  replaceFile(fileSystem, path, Buffer.concat(runToCompletion(encodeOffsetCheckpoint(offsets))))
+  replaceFile(fileSystem, path, offsetCheckpointBytes(offsets))
+}
+
+export function offsetCheckpointBytes(offsets: ReadonlyMap<string, bigint>): Buffer {
+  return Buffer.concat(runToCompletion(encodeOffsetCheckpoint(offsets)))
 }
 
 const LINES_PER_STEP = 500
@@ -92,10 +74,7 @@ export function* encodeOffsetCheckpoint(offsets: ReadonlyMap<string, bigint>): S
   let count = 0
   for (const [folder, offset] of offsets) {
     if (/\s/.test(folder)) continue
-    const dash = folder.lastIndexOf('-')
-    const [topic, partition] = [folder.slice(0, dash), folder.slice(dash + 1)]
-    assert(topic !== '' && parseInt32(partition) !== undefined, `${folder} is not a partition`)
-    text += `${topic} ${partition} ${offset}\n`
+    text += offsetLine(folder, offset)
     if (++count % LINES_PER_STEP > 0) continue
     pieces.push(Buffer.from(text))
     text = ''
@@ -103,4 +82,11 @@ export function* encodeOffsetCheckpoint(offsets: ReadonlyMap<string, bigint>): S
   }
   const [first, ...rest] = [...pieces, Buffer.from(text)]
   return [Buffer.concat([Buffer.from(checkpointHead(count)), first]), ...rest]
+}
+
+export function offsetLine(folder: string, offset: bigint): string {
+  const dash = folder.lastIndexOf('-')
+  const [topic, partition] = [folder.slice(0, dash), folder.slice(dash + 1)]
+  assert(topic !== '' && parseInt32(partition) !== undefined, `${folder} is not a partition`)
+  return `${topic} ${partition} ${offset}\n`
 }

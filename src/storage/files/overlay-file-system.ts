@@ -44,6 +44,8 @@ interface Node {
   /** Bytes that differ, a page each, by page number. */
   readonly pages: Map<number, Buffer>
   isModified: boolean
+  /** See {@link OverlayFileSystem.versionOf}. */
+  version?: object | undefined
 }
 
 /**
@@ -106,6 +108,18 @@ export class OverlayFileSystem implements FileSystem {
       .filter(([path, node]) => node !== undefined && (node.isModified || node.source !== path))
       .map(([path]) => path)
       .filter((path) => this.#below.stat(path)?.isFile === true)
+  }
+
+  /**
+   * An object that stays the same as long as the bytes of a file do, also in the overlays above this one.
+   * @internal
+   */
+  versionOf(path: string): object | undefined {
+    const node = this.#node(resolve(path))
+    if (node === undefined) return undefined
+    if (node.source !== undefined && !node.isModified && this.#below instanceof OverlayFileSystem)
+      return this.#below.versionOf(node.source)
+    return (node.version ??= {})
   }
 
   #changeOf(path: string): FileChange | undefined {
@@ -377,6 +391,7 @@ class OverlayFile implements OpenFile {
     const node = this.#opened(action)
     if (!this.#writable) throw refusal(action, this.path, 'EBADF')
     node.isModified = true
+    node.version = undefined
     node.mtimeMs = Date.now()
     return node
   }

@@ -7,8 +7,8 @@ import {
   LOG_START_OFFSET_CHECKPOINT_NAME,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
-  rereadOffsetCheckpoint,
 } from '../checkpoints/offset-checkpoint.ts'
+import { rereadOffsetCheckpoint } from '../checkpoints/parsed-checkpoints.ts'
 
 /** Its existence in a log directory means that every log there was closed. */
 export const CLEAN_SHUTDOWN_NAME = '.kafka_cleanshutdown'
@@ -51,13 +51,17 @@ export function dataRootOf(fs: FileSystem, partitionDir: string): string | undef
  * @returns undefined for a directory that is in no log directory
  * @throws CorruptCheckpointError for a checkpoint that cannot be read
  */
-export function readRootState(fs: FileSystem, partitionDir: string): RootState | undefined {
+export function readRootState(
+  fs: FileSystem,
+  partitionDir: string,
+  read: typeof rereadOffsetCheckpoint = rereadOffsetCheckpoint,
+): RootState | undefined {
   const root = dataRootOf(fs, partitionDir)
   if (root === undefined) return undefined
   const name = checkpointedName(basename(resolve(partitionDir)))
   const offsetIn = (checkpoint: string): bigint | undefined => {
     const path = join(root, checkpoint)
-    return fs.exists(path) ? rereadOffsetCheckpoint(fs, path).get(name) : undefined
+    return fs.exists(path) ? read(fs, path).get(name) : undefined
   }
   return {
     root,

@@ -79,7 +79,7 @@ export class PartitionWriter {
       return new PartitionWriter(fs, openLog(fs, path, options, plan), undefined, false)
     }
     if (options.rootSession === undefined) RootSession.refuseBroker(fs, root, options)
-    const state = readRootState(fs, path)
+    const state = options.rootSession?.stateOf(path) ?? readRootState(fs, path)
     const wasClean = options.rootSession?.wasClean ?? state?.cleanShutdown === true
     const logOptions: PartitionWriterOptions = {
       ...options,

@@ -1,15 +1,17 @@
 import { join } from 'node:path'
 import {
-  rereadOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
-  writeOffsetCheckpoint,
 } from '../checkpoints/offset-checkpoint.ts'
+import {
+  rereadOffsetCheckpoint,
+  setCheckpointedOffsets,
+} from '../checkpoints/parsed-checkpoints.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile, restoreModified } from '../files/file-operations.ts'
 import { checkpointedName, isCheckpointedFolder } from '../files/names.ts'
 import { ensureNoBroker, type LockProbe } from '../locks/data-root-guard.ts'
-import { CLEAN_SHUTDOWN_NAME } from '../locks/data-root.ts'
+import { CLEAN_SHUTDOWN_NAME, readRootState, type RootState } from '../locks/data-root.ts'
 import { RootLock } from '../locks/root-lock.ts'
 
 const MAX_MARKER_BYTES = 65_536
@@ -37,6 +39,10 @@ export class RootSession {
   #isWritten = false
   /** Partitions that are open, or were not closed as they should. */
   #unclean = 0
+  /** The checkpoints that were read under the lock, by path. They are never written back. */
+  readonly #checkpoints = new Map<string, ReadonlyMap<string, bigint>>()
+  /** The offsets that {@link checkpointOnce} has yet to write, by path. */
+  #pending: Map<string, Map<string, bigint>> | undefined
 
   private constructor(fs: FileSystem, dir: string, options: RootSessionOptions) {
     this.dir = dir
@@ -124,6 +130,37 @@ export class RootSession {
     this.#unclean--
   }
 
+  /**
+   * What the log directory records about a partition.
+   * @internal
+   */
+  stateOf(partitionDir: string): RootState | undefined {
+    return readRootState(this.#fs, partitionDir, (_, path) => this.#offsetsIn(path))
+  }
+
+  #offsetsIn(path: string): ReadonlyMap<string, bigint> {
+    const offsets = this.#checkpoints.get(path) ?? rereadOffsetCheckpoint(this.#fs, path)
+    if (this.#lock !== undefined) this.#checkpoints.set(path, offsets)
+    return offsets
+  }
+
+  /**
+   * Writes each checkpoint once for all the partitions that `close` closes. After a crash in between, a broker recovers them from
+   * their earlier recovery points.
+   * @internal
+   */
+  checkpointOnce(close: () => void): void {
+    const pending = (this.#pending = new Map<string, Map<string, bigint>>())
+    this.keepMarkerAway()
+    try {
+      close()
+    } finally {
+      this.#pending = undefined
+    }
+    for (const [path, offsets] of pending) this.#write(path, offsets)
+    this.bringMarkerBack()
+  }
+
   writeRecoveryPoint(partition: string, offset: bigint): void {
     this.#writeOffset(RECOVERY_POINT_CHECKPOINT_NAME, partition, offset)
   }
@@ -136,8 +173,15 @@ export class RootSession {
     this.#isWritten = true
     if (!isCheckpointedFolder(partition)) return
     const path = join(this.dir, checkpoint)
-    const offsets = new Map(this.#fs.exists(path) ? rereadOffsetCheckpoint(this.#fs, path) : [])
-    writeOffsetCheckpoint(this.#fs, path, offsets.set(checkpointedName(partition), offset))
+    const offsets = this.#pending?.get(path) ?? new Map<string, bigint>()
+    offsets.set(checkpointedName(partition), offset)
+    if (this.#pending === undefined) this.#write(path, offsets)
+    else this.#pending.set(path, offsets)
+  }
+
+  #write(path: string, offsets: ReadonlyMap<string, bigint>): void {
+    this.#checkpoints.delete(path)
+    setCheckpointedOffsets(this.#fs, path, offsets)
   }
 
   /**

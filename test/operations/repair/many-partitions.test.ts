@@ -1,0 +1,197 @@
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { StorageIoError } from '../../../src/errors.ts'
+import { defaultPartitioner } from '../../../src/operations/append/partitioner.ts'
+import { appendToRoot } from '../../../src/operations/append/root.ts'
+import { damageNotes } from '../../../src/operations/locate/damage-notes.ts'
+import { Source } from '../../../src/operations/locate/source.ts'
+import { resultOf } from '../../../src/operations/operation.ts'
+import { repairEach } from '../../../src/operations/repair/each.ts'
+import { recoverPartition } from '../../../src/operations/repair/recover.ts'
+import { reindexPartition } from '../../../src/operations/repair/reindex.ts'
+import { verify } from '../../../src/operations/verify/run.ts'
+import {
+  CLEAN_SHUTDOWN_NAME,
+  diskFileSystem,
+  type FileSystem,
+  OverlayFileSystem,
+  RECOVERY_POINT_CHECKPOINT_NAME as POINTS,
+  rereadOffsetCheckpoint,
+  RootSession,
+  setCheckpointedOffsets,
+  writeOffsetCheckpoint,
+} from '../../../src/storage/index.ts'
+import { CountingFileSystem } from '../../support/counting-file-system.ts'
+import { repairOptions } from '../../support/folders/repair-disk.ts'
+import { sizedLog } from '../../support/folders/sized-log.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+
+const namesOf = (count: number): string[] => Array.from({ length: count }, (_, n) => `t-${n}`)
+
+/** Each log ends at offset 10. */
+function broker(count: number): string {
+  const [root, log] = [temporaryFolder(), sizedLog({ batches: 2 })]
+  for (const name of namesOf(count)) {
+    cpSync(log, join(root, name), { recursive: true })
+    writeFileSync(
+      join(root, name, 'partition.metadata'),
+      'version: 0\ntopic_id: 0hBtE3USSg6flJqCxqDQDw',
+    )
+  }
+  for (const name of [POINTS, 'log-start-offset-checkpoint'])
+    writeOffsetCheckpoint(
+      diskFileSystem,
+      join(root, name),
+      new Map(namesOf(count).map((each) => [each, 1n])),
+    )
+  writeFileSync(
+    join(root, 'meta.properties'),
+    'version=1\nnode.id=1\ncluster.id=OhBtE3USSg6flJqCxqDQDw\n',
+  )
+  writeFileSync(join(root, CLEAN_SHUTDOWN_NAME), '')
+  return root
+}
+
+type Job = (fs: FileSystem, root: string, count: number) => unknown
+
+const dryRun =
+  (repair: typeof reindexPartition): Job =>
+  async (fs, root, count) => {
+    const results = await repairEach(
+      new Source(fs, [root]),
+      { ...repairOptions(fs), dryRun: true },
+      repair,
+      {},
+    )
+    expect(results).toMatchObject(namesOf(count).map(() => ({ logEndOffset: 10n })))
+  }
+
+const create = (fs: FileSystem, root: string, partitions: number, meanwhile?: () => void) =>
+  appendToRoot(
+    root,
+    { topic: 'new', partitions, partitioner: defaultPartitioner },
+    {
+      command: 'append',
+      fs,
+      config: {},
+      now: () => 0n,
+      brokerIsStopped: false,
+      compressionType: 'none',
+      fsync: 'end',
+      onNote: () => undefined,
+    },
+    () => Promise.resolve().then(meanwhile),
+  )
+
+describe('a log directory of many partitions', () => {
+  it.each<[string, Job]>([
+    ['a dry run of recover', dryRun(recoverPartition)],
+    ['a dry run of reindex', dryRun(reindexPartition)],
+    [
+      'append',
+      async (...args) => {
+        expect(await create(...args)).toEqual({ totals: [] })
+      },
+    ],
+    [
+      'the notes on damaged topic ids',
+      (fs, root, count) => {
+        for (const name of namesOf(count))
+          writeFileSync(join(root, name, 'partition.metadata'), '?')
+        expect(damageNotes(new Source(fs, [root]).partitions())).toHaveLength(count)
+      },
+    ],
+    [
+      'verify without topic ids',
+      (fileSystem, root, count) => {
+        for (const name of namesOf(count)) rmSync(join(root, name, 'partition.metadata'))
+        const codes: string[] = []
+        resultOf(
+          verify([root], {
+            fileSystem,
+            deep: false,
+            load: false,
+            onFinding: ({ code }) => {
+              codes.push(code)
+            },
+          }),
+        )
+        expect(codes.filter((code) => code === 'K8-metadata-missing')).toHaveLength(count)
+      },
+    ],
+  ])(
+    'is listed, and its checkpoints are opened, equally often at two sizes by %s',
+    async (_, job) => {
+      const costOf = async (count: number) => {
+        const [root, counting] = [broker(count), new CountingFileSystem()]
+        await job(counting.fs, root, count)
+        return counting.calls
+          .filter(({ name }) => ['open', 'readFile', 'list', 'entries'].includes(name))
+          .filter(({ path }) => path === root || path.includes('offset-checkpoint'))
+          .map(({ name, path }) => (path === root ? name : `${name} ${basename(path)}`))
+      }
+      expect(await costOf(6)).toEqual(await costOf(2))
+    },
+  )
+
+  it('keeps what was written to a checkpoint during an append', async () => {
+    const root = broker(1)
+    await create(diskFileSystem, root, 2, () => writeFileSync(join(root, POINTS), '0\n1\nt 0 7\n'))
+    expect(readFileSync(join(root, POINTS), 'utf8')).toBe('0\n3\nt 0 7\nnew 0 0\nnew 1 0\n')
+    expect(existsSync(join(root, CLEAN_SHUTDOWN_NAME))).toBe(true)
+  })
+
+  it('is not marked as clean if an append cannot write the checkpoint', async () => {
+    const root = broker(1)
+    const { failure } = await create(diskFileSystem, root, 2, () =>
+      mkdirSync(join(root, `${POINTS}.tmp`, 'a'), { recursive: true }),
+    )
+    expect(failure).toBeInstanceOf(StorageIoError)
+    expect(existsSync(join(root, CLEAN_SHUTDOWN_NAME))).toBe(false)
+  })
+
+  it('shows a writer what changed before its lock, and what it wrote itself', () => {
+    const root = broker(1)
+    const session = RootSession.prepare(diskFileSystem, root, {})
+    const point = () => session.stateOf(join(root, 't-0'))?.recoveryPoint
+    expect(point()).toBe(1n)
+    writeFileSync(join(root, POINTS), '0\n1\nt 0 7\n')
+    session.lock()
+    expect(point()).toBe(7n)
+    session.writeRecoveryPoint('t-0', 3n)
+    expect(point()).toBe(3n)
+    session.end()
+  })
+})
+
+describe('a checkpoint', () => {
+  it.each([
+    ['0\n3\nat 0 1\nt 0 1\né 0 1\n', '0\n3\nat 0 1\nt 0 25\né 0 1\n'],
+    ['0\n2\né 0 1\nt 0 1000\n', '0\n2\né 0 1\nt 0 25\n'],
+    ['0\n2\nt 0 1\nt 0 1\n', '0\n1\nt 0 25\n'],
+    ['0\r\n1\r\nt\t0 25', '0\n1\nt 0 25\n'],
+    ['', '0\n1\nt 0 25\n'],
+  ])('of %j becomes %j', (before, after) => {
+    const path = join(temporaryFolder(), POINTS)
+    writeFileSync(path, before)
+    setCheckpointedOffsets(diskFileSystem, path, new Map([['t-0', 25n]]))
+    expect(readFileSync(path, 'utf8')).toBe(after)
+  })
+
+  it('shows its changes only in the overlay that made them', () => {
+    const path = join(broker(1), POINTS)
+    const lower = new OverlayFileSystem(diskFileSystem)
+    const upper = new OverlayFileSystem(lower)
+    const points = () => [lower, upper].map((fs) => rereadOffsetCheckpoint(fs, path).get('t-0'))
+    expect(points()).toEqual([1n, 1n])
+    const file = upper.open(path, 'read-write')
+    for (const offset of [2n, 3n]) {
+      file.write(Buffer.from(`0\n1\nt 0 ${offset}\n`), 0)
+      expect(points()).toEqual([1n, offset])
+    }
+    file.close()
+    setCheckpointedOffsets(upper, path, new Map([['t-0', 4n]]))
+    expect(points()).toEqual([1n, 4n])
+  })
+})
