@@ -40,10 +40,12 @@ export function setCheckpointedOffsets(fs: FileSystem, path: string, changes: Of
   const after = before && only && withLineReplaced(before, ...only)
   if (after === undefined) {
     writeOffsetCheckpoint(fs, path, new Map([...(before?.offsets ?? []), ...changes]))
-  } else if (after !== before || fs.exists(path + TMP_SUFFIX)) {
-    replaceFile(fs, path, after.bytes)
-    remember(path, after)
+    return
   }
+  // On a disk the same bytes are written too, because they may not be durable yet.
+  if (after === before && fs instanceof OverlayFileSystem && !fs.exists(path + TMP_SUFFIX)) return
+  replaceFile(fs, path, after.bytes)
+  remember(path, after)
 }
 
 /** Undefined if the whole file has to be encoded. */

@@ -87,6 +87,18 @@ const create = (fs: FileSystem, root: string, partitions: number, meanwhile?: ()
 describe('a log directory of many partitions', () => {
   it.each<[string, Job]>([
     ['a dry run of recover', dryRun(recoverPartition)],
+    [
+      'a dry run of recover that finds nothing to do',
+      async (fs, root, count) => {
+        await repairEach(
+          new Source(diskFileSystem, [root]),
+          repairOptions(diskFileSystem),
+          recoverPartition,
+          {},
+        )
+        await dryRun(recoverPartition)(fs, root, count)
+      },
+    ],
     ['a dry run of reindex', dryRun(reindexPartition)],
     [
       'append',
