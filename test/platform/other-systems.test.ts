@@ -166,7 +166,7 @@ describe.each(['linux', 'darwin'])('on a disk of %s that ignores letter case', (
     renameSync(join(root, 'orders-0'), target)
     symlinkSync(target, join(root, 'orders-0'))
     const writer = PartitionWriter.open(join(root, 'Orders-0'))
-    writer.close({ isOnlyReplica: true })
+    writer.close({ flush: false, isOnlyReplica: true })
     const log = Log.open(join(root, 'Orders-0'), { readOnly: true })
     log.close()
     expect([writer.log.topic, log.topic]).toEqual(['orders', 'orders'])
