@@ -113,7 +113,7 @@ describe('a batch beyond the bounds of the broker', () => {
     expect(await append('packed', withHeaders(7, 1000))).toEqual(['NONE', 'quick'])
     expect(await append('packed', withHeaders(8, 1000))).toEqual(['NONE', 'slow'])
     expect(await append('packed', withHeaders(8, 1000), AbortSignal.abort())).toEqual([
-      'CORRUPT_MESSAGE',
+      'REQUEST_TIMED_OUT',
       'slow',
     ])
   })
