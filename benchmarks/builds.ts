@@ -126,7 +126,9 @@ try {
   console.log(
     `${'row'.padEnd(16)} ${'before'.padStart(8)} ${'after'.padStart(8)}   ratio  median   (CPU seconds, lowest of ${values.runs}; median ratio)`,
   )
-  const commands = COMMAND_ROWS.map(({ id, args, stdin }) => ({
+  // The command of a row with its own measure does not end.
+  const ending = COMMAND_ROWS.filter(({ measure }) => measure === undefined)
+  const commands = ending.map(({ id, args, stdin }) => ({
     name: id,
     stdin: () => stdin?.(inputs),
     args: () => args({ inputs, kafka, output: emptied(join(folder, 'output')) }),
