@@ -1,15 +1,19 @@
 import type { Writable } from 'node:stream'
 import { StringDecoder } from 'node:string_decoder'
 import { StorageIoError } from '../errors.ts'
+import { enlargePipe } from '../platform/linux.ts'
 import { systemErrorReason } from '../platform/system-errors.ts'
 import { EXIT, isClosedPipe } from './errors.ts'
 import { escapeData, escapeLines } from '../text/escape.ts'
 import { printText } from './terminal.ts'
 
+const STDOUT = 1
 const BATCH_BYTES = 64 * 1024
 /** Space for a batch and what makes it overflow. */
 const BLOCK_BYTES = 2 * BATCH_BYTES
 const SPARE_BYTES = 1024 * 1024
+/** After so much output a pipe is enlarged. Linux limits the memory of a user's pipes, so short outputs leave theirs alone. */
+const LONG_OUTPUT_BYTES = 4 * 1024 * 1024
 
 /** Streams of which an {@link Output} handles the errors. */
 const owned = new WeakSet<object>()
@@ -37,6 +41,7 @@ export class Output {
   #length = 0
   #text = ''
   #size = 0
+  #sentBytes = 0
   #closed = false
   /** A block that went out, to be filled again. Other streams than stdout may keep what they were given. */
   #spare: Buffer | undefined
@@ -112,9 +117,16 @@ export class Output {
     this.#length = needed
   }
 
+  #countSent(length: number): void {
+    if (this.#sentBytes >= LONG_OUTPUT_BYTES || this.#stream !== process.stdout) return
+    this.#sentBytes += length
+    if (this.#sentBytes >= LONG_OUTPUT_BYTES) enlargePipe(STDOUT)
+  }
+
   async #send(bytes: Buffer): Promise<void> {
     if (this.#closed || bytes.length === 0) return
     const chunk = this.#decoder === undefined ? bytes : escapeData(this.#decoder.write(bytes))
+    this.#countSent(bytes.length)
     // No await before this: what is written later must not overtake it.
     const error = await new Promise<Error | null | undefined>((resolve) => {
       this.#stream.write(chunk, resolve)

@@ -38,6 +38,8 @@ export const POLLOUT = 0x4
 export const POLLERR = 0x8
 export const POLLHUP = 0x10
 
+const F_SETPIPE_SZ = 1031
+
 const require = createRequire(import.meta.url)
 
 let calls: LinuxCalls | null | undefined
@@ -55,6 +57,11 @@ function load(): LinuxCalls | null {
   } catch {
     return null
   }
+}
+
+/** Lets a pipe hold 1 MiB instead of 64 KiB, so that its writer and its reader seldom wait for each other. Other descriptors stay as they are. */
+export function enlargePipe(fd: number): void {
+  linuxCalls()?.fcntl(fd, F_SETPIPE_SZ, 1024 * 1024)
 }
 
 /** Puts a descriptor to wait for into place `index` of the entries for poll. */

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { beforeEach, describe, expect, it } from 'vitest'
 import {
+  enlargePipe,
   linuxCalls,
   type LinuxCalls,
   POLL_ENTRY_BYTES,
@@ -28,6 +29,7 @@ const F_DUPFD = 0
 const F_SETLK = 6
 const F_WRLCK = 1
 const F_GETFL = 3
+const F_GETPIPE_SZ = 1032
 const O_ACCMODE = 3
 const O_RDONLY = 0
 const EFD_NONBLOCK = 0o4000
@@ -206,4 +208,14 @@ describe('the calls', () => {
     }
     expect(() => (calls.lock as () => number)()).toThrow(TypeError)
   })
+})
+
+it('enlarges a pipe', () => {
+  needLinux()
+  const path = join(temporaryFolder(), 'pipe')
+  spawnSync('mkfifo', [path])
+  const fd = openSync(path, 'r+')
+  atEndOfTest(() => closeSync(fd))
+  enlargePipe(fd)
+  expect(linuxCalls()?.fcntl(fd, F_GETPIPE_SZ, 0)).toBe(1024 * 1024)
 })
