@@ -44,7 +44,13 @@ export async function put(
     },
     async (sink) => {
       for (const [index, value] of values.entries())
-        sink.add(rowOf({ timestamp: BigInt(firstTimestamp + index), key: null, value: Buffer.from(value) }))
+        sink.add(
+          rowOf({
+            timestamp: BigInt(firstTimestamp + index),
+            key: null,
+            value: Buffer.from(value),
+          }),
+        )
       await sink.flush()
     },
   )

@@ -176,9 +176,7 @@ async function* chosen(groups: RecordGroups, filter: PartitionFilter): RecordGro
 }
 
 /** Reads the first record, which stays part of the groups. */
-async function withFirst(
-  groups: RecordGroups,
-): Promise<{
+async function withFirst(groups: RecordGroups): Promise<{
   readonly first: { readonly partition: string | undefined } | undefined
   readonly groups: RecordGroups
 }> {
