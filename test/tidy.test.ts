@@ -85,13 +85,15 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'index.ts': [...ENGINE, 'assignors'],
 }
 
-/** The directories of `operations`. Each imports only those before it, and the files directly in `operations` come first. */
-const OPERATIONS = [
-  ...['scan', 'locate', 'outcomes', 'parallel', 'loading', 'read', 'mount'],
-  ...['decode', 'export', 'input', 'verify', 'dump', 'repair'],
-  ...['summary', 'append', 'stream', 'groups', 'copy', 'report', 'bench', 'assign'],
-  ...['library', 'cluster', 'index.ts'],
-]
+/** The order inside a layer. Each part imports only those before it, and whatever is not listed comes first. */
+const ORDERS: Readonly<Record<string, readonly string[]>> = {
+  operations: [
+    ...['scan', 'locate', 'outcomes', 'parallel', 'loading', 'read', 'mount'],
+    ...['decode', 'export', 'input', 'verify', 'dump', 'repair'],
+    ...['summary', 'append', 'stream', 'groups', 'copy', 'report', 'bench', 'assign'],
+    ...['library', 'cluster', 'index.ts'],
+  ],
+}
 
 /** Layers that other layers take only through a door, and which file that is. */
 const DOORS: Readonly<Record<string, string>> = { storage: 'storage/index.ts' }
@@ -104,7 +106,7 @@ const SCHEDULER_FILES = [
 ]
 
 /** Packages that belong to the terminal: only src/cli and src/commands use them. */
-const TERMINAL_PACKAGES = /^(@oclif\/|ora$)/
+const TERMINAL_PACKAGES = /@oclif\/|^ora$/
 const TERMINAL_LAYERS = ['cli', 'commands']
 
 /** A renderer that read the terminal would not be a pure function. */
@@ -156,7 +158,7 @@ function sourceFiles(folder = SRC): string[] {
 function importsOf(file: string, text: string): Import[] {
   return ts.preProcessFile(text, true, true).importedFiles.map(({ fileName, pos }) => {
     const line = text.slice(0, pos).split('\n').length
-    const isRelative = fileName.startsWith('.')
+    const isRelative = fileName.startsWith('.') && !fileName.includes('/node_modules/')
     return {
       place: `src/${file}:${line}`,
       from: file,
@@ -175,24 +177,23 @@ function problemOf({ from, to, specifier }: Import): string | undefined {
     }
     return undefined
   }
-  if (to.startsWith('../node_modules/')) return undefined
   if (to.startsWith('..')) return `imports ${specifier}, which is outside src`
   if (!to.endsWith('.ts')) return `imports ${specifier}: relative imports end in .ts`
   const target = layerOf(to)
-  if (target === layer) return layer === 'operations' ? orderProblemOf(from, to) : undefined
+  if (target === layer) {
+    return rankOf(to) > rankOf(from) ? `${partOf(from)} may not import ${partOf(to)}` : undefined
+  }
   if (LAYERS[layer]?.includes(target) !== true) return `${layer} may not import ${target}`
   const door = DOORS[target]
   if (door !== undefined && to !== door) return `${layer} takes ${target} through src/${door} only`
   return undefined
 }
 
-function orderProblemOf(from: string, to: string): string | undefined {
-  const [own = '', other = ''] = [from, to].map((file) => file.split('/')[1])
-  const unknown = [own, other].find((name) => !name.endsWith('.ts') && !OPERATIONS.includes(name))
-  if (unknown !== undefined) return `operations/${unknown} has no place in the order`
-  return OPERATIONS.indexOf(other) > OPERATIONS.indexOf(own)
-    ? `operations/${own} may not import operations/${other}`
-    : undefined
+const partOf = (file: string): string => file.split('/').slice(0, 2).join('/')
+
+/** The place of a file in the order of its layer, or -1 if it comes before all listed parts. */
+function rankOf(file: string): number {
+  return ORDERS[layerOf(file)]?.indexOf(file.split('/')[1] ?? '') ?? -1
 }
 
 /** Import cycles, each as a path from a file back to itself. */
