@@ -23,9 +23,9 @@ export default tseslint.config(
     },
   },
   {
-    // A broker must not depend on what a test's fake timers replace: see src/platform/timers.ts.
+    // A broker must not depend on what a test's fake timers replace: see src/base/platform/timers.ts.
     files: [
-      'src/{client,cluster-broker,collections,concurrency,controller,server,storage,test-cluster}/**/*.ts',
+      'src/{client,cluster-broker,base/collections,base/concurrency,controller,server,storage,test-cluster}/**/*.ts',
     ],
     rules: {
       'no-restricted-globals': [

@@ -9,7 +9,7 @@ import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
-import { threadEntry } from '../src/platform/worker-entry.ts'
+import { threadEntry } from '../src/base/platform/worker-entry.ts'
 import { median } from './peers/statistics.ts'
 
 const SELF = fileURLToPath(import.meta.url)

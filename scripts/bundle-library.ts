@@ -10,7 +10,7 @@ export const MODULES_WITH_PACKAGES = [
   'operations/decode/avro',
   'operations/decode/protobuf',
   'operations/decode/protobuf-imports',
-  'platform/proxy-agents',
+  'base/platform/proxy-agents',
   'stores/inflater',
   'stores/s3-client',
   'stores/s3-listing',

@@ -12,7 +12,7 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { bashQuoted } from '../src/text/shell-quoted.ts'
+import { bashQuoted } from '../src/base/text/shell-quoted.ts'
 
 const FIXTURE = fileURLToPath(new URL('../fixtures/broker-4.1.0', import.meta.url))
 const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd']

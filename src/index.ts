@@ -1,5 +1,5 @@
 /** kafkats as a library: Kafka's log engine and its record formats. */
-export * from './errors.ts'
+export * from './base/errors.ts'
 export type {
   Assignment,
   GroupAssignment,
@@ -34,7 +34,7 @@ export { LegacyBatch } from './records/legacy-message.ts'
 export type { NewRecord } from './records/new-record.ts'
 export { RecordBatch } from './records/record-batch.ts'
 export type { LogRecord, RecordHeader, RecordInput } from './records/record.ts'
-export { randomUuid, ZERO_UUID } from './bytes/uuid.ts'
+export { randomUuid, ZERO_UUID } from './base/bytes/uuid.ts'
 export {
   AbortedFilter,
   type AbortedTransaction,

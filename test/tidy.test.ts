@@ -13,36 +13,17 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const SRC = join(ROOT, 'src')
 const MIN_EXAMPLES = 2
 
-/** The layers that know nothing of the log. Every layer above them may import them. */
-const BASE = [
-  'errors.ts',
-  'machine-failure.ts',
-  'error-codes.ts',
-  'platform',
-  'concurrency',
-  'collections',
-  'text',
-]
-/** The engine, with what it stands on. */
-const ENGINE = [...BASE, 'bytes', 'records', 'storage']
-/** The engine, and the formats of what Kafka keeps in its internal topics. */
-const FORMATS = [...ENGINE, 'protocol', 'internal-topics']
+const ENGINE = ['base', 'records', 'storage']
+/** What both the toolkit and the broker stand on. */
+const SHARED = [...ENGINE, 'protocol', 'internal-topics']
 
 /** A layer is a directory of src, or a single file: one in src itself, or an entry point of the package. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
-  'error-codes.ts': [],
-  'errors.ts': ['error-codes.ts'],
-  'machine-failure.ts': ['errors.ts', 'platform'],
-  platform: [],
-  collections: ['platform'],
-  concurrency: ['platform', 'collections'],
-  bytes: ['errors.ts', 'platform'],
-  text: ['errors.ts', 'machine-failure.ts', 'platform', 'bytes'],
-  records: [...BASE, 'bytes'],
-  // Who gets which partition: for the broker, and to look at.
-  assignors: ['collections', 'bytes'],
-  storage: [...BASE, 'bytes', 'records'],
-  protocol: [...BASE, 'bytes', 'records'],
+  base: [],
+  records: ['base'],
+  storage: ['base', 'records'],
+  assignors: ['base'],
+  protocol: ['base', 'records'],
   // What a cluster keeps in its internal topics, as both the broker and the commands read it.
   'internal-topics': [...ENGINE, 'protocol'],
   // Buckets and archives as read-only directories.
@@ -50,21 +31,21 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   // The objects of tiered storage as partition directories.
   tiered: [...ENGINE, 'protocol', 'stores'],
   // Connections and requests to a cluster.
-  client: FORMATS,
-  operations: [...FORMATS, 'client', 'stores', 'tiered', 'assignors'],
+  client: SHARED,
+  operations: [...SHARED, 'client', 'stores', 'tiered', 'assignors'],
   // Pure functions from the result of an operation to text.
-  render: [...FORMATS, 'assignors', 'operations'],
-  server: [...FORMATS, 'assignors'],
+  render: [...SHARED, 'assignors', 'operations'],
+  server: [...SHARED, 'assignors'],
   // A cluster's partitions in a log directory: reads with the client, keeps with the broker's metadata.
-  mirror: [...FORMATS, 'client', 'server'],
+  mirror: [...SHARED, 'client', 'server'],
   // A broker of a cluster: the server's parts, led by controllers that it reaches with the client.
-  'cluster-broker': [...FORMATS, 'client', 'server'],
+  'cluster-broker': [...SHARED, 'client', 'server'],
   // A controller for tests, which shares the admin handlers of a single node.
-  controller: [...FORMATS, 'server'],
-  'test-cluster': [...FORMATS, 'client', 'server', 'cluster-broker', 'controller'],
-  'server/index.ts': [...FORMATS, 'server', 'test-cluster'],
+  controller: [...SHARED, 'server'],
+  'test-cluster': [...SHARED, 'client', 'server', 'cluster-broker', 'controller'],
+  'server/index.ts': [...SHARED, 'server', 'test-cluster'],
   cli: [
-    ...BASE,
+    'base',
     'render',
     'operations',
     'cluster-broker',
@@ -73,7 +54,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'test-cluster',
   ],
   commands: [
-    ...FORMATS,
+    ...SHARED,
     'cli',
     'render',
     'mirror',
@@ -87,6 +68,10 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
 
 /** The order inside a layer. Each part imports only those before it, and whatever is not listed comes first. */
 const ORDERS: Readonly<Record<string, readonly string[]>> = {
+  base: [
+    ...['platform', 'collections', 'concurrency'],
+    ...['error-codes.ts', 'errors.ts', 'bytes', 'machine-failure.ts', 'text'],
+  ],
   operations: [
     ...['scan', 'locate', 'outcomes', 'parallel', 'loading', 'read', 'mount'],
     ...['decode', 'export', 'input', 'verify', 'dump', 'repair'],
@@ -100,8 +85,8 @@ const DOORS: Readonly<Record<string, string>> = { storage: 'storage/index.ts' }
 
 /** A handler returns steps and declares its cost. It neither runs them nor chooses a lane. */
 const SCHEDULER_FILES = [
-  'concurrency/scheduler.ts',
-  'concurrency/run-steps.ts',
+  'base/concurrency/scheduler.ts',
+  'base/concurrency/run-steps.ts',
   'server/scheduling/lanes.ts',
 ]
 
@@ -223,7 +208,7 @@ const imports = [...texts].flatMap(([file, text]) => importsOf(file, text))
 
 describe('imports', () => {
   it('are found at all', () => {
-    expect(imports.filter((found) => found.to === 'errors.ts').length).toBeGreaterThan(3)
+    expect(imports.filter((found) => found.to === 'base/errors.ts').length).toBeGreaterThan(3)
   })
 
   it('keep to the layers', () => {
@@ -261,8 +246,8 @@ describe('the rules themselves', () => {
     importsOf(file, text).map(problemOf)
 
   it('refuse imports that point down or bypass a door, and terminals in the engine', () => {
-    expect(check('bytes/a.ts', "import { x } from '../storage/log.ts'")).toEqual([
-      'bytes may not import storage',
+    expect(check('base/a.ts', "import { x } from '../storage/log.ts'")).toEqual([
+      'base may not import storage',
     ])
     expect(check('records/a.ts', "export type { X } from '../commands/a.ts'")).toEqual([
       'records may not import commands',
@@ -293,8 +278,8 @@ describe('the rules themselves', () => {
   })
 
   it('name the line', () => {
-    const [found] = importsOf('bytes/a.ts', "// one\n// two\nimport { x } from '../storage/log.ts'")
-    expect(found?.place).toBe('src/bytes/a.ts:3')
+    const [found] = importsOf('base/a.ts', "// one\n// two\nimport { x } from '../storage/log.ts'")
+    expect(found?.place).toBe('src/base/a.ts:3')
   })
 
   it('see a cycle', () => {

@@ -50,5 +50,5 @@ jobs:
       - run: npm ci
       - run: npm run build
       - run: node bin/run.js verify fixtures/broker-4.1.0
-      - run: npx vitest run test/platform/other-systems.test.ts -t "this system"
-      - run: npx vitest run test/bytes test/client/retries.test.ts test/commands/read-schemas.test.ts
+      - run: npx vitest run test/base/platform/other-systems.test.ts -t "this system"
+      - run: npx vitest run test/base/bytes test/client/retries.test.ts test/commands/read-schemas.test.ts

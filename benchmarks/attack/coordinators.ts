@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ERROR_CODES } from '../../src/error-codes.ts'
+import { ERROR_CODES } from '../../src/base/error-codes.ts'
 import { AttackClient } from './client.ts'
 import {
   ADD_PARTITIONS_TO_TXN,

@@ -1,4 +1,4 @@
-import { ZERO_UUID } from '../../src/bytes/uuid.ts'
+import { ZERO_UUID } from '../../src/base/bytes/uuid.ts'
 import {
   DENY,
   OPERATIONS,

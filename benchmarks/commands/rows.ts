@@ -1,5 +1,5 @@
 import { dirname, join } from 'node:path'
-import { shellQuoted } from '../../src/text/shell-quoted.ts'
+import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { logFiles } from '../peers/data.ts'
 import { dumpLogArguments, kafkaClassPath } from '../peers/machine.ts'
 import { followDelay, followedTopic } from './follow-delay.ts'

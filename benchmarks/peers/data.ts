@@ -15,7 +15,7 @@ import {
   writeSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { crc32c } from '../../src/bytes/checksum.ts'
+import { crc32c } from '../../src/base/bytes/checksum.ts'
 import { BenchWorkload } from '../../src/operations/bench/workload.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Log } from '../../src/storage/log/log.ts'

@@ -2,7 +2,7 @@
  * Calls of Linux that Node has no function for, as a Node-API module: an object with the functions of CALLS.
  *
  * Each takes numbers and at most one Uint8Array, and returns what the call returns, or the negative errno.
- * src/platform/linux.ts says what they do.
+ * src/base/platform/linux.ts says what they do.
  *
  * The calls come from the C library that Node itself runs with. On 64 bits glibc and musl have them by the same names
  * and with the same types.

@@ -1,4 +1,4 @@
-// Checks a JSON value, and finds fields in it. src/text/json-loop.ts calls this, and src/text/json-fields.ts does the same work in
+// Checks a JSON value, and finds fields in it. src/base/text/json-loop.ts calls this, and src/base/text/json-fields.ts does the same work in
 // TypeScript. Each `after_` function takes the beginning of its part and returns the address after it. It returns NULL for what it
 // leaves to TypeScript: invalid JSON, very deep JSON, and a name that may be a wanted one written with escapes.
 //

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import manifest from '../../package.json' with { type: 'json' }
-import { InvalidArgumentError } from '../../src/errors.ts'
+import { InvalidArgumentError } from '../../src/base/errors.ts'
 import { readElfProgram } from './elf.ts'
 
 /** `cpu` and `libc` are npm's words; `machine` and `loader` are those of a program's ELF headers. */

@@ -7,7 +7,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { KafkatsError } from '../../src/errors.ts'
+import { KafkatsError } from '../../src/base/errors.ts'
 import { startBroker } from '../../src/server/index.ts'
 import {
   MutatedRequests,

@@ -21,7 +21,7 @@ import {
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { LogClosedError } from '../../src/errors.ts'
+import { LogClosedError } from '../../src/base/errors.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Engine } from '../../test/interop/engine/differential/engine.ts'
 import { seededRandom } from '../../test/support/fault-file-system.ts'

@@ -1,4 +1,4 @@
-import { hashMapOrder, javaStringHash } from '../collections/java-order.ts'
+import { hashMapOrder, javaStringHash } from '../base/collections/java-order.ts'
 import { compareText } from './client.ts'
 import {
   remove,

@@ -1,4 +1,4 @@
-import { hashMapOrder, javaStringHash } from '../collections/java-order.ts'
+import { hashMapOrder, javaStringHash } from '../base/collections/java-order.ts'
 import type { ClientMember } from './client.ts'
 
 /** A partition of a topic; there is one object for each. */

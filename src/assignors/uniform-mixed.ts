@@ -1,5 +1,5 @@
-import { mergeSort } from '../collections/merge-sort.ts'
-import { parseUuid } from '../bytes/uuid.ts'
+import { mergeSort } from '../base/collections/merge-sort.ts'
+import { parseUuid } from '../base/bytes/uuid.ts'
 import { assign, NOTHING_ASSIGNED, type AssignorSteps, type SubscribedGroup } from './assignment.ts'
 import { LoadBalancer } from './load-balancer.ts'
 

@@ -1,4 +1,4 @@
-import { hashSetOrder, javaUuidHash } from '../collections/java-order.ts'
+import { hashSetOrder, javaUuidHash } from '../base/collections/java-order.ts'
 import {
   assign,
   copyOf,

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
-import { NotAPartitionError } from '../errors.ts'
-import { shellQuoted } from '../text/shell-quoted.ts'
-import { isHostPort } from '../text/host-port.ts'
+import { NotAPartitionError } from '../base/errors.ts'
+import { shellQuoted } from '../base/text/shell-quoted.ts'
+import { isHostPort } from '../base/text/host-port.ts'
 
 /**
  * What to do about an address where a path is needed; undefined for another error.

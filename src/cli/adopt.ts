@@ -3,7 +3,7 @@ import { notLoaded } from '../operations/loading/not-loaded.ts'
 import type { AdoptedPaths } from '../operations/locate/adopted-paths.ts'
 import { EXIT, exitStatusFor, type ExitStatus } from './errors.ts'
 import type { Adoption, AdoptOptions } from '../server/index.ts'
-import { pendingSignals } from '../concurrency/yield-every.ts'
+import { pendingSignals } from '../base/concurrency/yield-every.ts'
 import { expiringOffsetNotes } from '../operations/groups/expiring-offsets.ts'
 import type { Interruption } from './signals.ts'
 

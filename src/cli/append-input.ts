@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../errors.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import { readWholeValue, valueRecords } from '../operations/append/values.ts'
 import { decodeBytes, decodeText } from '../operations/input/encoding.ts'
 import { lineRecords, textRecords } from '../operations/input/formats.ts'

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { isFileOnDisk } from '../operations/mount/store-paths.ts'
-import { shellQuoted } from '../text/shell-quoted.ts'
+import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { errorToJson } from './errors.ts'
 import type { SpelledCommand } from './flags/spellings.ts'
 

@@ -4,8 +4,8 @@
  */
 import { existsSync } from 'node:fs'
 import { delimiter, extname, resolve } from 'node:path'
-import { InvalidArgumentError } from '../errors.ts'
-import { windowsQuoted } from '../text/shell-quoted.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
+import { windowsQuoted } from '../base/text/shell-quoted.ts'
 
 const BATCH_EXTENSIONS = ['.bat', '.cmd']
 const EXTENSIONS = ['.com', '.exe', ...BATCH_EXTENSIONS]

@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn, type SpawnOptions } from 'node:child_process'
 import { constants } from 'node:os'
-import { InvalidArgumentError } from '../errors.ts'
-import { messageOf } from '../platform/system-errors.ts'
-import { isWindows } from '../platform/system.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
+import { messageOf } from '../base/platform/system-errors.ts'
+import { isWindows } from '../base/platform/system.ts'
 import { cmdArguments, findBatchFile } from './batch-file.ts'
 import { STOP_SIGNALS } from './signals.ts'
 

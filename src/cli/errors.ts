@@ -15,12 +15,12 @@ import {
   UnsupportedCompressionError,
   UnsupportedReleaseError,
   UnsupportedVersionError,
-} from '../errors.ts'
-import { isMachineFailure } from '../machine-failure.ts'
+} from '../base/errors.ts'
+import { isMachineFailure } from '../base/machine-failure.ts'
 import { isDamage } from '../operations/read/damage.ts'
 import { paint } from '../render/color.ts'
 import { wrap, wrapHint } from '../render/wrap.ts'
-import { errorCodeOf } from '../platform/system-errors.ts'
+import { errorCodeOf } from '../base/platform/system-errors.ts'
 import { type ErrorJson, errorJsonOf } from '../operations/error-json.ts'
 
 /** How a command ends. Scripts depend on these, so they are a contract. */

@@ -1,6 +1,6 @@
 import { createWriteStream } from 'node:fs'
 import type { Writable } from 'node:stream'
-import { escapeLine } from '../text/escape.ts'
+import { escapeLine } from '../base/text/escape.ts'
 
 const MAX_LINES = 20
 const WINDOW_MS = 10_000

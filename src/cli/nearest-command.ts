@@ -1,4 +1,4 @@
-import { editDistance } from '../text/edit-distance.ts'
+import { editDistance } from '../base/text/edit-distance.ts'
 import { COMMAND_NAMES } from './flags/spellings.ts'
 
 /** The command that a mistyped command line most likely means, and its words after the name of that command. */

@@ -1,10 +1,10 @@
 import type { Writable } from 'node:stream'
 import { StringDecoder } from 'node:string_decoder'
-import { StorageIoError } from '../errors.ts'
-import { enlargePipe } from '../platform/linux.ts'
-import { systemErrorReason } from '../platform/system-errors.ts'
+import { StorageIoError } from '../base/errors.ts'
+import { enlargePipe } from '../base/platform/linux.ts'
+import { systemErrorReason } from '../base/platform/system-errors.ts'
 import { EXIT, isClosedPipe } from './errors.ts'
-import { escapeData, escapeLines } from '../text/escape.ts'
+import { escapeData, escapeLines } from '../base/text/escape.ts'
 import { printText } from './terminal.ts'
 
 const STDOUT = 1

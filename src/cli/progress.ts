@@ -2,7 +2,7 @@ import type { Ora } from 'ora'
 import type { OperationOptions } from '../operations/operation.ts'
 import { formatBytes, formatDuration } from '../render/format.ts'
 import { wantsColor } from './output.ts'
-import { escapeLine } from '../text/escape.ts'
+import { escapeLine } from '../base/text/escape.ts'
 
 const SHOW_AFTER_MS = 300
 const RENDER_EVERY_MS = 80

@@ -1,5 +1,5 @@
 import { createInterface } from 'node:readline/promises'
-import { LossNotAcceptedError } from '../errors.ts'
+import { LossNotAcceptedError } from '../base/errors.ts'
 import { sentence } from '../render/format.ts'
 import { wrap } from '../render/wrap.ts'
 import { forTerminal } from '../render/color.ts'

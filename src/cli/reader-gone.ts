@@ -1,4 +1,4 @@
-import { linuxCalls, pollOne, POLLERR, POLLHUP } from '../platform/linux.ts'
+import { linuxCalls, pollOne, POLLERR, POLLHUP } from '../base/platform/linux.ts'
 
 /**
  * Whether the reader of a pipe or socket has gone. A write would show it, but a command that waits has nothing to write,

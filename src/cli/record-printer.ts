@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { KafkatsError } from '../errors.ts'
+import type { KafkatsError } from '../base/errors.ts'
 import { consume } from '../operations/read/consume.ts'
 import { isDamage } from '../operations/read/damage.ts'
 import { openSelected } from '../operations/read/last-matches.ts'
@@ -9,8 +9,8 @@ import { isFull, type RecordFormat, type WriteSome } from '../render/record-form
 import { Output, type OutputContent } from './output.ts'
 import { yieldToEventLoop } from './progress.ts'
 import { isReaderGone } from './reader-gone.ts'
-import { escapeLine } from '../text/escape.ts'
-import { TextBuffer } from '../text/text-buffer.ts'
+import { escapeLine } from '../base/text/escape.ts'
+import { TextBuffer } from '../base/text/text-buffer.ts'
 import { withFinalSignal } from './signals.ts'
 
 const POLL_MS = 100

@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { constants } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { pendingSignals } from '../concurrency/yield-every.ts'
-import { KafkatsError } from '../errors.ts'
+import { pendingSignals } from '../base/concurrency/yield-every.ts'
+import { KafkatsError } from '../base/errors.ts'
 
 /** `timeout` sends its signal twice: to the process and, at once, to its group. */
 const SAME_SIGNAL_MS = 5

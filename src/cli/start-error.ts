@@ -1,11 +1,11 @@
-import { InvalidArgumentError, PartitionLockedError, StorageIoError } from '../errors.ts'
+import { InvalidArgumentError, PartitionLockedError, StorageIoError } from '../base/errors.ts'
 import {
   errorCodeOf,
   isSystemError,
   messageOf,
   systemErrorReason,
-} from '../platform/system-errors.ts'
-import { formatHostPort, type HostPort } from '../text/host-port.ts'
+} from '../base/platform/system-errors.ts'
+import { formatHostPort, type HostPort } from '../base/text/host-port.ts'
 
 const LISTEN_CALLS = ['listen', 'bind', 'getaddrinfo']
 

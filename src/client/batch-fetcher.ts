@@ -1,5 +1,5 @@
-import { ERROR_CODES } from '../error-codes.ts'
-import { BrokerRefusedError, CorruptBatchError } from '../errors.ts'
+import { ERROR_CODES } from '../base/error-codes.ts'
+import { BrokerRefusedError, CorruptBatchError } from '../base/errors.ts'
 import type { PartitionData } from '../protocol/messages/fetch-response.ts'
 import type { Batch } from '../records/batch.ts'
 import { batchesIn } from '../records/batches.ts'

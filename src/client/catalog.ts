@@ -1,5 +1,5 @@
-import { ERROR_CODES, errorName } from '../error-codes.ts'
-import type { KafkatsError } from '../errors.ts'
+import { ERROR_CODES, errorName } from '../base/error-codes.ts'
+import type { KafkatsError } from '../base/errors.ts'
 import type { DescribeConfigsRequest } from '../protocol/messages/describe-configs-request.ts'
 import type { DescribeConfigsResourceResult } from '../protocol/messages/describe-configs-response.ts'
 import type {

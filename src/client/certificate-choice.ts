@@ -1,4 +1,4 @@
-import { KafkatsError } from '../errors.ts'
+import { KafkatsError } from '../base/errors.ts'
 import type { ClientCertificate, ClientCredentials } from './credentials.ts'
 import { isDropped } from './unreachable.ts'
 

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { parseProperties } from '../storage/index.ts'
-import { decodeText, readSmallFile } from '../text/text-file.ts'
+import { decodeText, readSmallFile } from '../base/text/text-file.ts'
 
 const ONLY_LIBRDKAFKA =
   /^(metadata\.broker\.list|enable\.ssl\.|ssl\.(ca|certificate|key)\.(location|pem)|sasl\.(mechanisms|username|password|oauthbearer\.(method|client\.(id|secret))))/

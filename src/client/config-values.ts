@@ -1,4 +1,4 @@
-import { InvalidConfigError } from '../errors.ts'
+import { InvalidConfigError } from '../base/errors.ts'
 
 /** Returns the value of a setting; undefined if it is missing or empty. */
 export type Setting = (name: string) => string | undefined

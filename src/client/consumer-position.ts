@@ -1,4 +1,4 @@
-import { CorruptBatchError } from '../errors.ts'
+import { CorruptBatchError } from '../base/errors.ts'
 import type { Batch } from '../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../records/layout.ts'
 

@@ -1,9 +1,9 @@
 import { connect, isIP, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
-import { clearTimeout, setTimeout } from '../platform/timers.ts'
+import { clearTimeout, setTimeout } from '../base/platform/timers.ts'
 import { FRAME_SIZE_BYTES } from '../protocol/frame.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
-import type { HostPort } from '../text/host-port.ts'
+import type { HostPort } from '../base/text/host-port.ts'
 import { type ClientCredentials, secureContextOf } from './credentials.ts'
 
 /** Kafka takes requests of 100 MiB by default, and so no larger batches. */

@@ -1,5 +1,5 @@
-import { ERROR_CODES, errorName } from '../error-codes.ts'
-import type { KafkatsError } from '../errors.ts'
+import { ERROR_CODES, errorName } from '../base/error-codes.ts'
+import type { KafkatsError } from '../base/errors.ts'
 import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
 import type { MetadataResponseTopic } from '../protocol/messages/metadata-response.ts'
 import { topicFailure } from './catalog.ts'

@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
-import { clearTimeout, performance, setTimeout, sleep } from '../platform/timers.ts'
+import { clearTimeout, performance, setTimeout, sleep } from '../base/platform/timers.ts'
 
 /** A lookup that fails after more time got no answer. */
 const UNANSWERED_MS = 1000

@@ -1,14 +1,14 @@
 import http from 'node:http'
 import https from 'node:https'
 import { text } from 'node:stream/consumers'
-import { Retries } from '../concurrency/retries.ts'
-import { type HttpRoutes, ProxyError } from '../platform/http-routes.ts'
+import { Retries } from '../base/concurrency/retries.ts'
+import { type HttpRoutes, ProxyError } from '../base/platform/http-routes.ts'
 import {
   errorCodeOf,
   isSystemError,
   messageOf,
   systemErrorReason,
-} from '../platform/system-errors.ts'
+} from '../base/platform/system-errors.ts'
 
 export interface HttpRequest {
   readonly url: URL

@@ -1,9 +1,9 @@
-import { SerialQueue } from '../concurrency/serial-queue.ts'
-import { ERROR_CODES, errorName } from '../error-codes.ts'
-import { nextTurn, performance } from '../platform/timers.ts'
+import { SerialQueue } from '../base/concurrency/serial-queue.ts'
+import { ERROR_CODES, errorName } from '../base/error-codes.ts'
+import { nextTurn, performance } from '../base/platform/timers.ts'
 import { readResponse, readResponseInSteps, writeRequest } from '../protocol/frame.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
-import { formatHostPort, type HostPort } from '../text/host-port.ts'
+import { formatHostPort, type HostPort } from '../base/text/host-port.ts'
 import { withAcceptedCertificate } from './certificate-choice.ts'
 import type { ClientCredentials } from './credentials.ts'
 import {

@@ -1,5 +1,5 @@
-import { ERROR_CODES, errorName } from '../error-codes.ts'
-import { BrokerRefusedError } from '../errors.ts'
+import { ERROR_CODES, errorName } from '../base/error-codes.ts'
+import { BrokerRefusedError } from '../base/errors.ts'
 import { type Cluster, isRetriable } from './cluster.ts'
 import { INIT_PRODUCER_ID } from './exchanges.ts'
 import { refusal } from './refusal.ts'

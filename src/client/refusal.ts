@@ -1,10 +1,10 @@
-import { isErrorName } from '../error-codes.ts'
+import { isErrorName } from '../base/error-codes.ts'
 import {
   BrokerRefusedError,
   BrokerUnreachableError,
   type KafkatsError,
   type KafkatsErrorOptions,
-} from '../errors.ts'
+} from '../base/errors.ts'
 
 const NEEDED_ACLS: Readonly<Record<string, string>> = {
   TOPIC_AUTHORIZATION_FAILED: 'the user to READ the topic, or to WRITE it for an append',

@@ -1,4 +1,4 @@
-import { systemAuthorities } from '../platform/system-authorities.ts'
+import { systemAuthorities } from '../base/platform/system-authorities.ts'
 import type { ClientSettings, GivenSettings } from './client-settings.ts'
 
 /** Kafka's defaults of `default.api.timeout.ms` and `request.timeout.ms`. */

@@ -1,4 +1,4 @@
-import { ZERO_UUID } from '../bytes/uuid.ts'
+import { ZERO_UUID } from '../base/bytes/uuid.ts'
 import type { MetadataResponseTopic } from '../protocol/messages/metadata-response.ts'
 
 /** A partition's leader; −1 for none. */

@@ -1,5 +1,5 @@
-import { errorName } from '../error-codes.ts'
-import type { BrokerRefusedError } from '../errors.ts'
+import { errorName } from '../base/error-codes.ts'
+import type { BrokerRefusedError } from '../base/errors.ts'
 import type { Cluster } from './cluster.ts'
 import { refusal } from './refusal.ts'
 import { type LedPartition, NO_LEADER, type TopicLeaders } from './topic-leaders.ts'

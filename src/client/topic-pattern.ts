@@ -1,6 +1,6 @@
 import { RE2JS, RE2JSSyntaxException } from 're2js'
-import { InvalidArgumentError } from '../errors.ts'
-import { isTooLarge } from '../text/pattern-size.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
+import { isTooLarge } from '../base/text/pattern-size.ts'
 
 /** Chooses among the names of topics. */
 export type TopicPattern = (names: ReadonlySet<string>) => string[]

@@ -1,5 +1,5 @@
-import { ERROR_CODES } from '../error-codes.ts'
-import { InvalidArgumentError } from '../errors.ts'
+import { ERROR_CODES } from '../base/error-codes.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import type { AccessControlList } from '../internal-topics/metadata/access-control-list.ts'
 import type { BrokerConfig } from '../server/config/broker-config.ts'
 import { type Authorizer, configuredAuthorizer } from '../server/security/authorizer.ts'

@@ -1,5 +1,5 @@
 import { refusal } from '../client/refusal.ts'
-import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
+import { ERROR_CODES, errorName, type ErrorName } from '../base/error-codes.ts'
 import { FRAME_SIZE_BYTES, readResponse, writeRequest } from '../protocol/frame.ts'
 import type {
   CreatableTopic,

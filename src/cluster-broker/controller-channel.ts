@@ -2,11 +2,17 @@ import type { Credentials } from '../client/credentials.ts'
 import type { Exchange } from '../client/exchanges.ts'
 import type { Address, NodeConnection } from '../client/node-connection.ts'
 import { type OpenConnection, openConnection } from '../client/open-connection.ts'
-import { ERROR_CODES } from '../error-codes.ts'
-import { BrokerUnreachableError } from '../errors.ts'
-import { clearInterval, nextTurn, performance, setInterval, sleep } from '../platform/timers.ts'
+import { ERROR_CODES } from '../base/error-codes.ts'
+import { BrokerUnreachableError } from '../base/errors.ts'
+import {
+  clearInterval,
+  nextTurn,
+  performance,
+  setInterval,
+  sleep,
+} from '../base/platform/timers.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
-import { Semaphore } from '../concurrency/semaphore.ts'
+import { Semaphore } from '../base/concurrency/semaphore.ts'
 
 /** For responses that have one error code at the top level. */
 export function isNotController({ errorCode }: { readonly errorCode: number }): boolean {

@@ -1,4 +1,4 @@
-import { BrokerUnreachableError } from '../errors.ts'
+import { BrokerUnreachableError } from '../base/errors.ts'
 import { ControllerChannel } from './controller-channel.ts'
 import { ObservedMetadata } from './metadata.ts'
 import type { BrokerSetup } from './options.ts'

@@ -5,10 +5,10 @@ import {
   PartitionCopy,
 } from '../client/replica-fetcher/partition-copy.ts'
 import { divergingEpochOf } from '../client/replica-fetcher/replica-fetch.ts'
-import type { Steps } from '../concurrency/steps.ts'
-import { CorruptBatchError, KafkatsError } from '../errors.ts'
-import { isMachineFailure } from '../machine-failure.ts'
-import { messageOf } from '../platform/system-errors.ts'
+import type { Steps } from '../base/concurrency/steps.ts'
+import { CorruptBatchError, KafkatsError } from '../base/errors.ts'
+import { isMachineFailure } from '../base/machine-failure.ts'
+import { messageOf } from '../base/platform/system-errors.ts'
 import type { PartitionData } from '../protocol/messages/fetch-response.ts'
 import { runInBackground } from '../server/scheduling/background.ts'
 

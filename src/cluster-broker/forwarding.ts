@@ -1,5 +1,5 @@
 import { isIP } from 'node:net'
-import { performance } from '../platform/timers.ts'
+import { performance } from '../base/platform/timers.ts'
 import { type Api, APIS } from '../protocol/api-keys.ts'
 import { requestHeaderVersion } from '../protocol/frame.ts'
 import { writeDefaultPrincipalData } from '../protocol/messages/default-principal-data.ts'
@@ -8,8 +8,8 @@ import { writeRequestHeader } from '../protocol/messages/request-header.ts'
 import { ProtocolWriter } from '../protocol/writer.ts'
 import { refusal } from '../client/refusal.ts'
 import type { MetadataImage } from '../internal-topics/metadata/image.ts'
-import { ERROR_CODES, errorName } from '../error-codes.ts'
-import { KafkatsError } from '../errors.ts'
+import { ERROR_CODES, errorName } from '../base/error-codes.ts'
+import { KafkatsError } from '../base/errors.ts'
 import {
   type Forward,
   forwardedAlterationHandlers,
@@ -17,8 +17,8 @@ import {
 import type { ApiHandler } from '../server/network/api-handler.ts'
 import type { Answer } from '../server/network/connection.ts'
 import type { RequestContext } from '../server/network/request-context.ts'
-import type { Lane } from '../concurrency/scheduler.ts'
-import { Semaphore } from '../concurrency/semaphore.ts'
+import type { Lane } from '../base/concurrency/scheduler.ts'
+import { Semaphore } from '../base/concurrency/semaphore.ts'
 import { type ControllerChannel, isNotController } from './controller-channel.ts'
 import { ENVELOPE } from './exchanges.ts'
 

@@ -1,10 +1,10 @@
 import { join, resolve } from 'node:path'
-import { randomUuid } from '../bytes/uuid.ts'
+import { randomUuid } from '../base/bytes/uuid.ts'
 import { UNKNOWN_DIRECTORIES } from '../internal-topics/metadata/directory-ids.ts'
 import { METADATA_TOPIC, METADATA_FOLDER } from '../internal-topics/metadata/log.ts'
 import { QUORUM_STATE_NAME, readQuorumState } from '../internal-topics/metadata/quorum-state.ts'
-import { ERROR_CODES } from '../error-codes.ts'
-import { InvalidArgumentError } from '../errors.ts'
+import { ERROR_CODES } from '../base/error-codes.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import type {
   DescribeQuorumResponse,
   PartitionData,

@@ -1,5 +1,5 @@
 import type { PartitionState } from '../internal-topics/metadata/partition-state.ts'
-import type { ErrorName } from '../error-codes.ts'
+import type { ErrorName } from '../base/error-codes.ts'
 import type { FollowerPosition, Followers } from '../server/replicas/followers.ts'
 import type { Log } from '../storage/index.ts'
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
-import { StorageIoError } from '../errors.ts'
-import { messageOf } from '../platform/system-errors.ts'
-import { wallClockMs } from '../platform/timers.ts'
+import { StorageIoError } from '../base/errors.ts'
+import { messageOf } from '../base/platform/system-errors.ts'
+import { wallClockMs } from '../base/platform/timers.ts'
 import { backUpLosses, ensureRoomFor, lossText, shortenedText } from '../server/start/keep.ts'
 import { planRecovery } from '../server/start/plan.ts'
 import {

@@ -1,5 +1,5 @@
 import { RequestBatcher } from '../client/request-batcher.ts'
-import { errorName, type ErrorName } from '../error-codes.ts'
+import { errorName, type ErrorName } from '../base/error-codes.ts'
 import type { WritableTxnMarker } from '../protocol/messages/write-txn-markers-request.ts'
 import type {
   WritableTxnMarkerResult,
@@ -8,9 +8,9 @@ import type {
 import { coordinatorPartition } from '../internal-topics/coordinator-partition.ts'
 import type { BrokerServices } from '../server/services.ts'
 import { writeAsLeader } from '../server/handlers/write-txn-markers.ts'
-import { inLaterTurn, runSteps } from '../concurrency/run-steps.ts'
+import { inLaterTurn, runSteps } from '../base/concurrency/run-steps.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
-import { eachInSteps, type Steps } from '../concurrency/steps.ts'
+import { eachInSteps, type Steps } from '../base/concurrency/steps.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
 import { type Places, type WriteMarkers } from '../server/transactions/markers.ts'
 import { areReplicated } from './coordinator-responses.ts'

@@ -1,5 +1,5 @@
 import { refusal } from '../client/refusal.ts'
-import { eachInSteps, type Steps } from '../concurrency/steps.ts'
+import { eachInSteps, type Steps } from '../base/concurrency/steps.ts'
 import { refuseNewAcls } from './authorization.ts'
 import type { BrokerLifecycleManager } from './broker-lifecycle-manager.ts'
 import type { ClusterImage, ObservedMetadata } from './metadata.ts'

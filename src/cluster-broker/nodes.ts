@@ -1,6 +1,6 @@
 import { isDirectoryOnline } from '../internal-topics/metadata/directory-ids.ts'
 import type { PartitionImage } from '../internal-topics/metadata/image.ts'
-import { ERROR_CODES } from '../error-codes.ts'
+import { ERROR_CODES } from '../base/error-codes.ts'
 import type { MetadataResponsePartition } from '../protocol/messages/metadata-response.ts'
 import type { RegisterBrokerRecord } from '../protocol/messages/register-broker-record.ts'
 import type { Endpoint } from '../server/network/listener.ts'

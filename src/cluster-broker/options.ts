@@ -1,7 +1,7 @@
 import { type Credentials, secureContextOf } from '../client/credentials.ts'
 import type { Address } from '../client/node-connection.ts'
 import type { OpenConnection } from '../client/open-connection.ts'
-import { InvalidConfigError } from '../errors.ts'
+import { InvalidConfigError } from '../base/errors.ts'
 import type { BrokerOptions } from '../server/broker-options.ts'
 import type { BrokerConfig } from '../server/config/broker-config.ts'
 import { DEFAULT_HOST } from '../server/listen.ts'

@@ -1,5 +1,5 @@
-import { ERROR_CODES, errorName } from '../error-codes.ts'
-import { BrokerUnreachableError } from '../errors.ts'
+import { ERROR_CODES, errorName } from '../base/error-codes.ts'
+import { BrokerUnreachableError } from '../base/errors.ts'
 import { refusal } from '../client/refusal.ts'
 import { type ControllerChannel, isNotController } from './controller-channel.ts'
 import { PRODUCER_IDS } from './exchanges.ts'

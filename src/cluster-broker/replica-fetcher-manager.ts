@@ -3,7 +3,7 @@ import type { Brokers } from '../client/cluster.ts'
 import { type FetchTiming, ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.ts'
 import type { PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'
 import type { ReplicaIdentity } from '../client/replica-fetcher/replica-fetch.ts'
-import type { KafkatsError } from '../errors.ts'
+import type { KafkatsError } from '../base/errors.ts'
 import type { BrokerConnections } from './broker-connections.ts'
 import { LANES } from '../server/scheduling/lanes.ts'
 

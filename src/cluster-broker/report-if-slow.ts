@@ -1,4 +1,4 @@
-import { clearTimeout, setTimeout } from '../platform/timers.ts'
+import { clearTimeout, setTimeout } from '../base/platform/timers.ts'
 
 /** After this long, an operator wants to know what the start is waiting for. */
 const SLOW_MS = 2000

@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util'
-import { MAX_INT32 } from '../bytes/limits.ts'
+import { MAX_INT32 } from '../base/bytes/limits.ts'
 import type { PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'
 import { partitionChangeText } from '../internal-topics/metadata/partition-change-text.ts'
 import type { PartitionState } from '../internal-topics/metadata/partition-state.ts'
-import { InvalidArgumentError, KafkatsError, StorageIoError } from '../errors.ts'
-import { clearInterval, performance, setInterval } from '../platform/timers.ts'
+import { InvalidArgumentError, KafkatsError, StorageIoError } from '../base/errors.ts'
+import { clearInterval, performance, setInterval } from '../base/platform/timers.ts'
 import type { BrokerConfig } from '../server/config/broker-config.ts'
 import type { ReplicaManager } from '../server/replicas/replica-manager.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
@@ -18,7 +18,7 @@ import {
   MAX_FOLDER_NAME_LENGTH,
   type TopicPartition,
 } from '../storage/index.ts'
-import type { Steps } from '../concurrency/steps.ts'
+import type { Steps } from '../base/concurrency/steps.ts'
 import type { DirectoryAssignment } from './assignments-manager.ts'
 import { FollowerReplica } from './follower-replica.ts'
 import type { ReplicaFetcherManager } from './replica-fetcher-manager.ts'

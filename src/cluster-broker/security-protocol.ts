@@ -1,5 +1,5 @@
 import type { Credentials } from '../client/credentials.ts'
-import { InvalidArgumentError } from '../errors.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import type { SaslOptions } from '../server/security/authentication.ts'
 import { type SecurityProtocol, securityProtocolOf } from '../server/security/protocol.ts'
 

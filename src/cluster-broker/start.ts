@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { performance } from '../platform/timers.ts'
+import { performance } from '../base/platform/timers.ts'
 import { Broker } from '../server/broker.ts'
 import { apiHandlers } from '../server/handlers/index.ts'
 import { Interceptors } from '../server/interceptors/interceptors.ts'

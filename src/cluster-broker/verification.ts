@@ -1,9 +1,9 @@
 import { RequestBatcher } from '../client/request-batcher.ts'
-import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
+import { ERROR_CODES, errorName, type ErrorName } from '../base/error-codes.ts'
 import type { AddPartitionsToTxnTransaction } from '../protocol/messages/add-partitions-to-txn-request.ts'
 import type { AddPartitionsToTxnResult } from '../protocol/messages/add-partitions-to-txn-response.ts'
 import type { BrokerServices } from '../server/services.ts'
-import { inLaterTurn } from '../concurrency/run-steps.ts'
+import { inLaterTurn } from '../base/concurrency/run-steps.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
 import {

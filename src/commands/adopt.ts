@@ -10,7 +10,7 @@ import { requireDataRoot } from '../operations/locate/data-root.ts'
 import { adoptionText } from '../render/adoption.ts'
 import type { AdoptedPartition, Adoption } from '../server/index.ts'
 import { diskFileSystem } from '../storage/index.ts'
-import { shellQuoted } from '../text/shell-quoted.ts'
+import { shellQuoted } from '../base/text/shell-quoted.ts'
 import type { PartitionError } from '../operations/error-json.ts'
 
 /** An adoption as it is printed: among the partitions are those that could not be adopted. */

@@ -7,9 +7,9 @@ import {
   type GroupProtocol,
 } from '../operations/assign/simulation.ts'
 import { assignText, changeText } from '../render/assign-text.ts'
-import { InvalidArgumentError } from '../errors.ts'
-import { commaList } from '../text/comma-list.ts'
-import { nameLike } from '../text/name-like.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
+import { commaList } from '../base/text/comma-list.ts'
+import { nameLike } from '../base/text/name-like.ts'
 
 const MAX_PARTITIONS = 10_000
 

@@ -1,8 +1,8 @@
 import { Args, Flags } from '@oclif/core'
 import { BaseCommand } from '../cli/base/base-command.ts'
 import { CACHED_SHELLS, setupLine, writeCompletionCache } from '../cli/completion/cache.ts'
-import { InvalidArgumentError } from '../errors.ts'
-import { userShell } from '../platform/user.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
+import { userShell } from '../base/platform/user.ts'
 
 /** Start files of shells and scripts of users call it, so it stays beside `completion`. */
 export default class Autocomplete extends BaseCommand {

@@ -5,7 +5,7 @@ import { filterFlags, filterOf } from '../cli/flags/filter.ts'
 import { parseOffset } from '../cli/flags/parse.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
-import { InvalidArgumentError } from '../errors.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import { decodingOf } from '../operations/decode/decoding.ts'
 import {
   type EraseResult,

@@ -11,7 +11,7 @@ import { Output } from '../cli/output.ts'
 import { yieldToEventLoop, withProgress } from '../cli/progress.ts'
 import { isStdoutPiped } from '../cli/read-progress.ts'
 import { isWholeRange, rangeFlags } from '../cli/flags/range.ts'
-import { InvalidArgumentError, NotAPartitionError } from '../errors.ts'
+import { InvalidArgumentError, NotAPartitionError } from '../base/errors.ts'
 import {
   EXPORT_FORMATS,
   exportToFile,
@@ -22,7 +22,7 @@ import {
 import { importCommandNote } from '../operations/input/import-command.ts'
 import { type RecordSource, sizeOfSources } from '../operations/read/record-source.ts'
 import { exportText, uncommittedNote } from '../render/export-text.ts'
-import { shellQuoted } from '../text/shell-quoted.ts'
+import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { withSignal } from '../cli/signals.ts'
 import { replicaFlags } from '../cli/flags/topic.ts'
 

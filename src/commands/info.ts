@@ -4,7 +4,7 @@ import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { type CheckedInfo, checkedInfoOf } from '../operations/summary/info.ts'
 import { infoText } from '../render/summary/info.ts'
-import { bashQuoted, shellQuoted } from '../text/shell-quoted.ts'
+import { bashQuoted, shellQuoted } from '../base/text/shell-quoted.ts'
 
 export default class Info extends ReadingCommand<CheckedInfo> {
   static override summary = 'Summarize a path, and suggest what to run next.'

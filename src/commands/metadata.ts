@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core'
 import { RootCommand } from '../cli/base/root-command.ts'
 import { connectionOf, controllerFlags } from '../cli/flags/cluster.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
-import { InvalidArgumentError } from '../errors.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import {
   type ClusterMetadata,
   type MetadataSummary,

@@ -3,7 +3,7 @@ import { type PartitionOutcome, PartitionsCommand } from '../cli/base/partitions
 import { type Connection, connectionInsteadOf, summaryFlags } from '../cli/flags/cluster.ts'
 import { parseTime } from '../cli/flags/parse.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
-import { KafkatsError } from '../errors.ts'
+import { KafkatsError } from '../base/errors.ts'
 import type { Source } from '../operations/locate/source.ts'
 import type { Absence } from '../operations/locate/absence.ts'
 import type { MissingOffsets } from '../operations/locate/missing-offsets.ts'

@@ -23,7 +23,7 @@ import {
 import { plural } from '../render/format.ts'
 import { transactionsOverview } from '../render/summary/root.ts'
 import { transactionsText } from '../render/summary/transactions.ts'
-import { escapeLine } from '../text/escape.ts'
+import { escapeLine } from '../base/text/escape.ts'
 import type { RowError, RowName } from '../operations/summary/row-names.ts'
 
 const SHOWN = 20

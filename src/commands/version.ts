@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core'
 import { BaseCommand } from '../cli/base/base-command.ts'
-import { packagedFile } from '../platform/packaged-files.ts'
+import { packagedFile } from '../base/platform/packaged-files.ts'
 
 export default class Version extends BaseCommand {
   static override summary = 'Print the version.'

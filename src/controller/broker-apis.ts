@@ -1,4 +1,4 @@
-import { ERROR_CODES } from '../error-codes.ts'
+import { ERROR_CODES } from '../base/error-codes.ts'
 import { METADATA_TOPIC_ID } from '../internal-topics/metadata/log.ts'
 import { APIS } from '../protocol/api-keys.ts'
 import { ALLOCATE_PRODUCER_IDS_REQUEST } from '../protocol/messages/allocate-producer-ids-request.ts'

@@ -1,5 +1,5 @@
-import type { ErrorName } from '../error-codes.ts'
-import { performance } from '../platform/timers.ts'
+import type { ErrorName } from '../base/error-codes.ts'
+import { performance } from '../base/platform/timers.ts'
 import type { BrokerHeartbeatRequest } from '../protocol/messages/broker-heartbeat-request.ts'
 import type { BrokerRegistrationChangeRecord } from '../protocol/messages/broker-registration-change-record.ts'
 import type { BrokerRegistrationRequest } from '../protocol/messages/broker-registration-request.ts'

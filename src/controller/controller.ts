@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { featuresAt, levelOfRelease } from '../internal-topics/metadata/releases.ts'
 import { RESOURCE_TYPES } from '../internal-topics/metadata/state.ts'
-import { clearInterval, setInterval } from '../platform/timers.ts'
+import { clearInterval, setInterval } from '../base/platform/timers.ts'
 import type { MetadataRecord } from '../protocol/messages/metadata-records.ts'
 import type { BrokerOptions } from '../server/broker-options.ts'
 import { BrokerConfig } from '../server/config/broker-config.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { SocketAddress } from 'node:net'
-import { ERROR_CODES } from '../error-codes.ts'
+import { ERROR_CODES } from '../base/error-codes.ts'
 import { RESOURCE_TYPES } from '../internal-topics/metadata/state.ts'
 import { APIS } from '../protocol/api-keys.ts'
 import { FRAME_SIZE_BYTES, readRequestStart } from '../protocol/frame.ts'

@@ -1,4 +1,4 @@
-import { ERROR_CODES } from '../error-codes.ts'
+import { ERROR_CODES } from '../base/error-codes.ts'
 import { APIS } from '../protocol/api-keys.ts'
 import {
   ALTER_PARTITION_REASSIGNMENTS_REQUEST,

@@ -1,4 +1,4 @@
-import { javaStringHash } from '../collections/java-order.ts'
+import { javaStringHash } from '../base/collections/java-order.ts'
 
 /** The partition of a coordinator's topic that holds a key. */
 export function coordinatorPartition(key: string, partitionCount: number): number {

@@ -1,4 +1,4 @@
-import { KafkatsError, UnsupportedVersionError } from '../errors.ts'
+import { KafkatsError, UnsupportedVersionError } from '../base/errors.ts'
 import { embeddedMessage } from './groups/replay.ts'
 import type { InternalDecoder } from './internal-topics.ts'
 import {

@@ -1,4 +1,4 @@
-import { naturalOrder } from '../text/natural-order.ts'
+import { naturalOrder } from '../base/text/natural-order.ts'
 
 export const OFFSETS_TOPIC = '__consumer_offsets'
 

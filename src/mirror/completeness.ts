@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { groupBy } from '../collections/group-by.ts'
+import { groupBy } from '../base/collections/group-by.ts'
 import {
   MIRROR_STATE_NAME,
   type MirroredTopicState,

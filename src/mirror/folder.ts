@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
-import { randomUuid } from '../bytes/uuid.ts'
+import { randomUuid } from '../base/bytes/uuid.ts'
 import type { ClusterTopic, TopicSetting } from '../client/catalog.ts'
 import type {
   ConfigValues,
@@ -10,7 +10,7 @@ import type {
   TopicImage,
 } from '../internal-topics/metadata/image.ts'
 import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
-import { CorruptBatchError, InvalidArgumentError, LossNotAcceptedError } from '../errors.ts'
+import { CorruptBatchError, InvalidArgumentError, LossNotAcceptedError } from '../base/errors.ts'
 import { MIRROR_NAME } from '../internal-topics/placement/mirror-directory.ts'
 import { BrokerConfig } from '../server/config/broker-config.ts'
 import { TOPIC_CONFIGS } from '../internal-topics/configs/topic-config-table.ts'
@@ -28,7 +28,7 @@ import {
   type OfflineLog,
   replaceFile,
 } from '../storage/index.ts'
-import { shellQuoted } from '../text/shell-quoted.ts'
+import { shellQuoted } from '../base/text/shell-quoted.ts'
 
 const MAX_BYTES = 65_536
 

@@ -2,7 +2,7 @@ import { type Catalog, type ClusterTopic, readSettings } from '../client/catalog
 import type { Cluster } from '../client/cluster.ts'
 import { refusal } from '../client/refusal.ts'
 import type { ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.ts'
-import { type KafkatsError, PartitionLockedError } from '../errors.ts'
+import { type KafkatsError, PartitionLockedError } from '../base/errors.ts'
 import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import type { CommitCopy } from './commits.ts'

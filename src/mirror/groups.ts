@@ -1,4 +1,4 @@
-import { ZERO_UUID } from '../bytes/uuid.ts'
+import { ZERO_UUID } from '../base/bytes/uuid.ts'
 import type { GroupCommit, GroupCommits } from '../client/group-offsets.ts'
 import type { OffsetKey } from '../internal-topics/groups/offset-store.ts'
 import { GroupReplay } from '../internal-topics/groups/replay.ts'

@@ -1,4 +1,4 @@
-import { groupBy } from '../collections/group-by.ts'
+import { groupBy } from '../base/collections/group-by.ts'
 import type { TopicImage } from '../internal-topics/metadata/image.ts'
 import {
   hasLapsed,

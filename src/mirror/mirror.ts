@@ -1,6 +1,6 @@
 import { readCatalog } from '../client/catalog.ts'
 import { Cluster, type ClusterOptions } from '../client/cluster.ts'
-import { InvalidArgumentError } from '../errors.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import { byTopicAndNumber } from '../internal-topics/internal-topics.ts'
 import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
 import { MirrorFolder, originOf } from './folder.ts'

@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import { type LeaderRange, PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'
 import { divergingEpochOf } from '../client/replica-fetcher/replica-fetch.ts'
-import { CorruptBatchError } from '../errors.ts'
+import { CorruptBatchError } from '../base/errors.ts'
 import type { PartitionData } from '../protocol/messages/fetch-response.ts'
 import { batchesIn } from '../records/batches.ts'
 import { copyAside } from '../server/adopt/copy-partition.ts'

@@ -1,5 +1,5 @@
 import { namesText } from '../internal-topics/placement/notes.ts'
-import { naturalOrder } from '../text/natural-order.ts'
+import { naturalOrder } from '../base/text/natural-order.ts'
 
 /** Gathers what a mirror has removed, so that the retention of many partitions makes one note. */
 export class Removals {

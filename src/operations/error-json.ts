@@ -1,6 +1,6 @@
-import { KafkatsError } from '../errors.ts'
-import { machineFailureOf } from '../machine-failure.ts'
-import { isSystemError, messageOf, systemErrorReason } from '../platform/system-errors.ts'
+import { KafkatsError } from '../base/errors.ts'
+import { machineFailureOf } from '../base/machine-failure.ts'
+import { isSystemError, messageOf, systemErrorReason } from '../base/platform/system-errors.ts'
 import { hintFor } from './hints.ts'
 
 /** What `--json` prints as `error`; fields that are not known are absent. */

@@ -1,6 +1,6 @@
-import { StorageIoError } from '../errors.ts'
-import { throwIfMachineFailure } from '../machine-failure.ts'
-import { errorCodeOf } from '../platform/system-errors.ts'
+import { StorageIoError } from '../base/errors.ts'
+import { throwIfMachineFailure } from '../base/machine-failure.ts'
+import { errorCodeOf } from '../base/platform/system-errors.ts'
 import { EXPIRY_HINT, REBUILD_HINT, FROM_REPLICA_HINT, hintFor, REFILL_HINT } from './hints.ts'
 import {
   isPermissionDenied,

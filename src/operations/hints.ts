@@ -1,5 +1,5 @@
 import { basename, dirname } from 'node:path'
-import { shellQuoted } from '../text/shell-quoted.ts'
+import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { diskFileSystem, isFolder, parsePartitionFolder } from '../storage/index.ts'
 import { ifReadable } from '../internal-topics/placement/directories.ts'
 

@@ -1,5 +1,5 @@
-import { yieldEvery } from '../concurrency/yield-every.ts'
-import type { KafkatsError } from '../errors.ts'
+import { yieldEvery } from '../base/concurrency/yield-every.ts'
+import type { KafkatsError } from '../base/errors.ts'
 
 /** How far an operation has come, in bytes of logs. */
 export interface Progress {

@@ -1,4 +1,4 @@
-import { KafkatsError, type KafkatsErrorOptions } from '../errors.ts'
+import { KafkatsError, type KafkatsErrorOptions } from '../base/errors.ts'
 
 /**
  * The bytes of a message contradict its schema: too short, a count or length beyond the frame, null if none may be.

@@ -1,4 +1,4 @@
-import { UnsupportedVersionError } from '../errors.ts'
+import { UnsupportedVersionError } from '../base/errors.ts'
 
 /** What a message is for: the `type` of its schema. */
 export type MessageType =

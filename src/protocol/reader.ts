@@ -1,5 +1,5 @@
-import { Reader } from '../bytes/reader.ts'
-import type { KafkatsError, Place } from '../errors.ts'
+import { Reader } from '../base/bytes/reader.ts'
+import type { KafkatsError, Place } from '../base/errors.ts'
 import { MalformedMessageError } from './malformed-message-error.ts'
 import { checkVersion, type MessageShape } from './message-shape.ts'
 

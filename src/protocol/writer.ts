@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import { Writer } from '../bytes/writer.ts'
-import { InvalidArgumentError, KafkatsError } from '../errors.ts'
+import { Writer } from '../base/bytes/writer.ts'
+import { InvalidArgumentError, KafkatsError } from '../base/errors.ts'
 import { checkVersion, type MessageShape } from './message-shape.ts'
 
 const MAX_STRING_BYTES = 0x7fff

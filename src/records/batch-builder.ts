@@ -1,8 +1,8 @@
-import { InvalidArgumentError } from '../errors.ts'
-import { crc32c } from '../bytes/checksum.ts'
-import { int64ToNumber, putInt64 } from '../bytes/int64.ts'
-import { encodeVarint } from '../bytes/varint.ts'
-import { Views } from '../bytes/views.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
+import { crc32c } from '../base/bytes/checksum.ts'
+import { int64ToNumber, putInt64 } from '../base/bytes/int64.ts'
+import { encodeVarint } from '../base/bytes/varint.ts'
+import { Views } from '../base/bytes/views.ts'
 import {
   NO_PARTITION_LEADER_EPOCH,
   NO_PRODUCER_EPOCH,

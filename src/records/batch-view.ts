@@ -1,5 +1,5 @@
-import { int64Of } from '../bytes/int64.ts'
-import { CorruptBatchError, InvalidRecordError, type Place } from '../errors.ts'
+import { int64Of } from '../base/bytes/int64.ts'
+import { CorruptBatchError, InvalidRecordError, type Place } from '../base/errors.ts'
 import { LOG_OVERHEAD_BYTES, MAGIC_POSITION, OFFSET_POSITION, SIZE_POSITION } from './layout.ts'
 
 /** What the views of all magics share: the first fields of the header and the checksum. See {@link Batch}. */

@@ -1,4 +1,4 @@
-import type { Place } from '../errors.ts'
+import type { Place } from '../base/errors.ts'
 import type { CompressionType } from './compression.ts'
 import type { LogRecord, RecordBounds, RecordCursor } from './record.ts'
 

@@ -1,4 +1,4 @@
-import { CorruptBatchError } from '../errors.ts'
+import { CorruptBatchError } from '../base/errors.ts'
 import { type Batch } from './batch.ts'
 import { LegacyBatch } from './legacy-message.ts'
 import { RecordBatch } from './record-batch.ts'

@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module'
-import { loadPackage, resolvePackage } from '../platform/lazy-packages.ts'
-import { CodecUnavailableError } from '../errors.ts'
-import { throwIfMachineFailure } from '../machine-failure.ts'
+import { loadPackage, resolvePackage } from '../base/platform/lazy-packages.ts'
+import { CodecUnavailableError } from '../base/errors.ts'
+import { throwIfMachineFailure } from '../base/machine-failure.ts'
 
 const require = createRequire(import.meta.url)
 /** `require` looks a loaded module up by its path, which takes longer than to decompress a small batch. */

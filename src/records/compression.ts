@@ -3,7 +3,7 @@ import {
   KafkatsError,
   UnsupportedCompressionError,
   type Place,
-} from '../errors.ts'
+} from '../base/errors.ts'
 import { DecompressedOutput } from './decompressed-output.ts'
 import { GZIP_LEVELS, readGzip, writeGzip } from './gzip.ts'
 import { LZ4_LEVELS, readLz4, writeLz4 } from './lz4-frame.ts'

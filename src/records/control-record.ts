@@ -1,4 +1,4 @@
-import { InvalidRecordError, type Place } from '../errors.ts'
+import { InvalidRecordError, type Place } from '../base/errors.ts'
 import type { LogRecord } from './record.ts'
 
 /**

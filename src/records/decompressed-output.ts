@@ -1,11 +1,11 @@
-import { asBuffer } from '../bytes/views.ts'
+import { asBuffer } from '../base/bytes/views.ts'
 import {
   CompressionFailedError,
   DecompressedTooLargeError,
   type KafkatsError,
   type Place,
-} from '../errors.ts'
-import { machineFailureOf } from '../machine-failure.ts'
+} from '../base/errors.ts'
+import { machineFailureOf } from '../base/machine-failure.ts'
 
 /** A piece takes some hundred bytes beside its own, so this many are joined if they are small. */
 const JOINED_PIECES = 1000

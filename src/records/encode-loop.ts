@@ -1,7 +1,7 @@
 import { endianness } from 'node:os'
-import { encodeVarint } from '../bytes/varint.ts'
-import { Views } from '../bytes/views.ts'
-import { findLoops, type Loops } from '../platform/loops.ts'
+import { encodeVarint } from '../base/bytes/varint.ts'
+import { Views } from '../base/bytes/views.ts'
+import { findLoops, type Loops } from '../base/platform/loops.ts'
 import {
   type InputRows,
   type InputTable,

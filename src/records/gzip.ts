@@ -1,6 +1,6 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
-import { crc32 } from '../bytes/checksum.ts'
-import { errorCodeOf } from '../platform/system-errors.ts'
+import { crc32 } from '../base/bytes/checksum.ts'
+import { errorCodeOf } from '../base/platform/system-errors.ts'
 import type { DecompressedOutput } from './decompressed-output.ts'
 
 /**

@@ -1,6 +1,6 @@
-import { copyRange, padded } from '../bytes/copy-range.ts'
-import { decodeVarint, encodeVarint, sizeOfVarint } from '../bytes/varint.ts'
-import { asBuffer, Views } from '../bytes/views.ts'
+import { copyRange, padded } from '../base/bytes/copy-range.ts'
+import { decodeVarint, encodeVarint, sizeOfVarint } from '../base/bytes/varint.ts'
+import { asBuffer, Views } from '../base/bytes/views.ts'
 import { NO_TIMESTAMP } from './batch.ts'
 import { encodeNullable, type RecordInput, sizeOfNullable } from './record.ts'
 

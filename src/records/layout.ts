@@ -1,4 +1,4 @@
-import { MAX_INT32 } from '../bytes/limits.ts'
+import { MAX_INT32 } from '../base/bytes/limits.ts'
 
 /*
  * Where each field of a batch lies, counted in bytes from the start of the batch. All integers are big-endian. Only this

@@ -1,5 +1,5 @@
-import { crc32 } from '../bytes/checksum.ts'
-import { InvalidRecordError, type Place } from '../errors.ts'
+import { crc32 } from '../base/bytes/checksum.ts'
+import { InvalidRecordError, type Place } from '../base/errors.ts'
 import {
   NO_PARTITION_LEADER_EPOCH,
   NO_PRODUCER_EPOCH,

@@ -1,5 +1,5 @@
 import { types } from 'node:util'
-import { InvalidArgumentError } from '../errors.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import type { RecordInput } from './record.ts'
 
 /** A record as a program gives it to a builder. A missing key or value is null. */

@@ -1,5 +1,5 @@
-import { asDataView } from '../bytes/views.ts'
-import { KafkatsError } from '../errors.ts'
+import { asDataView } from '../base/bytes/views.ts'
+import { KafkatsError } from '../base/errors.ts'
 import { decompress } from './compression.ts'
 import { RECORD_BATCH_OVERHEAD } from './layout.ts'
 import { readSmallLz4 } from './lz4-frame.ts'

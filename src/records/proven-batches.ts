@@ -1,4 +1,4 @@
-import { CLAIM_WORDS, countCrc32cMatches } from '../bytes/checksum.ts'
+import { CLAIM_WORDS, countCrc32cMatches } from '../base/bytes/checksum.ts'
 import {
   ATTRIBUTES_POSITION,
   CRC_POSITION,

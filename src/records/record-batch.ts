@@ -1,5 +1,5 @@
-import { crc32c } from '../bytes/checksum.ts'
-import { MAX_INT32 } from '../bytes/limits.ts'
+import { crc32c } from '../base/bytes/checksum.ts'
+import { MAX_INT32 } from '../base/bytes/limits.ts'
 import { BatchView } from './batch-view.ts'
 import { NO_SEQUENCE, type Batch, type ReadRecordsOptions, type TimestampType } from './batch.ts'
 import {

@@ -1,5 +1,5 @@
-import { encodeVarint, encodeVarlong, sizeOfVarint, sizeOfVarlong } from '../bytes/varint.ts'
-import { DecompressedTooLargeError, InvalidRecordError, type Place } from '../errors.ts'
+import { encodeVarint, encodeVarlong, sizeOfVarint, sizeOfVarlong } from '../base/bytes/varint.ts'
+import { DecompressedTooLargeError, InvalidRecordError, type Place } from '../base/errors.ts'
 
 /**
  * One record inside a v2 batch.

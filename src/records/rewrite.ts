@@ -1,4 +1,4 @@
-import { crc32 } from '../bytes/checksum.ts'
+import { crc32 } from '../base/bytes/checksum.ts'
 import { writeRecordBatchHeader } from './batch-builder.ts'
 import { compress, compressionTypeId, type CompressionType } from './compression.ts'
 import {

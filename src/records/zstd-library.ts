@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import * as zlib from 'node:zlib'
-import { type KafkatsError, ResourceUnavailableError } from '../errors.ts'
-import { errorCodeOf } from '../platform/system-errors.ts'
+import { type KafkatsError, ResourceUnavailableError } from '../base/errors.ts'
+import { errorCodeOf } from '../base/platform/system-errors.ts'
 import { loadingCodec, loadOwnCodecModule, resolveCodecLibrary } from './codec-library.ts'
 
 /** The two calls that {@link writeZstd} and {@link readZstd} need, synchronous. */

@@ -1,4 +1,4 @@
-import { escapeLines } from '../text/escape.ts'
+import { escapeLines } from '../base/text/escape.ts'
 
 /**
  * Renderers never write a terminal's escape sequences, so every one that is found in their text came from a name and can be

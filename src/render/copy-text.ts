@@ -1,7 +1,7 @@
 import type { CopiedPartition } from '../operations/copy/partition.ts'
 import type { RedactedPartition } from '../operations/copy/redact.ts'
 import { formatBytes, formatLogOffsets, plural } from './format.ts'
-import { escapeLine } from '../text/escape.ts'
+import { escapeLine } from '../base/text/escape.ts'
 
 /** A line for each partition that was copied. */
 export function copyText(copies: readonly CopiedPartition[]): string {

@@ -1,6 +1,6 @@
 import type { ExportResult } from '../operations/export/destination.ts'
 import { formatBytes, plural } from './format.ts'
-import { escapeLine } from '../text/escape.ts'
+import { escapeLine } from '../base/text/escape.ts'
 
 /** Says that records are among the exported ones that readers of committed records do not get; undefined if there are none. */
 export function uncommittedNote(records: number | null): string | undefined {

@@ -5,7 +5,7 @@ import { caveatsText, notesText } from './notes-text.ts'
 import { wrap, wrapHint } from './wrap.ts'
 import { basename } from 'node:path'
 import { namesText } from '../internal-topics/placement/notes.ts'
-import { escapeLine } from '../text/escape.ts'
+import { escapeLine } from '../base/text/escape.ts'
 
 export interface PrintedVerification {
   readonly partitions: number

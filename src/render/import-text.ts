@@ -1,6 +1,6 @@
 import type { ImportDecisions } from '../operations/input/decisions.ts'
 import type { PreviewRecord } from '../operations/input/preview.ts'
-import { escapeLine } from '../text/escape.ts'
+import { escapeLine } from '../base/text/escape.ts'
 import { formatTime } from './format.ts'
 import { renderTable } from './table.ts'
 

@@ -1,6 +1,6 @@
-import { escapeData } from '../text/escape.ts'
+import { escapeData } from '../base/text/escape.ts'
 
-export { parseJsonExact } from '../text/exact-json.ts'
+export { parseJsonExact } from '../base/text/exact-json.ts'
 
 /**
  * JSON with int64 values as numbers that have all their digits: a bigint is written as digits, and an integer that a

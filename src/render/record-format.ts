@@ -1,5 +1,5 @@
-import type { TextBuffer } from '../text/text-buffer.ts'
-import { InvalidArgumentError } from '../errors.ts'
+import type { TextBuffer } from '../base/text/text-buffer.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import { ndjsonFormat } from './dump/ndjson.ts'
 import {
   headOf,
@@ -11,7 +11,7 @@ import type { SelectedBatch } from '../operations/read/record-pass.ts'
 import { compileTemplate, loopParts, type TemplatePlace } from './record-template.ts'
 import { writeRecordText } from './record-text.ts'
 import { writeRows } from './template-loop.ts'
-import { escapeData, escapeLine } from '../text/escape.ts'
+import { escapeData, escapeLine } from '../base/text/escape.ts'
 import { type NextView, type RecordView, viewsOfRecords } from '../operations/read/record-view.ts'
 import type { RecordWindow } from '../operations/read/record-window.ts'
 import { windowOf } from '../operations/read/selected-records.ts'

@@ -1,6 +1,6 @@
-import type { TextBuffer } from '../text/text-buffer.ts'
-import { LARGE_BYTES } from '../text/text-pieces.ts'
-import { InvalidArgumentError } from '../errors.ts'
+import type { TextBuffer } from '../base/text/text-buffer.ts'
+import { LARGE_BYTES } from '../base/text/text-pieces.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import type { ByteRange, RecordView } from '../operations/read/record-view.ts'
 
 /**

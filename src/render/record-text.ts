@@ -1,17 +1,17 @@
 import { isAscii, isUtf8 } from 'node:buffer'
 import { decodeInternalRecord, type DecodedRecord } from '../internal-topics/internal-records.ts'
-import { ByteEscapes, TextBuffer } from '../text/text-buffer.ts'
+import { ByteEscapes, TextBuffer } from '../base/text/text-buffer.ts'
 import {
   encodedPieces,
   fixedPieces,
   LARGE_BYTES,
   pieceEscaper,
   textPieces,
-} from '../text/text-pieces.ts'
+} from '../base/text/text-pieces.ts'
 import type { LogRecord } from '../records/record.ts'
 import type { Encoding, Encodings } from '../operations/read/record-json.ts'
-import { escapeByte, escapeData, escapeText } from '../text/escape.ts'
-import { endOfVisibleUtf8 } from '../text/visible-utf8.ts'
+import { escapeByte, escapeData, escapeText } from '../base/text/escape.ts'
+import { endOfVisibleUtf8 } from '../base/text/visible-utf8.ts'
 import { type ByteRange, RecordView, type RecordContext } from '../operations/read/record-view.ts'
 
 /**

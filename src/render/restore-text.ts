@@ -1,4 +1,4 @@
-import { groupBy } from '../collections/group-by.ts'
+import { groupBy } from '../base/collections/group-by.ts'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import type {
   ClusterRestore,
@@ -6,11 +6,11 @@ import type {
   RestoredOffset,
   RestoredTopic,
 } from '../operations/cluster/restore/result.ts'
-import { shellQuoted } from '../text/shell-quoted.ts'
+import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { formatCount, formatTime, plural } from './format.ts'
 import { renderTable } from './table.ts'
 import { wrap } from './wrap.ts'
-import { hasWindowsShell } from '../platform/user.ts'
+import { hasWindowsShell } from '../base/platform/user.ts'
 
 interface Layout {
   readonly width: number

@@ -1,6 +1,6 @@
 import Table from 'cli-table3'
 import stringWidth from 'string-width'
-import { escapeLines } from '../text/escape.ts'
+import { escapeLines } from '../base/text/escape.ts'
 import { forTerminal, fromTerminal, paint, withoutStyles } from './color.ts'
 import { wrap } from './wrap.ts'
 

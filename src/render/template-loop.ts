@@ -1,8 +1,8 @@
 import { endianness } from 'node:os'
-import { countWhile } from '../collections/count-while.ts'
-import { findLoops, type Loops } from '../platform/loops.ts'
+import { countWhile } from '../base/collections/count-while.ts'
+import { findLoops, type Loops } from '../base/platform/loops.ts'
 import { type RecordTable, ROW_FIELDS } from '../records/record-table.ts'
-import type { TextBuffer } from '../text/text-buffer.ts'
+import type { TextBuffer } from '../base/text/text-buffer.ts'
 
 interface Calls {
   readonly templateMemory: () => number

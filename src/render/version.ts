@@ -1,4 +1,4 @@
-import { checksumImplementation } from '../bytes/checksum.ts'
+import { checksumImplementation } from '../base/bytes/checksum.ts'
 
 /**
  * The line that `bin/run.js` prints, which code computes checksums on this machine, and where the pages are that help and errors name.

@@ -1,4 +1,4 @@
-import { escapeLine } from '../text/escape.ts'
+import { escapeLine } from '../base/text/escape.ts'
 
 /** An absolute path in which directories have blanks, up to three in a name. Names with a slash that follow another path look the same. */
 const PATH = /["(]?\/\S*(?:(?<![:;,)"])(?: [^\s/:;,)"]+){1,4}\/\S*)+/

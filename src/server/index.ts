@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { InvalidArgumentError } from '../errors.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import { unsyncedFileSystem } from '../storage/index.ts'
 import type { TestCluster } from '../test-cluster/cluster.ts'
 import type { ClusterOptions, ClusterTopic } from '../test-cluster/options.ts'

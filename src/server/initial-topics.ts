@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../errors.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import type { ConfigValues } from '../internal-topics/metadata/image.ts'
 import { isValidTopicName, parseLogConfig } from '../storage/index.ts'
 import type { InitialTopic } from './broker-options.ts'

@@ -1,4 +1,4 @@
-import { ERROR_CODES } from '../error-codes.ts'
+import { ERROR_CODES } from '../base/error-codes.ts'
 import type { MetadataImage, PartitionImage } from '../internal-topics/metadata/image.ts'
 import type { MetadataResponsePartition } from '../protocol/messages/metadata-response.ts'
 import type { Endpoint } from './network/listener.ts'

@@ -1,4 +1,4 @@
-import type { Steps } from '../concurrency/steps.ts'
+import type { Steps } from '../base/concurrency/steps.ts'
 import type { BrokerLogs } from '../storage/index.ts'
 import type { BrokerOptions } from './broker-options.ts'
 import type { BrokerConfig } from './config/broker-config.ts'

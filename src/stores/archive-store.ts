@@ -1,6 +1,6 @@
 import { getHeapStatistics } from 'node:v8'
-import { MAX_INT32 } from '../bytes/limits.ts'
-import { StoreError } from '../errors.ts'
+import { MAX_INT32 } from '../base/bytes/limits.ts'
+import { StoreError } from '../base/errors.ts'
 import { parseFileName } from '../storage/index.ts'
 import {
   EMPTY_LISTING,

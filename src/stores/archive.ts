@@ -1,4 +1,4 @@
-import { CorruptObjectError } from '../errors.ts'
+import { CorruptObjectError } from '../base/errors.ts'
 import { ArchiveStore } from './archive-store.ts'
 import { bufferOf } from './bytes.ts'
 import type { CachedStore } from './cached-store.ts'

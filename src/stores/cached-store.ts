@@ -1,4 +1,4 @@
-import type { KafkatsError } from '../errors.ts'
+import type { KafkatsError } from '../base/errors.ts'
 import { LOG_SUFFIX } from '../storage/index.ts'
 import { ByteCache } from './byte-cache.ts'
 import { ObjectReader, type ReaderContext } from './object-reader.ts'

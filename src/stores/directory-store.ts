@@ -1,7 +1,7 @@
 import { closeSync, fstatSync, openSync, readdirSync, readSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { StoreError } from '../errors.ts'
-import { errorCodeOf, systemErrorReason } from '../platform/system-errors.ts'
+import { StoreError } from '../base/errors.ts'
+import { errorCodeOf, systemErrorReason } from '../base/platform/system-errors.ts'
 import {
   changedError,
   EMPTY_LISTING,

@@ -1,8 +1,8 @@
 import { Gunzip, InflateRaw, type ZlibOptions } from 'minizlib'
-import { crc32 } from '../bytes/checksum.ts'
-import { CorruptObjectError } from '../errors.ts'
-import { throwIfMachineFailure } from '../machine-failure.ts'
-import { messageOf } from '../platform/system-errors.ts'
+import { crc32 } from '../base/bytes/checksum.ts'
+import { CorruptObjectError } from '../base/errors.ts'
+import { throwIfMachineFailure } from '../base/machine-failure.ts'
+import { messageOf } from '../base/platform/system-errors.ts'
 import { bufferOf, type Bytes } from './bytes.ts'
 
 /** Deflate shrinks at most 1,032 times, so one step makes at most 16 MiB. */

@@ -1,5 +1,5 @@
-import { freeBuffer } from '../bytes/free-buffer.ts'
-import { KafkatsError } from '../errors.ts'
+import { freeBuffer } from '../base/bytes/free-buffer.ts'
+import { KafkatsError } from '../base/errors.ts'
 import { WouldBlock } from '../storage/index.ts'
 import type { ByteCache, Cached } from './byte-cache.ts'
 import type { Bytes } from './bytes.ts'

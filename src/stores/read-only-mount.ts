@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { StorageIoError } from '../errors.ts'
+import { StorageIoError } from '../base/errors.ts'
 import {
   type FileStat,
   type FolderEntries,

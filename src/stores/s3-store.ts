@@ -1,9 +1,9 @@
 import { once } from 'node:events'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
-import { CorruptObjectError, type KafkatsError, StoreError } from '../errors.ts'
-import { isUntrusted } from '../platform/system-authorities.ts'
-import { messageOf } from '../platform/system-errors.ts'
-import { workerEntry } from '../platform/worker-entry.ts'
+import { CorruptObjectError, type KafkatsError, StoreError } from '../base/errors.ts'
+import { isUntrusted } from '../base/platform/system-authorities.ts'
+import { messageOf } from '../base/platform/system-errors.ts'
+import { workerEntry } from '../base/platform/worker-entry.ts'
 import { mayBlock, WouldBlock } from '../storage/index.ts'
 import {
   INCOMPLETE_LISTING,

@@ -1,4 +1,4 @@
-import { StoreError } from '../errors.ts'
+import { StoreError } from '../base/errors.ts'
 
 /**
  * Where objects are kept: a directory, an S3 bucket or an archive. A store can only list and read.

@@ -7,7 +7,7 @@
  */
 import { Header } from 'tar/header'
 import { Pax } from 'tar/pax'
-import { CorruptObjectError } from '../errors.ts'
+import { CorruptObjectError } from '../base/errors.ts'
 import { isZeroBytes } from '../storage/index.ts'
 
 const BLOCK_BYTES = 512

@@ -1,5 +1,5 @@
-import { MAX_INT32 } from '../bytes/limits.ts'
-import { StoreError } from '../errors.ts'
+import { MAX_INT32 } from '../base/bytes/limits.ts'
+import { StoreError } from '../base/errors.ts'
 import { type ArchiveStore, keyOfEntry, type ReadEntry } from './archive-store.ts'
 import { bufferOf, type Bytes } from './bytes.ts'
 import { Inflater } from './inflater.ts'

@@ -2,8 +2,8 @@ import { randomUUID } from 'node:crypto'
 import { closeSync, openSync, readSync, statfsSync, unlinkSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { StoreError } from '../errors.ts'
-import { systemErrorReason } from '../platform/system-errors.ts'
+import { StoreError } from '../base/errors.ts'
+import { systemErrorReason } from '../base/platform/system-errors.ts'
 import { isZeroBytes } from '../storage/index.ts'
 
 const OWNER_ONLY = 0o600

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { InvalidArgumentError } from '../errors.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import { META_PROPERTIES_NAME } from '../storage/index.ts'
 
 /** Without a hyphen, because `broker-1` would be the name of a partition directory. */

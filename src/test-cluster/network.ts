@@ -1,8 +1,8 @@
-import { MAX_INT32 } from '../bytes/limits.ts'
+import { MAX_INT32 } from '../base/bytes/limits.ts'
 import { type OpenConnection, openConnection } from '../client/open-connection.ts'
 import type { Address, NodeConnection } from '../client/node-connection.ts'
-import { BrokerUnreachableError } from '../errors.ts'
-import { formatHostPort } from '../text/host-port.ts'
+import { BrokerUnreachableError } from '../base/errors.ts'
+import { formatHostPort } from '../base/text/host-port.ts'
 
 /** A connection is closed when its node stops or is isolated, so a timeout could only mistake a pause of the process for a failure. */
 const NO_TIMEOUT_MS = MAX_INT32

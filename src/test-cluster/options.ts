@@ -1,4 +1,4 @@
-import { InvalidArgumentError, InvalidConfigError } from '../errors.ts'
+import { InvalidArgumentError, InvalidConfigError } from '../base/errors.ts'
 import type { BrokerOptions, InitialTopic } from '../server/broker-options.ts'
 import { DEFAULT_HOST } from '../server/listen.ts'
 import { checkListener } from '../server/security/listener-rules.ts'

@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../errors.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import type { Broker } from '../server/broker.ts'
 import type { BrokerStatus, PartitionStatus, TestCluster } from './cluster.ts'
 

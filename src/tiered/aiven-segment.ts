@@ -1,5 +1,9 @@
-import { freeBuffer } from '../bytes/free-buffer.ts'
-import { CompressionFailedError, CorruptObjectError, DecompressedTooLargeError } from '../errors.ts'
+import { freeBuffer } from '../base/bytes/free-buffer.ts'
+import {
+  CompressionFailedError,
+  CorruptObjectError,
+  DecompressedTooLargeError,
+} from '../base/errors.ts'
 import { decompress } from '../records/compression.ts'
 import { LOG_SUFFIX } from '../storage/index.ts'
 import type { Cached } from '../stores/byte-cache.ts'

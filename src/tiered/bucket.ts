@@ -1,7 +1,7 @@
-import { groupBy } from '../collections/group-by.ts'
-import { parseUuid } from '../bytes/uuid.ts'
-import { CorruptObjectError, NotAPartitionError, StoreError } from '../errors.ts'
-import { throwIfMachineFailure } from '../machine-failure.ts'
+import { groupBy } from '../base/collections/group-by.ts'
+import { parseUuid } from '../base/bytes/uuid.ts'
+import { CorruptObjectError, NotAPartitionError, StoreError } from '../base/errors.ts'
+import { throwIfMachineFailure } from '../base/machine-failure.ts'
 import {
   isValidTopicName,
   META_PROPERTIES_NAME,

@@ -1,5 +1,5 @@
-import { countWhile } from '../collections/count-while.ts'
-import { CorruptObjectError } from '../errors.ts'
+import { countWhile } from '../base/collections/count-while.ts'
+import { CorruptObjectError } from '../base/errors.ts'
 import {
   ABORTED_TXN_BYTES,
   ABORTED_TXN_LAYOUT,

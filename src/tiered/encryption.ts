@@ -6,9 +6,9 @@
  */
 import { createDecipheriv, createPrivateKey, type KeyObject, privateDecrypt } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { StoreError } from '../errors.ts'
-import { systemErrorReason } from '../platform/system-errors.ts'
-import { shellQuoted } from '../text/shell-quoted.ts'
+import { StoreError } from '../base/errors.ts'
+import { systemErrorReason } from '../base/platform/system-errors.ts'
+import { shellQuoted } from '../base/text/shell-quoted.ts'
 
 const IV_BYTES = 12
 const TAG_BYTES = 16

@@ -11,10 +11,10 @@
  * Aiven: SegmentManifestV1.java, ChunkSizesBinaryCodec.java
  */
 import { isLosslessNumber, parse } from 'lossless-json'
-import { MAX_INT32, MAX_INT64 } from '../bytes/limits.ts'
-import { CorruptObjectError } from '../errors.ts'
-import { throwIfMachineFailure } from '../machine-failure.ts'
-import { messageOf } from '../platform/system-errors.ts'
+import { MAX_INT32, MAX_INT64 } from '../base/bytes/limits.ts'
+import { CorruptObjectError } from '../base/errors.ts'
+import { throwIfMachineFailure } from '../base/machine-failure.ts'
+import { messageOf } from '../base/platform/system-errors.ts'
 import { decompress } from '../records/compression.ts'
 import { type EpochEntry, isValidTopicName } from '../storage/index.ts'
 import type { Encryption } from './encryption.ts'

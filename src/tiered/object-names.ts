@@ -9,7 +9,7 @@
  *
  * Aiven: ObjectKeyFactory.java. Kafka: server/log/remote/storage/RemoteLogSegmentFileset.java
  */
-import { MAX_INT64 } from '../bytes/limits.ts'
+import { MAX_INT64 } from '../base/bytes/limits.ts'
 
 export const MANIFEST_SUFFIX = '.rsm-manifest'
 export const INDEXES_SUFFIX = '.indexes'

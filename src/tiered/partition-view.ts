@@ -1,4 +1,4 @@
-import { CorruptObjectError } from '../errors.ts'
+import { CorruptObjectError } from '../base/errors.ts'
 import {
   encodeCheckpoint,
   encodePartitionMetadata,

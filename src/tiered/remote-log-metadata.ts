@@ -5,9 +5,9 @@
  * Kafka: RemoteLogMetadataCache, RemoteLogSegmentState, RemoteLogMetadataTopicPartitioner
  */
 import { join } from 'node:path'
-import { parseUuid } from '../bytes/uuid.ts'
-import { StoreError } from '../errors.ts'
-import { isDataError } from '../machine-failure.ts'
+import { parseUuid } from '../base/bytes/uuid.ts'
+import { StoreError } from '../base/errors.ts'
+import { isDataError } from '../base/machine-failure.ts'
 import type { RemoteLogRecord } from '../protocol/messages/remote-log-records.ts'
 import { readFramedRecord, REMOTE_LOG_CODECS } from '../protocol/metadata-record.ts'
 import { partitionForKey } from '../records/murmur2.ts'

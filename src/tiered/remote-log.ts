@@ -1,4 +1,4 @@
-import { CorruptObjectError } from '../errors.ts'
+import { CorruptObjectError } from '../base/errors.ts'
 import { type EpochEntry, LeaderEpochs, LOG_SUFFIX } from '../storage/index.ts'
 import { REQUESTS_AT_ONCE } from '../stores/store.ts'
 import {

@@ -1,4 +1,4 @@
-import { CorruptObjectError } from '../errors.ts'
+import { CorruptObjectError } from '../base/errors.ts'
 import { type EpochEntry, LOG_SUFFIX } from '../storage/index.ts'
 import type { ByteCache } from '../stores/byte-cache.ts'
 import type { Bytes } from '../stores/bytes.ts'

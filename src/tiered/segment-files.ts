@@ -1,5 +1,5 @@
 import { basename, dirname, resolve } from 'node:path'
-import { CorruptCheckpointError, CorruptObjectError } from '../errors.ts'
+import { CorruptCheckpointError, CorruptObjectError } from '../base/errors.ts'
 import {
   diskFileSystem,
   type FileSystem,

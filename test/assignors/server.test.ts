@@ -10,7 +10,7 @@ import {
   hashSetOrder,
   javaStringHash,
   TimelineMap,
-} from '../../src/collections/java-order.ts'
+} from '../../src/base/collections/java-order.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 
 /**

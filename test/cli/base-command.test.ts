@@ -2,7 +2,7 @@ import { Args, Flags, settings } from '@oclif/core'
 import { describe, expect, test } from 'vitest'
 import { BaseCommand, EXIT } from '../../src/cli/base/base-command.ts'
 import { sizeFlag } from '../../src/cli/flags/common.ts'
-import { CorruptBatchError, OutOfOrderSequenceError } from '../../src/errors.ts'
+import { CorruptBatchError, OutOfOrderSequenceError } from '../../src/base/errors.ts'
 import { replaceProperty, runCommand } from '../support/run-command.ts'
 
 type Behaviour = (this: Probe) => unknown

@@ -1,7 +1,7 @@
 import { Writable } from 'node:stream'
 import { describe, expect, test } from 'vitest'
 import { Output } from '../../src/cli/output.ts'
-import { StorageIoError } from '../../src/errors.ts'
+import { StorageIoError } from '../../src/base/errors.ts'
 
 /** A stream that keeps what it is given, and can fail or be slow. */
 class Sink extends Writable {

@@ -5,7 +5,7 @@ import { MetadataObserver } from '../../src/client/metadata-observer.ts'
 import { metadataBatch } from '../../src/internal-topics/metadata/kraft-control.ts'
 import { METADATA_FOLDER } from '../../src/internal-topics/metadata/log.ts'
 import { encodeMetadataRecord } from '../../src/internal-topics/metadata/record-version.ts'
-import { ERROR_CODES } from '../../src/error-codes.ts'
+import { ERROR_CODES } from '../../src/base/error-codes.ts'
 import { fakeController, type FetchAnswer } from '../support/kafka/fake-controller.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import type { ClusterBrokerOptions } from '../../src/cluster-broker/options.ts'
 import { AccessControlList } from '../../src/internal-topics/metadata/access-control-list.ts'
-import { errorName } from '../../src/error-codes.ts'
+import { errorName } from '../../src/base/error-codes.ts'
 import { startClusterBroker } from '../../src/cluster-broker/start.ts'
 import type { AccessControlEntryRecord } from '../../src/protocol/messages/access-control-entry-record.ts'
 import type { Broker } from '../../src/server/broker.ts'

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { ERROR_CODES } from '../../src/error-codes.ts'
+import { ERROR_CODES } from '../../src/base/error-codes.ts'
 import type { ControllerChannel } from '../../src/cluster-broker/controller-channel.ts'
 import { AlterPartitionManager } from '../../src/cluster-broker/alter-partition-manager.ts'
 import type { LeaderPartition } from '../../src/cluster-broker/leader-partition.ts'

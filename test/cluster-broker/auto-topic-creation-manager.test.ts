@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Cluster } from '../../src/client/cluster.ts'
 import { METADATA } from '../../src/client/exchanges.ts'
-import { errorName, type ErrorName } from '../../src/error-codes.ts'
+import { errorName, type ErrorName } from '../../src/base/error-codes.ts'
 import { ADD_OFFSETS_TO_TXN_REQUEST } from '../../src/protocol/messages/add-offsets-to-txn-request.ts'
 import { ADD_OFFSETS_TO_TXN_RESPONSE } from '../../src/protocol/messages/add-offsets-to-txn-response.ts'
 import { TXN_OFFSET_COMMIT_REQUEST } from '../../src/protocol/messages/txn-offset-commit-request.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ERROR_CODES } from '../../src/error-codes.ts'
+import { ERROR_CODES } from '../../src/base/error-codes.ts'
 import type { ControllerChannel } from '../../src/cluster-broker/controller-channel.ts'
 import { BrokerLifecycleManager } from '../../src/cluster-broker/broker-lifecycle-manager.ts'
 import { atEndOfTest } from '../support/cleanup.ts'

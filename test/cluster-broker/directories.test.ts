@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { StorageIoError } from '../../src/errors.ts'
+import { StorageIoError } from '../../src/base/errors.ts'
 import { ObservedMetadata } from '../../src/cluster-broker/metadata.ts'
 import {
   diskFileSystem,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Cluster } from '../../src/client/cluster.ts'
 import { FETCH, FETCH_BY_ID } from '../../src/client/exchanges.ts'
-import { ERROR_CODES, errorName } from '../../src/error-codes.ts'
+import { ERROR_CODES, errorName } from '../../src/base/error-codes.ts'
 import type { PartitionData } from '../../src/protocol/messages/fetch-response.ts'
 import { NO_BYTES } from '../../src/protocol/reader.ts'
 import { batchesIn } from '../../src/records/batches.ts'

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, test, vi } from 'vitest'
 import { MetadataObserver } from '../../src/client/metadata-observer.ts'
-import { ERROR_CODES } from '../../src/error-codes.ts'
+import { ERROR_CODES } from '../../src/base/error-codes.ts'
 import { BrokerConnections } from '../../src/cluster-broker/broker-connections.ts'
 import { Roles } from '../../src/cluster-broker/roles.ts'
 import type { Broker } from '../../src/server/broker.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ERROR_CODES } from '../../src/error-codes.ts'
-import { messageOf } from '../../src/platform/system-errors.ts'
+import { ERROR_CODES } from '../../src/base/error-codes.ts'
+import { messageOf } from '../../src/base/platform/system-errors.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { NODE, started, startedAlone } from '../support/kafka/mini-cluster.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'

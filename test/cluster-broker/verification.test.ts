@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { ERROR_CODES } from '../../src/error-codes.ts'
-import { BrokerUnreachableError } from '../../src/errors.ts'
+import { ERROR_CODES } from '../../src/base/error-codes.ts'
+import { BrokerUnreachableError } from '../../src/base/errors.ts'
 import { BrokerConnections } from '../../src/cluster-broker/broker-connections.ts'
 import type { ObservedMetadata } from '../../src/cluster-broker/metadata.ts'
 import { clusterCoordinator } from '../../src/cluster-broker/verification.ts'

@@ -7,7 +7,7 @@ import { copyFixture } from '../support/fixtures.ts'
 import { folderBytes } from '../support/folders/repaired.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
-import { shellQuoted } from '../../src/text/shell-quoted.ts'
+import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 
 /** Within the day after which producers are forgotten. */
 const THEN = ['--now', '2026-01-01T00:10:00Z']

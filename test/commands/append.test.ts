@@ -28,7 +28,7 @@ import { readOffsetCheckpoint } from '../../src/storage/checkpoints/offset-check
 import { FIXTURES } from '../support/fixtures.ts'
 import { runBin, runCommand, type CommandRun } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { shellQuoted } from '../../src/text/shell-quoted.ts'
+import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { needLinux } from '../support/linux.ts'
 
 const SEGMENT = '00000000000000000000.log'

@@ -19,7 +19,7 @@ import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { folderBytes } from '../support/folders/repaired.ts'
 import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { shellQuoted } from '../../src/text/shell-quoted.ts'
+import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 
 /** Directories that people reported in public: `fixtures/cases/*.tar.gz`, each with a README. */
 let cases: string

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { randomUuid } from '../../src/bytes/uuid.ts'
+import { randomUuid } from '../../src/base/bytes/uuid.ts'
 import Adopt from '../../src/commands/adopt.ts'
 import Append from '../../src/commands/append.ts'
 import Compact from '../../src/commands/compact.ts'

@@ -8,7 +8,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { crc32 } from '../../src/bytes/checksum.ts'
+import { crc32 } from '../../src/base/bytes/checksum.ts'
 import { parseJsonExact } from '../../src/render/json.ts'
 import Dump from '../../src/commands/dump.ts'
 import { expectedBatches, type ExpectedBatch } from '../support/expected.ts'

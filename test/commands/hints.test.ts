@@ -6,7 +6,7 @@ import Read from '../../src/commands/read.ts'
 import Recover from '../../src/commands/recover.ts'
 import Reindex from '../../src/commands/reindex.ts'
 import Verify from '../../src/commands/verify.ts'
-import type { KafkatsError } from '../../src/errors.ts'
+import type { KafkatsError } from '../../src/base/errors.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { part } from '../support/part.ts'
@@ -15,7 +15,7 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 import { folderState } from '../support/folders/state.ts'
 import { followHints, followPrintedHints } from '../support/folders/hints.ts'
 import { runCommand } from '../support/run-command.ts'
-import { shellQuoted } from '../../src/text/shell-quoted.ts'
+import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 
 /** Every directory below one that holds partitions. */
 function foldersIn(dir: string): readonly string[] {

@@ -9,7 +9,7 @@ import { parseJsonExact } from '../../src/render/json.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { shellQuoted } from '../../src/text/shell-quoted.ts'
+import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
 

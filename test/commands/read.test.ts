@@ -19,7 +19,7 @@ import { Log } from '../../src/storage/log/log.ts'
 import { copyFixture, DAMAGES, FIXTURES, partitionFixture } from '../support/fixtures.ts'
 import { runBin, runCommand, type CommandRun, shellWords } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { shellQuoted } from '../../src/text/shell-quoted.ts'
+import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { needLinux } from '../support/linux.ts'
 
 const { folder: KEYED } = partitionFixture('broker-4.1.0/keyed-0')
@@ -360,7 +360,7 @@ describe('damage', () => {
       const size = 12 + bytes.readInt32BE(8)
       const batch = bytes.subarray(size, size * 2)
       batch.writeInt16BE(attributes, 21)
-      const { crc32c } = await import('../../src/bytes/checksum.ts')
+      const { crc32c } = await import('../../src/base/bytes/checksum.ts')
       batch.writeUInt32BE(crc32c(batch.subarray(21)), 17)
       writeFileSync(path, bytes)
       const { offsets: found, run } = await offsets([dir])
@@ -383,7 +383,7 @@ describe('damage', () => {
     const start = 12 + bytes.readInt32BE(8)
     const batch = bytes.subarray(start)
     batch.writeInt32BE(11, 57)
-    const { crc32c } = await import('../../src/bytes/checksum.ts')
+    const { crc32c } = await import('../../src/base/bytes/checksum.ts')
     batch.writeUInt32BE(crc32c(batch.subarray(21)), 17)
     writeFileSync(path, bytes)
     const { offsets: found, run } = await offsets([dir])

@@ -1,7 +1,7 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { crc32c } from '../../src/bytes/checksum.ts'
+import { crc32c } from '../../src/base/bytes/checksum.ts'
 import Erase from '../../src/commands/erase.ts'
 import Recover from '../../src/commands/recover.ts'
 import Restore from '../../src/commands/restore.ts'

@@ -12,7 +12,7 @@ import { folderBytes } from '../support/folders/repaired.ts'
 import { folderState } from '../support/folders/state.ts'
 import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { shellQuoted } from '../../src/text/shell-quoted.ts'
+import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 
 function copyRoot(...names: readonly string[]): string {
   const root = join(temporaryFolder(), 'root')

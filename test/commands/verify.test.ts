@@ -13,7 +13,7 @@ import Verify from '../../src/commands/verify.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 import { verified } from '../support/verified.ts'
-import { shellQuoted } from '../../src/text/shell-quoted.ts'
+import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { needLinux } from '../support/linux.ts'
 
 const FLIPPED = join(FIXTURES, 'damaged/flip-mid-segment/before/ledger-0')

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { naturalOrder } from '../../src/text/natural-order.ts'
+import { naturalOrder } from '../../src/base/text/natural-order.ts'
 
 it('puts 2 before 10', () => {
   const names = [

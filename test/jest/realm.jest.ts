@@ -12,7 +12,7 @@ import {
   StorageIoError,
 } from '../../src/index.ts'
 import { startBroker } from '../../src/server/index.ts'
-import { messageOf } from '../../src/platform/system-errors.ts'
+import { messageOf } from '../../src/base/platform/system-errors.ts'
 
 /*
  * Run by Jest, see jest.test.ts, which replaces the import of vitest. Jest gives each test file a realm of its own, in which an error of Node's modules is not

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
-import { CorruptObjectError } from '../../src/errors.ts'
+import { CorruptObjectError } from '../../src/base/errors.ts'
 import {
   exportRecords,
   groups,
@@ -19,7 +19,7 @@ import {
   OPTION_NAMES,
 } from '../../src/operations/library/options.ts'
 import { diskFileSystem } from '../../src/storage/index.ts'
-import { nameLike } from '../../src/text/name-like.ts'
+import { nameLike } from '../../src/base/text/name-like.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { folderState } from '../support/folders/state.ts'

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { KafkatsError } from '../../src/errors.ts'
+import { KafkatsError } from '../../src/base/errors.ts'
 import { readRequestStart } from '../../src/protocol/frame.ts'
 import type { Message } from '../../src/protocol/message.ts'
 import { ProtocolReader } from '../../src/protocol/reader.ts'

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest'
-import { KafkatsError, UnsupportedVersionError } from '../../src/errors.ts'
+import { KafkatsError, UnsupportedVersionError } from '../../src/base/errors.ts'
 import {
   readGroupRecord,
   readTransactionRecord,
   writeGroupRecord,
   writeTransactionRecord,
 } from '../../src/protocol/coordinator-record.ts'
-import { ERROR_CODES, errorName, isErrorName } from '../../src/error-codes.ts'
+import { ERROR_CODES, errorName, isErrorName } from '../../src/base/error-codes.ts'
 import { MalformedMessageError } from '../../src/protocol/malformed-message-error.ts'
 import type { Message } from '../../src/protocol/message.ts'
 import { DELETE_GROUPS_REQUEST } from '../../src/protocol/messages/delete-groups-request.ts'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { messageOf } from '../../src/platform/system-errors.ts'
+import { messageOf } from '../../src/base/platform/system-errors.ts'
 import { OFFSET_FETCH_REQUEST } from '../../src/protocol/messages/offset-fetch-request.ts'
 import { ProtocolReader, ZERO_UUID } from '../../src/protocol/reader.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { InvalidArgumentError } from '../../src/errors.ts'
+import { InvalidArgumentError } from '../../src/base/errors.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { RecordBatch } from '../../src/records/record-batch.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../src/records/layout.ts'

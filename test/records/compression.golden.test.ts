@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { decodeVarint } from '../../src/bytes/varint.ts'
+import { decodeVarint } from '../../src/base/bytes/varint.ts'
 import { compress, compressionTypeForId, decompress } from '../../src/records/compression.ts'
 
 const BROKER = new URL('../../fixtures/broker-4.1.0/', import.meta.url)

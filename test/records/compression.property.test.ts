@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { KafkatsError } from '../../src/errors.ts'
+import { KafkatsError } from '../../src/base/errors.ts'
 import {
   COMPRESSION_TYPES,
   compress,

@@ -1,13 +1,13 @@
 import { deflateRawSync } from 'node:zlib'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { crc32 } from '../../src/bytes/checksum.ts'
+import { crc32 } from '../../src/base/bytes/checksum.ts'
 import {
   CompressionFailedError,
   DecompressedTooLargeError,
   InvalidArgumentError,
   UnsupportedCompressionError,
   type KafkatsError,
-} from '../../src/errors.ts'
+} from '../../src/base/errors.ts'
 import {
   COMPRESSION_TYPES,
   compress,

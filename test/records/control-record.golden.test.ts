@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { InvalidRecordError } from '../../src/errors.ts'
+import { InvalidRecordError } from '../../src/base/errors.ts'
 import { buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
 import { batchesIn } from '../../src/records/batches.ts'
 import {

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { Views } from '../../src/bytes/views.ts'
+import { Views } from '../../src/base/bytes/views.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { findEncodeLoop, type RowsToEncode } from '../../src/records/encode-loop.ts'
 import { InputTable, KEY, VALUE } from '../../src/records/input-table.ts'

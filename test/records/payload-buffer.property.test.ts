@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { asDataView } from '../../src/bytes/views.ts'
+import { asDataView } from '../../src/base/bytes/views.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { compress } from '../../src/records/compression.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../src/records/layout.ts'

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { KafkatsError } from '../../src/errors.ts'
+import { KafkatsError } from '../../src/base/errors.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { batchAt, batchesIn, completeBytes } from '../../src/records/batches.ts'
 import { COMPRESSION_TYPES } from '../../src/records/compression.ts'

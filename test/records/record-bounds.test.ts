@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { DecompressedTooLargeError } from '../../src/errors.ts'
+import { DecompressedTooLargeError } from '../../src/base/errors.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { RecordBatch } from '../../src/records/record-batch.ts'
 import { quickLimits, slowLimits } from '../../src/server/replicas/client-batches.ts'

@@ -8,7 +8,7 @@ import type { LogRecord, RecordInput } from '../../src/records/record.ts'
 import { recordFormat } from '../../src/render/record-format.ts'
 import { loopParts } from '../../src/render/record-template.ts'
 import { writeRows } from '../../src/render/template-loop.ts'
-import { TextBuffer } from '../../src/text/text-buffer.ts'
+import { TextBuffer } from '../../src/base/text/text-buffer.ts'
 import { fuzz } from '../support/fuzz.ts'
 import { runs } from '../support/part.ts'
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { bytesToText, recordToText } from '../../src/render/record-text.ts'
-import { TextBuffer } from '../../src/text/text-buffer.ts'
+import { TextBuffer } from '../../src/base/text/text-buffer.ts'
 
 const CONTEXT = {
   timestampType: 'CreateTime',

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { ERROR_CODES } from '../../src/error-codes.ts'
+import { ERROR_CODES } from '../../src/base/error-codes.ts'
 import { writeRequest } from '../../src/protocol/frame.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
 import { METADATA_RESPONSE } from '../../src/protocol/messages/metadata-response.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { ERROR_CODES } from '../../src/error-codes.ts'
+import { ERROR_CODES } from '../../src/base/error-codes.ts'
 import { ALTER_CLIENT_QUOTAS_REQUEST } from '../../src/protocol/messages/alter-client-quotas-request.ts'
 import { CONSUMER_GROUP_DESCRIBE_REQUEST } from '../../src/protocol/messages/consumer-group-describe-request.ts'
 import { CONSUMER_GROUP_DESCRIBE_RESPONSE } from '../../src/protocol/messages/consumer-group-describe-response.ts'

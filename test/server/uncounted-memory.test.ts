@@ -18,7 +18,7 @@ import { memberRecord, memberTombstones } from '../../src/server/groups/consumer
 import { GroupMember } from '../../src/server/groups/member.ts'
 import { MetricsEndpoint } from '../../src/server/metrics/endpoint.ts'
 import { Handshakes } from '../../src/server/network/tls/handshakes.ts'
-import { SCHEDULER } from '../../src/concurrency/scheduler.ts'
+import { SCHEDULER } from '../../src/base/concurrency/scheduler.ts'
 import { FetchSessionCache, type FetchContext } from '../../src/server/replicas/fetch-session.ts'
 import { transfer } from '../../src/storage/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { bundledWorker, workerFiles } from '../../src/platform/worker-entry.ts'
+import { bundledWorker, workerFiles } from '../../src/base/platform/worker-entry.ts'
 
 const folder = process.env['KAFKATS_DEV_BUNDLE']
 assert(folder !== undefined, 'scripts/dev-bundle.js has not run')

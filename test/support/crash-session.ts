@@ -1,5 +1,5 @@
 import { expect } from 'vitest'
-import { StorageIoError } from '../../src/errors.ts'
+import { StorageIoError } from '../../src/base/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
 import type { Batch } from '../../src/records/batch.ts'
 import { batchAt } from '../../src/records/batches.ts'

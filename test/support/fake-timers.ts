@@ -1,5 +1,5 @@
 import { vi } from 'vitest'
-import { setTimerSource } from '../../src/platform/timers.ts'
+import { setTimerSource } from '../../src/base/platform/timers.ts'
 import { atEndOfTest } from './cleanup.ts'
 
 /** `vi.useFakeTimers` for the broker's code too, which otherwise ignores fake timers. */

@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import type { StorageIoError } from '../../src/errors.ts'
+import type { StorageIoError } from '../../src/base/errors.ts'
 import { storageIoError } from '../../src/storage/files/io-errors.ts'
 import type {
   FileStat,

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { expect, vi } from 'vitest'
-import { crc32 } from '../../src/bytes/checksum.ts'
+import { crc32 } from '../../src/base/bytes/checksum.ts'
 import { exitStatusFor } from '../../src/cli/errors.ts'
 import Adopt from '../../src/commands/adopt.ts'
 import Copy from '../../src/commands/copy.ts'
@@ -25,7 +25,7 @@ import Stream from '../../src/commands/stream.ts'
 import Topics from '../../src/commands/topics.ts'
 import Transactions from '../../src/commands/transactions.ts'
 import Verify from '../../src/commands/verify.ts'
-import { KafkatsError } from '../../src/errors.ts'
+import { KafkatsError } from '../../src/base/errors.ts'
 import { METADATA_FOLDER } from '../../src/internal-topics/metadata/log.ts'
 import {
   exportRecords,

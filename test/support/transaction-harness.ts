@@ -1,6 +1,6 @@
 import { OFFSETS_TOPIC } from '../../src/internal-topics/internal-topics.ts'
-import { randomUuid } from '../../src/bytes/uuid.ts'
-import { ERROR_CODES, errorName, type ErrorName } from '../../src/error-codes.ts'
+import { randomUuid } from '../../src/base/bytes/uuid.ts'
+import { ERROR_CODES, errorName, type ErrorName } from '../../src/base/error-codes.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { BrokerConfig } from '../../src/server/config/broker-config.ts'
 import { GroupCoordinator } from '../../src/server/groups/coordinator.ts'
@@ -22,7 +22,7 @@ import {
   TransactionVerification,
 } from '../../src/server/transactions/verification.ts'
 import { LogManager, type ConfigProperties } from '../../src/storage/index.ts'
-import { runToCompletion } from '../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../src/base/concurrency/steps.ts'
 import { ManualClock } from './manual-clock.ts'
 import { temporaryFolder } from './folders/temporary.ts'
 

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { expect, test, vi } from 'vitest'
-import type * as Timers from '../../src/platform/timers.ts'
+import type * as Timers from '../../src/base/platform/timers.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { clusterOf, connectedTo, kafkaOf, senderOf } from '../support/kafka/test-cluster.ts'
 import { served } from '../support/server/served.ts'
@@ -64,7 +64,7 @@ test('a cluster fails over under fake timers, and advancing them does nothing to
 
 test('the real timers are found if fake ones were installed before kafkats was loaded', async () => {
   fakeEverything()
-  const url = new URL('../../src/platform/timers.ts?loaded-again', import.meta.url).href
+  const url = new URL('../../src/base/platform/timers.ts?loaded-again', import.meta.url).href
   const timers = (await import(url)) as typeof Timers
   await timers.sleep(1)
   await timers.nextTurn()

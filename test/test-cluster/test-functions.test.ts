@@ -1,6 +1,6 @@
 import { ConfigResourceTypes, type Consumer } from 'kafkajs'
 import { describe, expect, test, vi } from 'vitest'
-import { runSteps } from '../../src/concurrency/run-steps.ts'
+import { runSteps } from '../../src/base/concurrency/run-steps.ts'
 import {
   Broker,
   type ClusterOptions,

@@ -5,7 +5,7 @@
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
 import { constants, getPriority, setPriority } from 'node:os'
-import { messageOf } from '../../../src/platform/system-errors.ts'
+import { messageOf } from '../../../src/base/platform/system-errors.ts'
 import type { Scenario } from '../scenario.ts'
 
 export interface ScenarioEnd {

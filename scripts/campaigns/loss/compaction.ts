@@ -19,7 +19,7 @@ import {
   produceTo,
   range,
 } from '../../../benchmarks/attack/support/requests.ts'
-import { crc32c } from '../../../src/bytes/checksum.ts'
+import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import {
   ATTRIBUTES_POSITION,

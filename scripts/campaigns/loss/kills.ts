@@ -38,7 +38,7 @@ import {
   range,
   requestOf,
 } from '../../../benchmarks/attack/support/requests.ts'
-import { crc32c } from '../../../src/bytes/checksum.ts'
+import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import { ATTRIBUTES_POSITION, CRC_POSITION } from '../../../src/records/layout.ts'
 import { BROKER_CONFIGS } from '../../../src/server/config/broker-config-table.ts'
 import { RESOURCE_TYPES } from '../../../src/internal-topics/metadata/state.ts'

@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path'
-import { LossNotAcceptedError } from '../../errors.ts'
+import { LossNotAcceptedError } from '../../base/errors.ts'
 import { appendToFolder, type FolderAppendOptions } from '../../operations/append/folder.ts'
 import type { PartitionerFactory } from '../../operations/append/partitioner.ts'
 import { appendToRoot } from '../../operations/append/root.ts'

@@ -6,7 +6,7 @@ import type { Source } from '../../operations/locate/source.ts'
 import type { Inspected } from '../../operations/summary/inspect.ts'
 import { topicFlags } from '../flags/topic.ts'
 import { ReadingCommand } from './reading-command.ts'
-import { escapeLine } from '../../text/escape.ts'
+import { escapeLine } from '../../base/text/escape.ts'
 import type { ErrorJson, PartitionError } from '../../operations/error-json.ts'
 import { labelled, type RowName, rowNamer } from '../../operations/summary/row-names.ts'
 

@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core'
 import { availableParallelism } from 'node:os'
 import { dirname } from 'node:path'
-import { KafkatsError } from '../../errors.ts'
+import { KafkatsError } from '../../base/errors.ts'
 import { RepairRefusedError } from '../../operations/loading/refusal.ts'
 import { LossReport } from '../../operations/locate/loss-report.ts'
 import type { PartitionPath } from '../../operations/locate/resolve-path.ts'

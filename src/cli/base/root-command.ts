@@ -1,4 +1,4 @@
-import type { KafkatsError } from '../../errors.ts'
+import type { KafkatsError } from '../../base/errors.ts'
 import type { SummaryOptions } from '../../operations/operation.ts'
 import { ReadingCommand } from './reading-command.ts'
 import { withOperationProgress } from '../progress.ts'

@@ -5,7 +5,7 @@
 import type { Config } from '@oclif/core'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { bashQuoted } from '../../text/shell-quoted.ts'
+import { bashQuoted } from '../../base/text/shell-quoted.ts'
 import { bashCompletion } from './bash.ts'
 import { powershellCompletion, zshCompletion } from './oclif.ts'
 

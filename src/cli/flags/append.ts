@@ -1,11 +1,11 @@
 import { Flags } from '@oclif/core'
 import { join } from 'node:path'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { FolderAppendOptions } from '../../operations/append/folder.ts'
 import { parseHeader } from '../../operations/input/lines.ts'
 import { destinationOf, isPartitionName } from '../../operations/locate/destination.ts'
 import { PARTITIONERS, type PartitionerFactory } from '../../operations/append/partitioner.ts'
-import { parseCharset } from '../../text/charset.ts'
+import { parseCharset } from '../../base/text/charset.ts'
 import { clusterTargetOf, needOneTarget, type ClusterTarget } from './cluster.ts'
 import {
   acceptLossFlag,

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { columnKindsOf } from '../../operations/export/column-kinds.ts'
 import { EXPORT_FORMATS, type ExportFormat } from '../../operations/export/destination.ts'
 import {

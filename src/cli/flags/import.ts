@@ -5,7 +5,7 @@ import { DATE_ORDERS } from '../../operations/input/dates.ts'
 import { IMPORT_FORMATS } from '../../operations/input/format-names.ts'
 import type { ImportOptions } from '../../operations/input/import.ts'
 import type { PartitionChoice } from '../../operations/input/partitions.ts'
-import { commaList } from '../../text/comma-list.ts'
+import { commaList } from '../../base/text/comma-list.ts'
 import { charsetFlag, type Destination } from './append.ts'
 import { encodingFlags, encodingsOf } from './common.ts'
 

@@ -1,5 +1,5 @@
-import { InvalidArgumentError } from '../../errors.ts'
-import { parseDateTime } from '../../text/date-time.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { parseDateTime } from '../../base/text/date-time.ts'
 
 const INT64_MAX = 2n ** 63n - 1n
 const INT64_MIN = -(2n ** 63n)

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { TopicChoice } from '../../operations/locate/source.ts'
 
 const helpGroup = 'REMOTE STORAGE'

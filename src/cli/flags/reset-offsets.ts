@@ -1,5 +1,5 @@
 import { Flags, type Interfaces } from '@oclif/core'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { ResetGoal } from '../../operations/groups/new-offset.ts'
 import { readOffsetsFile } from '../../operations/groups/offsets-file.ts'
 import type { TopicScope } from '../../operations/groups/plan.ts'

@@ -1,5 +1,5 @@
 import { Flags, type Interfaces } from '@oclif/core'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { PlanOptions } from '../../operations/cluster/restore/plan.ts'
 import { connectionFlags } from './cluster.ts'
 import { timeFlag } from './common.ts'

@@ -3,7 +3,7 @@ import { clusterBrokerFlags } from './cluster.ts'
 import { configFlag } from './common.ts'
 import { LOG_FORMATS } from '../log-lines.ts'
 import { parseFirstTopic } from './parse.ts'
-import { parseHostPort, type HostPort } from '../../text/host-port.ts'
+import { parseHostPort, type HostPort } from '../../base/text/host-port.ts'
 
 export const DEFAULT_LISTEN = '127.0.0.1:9092'
 /** For a broker that a command is started with. */

@@ -1,4 +1,4 @@
-import { commaList } from '../../text/comma-list.ts'
+import { commaList } from '../../base/text/comma-list.ts'
 
 /**
  * What people type in place of our flags: those of kcat and of Kafka's tools, and obvious guesses. A command's own flag always

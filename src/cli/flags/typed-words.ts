@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
-import { commaList } from '../../text/comma-list.ts'
+import { commaList } from '../../base/text/comma-list.ts'
 import { findAlias } from './spellings.ts'
-import { nameLike } from '../../text/name-like.ts'
+import { nameLike } from '../../base/text/name-like.ts'
 
 /** As much of oclif's definition of a flag as decides how its words are read. */
 interface FlagShape {

@@ -1,8 +1,8 @@
 import { resolve } from 'node:path'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Broker, BrokerSettings, TestCluster } from '../../server/index.ts'
 import type { ControlEndpoint } from '../../test-cluster/control-endpoint.ts'
-import type { HostPort } from '../../text/host-port.ts'
+import type { HostPort } from '../../base/text/host-port.ts'
 import { startError } from '../start-error.ts'
 import type { ServeFlags } from './settings.ts'
 

@@ -1,5 +1,5 @@
-import { linuxCalls } from '../../platform/linux.ts'
-import { residentBytes } from '../../platform/system.ts'
+import { linuxCalls } from '../../base/platform/linux.ts'
+import { residentBytes } from '../../base/platform/system.ts'
 
 const LOOK_MS = 2000
 /** It takes one call, which would stall a larger process: 19,500 holes in 550 MB took 81 ms. */

@@ -1,7 +1,7 @@
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import type { Broker, TestCluster } from '../../server/index.ts'
 import { runChild } from '../child-command.ts'
-import { formatHostPort, type HostPort } from '../../text/host-port.ts'
+import { formatHostPort, type HostPort } from '../../base/text/host-port.ts'
 import type { LogLines } from '../log-lines.ts'
 import { stopSignal } from '../signals.ts'
 import { startError } from '../start-error.ts'

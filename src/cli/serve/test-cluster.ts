@@ -1,5 +1,5 @@
 import { type BrokerSettings, startCluster } from '../../server/index.ts'
-import { formatHostPort, parseHostPort } from '../../text/host-port.ts'
+import { formatHostPort, parseHostPort } from '../../base/text/host-port.ts'
 import { parseConfig, parseFirstTopic } from '../flags/parse.ts'
 import { startError } from '../start-error.ts'
 import { type Announcement, removeAddressFiles, runAnnounced } from './run.ts'

@@ -1,5 +1,5 @@
-import { MAX_INT32 } from '../../bytes/limits.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import type { ForgottenTopic } from '../../protocol/messages/fetch-request.ts'
 import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 

@@ -1,5 +1,5 @@
 import { byPartitionName } from '../by-partition-name.ts'
-import { ERROR_CODES, errorName } from '../../error-codes.ts'
+import { ERROR_CODES, errorName } from '../../base/error-codes.ts'
 import type { ListOffsetsPartition } from '../../protocol/messages/list-offsets-request.ts'
 import type { ListOffsetsPartitionResponse } from '../../protocol/messages/list-offsets-response.ts'
 import type { Brokers } from '../cluster.ts'

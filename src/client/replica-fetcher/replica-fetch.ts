@@ -1,5 +1,5 @@
-import { ERROR_CODES, errorName } from '../../error-codes.ts'
-import { ZERO_UUID } from '../../bytes/uuid.ts'
+import { ERROR_CODES, errorName } from '../../base/error-codes.ts'
+import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 import type { FetchPartition, FetchTopic } from '../../protocol/messages/fetch-request.ts'
 import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import type { Brokers } from '../cluster.ts'

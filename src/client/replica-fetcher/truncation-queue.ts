@@ -1,4 +1,4 @@
-import { Condition } from '../../concurrency/condition.ts'
+import { Condition } from '../../base/concurrency/condition.ts'
 
 /** A truncation that takes longer than this is not waited for. */
 export const SHORT_TRUNCATION_MS = 50

@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core'
 import { BaseCommand } from '../../cli/base/base-command.ts'
 import { comparisonNotes, renderComparison } from '../../render/bench/comparison.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { compareBenches, type BenchComparison } from '../../operations/bench/compare.ts'
 import { diskFileSystem } from '../../storage/index.ts'
 import { printText } from '../../cli/terminal.ts'

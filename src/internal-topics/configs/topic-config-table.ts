@@ -1,4 +1,4 @@
-import { InvalidConfigError } from '../../errors.ts'
+import { InvalidConfigError } from '../../base/errors.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
 import { settingsAt } from './levels.ts'
 import {

@@ -1,5 +1,5 @@
-import { ByteStrings } from '../../bytes/byte-strings.ts'
-import { int64At } from '../../bytes/int64.ts'
+import { ByteStrings } from '../../base/bytes/byte-strings.ts'
+import { int64At } from '../../base/bytes/int64.ts'
 import {
   OFFSET_COMMIT_VALUE,
   type OffsetCommitValue,

@@ -1,5 +1,5 @@
-import { ChurnedMap } from '../../collections/churned-map.ts'
-import { int64ToNumber } from '../../bytes/int64.ts'
+import { ChurnedMap } from '../../base/collections/churned-map.ts'
+import { int64ToNumber } from '../../base/bytes/int64.ts'
 import { MAX_TOPIC_NAME_LENGTH } from '../../storage/index.ts'
 
 /** A committed offset of a group, and what was said with it. */

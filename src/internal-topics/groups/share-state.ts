@@ -1,4 +1,4 @@
-import { KafkatsError } from '../../errors.ts'
+import { KafkatsError } from '../../base/errors.ts'
 import { readCoordinatorRecord, SHARE_GROUP_CODECS } from '../../protocol/coordinator-record.ts'
 import type { ShareSnapshotKey } from '../../protocol/messages/share-snapshot-key.ts'
 import type { ShareSnapshotValue } from '../../protocol/messages/share-snapshot-value.ts'

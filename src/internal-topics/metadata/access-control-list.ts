@@ -1,8 +1,8 @@
 import { randomInt } from 'node:crypto'
-import { ChurnedMap } from '../../collections/churned-map.ts'
-import { textKey } from '../../collections/safe-key.ts'
+import { ChurnedMap } from '../../base/collections/churned-map.ts'
+import { textKey } from '../../base/collections/safe-key.ts'
 import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 
 /** By Kafka's numbers. Kafka: common/acl/AclOperation.java */
 export const OPERATIONS = {

@@ -1,7 +1,7 @@
 import { basename, join } from 'node:path'
 import type { Batch } from '../../records/batch.ts'
 import { type FileSystem, LOG_SUFFIX, offsetOfFileName, searchBudget } from '../../storage/index.ts'
-import { runToCompletion } from '../../concurrency/steps.ts'
+import { runToCompletion } from '../../base/concurrency/steps.ts'
 import { walkMetadataFile } from './file.ts'
 import { isSnapshotFooter } from './kraft-control.ts'
 import { METADATA_FOLDER } from './log.ts'

@@ -1,6 +1,6 @@
-import { int64At } from '../../bytes/int64.ts'
-import { CorruptBatchError, type KafkatsError } from '../../errors.ts'
-import { isDataError } from '../../machine-failure.ts'
+import { int64At } from '../../base/bytes/int64.ts'
+import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2, MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import {
@@ -11,7 +11,7 @@ import {
   searchBudget,
   type SearchBudget,
 } from '../../storage/index.ts'
-import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 
 /** KRaft makes none above 8 MiB; a size field beyond this is damage, whatever the file's length allows. */
 const MAX_BATCH_BYTES = 16 * 1024 * 1024

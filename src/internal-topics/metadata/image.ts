@@ -1,5 +1,5 @@
-import { textKey } from '../../collections/safe-key.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import { textKey } from '../../base/collections/safe-key.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
 
 /** A partition as the cluster knows it. On a single node leader, replicas and ISR are always that node. */

@@ -2,7 +2,7 @@ import type { Batch } from '../../records/batch.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { readControlRecordType } from '../../records/control-record.ts'
-import type { Place } from '../../errors.ts'
+import type { Place } from '../../base/errors.ts'
 import {
   LEADER_CHANGE_MESSAGE,
   type LeaderChangeMessage,
@@ -11,7 +11,7 @@ import { KRAFT_VERSION_RECORD } from '../../protocol/messages/kraft-version-reco
 import { VOTERS_RECORD } from '../../protocol/messages/voters-record.ts'
 import { ProtocolReader } from '../../protocol/reader.ts'
 import { ProtocolWriter } from '../../protocol/writer.ts'
-import { ZERO_UUID } from '../../bytes/uuid.ts'
+import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 
 /**
  * Control records of the metadata log and its snapshots: key int16 version 0, int16 type; the value is the message of

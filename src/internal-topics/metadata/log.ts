@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { CorruptBatchError, CorruptSnapshotError } from '../../errors.ts'
+import { CorruptBatchError, CorruptSnapshotError } from '../../base/errors.ts'
 import {
   damageOf,
   type FileSystem,
@@ -7,7 +7,7 @@ import {
   osErrorCode,
   segmentBases,
 } from '../../storage/index.ts'
-import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import type { MetadataImage } from './image.ts'
 import type { Batch } from '../../records/batch.ts'
 import { isHeldBySnapshot, type MetadataFileEnd, walkMetadataFileInSteps } from './file.ts'
@@ -17,7 +17,7 @@ import { MetadataReplay, unusableRecord } from './replay.ts'
 import type { MetadataState } from './state.ts'
 import { QUORUM_STATE_NAME, readQuorumState, type QuorumState } from './quorum-state.ts'
 import { type SnapshotFile, snapshotsIn } from './snapshot-files.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** The directory of the metadata log in a log directory. */
 export const METADATA_FOLDER = '__cluster_metadata-0'

@@ -1,4 +1,4 @@
-import { UnsupportedReleaseError } from '../../errors.ts'
+import { UnsupportedReleaseError } from '../../base/errors.ts'
 import type { NewerMetadataRecord } from '../../protocol/metadata-record.ts'
 
 /** Counts the records of a metadata log that a newer Kafka wrote, by type and version. */

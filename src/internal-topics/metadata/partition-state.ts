@@ -1,4 +1,4 @@
-import { ZERO_UUID } from '../../bytes/uuid.ts'
+import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 import type { PartitionChangeRecord } from '../../protocol/messages/partition-change-record.ts'
 import type { PartitionRecord } from '../../protocol/messages/partition-record.ts'
 

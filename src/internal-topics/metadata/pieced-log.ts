@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { runToCompletion } from '../../concurrency/steps.ts'
+import { runToCompletion } from '../../base/concurrency/steps.ts'
 import type { Batch } from '../../records/batch.ts'
 import { type FileSystem, logFileName, searchBudget, segmentBases } from '../../storage/index.ts'
 import { walkMetadataFile } from './file.ts'

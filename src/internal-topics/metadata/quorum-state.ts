@@ -1,5 +1,5 @@
-import { CorruptCheckpointError } from '../../errors.ts'
-import { parseUuid, ZERO_UUID } from '../../bytes/uuid.ts'
+import { CorruptCheckpointError } from '../../base/errors.ts'
+import { parseUuid, ZERO_UUID } from '../../base/bytes/uuid.ts'
 import { type FileSystem, replaceFile } from '../../storage/index.ts'
 
 /**

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
-import { randomUuid } from '../../bytes/uuid.ts'
-import { CorruptCheckpointError, type KafkatsError } from '../../errors.ts'
-import { isDataError } from '../../machine-failure.ts'
+import { randomUuid } from '../../base/bytes/uuid.ts'
+import { CorruptCheckpointError, type KafkatsError } from '../../base/errors.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import {
   damageOf,
   diskFileSystem,

@@ -1,4 +1,4 @@
-import { InvalidArgumentError, UnsupportedReleaseError } from '../../errors.ts'
+import { InvalidArgumentError, UnsupportedReleaseError } from '../../base/errors.ts'
 
 /** The feature whose level decides which versions of records a controller writes. */
 export const METADATA_VERSION_FEATURE = 'metadata.version'

@@ -1,5 +1,5 @@
-import { HASHED_CHARS } from '../../collections/safe-key.ts'
-import { lastingCopy } from '../../bytes/lasting-copy.ts'
+import { HASHED_CHARS } from '../../base/collections/safe-key.ts'
+import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { AccessControlList } from './access-control-list.ts'
 import type { BrokerRegistrationChangeRecord } from '../../protocol/messages/broker-registration-change-record.ts'
 import type { ClientQuotaRecord } from '../../protocol/messages/client-quota-record.ts'
@@ -10,7 +10,7 @@ import type { PartitionRecord } from '../../protocol/messages/partition-record.t
 import type { RegisterBrokerRecord } from '../../protocol/messages/register-broker-record.ts'
 import type { RegisterControllerRecord } from '../../protocol/messages/register-controller-record.ts'
 import { isValidTopicName } from '../../storage/index.ts'
-import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import {
   type ClientQuota,
   type ConfigValues,

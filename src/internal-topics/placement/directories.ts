@@ -1,5 +1,5 @@
 import { basename, dirname, join, relative, resolve } from 'node:path'
-import { isDataError } from '../../machine-failure.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import {
   type FileSystem,
   isFolder,
@@ -8,7 +8,7 @@ import {
   parsePartitionFolder,
   readMetaProperties,
 } from '../../storage/index.ts'
-import { editDistance } from '../../text/edit-distance.ts'
+import { editDistance } from '../../base/text/edit-distance.ts'
 
 /** One log directory of a node. */
 export interface LogDirectory {

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { CorruptCheckpointError } from '../../errors.ts'
+import { CorruptCheckpointError } from '../../base/errors.ts'
 import {
   checkpointedName,
   CLEAN_SHUTDOWN_NAME,

@@ -8,7 +8,7 @@ import {
   STRAY_FOLDER_SUFFIX,
   type TopicPartition,
 } from '../../storage/index.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** This file makes a log directory a mirror. Brokers ignore it. */
 export const MIRROR_NAME = 'kafkats-mirror.json'

@@ -1,5 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { groupBy } from '../../collections/group-by.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
 import { type FileSystem, REPLACED_TOPICS_FOLDER } from '../../storage/index.ts'
 import { ifReadable } from './directories.ts'
 import { MIRROR_NAME, readMirrorFile } from './mirror-directory.ts'

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { memoized } from '../../collections/memoized.ts'
+import { memoized } from '../../base/collections/memoized.ts'
 import {
   type ConfigProperties,
   type FileSystem,

@@ -1,4 +1,4 @@
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { AbsentPartition, NodeLayout, Whereabouts } from './node-layout.ts'
 import { remoteOffsetsOf, type Tiering } from './tiering.ts'
 import { basename } from 'node:path'

@@ -1,11 +1,11 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { HEADER_SIZE_UP_TO_MAGIC } from '../../records/layout.ts'
 import { batchAt } from '../../records/batches.ts'
 import type { Log } from '../../storage/index.ts'
 import type { Input } from '../input/input.ts'
 import { BatchSplitter } from './batches.ts'
 import type { FolderFeed } from './folder.ts'
-import { untilAborted } from '../../concurrency/unless-aborted.ts'
+import { untilAborted } from '../../base/concurrency/unless-aborted.ts'
 
 /** Appends the batches of an input as they are, each as one append. */
 export function batchFeed(

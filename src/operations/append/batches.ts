@@ -1,4 +1,4 @@
-import { CorruptBatchError } from '../../errors.ts'
+import { CorruptBatchError } from '../../base/errors.ts'
 import { LOG_OVERHEAD_BYTES, MIN_SIZE_FIELD, SIZE_POSITION } from '../../records/layout.ts'
 
 /** Cuts a stream into batches by their size fields; it reads nothing else of them. */

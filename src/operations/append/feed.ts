@@ -1,10 +1,10 @@
-import { padded } from '../../bytes/copy-range.ts'
+import { padded } from '../../base/bytes/copy-range.ts'
 import { type Headers, type InputRows, KEY, VALUE } from '../../records/input-table.ts'
 import { isSlower } from '../input/is-slower.ts'
 import type { RecordGroups } from '../input/record.ts'
 import { likelyUnit, timestampText } from '../scan/segment-age.ts'
 import type { RecordFeed, RecordSink } from './sink.ts'
-import { untilAborted } from '../../concurrency/unless-aborted.ts'
+import { untilAborted } from '../../base/concurrency/unless-aborted.ts'
 
 /** Without a time to linger, input that stays away this long counts as paused. */
 const PAUSE_MS = 5

@@ -1,5 +1,5 @@
 import { basename, join } from 'node:path'
-import { InvalidArgumentError, InvalidTxnStateError } from '../../errors.ts'
+import { InvalidArgumentError, InvalidTxnStateError } from '../../base/errors.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import {
   type AppendTotals,

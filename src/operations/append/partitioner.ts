@@ -1,12 +1,12 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { crc32 } from '../../bytes/checksum.ts'
-import type { Views } from '../../bytes/views.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import { crc32 } from '../../base/bytes/checksum.ts'
+import type { Views } from '../../base/bytes/views.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { partitionForKey } from '../../records/murmur2.ts'
 import { type Headers, type InputTable, KEY } from '../../records/input-table.ts'
-import { messageOf } from '../../platform/system-errors.ts'
-import { nameLike } from '../../text/name-like.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
+import { nameLike } from '../../base/text/name-like.ts'
 
 /**
  * Which partition a record goes to, as the producers of others decide.

@@ -1,6 +1,6 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import {
   diskFileSystem,

@@ -1,5 +1,5 @@
 import { createReadStream, statSync } from 'node:fs'
-import { InvalidArgumentError, InvalidInputError } from '../../errors.ts'
+import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { isStdin } from '../input/input.ts'
 import { inMebibytes, MAX_LINE_BYTES } from '../input/limits.ts'
 import type { RecordGroups } from '../input/record.ts'

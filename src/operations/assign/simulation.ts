@@ -13,8 +13,8 @@ import {
 import { assignRanges } from '../../assignors/server-range.ts'
 import { assignCooperatively, assignSticky } from '../../assignors/sticky.ts'
 import { assignUniformly } from '../../assignors/uniform.ts'
-import { InvalidArgumentError } from '../../errors.ts'
-import { hashMapOrder, javaStringHash } from '../../collections/java-order.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { hashMapOrder, javaStringHash } from '../../base/collections/java-order.ts'
 
 /** `classic`: a client assigns. `consumer`: the broker does (KIP-848). */
 export type GroupProtocol = 'classic' | 'consumer'

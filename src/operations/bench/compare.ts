@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { BenchResult } from './result.ts'
 
 /** The same run in two files, before and after. */

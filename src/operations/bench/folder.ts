@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { InvalidArgumentError, StorageIoError } from '../../errors.ts'
+import { InvalidArgumentError, StorageIoError } from '../../base/errors.ts'
 import { diskFileSystem, osErrorCode, storageIoError } from '../../storage/index.ts'
 import { refuseNewStranger } from '../locate/foreign-folder.ts'
 

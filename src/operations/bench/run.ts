@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { BenchFolder } from './folder.ts'
 import { LatencyHistogram } from './latency.ts'
 import { OpenSubject } from './open.ts'

@@ -1,5 +1,5 @@
 import { createServer, type Socket } from 'node:net'
-import { linuxCalls, POLLIN, pollOne, type LinuxCalls } from '../../platform/linux.ts'
+import { linuxCalls, POLLIN, pollOne, type LinuxCalls } from '../../base/platform/linux.ts'
 
 /**
  * The other end of `bench stream`, in a separate process, so that its time is not the sender's. Arguments: `discard` or

@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'

@@ -1,5 +1,5 @@
 import type { ConfigChanges } from '../../client/topic-admin.ts'
-import { BrokerRefusedError } from '../../errors.ts'
+import { BrokerRefusedError } from '../../base/errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 
 /** Why a cluster does not take some configs; undefined if it does. */

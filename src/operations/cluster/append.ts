@@ -1,7 +1,7 @@
 import { type Cluster, type ClusterOptions, withCluster } from '../../client/cluster.ts'
 import { unlessRefused } from '../../client/refusal.ts'
 import { describeTopicConfigs } from '../../client/topic-admin.ts'
-import { BrokerRefusedError } from '../../errors.ts'
+import { BrokerRefusedError } from '../../base/errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import type { AppendOutcome, PartitionTotals, RecordFeed } from '../append/sink.ts'
 import { configureTopic } from './configure-topic.ts'

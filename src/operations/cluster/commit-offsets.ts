@@ -1,9 +1,9 @@
 import type { Cluster } from '../../client/cluster.ts'
 import { commitGroupOffsets, type OffsetToCommit } from '../../client/group-coordinator.ts'
 import { isOfCluster } from '../../client/refusal.ts'
-import { groupBy } from '../../collections/group-by.ts'
-import { mapInChunks } from '../../concurrency/map-in-chunks.ts'
-import type { KafkatsError } from '../../errors.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
+import { mapInChunks } from '../../base/concurrency/map-in-chunks.ts'
+import type { KafkatsError } from '../../base/errors.ts'
 
 /** Commits the offsets of each group, whatever becomes of the others. @returns the error of each group that failed, by its id */
 export async function commitToCluster(

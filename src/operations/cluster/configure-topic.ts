@@ -9,7 +9,7 @@ import {
   type TopicConfigs,
 } from '../../client/topic-admin.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
-import { BrokerRefusedError } from '../../errors.ts'
+import { BrokerRefusedError } from '../../base/errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import { acceptedConfigs, objectionTo } from './accepted-configs.ts'
 

@@ -1,4 +1,4 @@
-import { CorruptBatchError } from '../../errors.ts'
+import { CorruptBatchError } from '../../base/errors.ts'
 import type { ReadEvent, SelectedBatch, SourcePass } from '../read/record-pass.ts'
 import type { SourceSelection } from '../read/record-source.ts'
 import { RecordWindow } from '../read/record-window.ts'

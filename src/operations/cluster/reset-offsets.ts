@@ -9,8 +9,8 @@ import {
   NEWEST,
   type Place,
 } from '../../client/list-offsets.ts'
-import { groupBy } from '../../collections/group-by.ts'
-import { KafkatsError } from '../../errors.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
+import { KafkatsError } from '../../base/errors.ts'
 import { consumerGroups, namedGroup } from '../groups/choose-groups.ts'
 import type { LogLookup, LogOffsets } from '../groups/new-offset.ts'
 import { type GroupToReset, planOffsets, selectTargets, timestampOf } from '../groups/plan.ts'

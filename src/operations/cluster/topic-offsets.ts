@@ -10,8 +10,8 @@ import {
   type OffsetTarget,
 } from '../../client/list-offsets.ts'
 import type { TopicPartition } from '../../client/topic-partition.ts'
-import { OffsetOutOfRangeError } from '../../errors.ts'
-import { performance } from '../../platform/timers.ts'
+import { OffsetOutOfRangeError } from '../../base/errors.ts'
+import { performance } from '../../base/platform/timers.ts'
 import type { SourceSelection } from '../read/record-source.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path'
-import { pendingSignals } from '../../concurrency/yield-every.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import { pendingSignals } from '../../base/concurrency/yield-every.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { compactionOf } from '../../internal-topics/placement/compaction.ts'
 import {

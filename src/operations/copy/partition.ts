@@ -22,7 +22,7 @@ import type { SelectedBatch } from '../read/record-pass.ts'
 import type { RecordSource } from '../read/record-source.ts'
 import { withRightNames } from '../scan/false-names.ts'
 import { knownEpochs } from '../scan/header-check.ts'
-import { MAX_INT64 } from '../../bytes/limits.ts'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import type { CopyPlace } from './each.ts'
 import { PARTITION_LEADER_EPOCH_POSITION } from '../../records/layout.ts'
 

@@ -1,4 +1,4 @@
-import { crc32 } from '../../bytes/checksum.ts'
+import { crc32 } from '../../base/bytes/checksum.ts'
 import type { Batch } from '../../records/batch.ts'
 import {
   LEGACY_CRC_FROM,

@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer'
 import type avsc from 'avsc'
-import { InvalidInputError } from '../../errors.ts'
-import { CLOSE_LIST, CLOSE_OBJECT, COMMA, OPEN_LIST, QUOTE } from '../../text/json-scan.ts'
-import type { TextBuffer } from '../../text/text-buffer.ts'
+import { InvalidInputError } from '../../base/errors.ts'
+import { CLOSE_LIST, CLOSE_OBJECT, COMMA, OPEN_LIST, QUOTE } from '../../base/text/json-scan.ts'
+import type { TextBuffer } from '../../base/text/text-buffer.ts'
 import { JSON_ESCAPES } from '../read/record-json.ts'
 import { jsonTextOf } from './json-text.ts'
 

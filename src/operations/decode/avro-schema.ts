@@ -1,5 +1,5 @@
-import { decodeVarint } from '../../bytes/varint.ts'
-import { InvalidInputError } from '../../errors.ts'
+import { decodeVarint } from '../../base/bytes/varint.ts'
+import { InvalidInputError } from '../../base/errors.ts'
 import { type ColumnType, JSON_TYPE, unifiedType } from './column-type.ts'
 import { decimalText } from './decimal-text.ts'
 import { uuidText } from './framing.ts'

@@ -1,4 +1,4 @@
-import { InvalidInputError } from '../../errors.ts'
+import { InvalidInputError } from '../../base/errors.ts'
 
 /** No database has more; a damaged scale must not fill the memory with zeros. */
 const MAX_SCALE = 16_384

@@ -1,14 +1,14 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { InvalidArgumentError, InvalidInputError } from '../../errors.ts'
-import { throwIfMachineFailure } from '../../machine-failure.ts'
-import { messageOf } from '../../platform/system-errors.ts'
+import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
 import { TypedValue } from './column-type.ts'
 import { unframe } from './framing.ts'
 import { decodeJson } from './json-text.ts'
 import type { DecoderOptions } from './schema-decoders.ts'
 import type { Decoder, DecoderFactory } from './source.ts'
-import { nameLike } from '../../text/name-like.ts'
+import { nameLike } from '../../base/text/name-like.ts'
 
 /**
  * What keys and values are, by Kafka's serializers: numbers are big-endian, a UUID is its text or 16 bytes. `avro`, `protobuf` and

@@ -1,4 +1,4 @@
-import { afterString, afterValue, QUOTE, stringAt } from '../../text/json-scan.ts'
+import { afterString, afterValue, QUOTE, stringAt } from '../../base/text/json-scan.ts'
 
 /** The start of a member that an object does not have. */
 export const ABSENT = -1

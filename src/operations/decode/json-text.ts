@@ -1,8 +1,8 @@
 import { isAscii, isUtf8 } from 'node:buffer'
-import { asBuffer } from '../../bytes/views.ts'
-import { compactJson } from '../../text/compact-json.ts'
-import type { ByteWindow } from '../../text/json-loop.ts'
-import { LARGE_BYTES } from '../../text/text-pieces.ts'
+import { asBuffer } from '../../base/bytes/views.ts'
+import { compactJson } from '../../base/text/compact-json.ts'
+import type { ByteWindow } from '../../base/text/json-loop.ts'
+import { LARGE_BYTES } from '../../base/text/text-pieces.ts'
 import { TypedValue } from './column-type.ts'
 
 /**

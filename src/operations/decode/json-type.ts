@@ -7,7 +7,7 @@ import {
   OPEN_LIST,
   OPEN_OBJECT,
   QUOTE,
-} from '../../text/json-scan.ts'
+} from '../../base/text/json-scan.ts'
 import {
   type ColumnType,
   JSON_TYPE,

@@ -1,5 +1,5 @@
-import { decodeVarint } from '../../bytes/varint.ts'
-import { InvalidInputError } from '../../errors.ts'
+import { decodeVarint } from '../../base/bytes/varint.ts'
+import { InvalidInputError } from '../../base/errors.ts'
 
 const MAX_DEPTH = 100
 

@@ -1,5 +1,5 @@
 import type protobuf from 'protobufjs'
-import { InvalidInputError } from '../../errors.ts'
+import { InvalidInputError } from '../../base/errors.ts'
 import { type ColumnType, TypedValue } from './column-type.ts'
 import { decimalText } from './decimal-text.ts'
 import { builtInImport, CONFLUENT_DECIMAL } from './protobuf-imports.ts'

@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Schema } from './schemas.ts'
 
 /** A schema as a registry gives it out, and as its topic `_schemas` holds it. */

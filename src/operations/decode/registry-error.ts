@@ -1,4 +1,4 @@
-import { KafkatsError, type KafkatsErrorOptions } from '../../errors.ts'
+import { KafkatsError, type KafkatsErrorOptions } from '../../base/errors.ts'
 
 /** A schema registry stays away or refuses the login, so it is unknown whether records can be decoded. */
 export class SchemaRegistryError extends KafkatsError {

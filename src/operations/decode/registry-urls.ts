@@ -1,5 +1,5 @@
 import { basicAuthorization } from '../../client/http-request.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 
 /** The login ends at the last `@`, because a password may hold any character and few people escape it. */
 const WITH_LOGIN =

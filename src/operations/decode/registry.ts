@@ -1,6 +1,6 @@
-import { InvalidArgumentError } from '../../errors.ts'
-import { HttpRoutes } from '../../platform/http-routes.ts'
-import { messageOf } from '../../platform/system-errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { HttpRoutes } from '../../base/platform/http-routes.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
 import {
   type HttpOptions,
   type HttpRequest,

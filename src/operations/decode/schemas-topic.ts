@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { dirname, join } from 'node:path'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { SCHEMAS_PARTITION, SCHEMAS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { diskFileSystem, type FileSystem, LOG_SUFFIX } from '../../storage/index.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'

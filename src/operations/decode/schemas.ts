@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { InvalidArgumentError } from '../../errors.ts'
-import { readTextFile } from '../../text/text-file.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { readTextFile } from '../../base/text/text-file.ts'
 
 /** A schema as text, with those that it refers to. */
 export interface Schema {

@@ -6,12 +6,12 @@ import { type NextView, viewsOfRecords } from '../read/record-view.ts'
 import { windowOf } from '../read/selected-records.ts'
 import type { RecordTable } from '../../records/record-table.ts'
 import type { RecordHeader } from '../../records/record.ts'
-import { messageOf } from '../../platform/system-errors.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
 import { DecodedRecord } from './decoded-record.ts'
 import { findJsonRecords, findJsonValue } from './json-in-place.ts'
 import { decodeJson } from './json-text.ts'
 import { SchemaRegistryError } from './registry-error.ts'
-import { throwIfMachineFailure } from '../../machine-failure.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 
 /** What the function of a decoder module gets beside the bytes. */
 export interface DecoderContext {

@@ -1,12 +1,12 @@
-import { Reader } from '../../bytes/reader.ts'
-import type { Place } from '../../errors.ts'
+import { Reader } from '../../base/bytes/reader.ts'
+import type { Place } from '../../base/errors.ts'
 import {
   readControlRecordType,
   readEndTransactionMarker,
   type ControlRecordType,
 } from '../../records/control-record.ts'
 import type { LogRecord } from '../../records/record.ts'
-import { formatUuid, UUID_BYTES } from '../../bytes/uuid.ts'
+import { formatUuid, UUID_BYTES } from '../../base/bytes/uuid.ts'
 
 /**
  * What a control record holds, with Kafka's field names in Kafka's order. Generated codecs do not read it, because a dump

@@ -1,4 +1,8 @@
-import { CorruptCheckpointError, CorruptIndexError, InvalidArgumentError } from '../../errors.ts'
+import {
+  CorruptCheckpointError,
+  CorruptIndexError,
+  InvalidArgumentError,
+} from '../../base/errors.ts'
 import {
   ABORTED_TXN_BYTES,
   type AbortedTxn,

@@ -5,8 +5,8 @@ import {
   CorruptIndexError,
   type KafkatsError,
   StorageIoError,
-} from '../../errors.ts'
-import { isDataError } from '../../machine-failure.ts'
+} from '../../base/errors.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import { type FileSystem, parseFileName, parsePartitionFolder } from '../../storage/index.ts'
 import type { IndexType } from '../locate/segment-index.ts'
 import { dumpEntries, indexUse } from './entries.ts'

@@ -1,5 +1,5 @@
 import { basename, dirname } from 'node:path'
-import { UnsupportedCompressionError, type KafkatsError } from '../../errors.ts'
+import { UnsupportedCompressionError, type KafkatsError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'

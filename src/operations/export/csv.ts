@@ -1,6 +1,11 @@
 import { isUtf8 } from 'node:buffer'
-import { ByteEscapes, TextBuffer } from '../../text/text-buffer.ts'
-import { encodedPieces, fixedPieces, LARGE_BYTES, pieceEscaper } from '../../text/text-pieces.ts'
+import { ByteEscapes, TextBuffer } from '../../base/text/text-buffer.ts'
+import {
+  encodedPieces,
+  fixedPieces,
+  LARGE_BYTES,
+  pieceEscaper,
+} from '../../base/text/text-pieces.ts'
 import {
   writeHeadersJson,
   type Encoding,

@@ -1,4 +1,4 @@
-import { LETTER_N } from '../../text/json-scan.ts'
+import { LETTER_N } from '../../base/text/json-scan.ts'
 import { type ColumnType, TypedValue, typeOfValue, unifiedType } from '../decode/column-type.ts'
 import { JsonValue } from '../decode/json-text.ts'
 import { typeWithJson } from '../decode/json-type.ts'

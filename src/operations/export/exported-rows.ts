@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { csvHeader, type Delimiter } from './csv.ts'
 import type { ExportFile } from './file.ts'
 import { partitionNameOf } from './partition-name.ts'

@@ -1,5 +1,5 @@
-import { ByteStrings } from '../../bytes/byte-strings.ts'
-import { asDataView } from '../../bytes/views.ts'
+import { ByteStrings } from '../../base/bytes/byte-strings.ts'
+import { asDataView } from '../../base/bytes/views.ts'
 import { Runs } from './parquet-runs.ts'
 
 /** A column that begins with this many different values is taken for one of ids. */

@@ -3,7 +3,7 @@
  * the first records, and writes the file on that guess. If a later record does not fit, the pass only learns types from there on, and
  * one more pass writes the file again. However often the types change, only the first records are read more than twice.
  */
-import { InvalidInputError, type KafkatsError } from '../../errors.ts'
+import { InvalidInputError, type KafkatsError } from '../../base/errors.ts'
 import { isDamage } from '../read/damage.ts'
 import type { PartitionColumns } from '../read/record-json.ts'
 import type { ReadEvent } from '../read/record-pass.ts'

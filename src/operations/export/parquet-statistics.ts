@@ -1,5 +1,5 @@
 import type { ColumnMetaData, ParquetType } from 'hyparquet'
-import { asDataView } from '../../bytes/views.ts'
+import { asDataView } from '../../base/bytes/views.ts'
 
 /** The library shortens the smallest and the largest text of a column to less than this. */
 const BOUND_BYTES = 64

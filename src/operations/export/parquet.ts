@@ -1,6 +1,6 @@
 import type { SchemaElement } from 'hyparquet'
 import { isUtf8 } from 'node:buffer'
-import { InvalidInputError } from '../../errors.ts'
+import { InvalidInputError } from '../../base/errors.ts'
 import type { PartitionColumns } from '../read/record-json.ts'
 import { ByteRange, type RecordContext, type RecordView } from '../read/record-view.ts'
 import { type DecodedTypes, isUndecoded, NO_TYPES } from './decoded-types.ts'

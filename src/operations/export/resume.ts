@@ -1,6 +1,6 @@
 /** The file is the only state of an incremental export: each partition continues after its last row. */
-import { groupBy } from '../../collections/group-by.ts'
-import { InvalidArgumentError, OffsetOutOfRangeError } from '../../errors.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
+import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { derivedSource, type RecordSource } from '../read/record-source.ts'
 import { type ExportedRows, UNLABELLED } from './exported-rows.ts'

@@ -1,4 +1,4 @@
-import { TextBuffer } from '../../text/text-buffer.ts'
+import { TextBuffer } from '../../base/text/text-buffer.ts'
 import type { PartitionColumns } from '../read/record-json.ts'
 import type { RecordView } from '../read/record-view.ts'
 

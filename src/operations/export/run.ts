@@ -1,4 +1,4 @@
-import { unlessAborted } from '../../concurrency/unless-aborted.ts'
+import { unlessAborted } from '../../base/concurrency/unless-aborted.ts'
 import { consume } from '../read/consume.ts'
 import { type PartitionColumns, partitionColumnsOf } from '../read/record-json.ts'
 import type { SelectedBatch } from '../read/record-pass.ts'

@@ -1,6 +1,6 @@
 /** An export has no topic id, so its records are the evidence that a partition is still the one that was exported. */
-import { mapInChunks } from '../../concurrency/map-in-chunks.ts'
-import { OffsetOutOfRangeError } from '../../errors.ts'
+import { mapInChunks } from '../../base/concurrency/map-in-chunks.ts'
+import { OffsetOutOfRangeError } from '../../base/errors.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { RecordSource, SourceSelection } from '../read/record-source.ts'
 import {

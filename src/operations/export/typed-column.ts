@@ -1,6 +1,6 @@
 import type { SchemaElement } from 'hyparquet'
 import assert from 'node:assert'
-import { afterValue, LETTER_N, OPEN_LIST } from '../../text/json-scan.ts'
+import { afterValue, LETTER_N, OPEN_LIST } from '../../base/text/json-scan.ts'
 import { type ColumnType, type RecordType, TypedValue } from '../decode/column-type.ts'
 import { ABSENT, JsonMembers } from '../decode/json-members.ts'
 import { JsonValue } from '../decode/json-text.ts'

@@ -1,6 +1,6 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { ReplayedGroup } from '../../internal-topics/groups/replay.ts'
-import { naturalOrder } from '../../text/natural-order.ts'
+import { naturalOrder } from '../../base/text/natural-order.ts'
 import type { FoundGroups, GroupToReset } from './plan.ts'
 
 type KnownGroup = GroupToReset & Pick<ReplayedGroup, 'type' | 'protocolType'>

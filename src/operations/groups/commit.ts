@@ -1,6 +1,6 @@
-import { ZERO_UUID } from '../../bytes/uuid.ts'
-import { groupBy } from '../../collections/group-by.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import { ZERO_UUID } from '../../base/bytes/uuid.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { offsetRecord } from '../../internal-topics/groups/offset-record.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import {

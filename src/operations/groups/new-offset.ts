@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Whereabouts } from '../../internal-topics/placement/node-layout.ts'
 import { whereaboutsText } from '../../internal-topics/placement/notes.ts'
 import { partitionFolderName, type TopicPartition } from '../../storage/index.ts'

@@ -6,11 +6,11 @@
  *
  * Kafka: tools/consumer/group/CsvUtils.java
  */
-import { asBuffer, Views } from '../../bytes/views.ts'
-import { groupBy } from '../../collections/group-by.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import { asBuffer, Views } from '../../base/bytes/views.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { TopicPartition } from '../../storage/index.ts'
-import { readTextFile } from '../../text/text-file.ts'
+import { readTextFile } from '../../base/text/text-file.ts'
 import { type CsvDialect, DELIMITERS, dialectOf } from '../input/csv/dialect.ts'
 import { CsvFields } from '../input/csv/fields.ts'
 import { quoted } from '../input/record.ts'

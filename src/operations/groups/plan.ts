@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { TopicPartition } from '../../storage/index.ts'

@@ -1,5 +1,5 @@
-import { groupBy } from '../../collections/group-by.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
 import { ensureNoBroker } from '../../storage/index.ts'
 import { livePartitions, type NodePaths } from '../locate/nodes.ts'

@@ -1,4 +1,4 @@
-import { InvalidArgumentError, type KafkatsError } from '../../errors.ts'
+import { InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
 import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
 import { GroupReplay, type ReplayedGroup } from '../../internal-topics/groups/replay.ts'
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'

@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import type { Log } from '../../storage/index.ts'
 import { inspectLog } from '../locate/partition-log.ts'

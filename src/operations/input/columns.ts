@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { COLUMNS, UNDECODED } from '../export/row.ts'
 import { listed, quoted } from './record.ts'
 

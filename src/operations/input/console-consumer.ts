@@ -1,5 +1,5 @@
-import type { Views } from '../../bytes/views.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import type { Views } from '../../base/bytes/views.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Headers, InputRecord, InputTable } from '../../records/input-table.ts'
 import type { Encoding, Encodings } from '../read/record-json.ts'
 import { decodeBytes } from './encoding.ts'

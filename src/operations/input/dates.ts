@@ -1,5 +1,5 @@
-import { InvalidArgumentError } from '../../errors.ts'
-import { parseDateTime } from '../../text/date-time.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { parseDateTime } from '../../base/text/date-time.ts'
 import { quoted } from './record.ts'
 
 export const DATE_ORDERS = ['dmy', 'mdy'] as const

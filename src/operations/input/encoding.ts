@@ -1,5 +1,5 @@
-import { asBuffer } from '../../bytes/views.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import { asBuffer } from '../../base/bytes/views.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Encoding } from '../read/record-json.ts'
 
 /** A large text is decoded in pieces, because a string has at most 512 MiB. */

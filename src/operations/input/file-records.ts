@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { ImportDecisions } from './decisions.ts'
 import type { ImportFile } from './files.ts'
 import type { ImportFormat } from './format-names.ts'

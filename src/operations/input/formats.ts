@@ -1,4 +1,4 @@
-import { InvalidArgumentError, InvalidInputError } from '../../errors.ts'
+import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { ConsoleReader, isConsoleOutput } from './console-consumer.ts'
 import type { CsvOptions } from './csv/dialect.ts'
 import { CsvReader } from './csv/reader.ts'

@@ -1,4 +1,4 @@
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { DecodingOptions } from '../decode/decoding.ts'
 import type { ExportFormat } from '../export/destination.ts'
 import type { Encodings } from '../read/record-json.ts'

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream'
-import { InvalidInputError } from '../../errors.ts'
-import { throwIfMachineFailure } from '../../machine-failure.ts'
+import { InvalidInputError } from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import { type DateOrder, YearLastDates } from './dates.ts'
 import type { ImportDecisions } from './decisions.ts'

@@ -1,12 +1,12 @@
 import { closeSync, createReadStream, fstatSync, openSync, ReadStream, readSync } from 'node:fs'
 import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
-import { yieldEvery } from '../../concurrency/yield-every.ts'
-import { InvalidArgumentError, InvalidInputError } from '../../errors.ts'
-import { throwIfMachineFailure } from '../../machine-failure.ts'
-import { messageOf } from '../../platform/system-errors.ts'
+import { yieldEvery } from '../../base/concurrency/yield-every.ts'
+import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
 import { acquireIoBuffer, releaseIoBuffer } from '../../storage/index.ts'
-import { isGzip } from '../../text/text-file.ts'
+import { isGzip } from '../../base/text/text-file.ts'
 
 const CHUNK_BYTES = 256 * 1024
 const GZIP_FIRST_BYTE = 0x1f

@@ -1,7 +1,7 @@
-import { InvalidInputError } from '../../errors.ts'
+import { InvalidInputError } from '../../base/errors.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { parsePartitionFolder } from '../../storage/index.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** Which records to take if they name their partitions. */
 export type PartitionChoice =

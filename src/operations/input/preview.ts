@@ -1,4 +1,4 @@
-import { asBuffer } from '../../bytes/views.ts'
+import { asBuffer } from '../../base/bytes/views.ts'
 import { type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { encodeBytes } from '../read/record-json.ts'
 import type { RecordGroup, RecordGroups } from './record.ts'

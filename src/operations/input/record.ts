@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { type Headers, type InputRows, type InputTable, VALUE } from '../../records/input-table.ts'
 
 export const NO_HEADERS: Headers = []

@@ -1,6 +1,6 @@
-import { copyRange, padded } from '../../bytes/copy-range.ts'
-import { grownBuffer } from '../../bytes/grown-buffer.ts'
-import { Views } from '../../bytes/views.ts'
+import { copyRange, padded } from '../../base/bytes/copy-range.ts'
+import { grownBuffer } from '../../base/bytes/grown-buffer.ts'
+import { Views } from '../../base/bytes/views.ts'
 import type { Field, InputTable } from '../../records/input-table.ts'
 
 const QUOTE = 0x22

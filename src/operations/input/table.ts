@@ -1,5 +1,5 @@
-import { asBuffer } from '../../bytes/views.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import { asBuffer } from '../../base/bytes/views.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { type Headers, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { partitionNameOf } from '../export/partition-name.ts'
 import type { Encoding, Encodings } from '../read/record-json.ts'

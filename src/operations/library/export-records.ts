@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { columnKindsOf } from '../export/column-kinds.ts'
 import {
   EXPORT_FORMATS,

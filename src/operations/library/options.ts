@@ -1,5 +1,5 @@
-import { InvalidArgumentError } from '../../errors.ts'
-import { checkOptionNames, type OptionNames } from '../../text/option-names.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { checkOptionNames, type OptionNames } from '../../base/text/option-names.ts'
 import type { TopicChoice } from '../locate/source.ts'
 
 const COMMON = 'signal onProgress onNote topic partition'

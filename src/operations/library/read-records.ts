@@ -1,6 +1,6 @@
-import { KafkatsError } from '../../errors.ts'
+import { KafkatsError } from '../../base/errors.ts'
 import type { LogRecord } from '../../records/record.ts'
-import { parseJsonExact } from '../../text/exact-json.ts'
+import { parseJsonExact } from '../../base/text/exact-json.ts'
 import type { Source } from '../locate/source.ts'
 import { yieldToEventLoop } from '../operation.ts'
 import { consume } from '../read/consume.ts'

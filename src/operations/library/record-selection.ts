@@ -1,4 +1,4 @@
-import { CorruptBatchError, InvalidArgumentError } from '../../errors.ts'
+import { CorruptBatchError, InvalidArgumentError } from '../../base/errors.ts'
 import { decodingOf, type DecodingOptions } from '../decode/decoding.ts'
 import type { Source } from '../locate/source.ts'
 import { parseCondition } from '../read/condition-syntax.ts'

@@ -1,5 +1,5 @@
 import { availableParallelism } from 'node:os'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { diskFileSystem } from '../../storage/index.ts'
 import type { PartitionError } from '../error-json.ts'
 import { Source, type TopicChoice } from '../locate/source.ts'

@@ -1,4 +1,4 @@
-import { CorruptObjectError, KafkatsError } from '../../errors.ts'
+import { CorruptObjectError, KafkatsError } from '../../base/errors.ts'
 import { type OpenedSource, openSource } from '../mount/open-source.ts'
 import { type OperationOptions, passErrors, type SummaryOptions, walkToEnd } from '../operation.ts'
 import { checkedPaths, type FunctionName } from './options.ts'

@@ -1,6 +1,6 @@
 import { basename, join, resolve } from 'node:path'
-import { StorageIoError } from '../../errors.ts'
-import { throwIfMachineFailure } from '../../machine-failure.ts'
+import { StorageIoError } from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import {
   deletableByTime,
   type FileSystem,

@@ -17,7 +17,7 @@ import {
   remedyOf,
 } from '../finding.ts'
 import { falseNames } from '../scan/false-names.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 const UNKNOWN: LoadState = {
   cleanShutdown: false,

@@ -6,7 +6,7 @@ import {
   type MetaProperties,
   parsePartitionFolder,
 } from '../../storage/index.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { FindingReporter } from '../finding.ts'
 import { type Identity, idsHint, namedIds } from './data-root.ts'
 import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'

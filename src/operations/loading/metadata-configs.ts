@@ -3,7 +3,7 @@ import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
 import { TOPIC_CONFIGS, topicConfigsAt } from '../../internal-topics/configs/topic-config-table.ts'
 import { type ConfigKey, parseConfigValue } from '../../internal-topics/configs/type.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { FindingReporter } from '../finding.ts'
 import { type LoadedMetadata, nodesIn } from './metadata-log.ts'
 

@@ -1,6 +1,6 @@
 import { basename, dirname, join } from 'node:path'
-import type { KafkatsError } from '../../errors.ts'
-import { isDataError } from '../../machine-failure.ts'
+import type { KafkatsError } from '../../base/errors.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import { walkMetadataFile } from '../../internal-topics/metadata/file.ts'
 import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
 import { isSnapshotFooter, isSnapshotHeader } from '../../internal-topics/metadata/kraft-control.ts'

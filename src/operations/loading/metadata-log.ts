@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path'
-import { MAX_INT64 } from '../../bytes/limits.ts'
-import { CorruptSnapshotError, KafkatsError } from '../../errors.ts'
-import { throwIfMachineFailure } from '../../machine-failure.ts'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { CorruptSnapshotError, KafkatsError } from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { KnownTopics } from '../../internal-topics/folder-name.ts'
 import { isHeldBySnapshot, walkMetadataFile } from '../../internal-topics/metadata/file.ts'
 import {
@@ -26,7 +26,7 @@ import {
 import { type FindingReporter, offsetsAre } from '../finding.ts'
 import type { TopicIdSource } from '../locate/topic-ids.ts'
 import { newestSnapshot, problemWith, readRecords } from './metadata-files.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 

@@ -1,4 +1,4 @@
-import type { KafkatsError } from '../../errors.ts'
+import type { KafkatsError } from '../../base/errors.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { RepairRefusedError } from './refusal.ts'
 import { remedyFor } from './remedy.ts'

@@ -10,7 +10,7 @@ import type { FindingReporter } from '../finding.ts'
 import { type LostPartition, lostPartitionsOf } from '../locate/lost-partitions.ts'
 import { resolvePath } from '../locate/resolve-path.ts'
 import { type LoadedMetadata, loadedNode, type MetadataLogs, topicsOf } from './metadata-log.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { AbsentPartition, NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { absenceNotes } from '../../internal-topics/placement/notes.ts'
 

@@ -4,8 +4,8 @@ import {
   NotAPartitionError,
   PartitionLockedError,
   StorageIoError,
-} from '../../errors.ts'
-import { isDataError } from '../../machine-failure.ts'
+} from '../../base/errors.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import { osErrorCode } from '../../storage/index.ts'
 
 /** Whether an error means that a directory cannot be loaded, rather than that it is locked or was named wrongly. */

@@ -1,5 +1,5 @@
 import { basename, join, resolve } from 'node:path'
-import { CorruptBatchError, CorruptCheckpointError, type KafkatsError } from '../../errors.ts'
+import { CorruptBatchError, CorruptCheckpointError, type KafkatsError } from '../../base/errors.ts'
 import {
   type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,
@@ -18,7 +18,7 @@ import {
   type TopicIdSource,
 } from '../locate/topic-ids.ts'
 import { topicIdsInLogs } from './metadata-log.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /**
  * What to do about a partition that a broker does not load.

@@ -9,8 +9,8 @@ import {
   OffsetOverflowError,
   StorageIoError,
   UnsupportedVersionError,
-} from '../../errors.ts'
-import { throwIfMachineFailure } from '../../machine-failure.ts'
+} from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import {
   type FileSystem,
   Log,

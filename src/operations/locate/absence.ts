@@ -1,5 +1,5 @@
-import { highest, lowest } from '../../collections/highest.ts'
-import { CorruptBatchError, type KafkatsError } from '../../errors.ts'
+import { highest, lowest } from '../../base/collections/highest.ts'
+import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
 import { offsetsAre } from '../finding.ts'
 import { hintFor, REFILL_HINT } from '../hints.ts'
 

@@ -1,4 +1,4 @@
-import { type KafkatsError, NotAPartitionError } from '../../errors.ts'
+import { type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import {
   DELETE_FOLDER_SUFFIX,
   type FileSystem,

@@ -1,9 +1,9 @@
 import { join } from 'node:path'
-import { NotAPartitionError } from '../../errors.ts'
+import { NotAPartitionError } from '../../base/errors.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { type FileSystem, isDataRoot, parseFileName } from '../../storage/index.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** The directory in which partitions are written until they are complete. A process that is killed leaves it. */
 export const UNFINISHED_NAME = 'kafkats-unfinished'

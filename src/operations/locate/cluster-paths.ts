@@ -1,5 +1,5 @@
 import { dirname, resolve } from 'node:path'
-import { groupBy } from '../../collections/group-by.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'

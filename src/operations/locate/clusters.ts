@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { groupBy } from '../../collections/group-by.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
 import { METADATA_FOLDER, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { ifReadable, logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import { nodeLookup } from '../../internal-topics/placement/node-layout.ts'

@@ -1,8 +1,8 @@
 import { basename } from 'node:path'
-import { memoized } from '../../collections/memoized.ts'
+import { memoized } from '../../base/collections/memoized.ts'
 import { damagedRootFiles, PARTITION_METADATA_NAME } from '../../storage/index.ts'
 import { type PartitionPath, sideFilesOf } from './resolve-path.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { mayFindTopicId, noTopicIdHint, siblingsOn } from './topic-ids.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { basename, join, resolve } from 'node:path'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { type FileSystem, isDataRoot, parsePartitionFolder } from '../../storage/index.ts'
 import { refuseNewStranger } from './foreign-folder.ts'
 import { holdsLog, refuseVolume } from './below.ts'

@@ -1,5 +1,5 @@
 import { basename, resolve } from 'node:path'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   diskFileSystem,
   type FileSystem,

@@ -1,5 +1,5 @@
 import { basename, join } from 'node:path'
-import { NotAPartitionError } from '../../errors.ts'
+import { NotAPartitionError } from '../../base/errors.ts'
 import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
 import {
   CLEAN_SHUTDOWN_NAME,

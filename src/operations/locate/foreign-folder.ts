@@ -1,5 +1,5 @@
 import { basename, dirname, resolve } from 'node:path'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { type FileSystem, isDataRoot, parsePartitionFolder } from '../../storage/index.ts'
 import type { NodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { whereaboutsText } from '../../internal-topics/placement/notes.ts'

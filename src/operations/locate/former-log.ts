@@ -1,6 +1,6 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { countWhile } from '../../collections/count-while.ts'
-import { highest } from '../../collections/highest.ts'
+import { countWhile } from '../../base/collections/count-while.ts'
+import { highest } from '../../base/collections/highest.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import {

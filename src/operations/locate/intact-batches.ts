@@ -1,4 +1,4 @@
-import type { KafkatsError } from '../../errors.ts'
+import type { KafkatsError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { type PartitionPath, rootStateOf } from './resolve-path.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'

@@ -1,5 +1,5 @@
 /** What the other nodes of a cluster show to be deleted, although a stale node still has it. */
-import { highest, lowest } from '../../collections/highest.ts'
+import { highest, lowest } from '../../base/collections/highest.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { knownEpochs } from '../scan/header-check.ts'

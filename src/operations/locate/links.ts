@@ -1,6 +1,6 @@
 import { realpathSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { dataRootOf, type FileSystem } from '../../storage/index.ts'
 
 /**

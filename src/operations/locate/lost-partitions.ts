@@ -1,5 +1,5 @@
 import { basename, join, resolve } from 'node:path'
-import { highest } from '../../collections/highest.ts'
+import { highest } from '../../base/collections/highest.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { type FileSystem, isLivePartitionFolder, type TopicPartition } from '../../storage/index.ts'
 import type { ClusterPaths } from './cluster-paths.ts'

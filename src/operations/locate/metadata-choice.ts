@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { CorruptBatchError } from '../../errors.ts'
+import { CorruptBatchError } from '../../base/errors.ts'
 import { METADATA_TOPIC, type MetadataLog } from '../../internal-topics/metadata/log.ts'
 import { readPiecedLog } from '../../internal-topics/metadata/pieced-log.ts'
 import { readReadableMetadata } from '../../internal-topics/metadata/read-metadata-image.ts'

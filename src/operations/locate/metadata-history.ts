@@ -1,4 +1,4 @@
-import { highest } from '../../collections/highest.ts'
+import { highest } from '../../base/collections/highest.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { readAnyMetadataRecord } from '../../protocol/metadata-record.ts'
 import type { MetadataCopy } from './metadata-copy.ts'

@@ -1,6 +1,6 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { countUpTo } from '../../collections/count-while.ts'
-import { highest, lowest } from '../../collections/highest.ts'
+import { countUpTo } from '../../base/collections/count-while.ts'
+import { highest, lowest } from '../../base/collections/highest.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
 import { ifReadable, logDirectoryAt } from '../../internal-topics/placement/directories.ts'

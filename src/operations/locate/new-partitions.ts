@@ -1,6 +1,6 @@
 import { strict as assert } from 'node:assert'
 import { basename, dirname, join, resolve } from 'node:path'
-import { InvalidArgumentError, PartitionLockedError, StorageIoError } from '../../errors.ts'
+import { InvalidArgumentError, PartitionLockedError, StorageIoError } from '../../base/errors.ts'
 import {
   dataRootOf,
   type FileSystem,

@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'

@@ -1,4 +1,4 @@
-import { CorruptBatchError } from '../../errors.ts'
+import { CorruptBatchError } from '../../base/errors.ts'
 import { Log } from '../../storage/index.ts'
 import { rootStateOf, type PartitionPath } from './resolve-path.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'

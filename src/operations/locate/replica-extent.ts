@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { highest } from '../../collections/highest.ts'
-import { isDataError } from '../../machine-failure.ts'
+import { highest } from '../../base/collections/highest.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import { logFileName, LogSegment, segmentBases, type SegmentContext } from '../../storage/index.ts'

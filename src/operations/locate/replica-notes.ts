@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { groupBy } from '../../collections/group-by.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
@@ -7,7 +7,7 @@ import { namesText } from '../../internal-topics/placement/notes.ts'
 import { topicIdIn } from '../../storage/index.ts'
 import { areLevel, lacksOffsets, type PartitionReplicas, type Replica } from './replicas.ts'
 import type { PartitionPath, ResolvedPath } from './resolve-path.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** Says which replicas were chosen, and what the choice leaves out. */
 export function choiceNotes(all: readonly PartitionReplicas[], node: ClusterLayout): string[] {

@@ -1,4 +1,4 @@
-import { groupBy } from '../../collections/group-by.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { segmentBases, topicIdIn, type TopicPartition } from '../../storage/index.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'

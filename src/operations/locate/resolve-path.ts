@@ -1,7 +1,7 @@
 import { realpathSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
-import { NotAPartitionError, StorageIoError } from '../../errors.ts'
+import { NotAPartitionError, StorageIoError } from '../../base/errors.ts'
 import {
   dataRootOf,
   type FileSystem,
@@ -25,7 +25,7 @@ import {
   type NodeLookup,
   nodeLookup,
 } from '../../internal-topics/placement/node-layout.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { refuseRedpanda, refuseVolume } from './below.ts'
 
 /** A partition directory. */

@@ -1,5 +1,5 @@
 import { basename, dirname, join } from 'node:path'
-import { type KafkatsError, NotAPartitionError } from '../../errors.ts'
+import { type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import {
   type FileSuffix,
   type FileSystem,

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
-import { groupBy } from '../../collections/group-by.ts'
-import { InvalidArgumentError, type KafkatsError, NotAPartitionError } from '../../errors.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
+import { InvalidArgumentError, type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { absenceNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import {

@@ -1,7 +1,7 @@
 import { basename, dirname, join } from 'node:path'
-import { groupBy } from '../../collections/group-by.ts'
-import { memoized } from '../../collections/memoized.ts'
-import { CorruptCheckpointError } from '../../errors.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
+import { memoized } from '../../base/collections/memoized.ts'
+import { CorruptCheckpointError } from '../../base/errors.ts'
 import {
   corruptionOf,
   dataRootOf,
@@ -13,7 +13,7 @@ import {
   readPartitionMetadata,
   writePartitionMetadata,
 } from '../../storage/index.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** Topic ids from elsewhere, such as the metadata log of the log directory. */
 export type TopicIdSource = (root: string | undefined, topic: string) => string | undefined

@@ -14,7 +14,7 @@ import {
   parseLogConfig,
   parsePartitionFolder,
 } from '../../storage/index.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** What commands make of the effective configs of a topic. */
 export interface TopicSettings {

@@ -1,5 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { parseUuid } from '../../bytes/uuid.ts'
+import { parseUuid } from '../../base/bytes/uuid.ts'
 import {
   isFolder,
   isLivePartitionFolder,

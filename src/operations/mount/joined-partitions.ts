@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { CorruptObjectError } from '../../errors.ts'
+import { CorruptObjectError } from '../../base/errors.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'

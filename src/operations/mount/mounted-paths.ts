@@ -4,7 +4,7 @@ import {
   InvalidArgumentError,
   type KafkatsError,
   NotAPartitionError,
-} from '../../errors.ts'
+} from '../../base/errors.ts'
 import {
   diskFileSystem,
   type FileSystem,

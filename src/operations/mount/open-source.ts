@@ -1,4 +1,4 @@
-import { CorruptBatchError, InvalidArgumentError, type KafkatsError } from '../../errors.ts'
+import { CorruptBatchError, InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
 import { diskFileSystem, inStoredCase } from '../../storage/index.ts'
 import { FROM_ANY_REPLICA } from '../hints.ts'
 import { Source, type SourceOptions } from '../locate/source.ts'

@@ -1,5 +1,9 @@
 import { basename, dirname, join, parse, relative, resolve, sep } from 'node:path'
-import { type CorruptObjectError, InvalidArgumentError, type KafkatsError } from '../../errors.ts'
+import {
+  type CorruptObjectError,
+  InvalidArgumentError,
+  type KafkatsError,
+} from '../../base/errors.ts'
 import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
 import {
   type FileSystem,

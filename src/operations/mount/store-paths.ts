@@ -1,7 +1,7 @@
 /** What can be told of a path without loading the code for buckets and archives, which ordinary commands do not pay for. */
 import { statSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
-import { InvalidArgumentError, NotAPartitionError } from '../../errors.ts'
+import { InvalidArgumentError, NotAPartitionError } from '../../base/errors.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { type FileSystem, isDataRoot, isFolder, parseFileName } from '../../storage/index.ts'
 import { parseObjectName, WATERMARK_NAME } from '../../tiered/object-names.ts'

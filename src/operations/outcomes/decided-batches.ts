@@ -1,4 +1,4 @@
-import type { KafkatsError } from '../../errors.ts'
+import type { KafkatsError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import { intactBatches } from '../locate/intact-batches.ts'

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { countUpTo } from '../../collections/count-while.ts'
+import { countUpTo } from '../../base/collections/count-while.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import {
   type ProducerSnapshotEntry,

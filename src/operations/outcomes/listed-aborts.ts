@@ -1,8 +1,8 @@
 import { join } from 'node:path'
-import { MAX_INT64 } from '../../bytes/limits.ts'
-import { countUpTo, countWhile } from '../../collections/count-while.ts'
-import { groupBy } from '../../collections/group-by.ts'
-import { highest } from '../../collections/highest.ts'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { countUpTo, countWhile } from '../../base/collections/count-while.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
+import { highest } from '../../base/collections/highest.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import {
   ABORTED_TXN_BYTES,

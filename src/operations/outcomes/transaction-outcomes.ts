@@ -1,4 +1,4 @@
-import { MAX_INT64 } from '../../bytes/limits.ts'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { FileSystem, ProducerSnapshotEntry } from '../../storage/index.ts'
 import type { LogPlace } from '../locate/former-log.ts'

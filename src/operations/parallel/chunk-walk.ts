@@ -1,4 +1,4 @@
-import { KafkatsError } from '../../errors.ts'
+import { KafkatsError } from '../../base/errors.ts'
 import { LOG_OVERHEAD_BYTES, SIZE_POSITION } from '../../records/layout.ts'
 import type { FileSystem, OpenFile } from '../../storage/index.ts'
 import type { BatchesAhead, ChunkBoard, ChunkedLog, ChunkOutcome } from './chunks.ts'

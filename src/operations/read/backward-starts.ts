@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { countWhile } from '../../collections/count-while.ts'
+import { countWhile } from '../../base/collections/count-while.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { logFileName, LogSegment, type SegmentContext } from '../../storage/index.ts'
 

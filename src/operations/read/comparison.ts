@@ -1,5 +1,5 @@
-import { compareDecimals, type Decimal, parseDecimal } from '../../text/decimal-order.ts'
-import { type JsonField, WantedString } from '../../text/json-fields.ts'
+import { compareDecimals, type Decimal, parseDecimal } from '../../base/text/decimal-order.ts'
+import { type JsonField, WantedString } from '../../base/text/json-fields.ts'
 import type { Comparison, Operand } from './condition-syntax.ts'
 
 const DATE_OR_VERSION = /^\d+(?:[-/:T_]|\.\d+[.-])/

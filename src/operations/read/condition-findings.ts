@@ -1,4 +1,4 @@
-import type { JsonField } from '../../text/json-fields.ts'
+import type { JsonField } from '../../base/text/json-fields.ts'
 import type { LateSuspicion, Suspicion } from './condition-suspicions.ts'
 
 export interface RecordPlace {

@@ -1,4 +1,4 @@
-import { JsonField } from '../../text/json-fields.ts'
+import { JsonField } from '../../base/text/json-fields.ts'
 import { comparisonTest } from './comparison.ts'
 import { bareWordsOf, bareWordText, equalityOf, isEquality, type Term } from './condition-slips.ts'
 import type { Comparison } from './condition-syntax.ts'

@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { type MatchOptions, parsePattern, slashesOf } from './pattern.ts'
 
 /**

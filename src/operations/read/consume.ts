@@ -1,11 +1,11 @@
-import { unlessAborted } from '../../concurrency/unless-aborted.ts'
-import { whileWaiting } from '../../concurrency/while-waiting.ts'
-import type { KafkatsError } from '../../errors.ts'
+import { unlessAborted } from '../../base/concurrency/unless-aborted.ts'
+import { whileWaiting } from '../../base/concurrency/while-waiting.ts'
+import type { KafkatsError } from '../../base/errors.ts'
 import { isDamage } from './damage.ts'
 import type { SelectedBatch, SourcePass } from './record-pass.ts'
 import type { RecordSource } from './record-source.ts'
 import type { RecordWindow } from './record-window.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** Smaller batches share a call of `yieldToEventLoop`, which costs more than one of them. */
 const YIELD_AFTER_BYTES = 8 * 1024

@@ -1,4 +1,4 @@
-import type { KafkatsError } from '../../errors.ts'
+import type { KafkatsError } from '../../base/errors.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { consume, type ConsumeOptions } from './consume.ts'
 import { isDamage } from './damage.ts'

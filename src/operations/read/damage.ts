@@ -5,8 +5,8 @@ import {
   InvalidRecordError,
   type KafkatsError,
   UnsupportedCompressionError,
-} from '../../errors.ts'
-import { isMachineFailure } from '../../machine-failure.ts'
+} from '../../base/errors.ts'
+import { isMachineFailure } from '../../base/machine-failure.ts'
 
 /** What a damaged batch throws when its records are read. */
 export function isDamage(error: unknown): error is KafkatsError {

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { countWhile } from '../../collections/count-while.ts'
-import { CorruptSnapshotError } from '../../errors.ts'
+import { countWhile } from '../../base/collections/count-while.ts'
+import { CorruptSnapshotError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import {
   ABORTED_TXN_BYTES,

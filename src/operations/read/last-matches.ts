@@ -1,4 +1,4 @@
-import { OffsetOutOfRangeError } from '../../errors.ts'
+import { OffsetOutOfRangeError } from '../../base/errors.ts'
 import { SegmentsChanged } from '../../storage/index.ts'
 import { isDamage } from './damage.ts'
 import type { SourcePass } from './record-pass.ts'

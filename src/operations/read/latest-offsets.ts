@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { freeBuffer } from '../../bytes/free-buffer.ts'
+import { freeBuffer } from '../../base/bytes/free-buffer.ts'
 
 /** A slot has three words of the key's hash, of which the first is never 0, and two of the offset. */
 const SLOT_WORDS = 5

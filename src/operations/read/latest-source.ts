@@ -1,4 +1,4 @@
-import { countWhile } from '../../collections/count-while.ts'
+import { countWhile } from '../../base/collections/count-while.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { yieldToEventLoop } from '../operation.ts'

@@ -1,5 +1,5 @@
-import { highest } from '../../collections/highest.ts'
-import type { KafkatsError } from '../../errors.ts'
+import { highest } from '../../base/collections/highest.ts'
+import type { KafkatsError } from '../../base/errors.ts'
 import { type Absence, absenceText, lossError, reportedPart } from '../locate/absence.ts'
 import { MissingOffsets } from '../locate/missing-offsets.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'

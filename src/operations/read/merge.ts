@@ -1,4 +1,4 @@
-import { countWhile } from '../../collections/count-while.ts'
+import { countWhile } from '../../base/collections/count-while.ts'
 import { isDamage } from './damage.ts'
 import { lastOffsets } from './last-matches.ts'
 import type { ReadEvent, SelectedBatch, SourcePass } from './record-pass.ts'

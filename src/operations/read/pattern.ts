@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 
 /** How the text of a pattern or a condition is taken. */
 export interface MatchOptions {

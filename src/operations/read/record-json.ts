@@ -1,8 +1,13 @@
 import { type DecodedRecord, decodeInternalRecord } from '../../internal-topics/internal-records.ts'
 import type { InternalDecoder } from '../../internal-topics/internal-topics.ts'
 import { isUtf8 } from 'node:buffer'
-import { ByteEscapes, TextBuffer } from '../../text/text-buffer.ts'
-import { encodedPieces, fixedPieces, LARGE_BYTES, pieceEscaper } from '../../text/text-pieces.ts'
+import { ByteEscapes, TextBuffer } from '../../base/text/text-buffer.ts'
+import {
+  encodedPieces,
+  fixedPieces,
+  LARGE_BYTES,
+  pieceEscaper,
+} from '../../base/text/text-pieces.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { parsePartitionFolder, partitionFolderName } from '../../storage/index.ts'
 import { type ByteRange, RecordView, type RecordContext } from './record-view.ts'

@@ -1,4 +1,4 @@
-import type { KafkatsError } from '../../errors.ts'
+import type { KafkatsError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import type { RecordBatch } from '../../records/record-batch.ts'

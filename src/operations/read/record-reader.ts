@@ -1,6 +1,10 @@
 import { join } from 'node:path'
-import { highest, lowest } from '../../collections/highest.ts'
-import { CorruptIndexError, CorruptSnapshotError, OffsetOutOfRangeError } from '../../errors.ts'
+import { highest, lowest } from '../../base/collections/highest.ts'
+import {
+  CorruptIndexError,
+  CorruptSnapshotError,
+  OffsetOutOfRangeError,
+} from '../../base/errors.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import {
   type FileSystem,

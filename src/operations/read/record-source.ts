@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { OffsetOutOfRangeError } from '../../errors.ts'
+import { OffsetOutOfRangeError } from '../../base/errors.ts'
 import { hasLiveWriter, LOG_SUFFIX, offsetOfFileName } from '../../storage/index.ts'
 import { rootStateOf, type PartitionPath } from '../locate/resolve-path.ts'
 import type { Source } from '../locate/source.ts'

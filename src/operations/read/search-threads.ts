@@ -7,7 +7,7 @@ import {
   SIZE_POSITION,
 } from '../../records/layout.ts'
 import { diskFileSystem } from '../../storage/index.ts'
-import { workerEntry } from '../../platform/worker-entry.ts'
+import { workerEntry } from '../../base/platform/worker-entry.ts'
 import { startOptionalWorker, stopWorkers } from '../parallel/workers.ts'
 import { ChunkWorker, outcomeOf } from '../parallel/chunk-walk.ts'
 import { CHUNK_BYTES, ChunkBoard, type ChunkedLog, planChunks } from '../parallel/chunks.ts'

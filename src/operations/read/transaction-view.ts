@@ -1,4 +1,4 @@
-import { lowest } from '../../collections/highest.ts'
+import { lowest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { SegmentContext } from '../../storage/index.ts'
 import type { LogPlace } from '../locate/former-log.ts'

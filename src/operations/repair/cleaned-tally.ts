@@ -1,4 +1,4 @@
-import { asBuffer } from '../../bytes/views.ts'
+import { asBuffer } from '../../base/bytes/views.ts'
 import { SIZE_POSITION, LOG_OVERHEAD_BYTES, MAGIC_POSITION } from '../../records/layout.ts'
 import {
   CLEANED_SUFFIX,

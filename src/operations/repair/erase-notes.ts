@@ -7,7 +7,7 @@ import {
   parseFileName,
   parsePartitionFolder,
 } from '../../storage/index.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
 import { isUtf8 } from 'node:buffer'

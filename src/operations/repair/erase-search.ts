@@ -1,4 +1,4 @@
-import { InvalidArgumentError, type KafkatsError } from '../../errors.ts'
+import { InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { isDamage } from '../read/damage.ts'
 import type { RecordFilter } from '../read/filter.ts'

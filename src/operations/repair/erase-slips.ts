@@ -1,5 +1,5 @@
-import { InvalidArgumentError } from '../../errors.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import {
   type BareWord,
   bareWordsOf,

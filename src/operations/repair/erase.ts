@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { type Erasure, type FileSystem, segmentBases, SwapView } from '../../storage/index.ts'
 import { knownEpochs } from '../scan/header-check.ts'

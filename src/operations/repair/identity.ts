@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path'
-import { isReservedUuid, parseUuid, randomUuid } from '../../bytes/uuid.ts'
-import { CorruptCheckpointError, InvalidArgumentError } from '../../errors.ts'
+import { isReservedUuid, parseUuid, randomUuid } from '../../base/bytes/uuid.ts'
+import { CorruptCheckpointError, InvalidArgumentError } from '../../base/errors.ts'
 import {
   corruptionOf,
   diskFileSystem,
@@ -15,7 +15,7 @@ import { commonId, idsBeside } from '../loading/log-directories.ts'
 import { shownPath, type RepairTarget } from './result.ts'
 import type { RebuiltSideFiles } from './side-files.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** The ids of a node and its cluster that the user has named. */
 interface GivenIds {

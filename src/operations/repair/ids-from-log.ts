@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { randomUuid } from '../../bytes/uuid.ts'
+import { randomUuid } from '../../base/bytes/uuid.ts'
 import { readDamagedMetadata } from '../../internal-topics/metadata/damaged-log.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'

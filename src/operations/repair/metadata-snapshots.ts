@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import { basename, join } from 'node:path'
-import { CorruptSnapshotError, InvalidArgumentError } from '../../errors.ts'
+import { CorruptSnapshotError, InvalidArgumentError } from '../../base/errors.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { type SnapshotFile, snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
 import { type FileSystem, replaceFile, segmentBases } from '../../storage/index.ts'

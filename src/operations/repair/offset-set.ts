@@ -1,4 +1,4 @@
-import { countWhile } from '../../collections/count-while.ts'
+import { countWhile } from '../../base/collections/count-while.ts'
 
 /** Both ends are included. */
 export interface OffsetRange {

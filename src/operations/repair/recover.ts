@@ -17,7 +17,7 @@ import { RepairThreads } from './threads.ts'
 import { ValidFiles } from './valid-files.ts'
 import { withWriter } from './writer-pass.ts'
 import { refuseUnusableSnapshot } from './metadata-snapshots.ts'
-import { throwIfMachineFailure } from '../../machine-failure.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 
 export interface RecoverOptions extends RepairOptions {
   /** Offsets below it are trusted; by default the log directory's recovery point, else 0. */

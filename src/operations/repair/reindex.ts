@@ -9,7 +9,7 @@ import {
   CorruptSnapshotError,
   InvalidRecordError,
   type KafkatsError,
-} from '../../errors.ts'
+} from '../../base/errors.ts'
 import {
   backupFolderIn,
   corruptionOf,
@@ -50,7 +50,7 @@ import {
   type TopicIds,
 } from './side-files.ts'
 import { RepairThreads } from './threads.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { hasRemoteOffsets } from './tiered.ts'
 import { withLocks } from './writer-pass.ts'
 

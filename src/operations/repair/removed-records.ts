@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { isDataError } from '../../machine-failure.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import { type FileSystem, logFileName, segmentBases } from '../../storage/index.ts'
 import { RecordReader } from '../read/record-reader.ts'
 import type { RemovedRecords } from './result.ts'

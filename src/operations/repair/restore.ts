@@ -1,5 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { InvalidInputError, KafkatsError } from '../../errors.ts'
+import { InvalidInputError, KafkatsError } from '../../base/errors.ts'
 import {
   BACKUP_FOLDER_PREFIX,
   BACKUP_MANIFEST_NAME,
@@ -24,7 +24,7 @@ import {
   RootSession,
   inStoredCase,
 } from '../../storage/index.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { RecordReader } from '../read/record-reader.ts'
 import { refuseLinkOutOfRoot } from '../locate/links.ts'
 import { isUnfinished, settleRenames } from './interrupted.ts'

@@ -1,5 +1,5 @@
 import { basename, join } from 'node:path'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   type ConfigProperties,
   deletableByLogStart,

@@ -1,6 +1,6 @@
 import { basename, dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { isDataError } from '../../machine-failure.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import {
   DEFAULT_PRODUCER_ID_EXPIRATION_MS,
   DELETED_SUFFIX,

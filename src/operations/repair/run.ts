@@ -1,5 +1,5 @@
 import { basename, dirname, join } from 'node:path'
-import { PartitionLockedError, StorageIoError } from '../../errors.ts'
+import { PartitionLockedError, StorageIoError } from '../../base/errors.ts'
 import { fingerprint } from '../loading/fingerprint.ts'
 import { heldBySnapshot } from '../loading/metadata-files.ts'
 import { RepairRefusedError } from '../loading/refusal.ts'

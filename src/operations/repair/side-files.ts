@@ -1,7 +1,7 @@
 import { basename, join } from 'node:path'
-import { parseUuid, ZERO_UUID } from '../../bytes/uuid.ts'
+import { parseUuid, ZERO_UUID } from '../../base/bytes/uuid.ts'
 import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
-import { type CorruptCheckpointError, InvalidArgumentError } from '../../errors.ts'
+import { type CorruptCheckpointError, InvalidArgumentError } from '../../base/errors.ts'
 import {
   corruptionOf,
   dataRootOf,
@@ -30,7 +30,7 @@ import {
   type TopicIdSource,
 } from '../locate/topic-ids.ts'
 import { shownPath, type RepairFinding, type RepairTarget } from './result.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** Where the topic id comes from that a damaged `partition.metadata` no longer names. */
 export interface TopicIds {

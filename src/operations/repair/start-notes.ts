@@ -1,6 +1,6 @@
 import { basename } from 'node:path'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { PartitionError } from '../error-json.ts'
 import { strayProblem } from '../loading/strays.ts'
 import type { Source } from '../locate/source.ts'

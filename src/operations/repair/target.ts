@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   dataRootOf,
   DELETE_FOLDER_SUFFIX,

@@ -16,7 +16,7 @@ import {
 import type { VerifyUnit } from '../verify/ahead.ts'
 import { ChunkWorker, LogChunks } from '../parallel/chunk-walk.ts'
 import { CHUNK_BYTES, ChunkBoard, planChunks, THREADS_FROM_BYTES } from '../parallel/chunks.ts'
-import { workerEntry } from '../../platform/worker-entry.ts'
+import { workerEntry } from '../../base/platform/worker-entry.ts'
 
 /** After this long the walk no longer waits for a thread to finish a chunk. */
 const PATIENCE_MS = 10_000

@@ -1,5 +1,5 @@
 import { basename, join } from 'node:path'
-import { InvalidArgumentError, OffsetOutOfRangeError } from '../../errors.ts'
+import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import {
   checkpointedName,
   type ConfigProperties,
@@ -17,7 +17,7 @@ import { lowerCleanerCheckpoint, updateCheckpoint, withWriter } from './writer-p
 import { targetTiering } from './tiered.ts'
 import type { Tiering } from '../../internal-topics/placement/tiering.ts'
 import { knownEpochs } from '../scan/header-check.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { removeLaterSnapshots } from './metadata-snapshots.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { highest } from '../../collections/highest.ts'
+import { highest } from '../../base/collections/highest.ts'
 import {
   type BackupManifest,
   type FileSystem,

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
-import { KafkatsError, NotAPartitionError } from '../../errors.ts'
+import { KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import { needLog, type PartitionPath } from '../locate/resolve-path.ts'
 import { byTopicAndNumber, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import type { OpenedSource } from '../mount/open-source.ts'
@@ -24,7 +24,7 @@ import { FindingList, type FoundList } from '../finding-list.ts'
 import { partitionPicture, type PartitionPicture } from './partition.ts'
 import { lastSamples } from './samples.ts'
 import { WatchedLog } from './watched-log.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** Of a log directory this many partitions are drawn: first those with something wrong, then the largest. */
 const MAX_PICTURES = 30

@@ -1,4 +1,4 @@
-import type { KafkatsError } from '../../errors.ts'
+import type { KafkatsError } from '../../base/errors.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { segmentEntries, segmentIndexes } from '../dump/index-entries.ts'
 import { inspectLog } from '../locate/partition-log.ts'

@@ -1,5 +1,5 @@
-import { highest } from '../../collections/highest.ts'
-import { isDataError } from '../../machine-failure.ts'
+import { highest } from '../../base/collections/highest.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { type PartitionPath, rootStateOf } from '../locate/resolve-path.ts'
 import type { LogWalk } from '../scan/log-walk.ts'

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { ExportFile } from '../export/file.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { isDataError } from '../../machine-failure.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import {
   type FileSystem,

@@ -8,8 +8,8 @@ import {
   RECORD_BATCH_OVERHEAD,
   SIZE_POSITION,
 } from '../../records/layout.ts'
-import { CorruptObjectError } from '../../errors.ts'
-import { MAX_INT64 } from '../../bytes/limits.ts'
+import { CorruptObjectError } from '../../base/errors.ts'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import {
   type FileSystem,
   ForwardingFile,

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { isDataError } from '../../machine-failure.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'

@@ -1,4 +1,4 @@
-import { highest } from '../../collections/highest.ts'
+import { highest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
 import { readControlRecordType } from '../../records/control-record.ts'
 import type { ProducerSnapshotEntry } from '../../storage/index.ts'

@@ -4,10 +4,10 @@ import {
   NotAPartitionError,
   StorageIoError,
   UnsupportedCompressionError,
-} from '../../errors.ts'
-import { throwIfMachineFailure } from '../../machine-failure.ts'
+} from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
-import { MAX_INT64 } from '../../bytes/limits.ts'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { MAX_OFFSET_DELTA, OFFSET_POSITION, SIZE_POSITION } from '../../records/layout.ts'
 import type { RecordBatch } from '../../records/record-batch.ts'
 import {

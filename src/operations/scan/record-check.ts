@@ -2,8 +2,8 @@ import {
   CompressionFailedError,
   CorruptBatchError,
   DecompressedTooLargeError,
-} from '../../errors.ts'
-import { isDataError } from '../../machine-failure.ts'
+} from '../../base/errors.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import { NO_TIMESTAMP, type Batch } from '../../records/batch.ts'
 import { COMPRESSION_TYPES, DEFAULT_MAX_DECOMPRESSED_BYTES } from '../../records/compression.ts'
 import { readControlRecordType, readEndTransactionMarker } from '../../records/control-record.ts'

@@ -1,4 +1,4 @@
-import { CorruptBatchError } from '../../errors.ts'
+import { CorruptBatchError } from '../../base/errors.ts'
 import type { LogSegment } from '../../storage/index.ts'
 
 /** The record of a segment with the largest timestamp. */

@@ -1,6 +1,6 @@
 import { basename, dirname } from 'node:path'
-import { CorruptBatchError, CorruptIndexError, type KafkatsError } from '../../errors.ts'
-import { isDataError } from '../../machine-failure.ts'
+import { CorruptBatchError, CorruptIndexError, type KafkatsError } from '../../base/errors.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import { batchAt, offsetAfter } from '../../records/batches.ts'
 import { MAGIC_VALUE_V2, MAX_OFFSET_DELTA, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import {

@@ -1,5 +1,5 @@
-import { decodeVarint } from '../../bytes/varint.ts'
-import { InvalidRecordError } from '../../errors.ts'
+import { decodeVarint } from '../../base/bytes/varint.ts'
+import { InvalidRecordError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import {

@@ -1,4 +1,4 @@
-import { InvalidArgumentError, OffsetOutOfRangeError } from '../../errors.ts'
+import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import {
   type FileSystem,
   hasLiveWriter,

@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net'
 import type { Writable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ConnectionLostError, InvalidArgumentError } from '../../errors.ts'
+import { ConnectionLostError, InvalidArgumentError } from '../../base/errors.ts'
 import {
   canSendfile,
   type FileSystem,
@@ -9,7 +9,7 @@ import {
   transfer,
   type TransferMethod,
 } from '../../storage/index.ts'
-import { systemErrorReason } from '../../platform/system-errors.ts'
+import { systemErrorReason } from '../../base/platform/system-errors.ts'
 import type { StreamPlan, StreamRange } from './plan.ts'
 
 /** What was sent, and how fast. */

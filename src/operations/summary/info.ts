@@ -1,8 +1,8 @@
 import { basename, dirname, join } from 'node:path'
-import { type KafkatsError, NotAPartitionError } from '../../errors.ts'
+import { type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { levelName, METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
-import { showsLocks } from '../../platform/system.ts'
+import { showsLocks } from '../../base/platform/system.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   hasLiveWriter,
@@ -30,7 +30,7 @@ import { zooKeeperReleases } from '../verify/writer-era.ts'
 import { attempt } from '../attempt.ts'
 import { logBytesIn } from './log-bytes.ts'
 import { segmentStats } from './segment-stats.ts'
-import { bashQuoted, shellQuoted } from '../../text/shell-quoted.ts'
+import { bashQuoted, shellQuoted } from '../../base/text/shell-quoted.ts'
 import { livePartitions, needDataRoot } from '../locate/nodes.ts'
 import { placementNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { expiryText, expiryTimeOf } from '../loading/expiry.ts'

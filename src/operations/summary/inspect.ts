@@ -1,4 +1,4 @@
-import type { KafkatsError } from '../../errors.ts'
+import type { KafkatsError } from '../../base/errors.ts'
 import type { Log } from '../../storage/index.ts'
 import { inspectLog } from '../locate/partition-log.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'

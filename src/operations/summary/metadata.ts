@@ -5,7 +5,7 @@ import type { NewerRecords } from '../../internal-topics/metadata/newer-records.
 import type { LogEnd } from '../../internal-topics/metadata/observed-log.ts'
 import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   damageOf,
   type FileSystem,

@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import type { CorruptBatchError } from '../../errors.ts'
+import type { CorruptBatchError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchFrom, type FileSystem, hasLiveWriter } from '../../storage/index.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'

@@ -1,4 +1,4 @@
-import { highest } from '../../collections/highest.ts'
+import { highest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
 import { NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import type { LogRecord } from '../../records/record.ts'

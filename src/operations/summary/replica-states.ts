@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { groupBy } from '../../collections/group-by.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { namesText, remoteNotes } from '../../internal-topics/placement/notes.ts'

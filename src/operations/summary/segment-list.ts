@@ -1,5 +1,5 @@
 import { dirname, resolve } from 'node:path'
-import { KafkatsError } from '../../errors.ts'
+import { KafkatsError } from '../../base/errors.ts'
 import { findSegments, type SegmentFiles } from '../locate/segment-files.ts'
 import type { Source } from '../locate/source.ts'
 import { countedAfter, type OperationOptions, walkToEnd } from '../operation.ts'

@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import type { KafkatsError } from '../../errors.ts'
+import type { KafkatsError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { COMPRESSION_TYPES, decompress, type CompressionType } from '../../records/compression.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'

@@ -1,5 +1,5 @@
 import { Worker } from 'node:worker_threads'
-import { workerEntry } from '../../platform/worker-entry.ts'
+import { workerEntry } from '../../base/platform/worker-entry.ts'
 import { stopWorkers } from '../parallel/workers.ts'
 import type { StatsState } from './stats.ts'
 

@@ -1,4 +1,4 @@
-import type { KafkatsError } from '../../errors.ts'
+import type { KafkatsError } from '../../base/errors.ts'
 import { COMPRESSION_TYPES, type CompressionType } from '../../records/compression.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import { RecordBatch } from '../../records/record-batch.ts'

@@ -1,5 +1,5 @@
 import { dirname, join } from 'node:path'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
 import { quorumOf } from '../../internal-topics/metadata/quorum.ts'
 import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'

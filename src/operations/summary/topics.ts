@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
-import { KafkatsError } from '../../errors.ts'
+import { KafkatsError } from '../../base/errors.ts'
 import { type Log, parseLogConfig } from '../../storage/index.ts'
 import { openToInspect } from '../locate/partition-log.ts'
 import { type PartitionPath, sideFilesOf } from '../locate/resolve-path.ts'

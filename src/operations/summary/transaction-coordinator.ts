@@ -1,4 +1,4 @@
-import { isDataError } from '../../machine-failure.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { livePartitions, needDataRoot } from '../locate/nodes.ts'
 import { type PartitionPath, resolvePath } from '../locate/resolve-path.ts'

@@ -1,8 +1,8 @@
 import { TRANSACTION_STATES } from '../../internal-topics/transaction-states.ts'
 import { readTransactionRecord } from '../../protocol/coordinator-record.ts'
 import type { TransactionLogValue } from '../../protocol/messages/transaction-log-value.ts'
-import type { KafkatsError } from '../../errors.ts'
-import { isDataError } from '../../machine-failure.ts'
+import type { KafkatsError } from '../../base/errors.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import { intactBatches } from '../locate/intact-batches.ts'
 

@@ -1,4 +1,4 @@
-import { int64At } from '../../bytes/int64.ts'
+import { int64At } from '../../base/bytes/int64.ts'
 import { type OpenFile, usedSlots } from '../../storage/index.ts'
 
 const CHUNK_ENTRIES = 5000

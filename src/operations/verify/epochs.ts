@@ -1,4 +1,4 @@
-import { isDataError } from '../../machine-failure.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import {
   encodeCheckpoint,
   type EpochEntry,

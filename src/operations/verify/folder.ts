@@ -1,5 +1,5 @@
 import { basename, join, resolve } from 'node:path'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import {
   type FileSuffix,
   type FileSystem,
@@ -18,7 +18,7 @@ import type { FindingReporter } from '../finding.ts'
 import { holdsLog } from '../locate/below.ts'
 import { believedHeaders } from '../scan/believed-headers.ts'
 import { reportUnchecked } from './unchecked.ts'
-import { hasWindowsShell } from '../../platform/user.ts'
+import { hasWindowsShell } from '../../base/platform/user.ts'
 
 /** Not part of a log: a KRaft quorum's own file, and what kafkats puts into a partition directory. */
 const KNOWN_NAMES = new Set(['quorum-state', '.lock'])

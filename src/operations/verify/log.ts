@@ -1,4 +1,4 @@
-import { MAX_INT32 } from '../../bytes/limits.ts'
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import {

@@ -1,7 +1,7 @@
 import { realpathSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import { groupBy } from '../../collections/group-by.ts'
-import { NotAPartitionError } from '../../errors.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
+import { NotAPartitionError } from '../../base/errors.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import {
   BACKUP_FOLDER_PREFIX,
@@ -13,7 +13,7 @@ import {
   LEADER_EPOCH_CHECKPOINT_NAME,
   parsePartitionFolder,
 } from '../../storage/index.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /**
  * The paths to check, so that the verdict does not depend on how they were named. All entries of a log directory or a partition

@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { groupBy } from '../../collections/group-by.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'

@@ -1,6 +1,6 @@
 import { basename, join, resolve } from 'node:path'
-import { highest } from '../../collections/highest.ts'
-import { CorruptCheckpointError, StorageIoError } from '../../errors.ts'
+import { highest } from '../../base/collections/highest.ts'
+import { CorruptCheckpointError, StorageIoError } from '../../base/errors.ts'
 import {
   type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,

@@ -1,4 +1,4 @@
-import { memoized } from '../../collections/memoized.ts'
+import { memoized } from '../../base/collections/memoized.ts'
 import {
   type FileSystem,
   isPermissionDenied,

@@ -1,4 +1,4 @@
-import { isDataError } from '../../machine-failure.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import {
   readEndTransactionMarker,

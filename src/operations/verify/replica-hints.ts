@@ -1,5 +1,5 @@
 import { dirname, resolve } from 'node:path'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { Finding } from '../finding.ts'
 import { FROM_ANY_REPLICA } from '../hints.ts'
 import type { Source } from '../locate/source.ts'

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { CorruptCheckpointError, StorageIoError } from '../../errors.ts'
+import { CorruptCheckpointError, StorageIoError } from '../../base/errors.ts'
 import {
   CheckpointNumberError,
   CLEAN_SHUTDOWN_NAME,
@@ -38,7 +38,7 @@ import {
 } from '../loading/metadata-log.ts'
 import { checkStray, type PlacedRoot, strayHint } from '../loading/placement.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { remoteOffsetsOf, tieringOf } from '../../internal-topics/placement/tiering.ts'
 import { remoteOffsetsText } from '../../internal-topics/placement/notes.ts'

@@ -1,6 +1,6 @@
 import { basename, dirname, join, resolve, sep } from 'node:path'
-import { memoized } from '../../collections/memoized.ts'
-import { NotAPartitionError } from '../../errors.ts'
+import { memoized } from '../../base/collections/memoized.ts'
+import { NotAPartitionError } from '../../base/errors.ts'
 import {
   type FileSystem,
   isDataRoot,
@@ -48,7 +48,7 @@ import { checkPlacement } from '../loading/placement.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { groupBy } from '../../collections/group-by.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
 
 /** What was checked, without partitions that are being deleted. */
 export interface VerifyTotals {

@@ -1,4 +1,4 @@
-import { CorruptSnapshotError } from '../../errors.ts'
+import { CorruptSnapshotError } from '../../base/errors.ts'
 import {
   type FileSystem,
   type ProducerSnapshotEntry,

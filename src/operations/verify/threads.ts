@@ -1,6 +1,6 @@
 import { Worker } from 'node:worker_threads'
 import { diskFileSystem } from '../../storage/index.ts'
-import { messageOf } from '../../platform/system-errors.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
 import { stopWorkers } from '../parallel/workers.ts'
 import type {
   PartitionOutcome,
@@ -12,9 +12,9 @@ import type {
 import { ChunkWorker, LogChunks } from '../parallel/chunk-walk.ts'
 import { type BatchesAhead, ChunkBoard } from '../parallel/chunks.ts'
 import { planUnits, type VerifyPlan } from './plan.ts'
-import { workerEntry } from '../../platform/worker-entry.ts'
+import { workerEntry } from '../../base/platform/worker-entry.ts'
 import { verify, type VerifyOptions, type VerifyTotals } from './run.ts'
-import { yieldEvery } from '../../concurrency/yield-every.ts'
+import { yieldEvery } from '../../base/concurrency/yield-every.ts'
 
 /** The longest time that messages of the threads wait for the walk. */
 const LET_IN_EVERY_MS = 8

@@ -6,7 +6,7 @@ import { metadataLogs } from '../loading/metadata-log.ts'
 import { checkPlacement } from '../loading/placement.ts'
 import { isChosen, type Source } from '../locate/source.ts'
 import { RootFiles } from './root.ts'
-import { groupBy } from '../../collections/group-by.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
 
 /** Reports the partitions of a chosen topic that a node has lost or has twice, which a walk over their directories cannot see. */
 export function checkTopicPlacement(source: Source, onFinding: (finding: Finding) => void): void {

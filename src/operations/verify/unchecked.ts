@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import type { FileSystem } from '../../storage/index.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { FindingReporter } from '../finding.ts'
 import { logsAtOrBelow } from '../locate/below.ts'
 

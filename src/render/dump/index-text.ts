@@ -5,7 +5,7 @@ import { formatTime } from './text.ts'
 import type { IndexCheck, IndexProblem } from '../../operations/verify/indexes.ts'
 import { mapIndexes, type IndexMap } from '../../operations/dump/index-map.ts'
 import type { IndexRow } from '../../operations/dump/index-rows.ts'
-import { escapeLine } from '../../text/escape.ts'
+import { escapeLine } from '../../base/text/escape.ts'
 
 export interface IndexTextOptions {
   /** Columns to draw the log in. */

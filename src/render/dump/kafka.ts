@@ -1,14 +1,18 @@
 import { isUtf8 } from 'node:buffer'
-import { crc32 } from '../../bytes/checksum.ts'
-import { acquireTextBuffer, releaseTextBuffer, type TextBuffer } from '../../text/text-buffer.ts'
-import { LARGE_BYTES, textPieces } from '../../text/text-pieces.ts'
+import { crc32 } from '../../base/bytes/checksum.ts'
+import {
+  acquireTextBuffer,
+  releaseTextBuffer,
+  type TextBuffer,
+} from '../../base/text/text-buffer.ts'
+import { LARGE_BYTES, textPieces } from '../../base/text/text-pieces.ts'
 import {
   decodeInternalRecord,
   type DecodedMessage,
   type DecodedRecord,
 } from '../../internal-topics/internal-records.ts'
 import type { InternalDecoder } from '../../internal-topics/internal-topics.ts'
-import type { Place } from '../../errors.ts'
+import type { Place } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import { decompress } from '../../records/compression.ts'

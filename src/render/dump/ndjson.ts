@@ -1,4 +1,8 @@
-import { acquireTextBuffer, releaseTextBuffer, type TextBuffer } from '../../text/text-buffer.ts'
+import {
+  acquireTextBuffer,
+  releaseTextBuffer,
+  type TextBuffer,
+} from '../../base/text/text-buffer.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { DumpEntry } from '../../operations/dump/entries.ts'
 import type { DumpFormat, DumpFormatOptions } from '../../operations/dump/format.ts'

@@ -1,6 +1,11 @@
 import { isAscii, isUtf8 } from 'node:buffer'
 import { decodeInternalRecord } from '../../internal-topics/internal-records.ts'
-import { encodedPieces, LARGE_BYTES, pieceEscaper, textPieces } from '../../text/text-pieces.ts'
+import {
+  encodedPieces,
+  LARGE_BYTES,
+  pieceEscaper,
+  textPieces,
+} from '../../base/text/text-pieces.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { readControlContent } from '../../operations/dump/control-record.ts'
@@ -10,8 +15,8 @@ import type { DumpedBatch } from '../../operations/dump/log.ts'
 import type { DumpKind, DumpTarget } from '../../operations/locate/file-target.ts'
 import { decodedToText } from '../record-text.ts'
 import { plural } from '../format.ts'
-import { escapeLine, escapeText } from '../../text/escape.ts'
-import { ByteEscapes } from '../../text/text-buffer.ts'
+import { escapeLine, escapeText } from '../../base/text/escape.ts'
+import { ByteEscapes } from '../../base/text/text-buffer.ts'
 
 /** Human-readable output: a head over columns, two lines a batch, a line an entry, within 80 columns unless numbers are huge. */
 export const textFormat: DumpFormat = {

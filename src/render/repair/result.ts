@@ -9,8 +9,8 @@ import {
 import { DELETED_SUFFIX, parseFileName } from '../../storage/index.ts'
 import { formatCount, formatLogOffsets, formatOffsets, plural } from '../format.ts'
 import { wrap } from '../wrap.ts'
-import { escapeLine } from '../../text/escape.ts'
-import { groupBy } from '../../collections/group-by.ts'
+import { escapeLine } from '../../base/text/escape.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
 
 const CHANGES: Readonly<Record<ChangedFile['change'], string>> = {
   created: 'new',

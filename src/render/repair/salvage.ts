@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import type { SalvageResult } from '../../operations/repair/salvage.ts'
 import { formatLogOffsets, plural } from '../format.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** What was copied and what is missing. */
 export function salvageText(result: SalvageResult): string {

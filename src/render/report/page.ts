@@ -11,7 +11,7 @@ import { Html, markup } from './html.ts'
 import { offsetsChart } from './offsets-chart.ts'
 import { STYLE } from './style.ts'
 import { groupsSection, table, topicsSection } from './tables.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** Nothing may be loaded or run, whatever a name in the directory says. */
 const POLICY = "default-src 'none'; style-src 'unsafe-inline'"

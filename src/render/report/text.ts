@@ -1,7 +1,7 @@
 import type { Severity } from '../../operations/finding.ts'
 import { verdictOf } from '../findings-text.ts'
 import { formatBytes } from '../format.ts'
-import { escapeLine } from '../../text/escape.ts'
+import { escapeLine } from '../../base/text/escape.ts'
 
 /** `report.html: 48.1 KiB`, and what was found. */
 export function reportText(result: {

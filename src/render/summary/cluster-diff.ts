@@ -1,10 +1,10 @@
 import { dirname } from 'node:path'
-import { groupBy } from '../../collections/group-by.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { DamagedOffsets } from '../../operations/summary/replica-log.ts'
 import type { Loss } from '../../operations/summary/replica-losses.ts'
 import type { PartitionStates, ReplicaState } from '../../operations/summary/replica-states.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { formatCount, formatOffsets, plural, renderTable } from '../table.ts'
 import { wrap, wrapHint } from '../wrap.ts'
 

@@ -1,7 +1,7 @@
 import type { GroupOffset, GroupSummary } from '../../operations/summary/groups.ts'
 import { formatCount, formatTime, plural, renderTable } from '../table.ts'
 import { wrap } from '../wrap.ts'
-import { escapeLine } from '../../text/escape.ts'
+import { escapeLine } from '../../base/text/escape.ts'
 import type { OffsetReset } from '../../operations/groups/reset-offsets.ts'
 
 interface TextOptions {

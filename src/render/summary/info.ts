@@ -3,7 +3,7 @@ import { formatBytes, formatTime, sentence } from '../format.ts'
 import { paint } from '../color.ts'
 import { verdictOf } from '../findings-text.ts'
 import { wrap } from '../wrap.ts'
-import { escapeLine } from '../../text/escape.ts'
+import { escapeLine } from '../../base/text/escape.ts'
 
 const KINDS: Readonly<Record<PathInfo['kind'], string>> = {
   'data-root': 'a log directory',

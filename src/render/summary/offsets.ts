@@ -1,6 +1,6 @@
 import type { PartitionOffsets } from '../../operations/summary/offsets.ts'
 import { formatTime, renderTable } from '../table.ts'
-import { escapeLine } from '../../text/escape.ts'
+import { escapeLine } from '../../base/text/escape.ts'
 
 /** A row for each partition; below them, what was found for a time. */
 export function offsetsText(

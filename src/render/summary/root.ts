@@ -4,7 +4,7 @@ import type { SegmentStats } from '../../operations/summary/segment-stats.ts'
 import type { TransactionalId } from '../../operations/summary/transactional-ids.ts'
 import type { TransactionState } from '../../operations/summary/transactions.ts'
 import { formatBytes, formatCount, formatMinute, formatTime, renderTable } from '../table.ts'
-import { escapeLine } from '../../text/escape.ts'
+import { escapeLine } from '../../base/text/escape.ts'
 
 /** Overviews of several partitions: a line each, and nothing about those that are empty. */
 

@@ -11,7 +11,7 @@ import {
   plural,
   renderTable,
 } from '../table.ts'
-import { escapeLine, escapeText } from '../../text/escape.ts'
+import { escapeLine, escapeText } from '../../base/text/escape.ts'
 
 const BAR = 24
 const SHOWN_KEYS = 5

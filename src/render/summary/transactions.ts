@@ -5,9 +5,9 @@ import type {
   StableOffsetHolder,
 } from '../../operations/summary/transactions.ts'
 import { formatCount, formatTime, renderTable } from '../table.ts'
-import { escapeLine } from '../../text/escape.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
-import { hasWindowsShell } from '../../platform/user.ts'
+import { escapeLine } from '../../base/text/escape.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { hasWindowsShell } from '../../base/platform/user.ts'
 
 /** What determines the last stable offset, the open transactions, and the last completed ones. */
 export function transactionsText(

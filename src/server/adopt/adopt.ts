@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { randomUuid } from '../../bytes/uuid.ts'
-import { InvalidArgumentError, PartitionLockedError } from '../../errors.ts'
+import { randomUuid } from '../../base/bytes/uuid.ts'
+import { InvalidArgumentError, PartitionLockedError } from '../../base/errors.ts'
 import { rightFolderName } from '../../internal-topics/folder-name.ts'
 import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { readMetadataImage } from '../../internal-topics/metadata/read-metadata-image.ts'
@@ -26,7 +26,7 @@ import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
 import { planMetadata } from '../metadata/plan.ts'
 import { CHECKPOINTS, type Source, type SourceOptions, sourcesOf } from './source.ts'
 import { type OnRefused, tryLogs } from './trial.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { ensureWholeNode } from '../start/whole-node.ts'
 import { compactionOf } from '../../internal-topics/placement/compaction.ts'
@@ -35,7 +35,7 @@ import {
   TopicConfigs,
   uncopiedDefaultNotes,
 } from '../../internal-topics/placement/topic-configs.ts'
-import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { StagedCopies } from './staged-copies.ts'
 
 export interface AdoptOptions {

@@ -1,6 +1,6 @@
 import { linkSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { randomUuid } from '../../bytes/uuid.ts'
+import { randomUuid } from '../../base/bytes/uuid.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import {
   asideName,
@@ -17,7 +17,7 @@ import {
   SwapView,
   writePartitionMetadata,
 } from '../../storage/index.ts'
-import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 
 interface CopyOptions {
   readonly topicId: string

@@ -1,7 +1,7 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { randomUuid } from '../../bytes/uuid.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import { randomUuid } from '../../base/bytes/uuid.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { readDamagedMetadata } from '../../internal-topics/metadata/damaged-log.ts'
 import {
@@ -25,7 +25,7 @@ import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
 import { cleanedTopics } from '../../internal-topics/placement/compaction.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
-import { groupBy } from '../../collections/group-by.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
 
 /** The checkpoints of a log directory that name partitions. */
 export const CHECKPOINTS = [

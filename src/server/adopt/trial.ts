@@ -13,12 +13,12 @@ import {
   OverlayFileSystem,
   RECOVERY_POINT_CHECKPOINT_NAME,
 } from '../../storage/index.ts'
-import { runToCompletion } from '../../concurrency/steps.ts'
-import type { KafkatsError } from '../../errors.ts'
-import { isDataError } from '../../machine-failure.ts'
+import { runToCompletion } from '../../base/concurrency/steps.ts'
+import type { KafkatsError } from '../../base/errors.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import { isPartOfLog } from './copy-partition.ts'
 import type { Source } from './source.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 export type OnRefused = (partition: Pick<Source, 'name' | 'dir'>, error: KafkatsError) => void
 

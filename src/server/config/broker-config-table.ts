@@ -1,5 +1,5 @@
 import { strict as assert } from 'node:assert'
-import { InvalidConfigError } from '../../errors.ts'
+import { InvalidConfigError } from '../../base/errors.ts'
 import {
   BROKER_SETTINGS,
   defaultOf,

@@ -1,5 +1,5 @@
-import { editDistance } from '../../text/edit-distance.ts'
-import { InvalidConfigError } from '../../errors.ts'
+import { editDistance } from '../../base/text/edit-distance.ts'
+import { InvalidConfigError } from '../../base/errors.ts'
 import { TOPIC_SYNONYMS, topicDefaultsIn } from '../../internal-topics/placement/topic-configs.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import {

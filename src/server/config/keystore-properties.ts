@@ -1,4 +1,4 @@
-import { InvalidConfigError } from '../../errors.ts'
+import { InvalidConfigError } from '../../base/errors.ts'
 import type { ListenerProperties } from './listener-properties.ts'
 import type { PropertyReader } from './property-reader.ts'
 

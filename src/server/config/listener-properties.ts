@@ -1,4 +1,4 @@
-import { InvalidConfigError } from '../../errors.ts'
+import { InvalidConfigError } from '../../base/errors.ts'
 import type { Endpoint } from '../network/listener.ts'
 import { SECURITY_PROTOCOLS, type SecurityProtocol } from '../security/protocol.ts'
 import type { PropertyReader } from './property-reader.ts'

@@ -1,7 +1,7 @@
-import { InvalidConfigError } from '../../errors.ts'
+import { InvalidConfigError } from '../../base/errors.ts'
 import type { SaslOptions } from '../security/authentication.ts'
 import type { SaslMechanism } from '../security/users.ts'
-import { jaasOptions } from '../../text/jaas.ts'
+import { jaasOptions } from '../../base/text/jaas.ts'
 import type { PropertyReader } from './property-reader.ts'
 
 const MECHANISMS: readonly SaslMechanism[] = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512']

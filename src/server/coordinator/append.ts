@@ -1,4 +1,4 @@
-import { ERROR_CODES, errorName, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, errorName, type ErrorName } from '../../base/error-codes.ts'
 import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import type { AppendResult } from '../replicas/replica-appender.ts'
 

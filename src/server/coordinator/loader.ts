@@ -1,4 +1,4 @@
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { CoordinatorLogReader } from './log-reader.ts'
 
 /** How many records one slice replays. That takes 5 to 10 ms, or four times as long before the code is warm. */

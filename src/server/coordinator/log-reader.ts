@@ -2,7 +2,7 @@ import type { Batch, ReadRecordsOptions } from '../../records/batch.ts'
 import { batchAt, offsetAfter } from '../../records/batches.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { withUnpacked, type BatchCodecs } from '../../storage/index.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 
 /** One KiB of a large record takes about as long to replay as this many small records. */
 const RECORDS_PER_KIB = 16

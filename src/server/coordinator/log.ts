@@ -1,4 +1,4 @@
-import type { ErrorName } from '../../error-codes.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { Isolation } from '../../storage/index.ts'
 import type { Partition } from '../replicas/partition.ts'

@@ -1,4 +1,4 @@
-import type { ErrorName } from '../../error-codes.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 
 /** What a member learns from joining, in the words of the newest version. */
 export interface JoinAnswer {

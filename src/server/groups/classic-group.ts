@@ -1,12 +1,12 @@
 import { strict as assert } from 'node:assert'
-import { ChurnedMap } from '../../collections/churned-map.ts'
-import type { ErrorName } from '../../error-codes.ts'
+import { ChurnedMap } from '../../base/collections/churned-map.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 import type { GroupAssignments, JoinedMember } from './answers.ts'
 import { refusedJoin, refusedSync } from './answers.ts'
 import { RestartableTimer, type Clock } from '../scheduling/clock.ts'
 import { GroupMember, sizeOfProtocols, type GroupProtocol } from './member.ts'
 import { topicsIn } from './subscribed-topics.ts'
-import { hashMapOrder, javaStringHash } from '../../collections/java-order.ts'
+import { hashMapOrder, javaStringHash } from '../../base/collections/java-order.ts'
 import { coordinatorHash } from '../../internal-topics/coordinator-partition.ts'
 
 /**

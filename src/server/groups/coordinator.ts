@@ -1,6 +1,6 @@
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import type { ErrorName } from '../../error-codes.ts'
-import { machineFailureOf } from '../../machine-failure.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
+import { machineFailureOf } from '../../base/machine-failure.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
@@ -12,7 +12,7 @@ import {
   retryIfChanged,
   runToCompletion,
   type Steps,
-} from '../../concurrency/steps.ts'
+} from '../../base/concurrency/steps.ts'
 import { CONSUMER_PROTOCOL_TYPE } from './classic-group.ts'
 import { ClassicMembers } from './consumer/classic-members.ts'
 import {

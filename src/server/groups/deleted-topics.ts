@@ -1,4 +1,4 @@
-import { ChurnedMap } from '../../collections/churned-map.ts'
+import { ChurnedMap } from '../../base/collections/churned-map.ts'
 import type { CommittedOffset, OffsetKey } from '../../internal-topics/groups/offset-store.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { REMEMBERED_REMOVALS } from '../../internal-topics/metadata/state.ts'

@@ -1,5 +1,5 @@
-import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
-import type { ErrorName } from '../../error-codes.ts'
+import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { type GroupAssignments, type JoinAnswer, refusedJoin } from './answers.ts'

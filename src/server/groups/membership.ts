@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import { lastingCopy } from '../../bytes/lasting-copy.ts'
-import type { ErrorName } from '../../error-codes.ts'
+import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import type { Leaving } from './leaving.ts'
 import {

@@ -1,4 +1,4 @@
-import type { ErrorName } from '../../error-codes.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import type { ConsumerGroup } from './consumer/group.ts'
 import type { Group } from './table.ts'

@@ -1,7 +1,7 @@
 import type { OffsetKey } from '../../internal-topics/groups/offset-store.ts'
 import { appendInBatches } from '../coordinator/append.ts'
 import type { Group, GroupTable } from './table.ts'
-import { runToCompletion } from '../../concurrency/steps.ts'
+import { runToCompletion } from '../../base/concurrency/steps.ts'
 import { offsetTombstone } from '../../internal-topics/groups/offset-record.ts'
 
 /** Offsets that are looked at, or taken away, in one step. */

@@ -1,4 +1,4 @@
-import type { ErrorName } from '../../error-codes.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import { OFFSETS_AT_ONCE, subscriptionOf } from './offset-deletion.ts'
 import type { DeletedTopics } from './deleted-topics.ts'
@@ -15,9 +15,9 @@ import type {
   OffsetKey,
   OffsetTransaction,
 } from '../../internal-topics/groups/offset-store.ts'
-import { ZERO_UUID } from '../../bytes/uuid.ts'
+import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 import type { VerificationGuard } from '../../storage/index.ts'
-import { mapInSteps, type Steps } from '../../concurrency/steps.ts'
+import { mapInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { GroupBatch } from './log.ts'
 import { offsetRecord, offsetTombstone } from '../../internal-topics/groups/offset-record.ts'
 

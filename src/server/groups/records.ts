@@ -1,4 +1,4 @@
-import { lastingCopy } from '../../bytes/lasting-copy.ts'
+import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import { writeGroupRecord } from '../../protocol/coordinator-record.ts'
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'

@@ -1,4 +1,4 @@
-import { ChurnedMap } from '../../collections/churned-map.ts'
+import { ChurnedMap } from '../../base/collections/churned-map.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import type { ConsumerGroup } from './consumer/group.ts'
 import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'

@@ -1,5 +1,5 @@
-import { randomUuid } from '../../bytes/uuid.ts'
-import { textKey } from '../../collections/safe-key.ts'
+import { randomUuid } from '../../base/bytes/uuid.ts'
+import { textKey } from '../../base/collections/safe-key.ts'
 import type { MetadataChange, MetadataStore } from '../../internal-topics/metadata/image.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { CREATE_ACLS_REQUEST } from '../../protocol/messages/create-acls-request.ts'
@@ -16,7 +16,7 @@ import {
   type DescribeAclsResource,
   type DescribeAclsResponse,
 } from '../../protocol/messages/describe-acls-response.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
 import {
   apiError,
@@ -33,7 +33,7 @@ import {
   RESOURCES,
   WILDCARD,
 } from '../../internal-topics/metadata/access-control-list.ts'
-import { eachInSteps, mapStepByStep, type Steps } from '../../concurrency/steps.ts'
+import { eachInSteps, mapStepByStep, type Steps } from '../../base/concurrency/steps.ts'
 import { type Authorizer, CLUSTER_NAME } from '../security/authorizer.ts'
 import type { AdminServices } from '../services.ts'
 

@@ -1,6 +1,6 @@
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import { ADD_OFFSETS_TO_TXN_REQUEST } from '../../protocol/messages/add-offsets-to-txn-request.ts'
 import {
   ADD_OFFSETS_TO_TXN_RESPONSE,

@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   ADD_PARTITIONS_TO_TXN_REQUEST,
   type AddPartitionsToTxnTopic,
@@ -12,7 +12,7 @@ import {
 } from '../../protocol/messages/add-partitions-to-txn-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
-import { filterInSteps, mapStepByStep, type Steps } from '../../concurrency/steps.ts'
+import { filterInSteps, mapStepByStep, type Steps } from '../../base/concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 import { fencedError } from './transaction-errors.ts'

@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import { ALTER_REPLICA_LOG_DIRS_REQUEST } from '../../protocol/messages/alter-replica-log-dirs-request.ts'
 import {
   ALTER_REPLICA_LOG_DIRS_RESPONSE,
@@ -8,7 +8,7 @@ import {
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { partitionKey } from '../replicas/partition.ts'
 import type { BrokerServices } from '../services.ts'
-import { int32Key } from '../../collections/safe-key.ts'
+import { int32Key } from '../../base/collections/safe-key.ts'
 
 /** Longest name of a directory, with the suffix that a partition has while it moves. */
 const MAX_FOLDER_NAME = 255

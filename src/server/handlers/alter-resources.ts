@@ -10,7 +10,7 @@ import type { Rights } from '../security/authorizer.ts'
 import type { AdminServices } from '../services.ts'
 import type { AlterableResource, Alteration, ConfigChanges } from '../topics/config-manager.ts'
 import { RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
-import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
+import { eachInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
 /** Resources whose alterations are one change of the metadata, which copies the settings of all. */
 const ALTERED_AT_ONCE = 100

@@ -1,5 +1,5 @@
-import { hashMapOrder } from '../../collections/java-order.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { hashMapOrder } from '../../base/collections/java-order.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import {
   type AlterClientQuotasRequest,
@@ -36,7 +36,7 @@ import {
 } from '../../internal-topics/metadata/image.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { CLOSE_CONNECTION } from '../network/reply.ts'
-import { filterInSteps, mapInSteps, type Steps } from '../../concurrency/steps.ts'
+import { filterInSteps, mapInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import {
   apiError,
   attemptedInSteps,

@@ -1,9 +1,9 @@
-import { ZERO_UUID } from '../../bytes/uuid.ts'
+import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 import type { MetadataImage, TopicImage } from '../../internal-topics/metadata/image.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import type { OffsetToCommit } from '../groups/offsets.ts'
 import type { Rights } from '../security/authorizer.ts'
-import { mapInSteps, retryIfChanged, type Steps } from '../../concurrency/steps.ts'
+import { mapInSteps, retryIfChanged, type Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 
 interface AskedPartition {

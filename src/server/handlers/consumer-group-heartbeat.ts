@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import { CONSUMER_GROUP_HEARTBEAT_REQUEST } from '../../protocol/messages/consumer-group-heartbeat-request.ts'
 import {
   CONSUMER_GROUP_HEARTBEAT_RESPONSE,
@@ -11,7 +11,7 @@ import { topicPartitionsOf } from '../groups/consumer/records.ts'
 import { GroupRefusal } from '../groups/consumer/refusal.ts'
 import { type ApiHandler, serveApi } from '../network/api-handler.ts'
 import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
-import { eachInSteps } from '../../concurrency/steps.ts'
+import { eachInSteps } from '../../base/concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 

@@ -7,7 +7,7 @@ import {
   CREATE_PARTITIONS_RESPONSE,
   type CreatePartitionsTopicResult,
 } from '../../protocol/messages/create-partitions-response.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import {
   apiError,
   type ApiError,

@@ -11,7 +11,7 @@ import {
   type CreateTopicsResponse,
 } from '../../protocol/messages/create-topics-response.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import {
   apiError,
@@ -26,7 +26,7 @@ import { type AdminServices, brokerIdsOf } from '../services.ts'
 import { assignmentFault, unequalAssignment } from '../topics/replica-assignment.ts'
 import { newTopic } from '../topics/topic-manager.ts'
 import { topicNameFault } from '../topics/names.ts'
-import { int32Key } from '../../collections/safe-key.ts'
+import { int32Key } from '../../base/collections/safe-key.ts'
 
 /** Partitions of all topics of one request. */
 export const MAX_PARTITIONS = 10_000

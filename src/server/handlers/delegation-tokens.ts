@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import { CREATE_DELEGATION_TOKEN_REQUEST } from '../../protocol/messages/create-delegation-token-request.ts'
 import { CREATE_DELEGATION_TOKEN_RESPONSE } from '../../protocol/messages/create-delegation-token-response.ts'
 import { DESCRIBE_DELEGATION_TOKEN_REQUEST } from '../../protocol/messages/describe-delegation-token-request.ts'

@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import { DELETE_GROUPS_REQUEST } from '../../protocol/messages/delete-groups-request.ts'
 import {
   type DeletableGroupResult,
@@ -8,7 +8,7 @@ import {
 } from '../../protocol/messages/delete-groups-response.ts'
 import { type ApiHandler, serveApi } from '../network/api-handler.ts'
 import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 import { offsetCountOf } from './offset-fetch.ts'

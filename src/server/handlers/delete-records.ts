@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   DELETE_RECORDS_REQUEST,
   type DeleteRecordsPartition,
@@ -9,7 +9,7 @@ import {
   type DeleteRecordsPartitionResult as PartitionResult,
   type DeleteRecordsResponse,
 } from '../../protocol/messages/delete-records-response.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from '../services.ts'

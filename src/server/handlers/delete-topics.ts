@@ -21,7 +21,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { AdminServices } from '../services.ts'
 import type { TopicImage } from '../../internal-topics/metadata/image.ts'
-import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
+import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
 /** First version that may name topics by their ids. */
 const TOPIC_ID_VERSION = 6

@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import { DESCRIBE_CLUSTER_REQUEST } from '../../protocol/messages/describe-cluster-request.ts'
 import {
   DESCRIBE_CLUSTER_RESPONSE,

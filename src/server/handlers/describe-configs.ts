@@ -25,7 +25,7 @@ import {
 } from '../topics/config-description.ts'
 import { RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
 import type { Endpoint } from '../network/listener.ts'
-import { filterInSteps, mapInSteps, type Steps } from '../../concurrency/steps.ts'
+import { filterInSteps, mapInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
 import { topicNameFault } from '../topics/names.ts'
 

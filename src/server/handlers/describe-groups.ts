@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import { DESCRIBE_GROUPS_REQUEST } from '../../protocol/messages/describe-groups-request.ts'
 import {
   DESCRIBE_GROUPS_RESPONSE,
@@ -10,7 +10,7 @@ import { withoutRepetitions } from '../network/repetitions.ts'
 import { authorizedOperations } from '../security/authorizer.ts'
 import { keptName } from '../long-names.ts'
 import type { BrokerServices } from '../services.ts'
-import { mapStepByStep } from '../../concurrency/steps.ts'
+import { mapStepByStep } from '../../base/concurrency/steps.ts'
 
 /** First version in which an unknown group is an error; before, it is a group in state Dead. */
 const NOT_FOUND_VERSION = 6

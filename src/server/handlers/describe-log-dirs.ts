@@ -1,6 +1,6 @@
 import { statfsSync } from 'node:fs'
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import {
   type DescribeLogDirsRequest,
   DESCRIBE_LOG_DIRS_REQUEST,
@@ -14,7 +14,7 @@ import {
 } from '../../protocol/messages/describe-log-dirs-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { type ManagedLog, MAX_TOPIC_NAME_LENGTH } from '../../storage/index.ts'
-import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
+import { eachInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 import { openRest } from '../scheduling/background.ts'
 import { partitionKey } from '../replicas/partition.ts'

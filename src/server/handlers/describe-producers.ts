@@ -10,7 +10,7 @@ import {
   type TopicResponse,
 } from '../../protocol/messages/describe-producers-response.ts'
 import type { Log } from '../../storage/index.ts'
-import { mapInSteps, retryIfChanged, type Steps } from '../../concurrency/steps.ts'
+import { mapInSteps, retryIfChanged, type Steps } from '../../base/concurrency/steps.ts'
 import { apiError, DEFAULT_MESSAGES, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { partitionsWithoutRepetitions } from '../network/repetitions.ts'

@@ -1,6 +1,6 @@
-import { wallClockMs } from '../../platform/timers.ts'
+import { wallClockMs } from '../../base/platform/timers.ts'
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { DESCRIBE_QUORUM_REQUEST } from '../../protocol/messages/describe-quorum-request.ts'
 import {

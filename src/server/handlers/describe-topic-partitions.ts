@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   DESCRIBE_TOPIC_PARTITIONS_REQUEST,
   type DescribeTopicPartitionsRequest,
@@ -10,7 +10,12 @@ import {
   type DescribeTopicPartitionsResponseTopic,
 } from '../../protocol/messages/describe-topic-partitions-response.ts'
 import { isValidTopicName } from '../../storage/index.ts'
-import { filterInSteps, sortInSteps, splitInSteps, type Steps } from '../../concurrency/steps.ts'
+import {
+  filterInSteps,
+  sortInSteps,
+  splitInSteps,
+  type Steps,
+} from '../../base/concurrency/steps.ts'
 import { type ApiHandler, serveApi } from '../network/api-handler.ts'
 import { ELEMENT_BYTES } from '../scheduling/request-cost.ts'
 import { authorizedOperations, type Rights } from '../security/authorizer.ts'

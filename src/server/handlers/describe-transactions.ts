@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import { DESCRIBE_TRANSACTIONS_REQUEST } from '../../protocol/messages/describe-transactions-request.ts'
 import {
   DESCRIBE_TRANSACTIONS_RESPONSE,
@@ -9,7 +9,7 @@ import {
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
 import type { Rights } from '../security/authorizer.ts'
-import { filterInSteps, type Steps } from '../../concurrency/steps.ts'
+import { filterInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 
 /** Recorded conversations with Kafka name one twice. The answer is long only for a transaction of many partitions. */

@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import { ELECT_LEADERS_REQUEST } from '../../protocol/messages/elect-leaders-request.ts'
 import {
   ELECT_LEADERS_RESPONSE,
@@ -12,7 +12,7 @@ import {
   DEFAULT_MESSAGES,
 } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { mapInSteps, mapStepByStep } from '../../concurrency/steps.ts'
+import { mapInSteps, mapStepByStep } from '../../base/concurrency/steps.ts'
 import { shortenedName } from '../topics/names.ts'
 import type { BrokerServices } from '../services.ts'
 

@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import { END_TXN_REQUEST } from '../../protocol/messages/end-txn-request.ts'
 import { END_TXN_RESPONSE } from '../../protocol/messages/end-txn-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'

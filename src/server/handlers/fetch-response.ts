@@ -1,5 +1,5 @@
-import type { Steps } from '../../concurrency/steps.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import { FRAME_SIZE_BYTES } from '../../protocol/frame.ts'
 import {
   FETCH_RESPONSE,

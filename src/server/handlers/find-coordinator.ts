@@ -1,6 +1,6 @@
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   FIND_COORDINATOR_REQUEST,
   type FindCoordinatorRequest,
@@ -10,7 +10,7 @@ import {
   type FindCoordinatorResponse,
 } from '../../protocol/messages/find-coordinator-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
 import type { Endpoint } from '../network/listener.ts'

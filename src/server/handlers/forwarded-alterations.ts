@@ -7,7 +7,7 @@ import { ALTER_CONFIGS_REQUEST } from '../../protocol/messages/alter-configs-req
 import { ALTER_CONFIGS_RESPONSE } from '../../protocol/messages/alter-configs-response.ts'
 import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../protocol/messages/incremental-alter-configs-request.ts'
 import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../protocol/messages/incremental-alter-configs-response.ts'
-import { eachInSteps, mapInSteps, type Steps } from '../../concurrency/steps.ts'
+import { eachInSteps, mapInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import { brokerSettingsAt } from '../config/kafka-broker-settings.ts'
 import { type ApiHandler, serveApi } from '../network/api-handler.ts'
 import { CLOSE_CONNECTION } from '../network/reply.ts'

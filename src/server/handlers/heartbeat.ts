@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import { HEARTBEAT_REQUEST } from '../../protocol/messages/heartbeat-request.ts'
 import { HEARTBEAT_RESPONSE } from '../../protocol/messages/heartbeat-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'

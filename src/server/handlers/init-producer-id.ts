@@ -1,6 +1,6 @@
-import { KafkatsError } from '../../errors.ts'
+import { KafkatsError } from '../../base/errors.ts'
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   INIT_PRODUCER_ID_REQUEST,
   type InitProducerIdRequest,
@@ -12,7 +12,7 @@ import {
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { Rights } from '../security/authorizer.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 
 /** First version in which a fenced producer is called that. */

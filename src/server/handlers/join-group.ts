@@ -1,6 +1,6 @@
-import { lastingCopy } from '../../bytes/lasting-copy.ts'
+import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import { JOIN_GROUP_REQUEST } from '../../protocol/messages/join-group-request.ts'
 import {
   JOIN_GROUP_RESPONSE,
@@ -11,7 +11,7 @@ import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { BrokerServices } from '../services.ts'
 import { clientHost } from '../groups/client-host.ts'
 import { type JoinAnswer, refusedJoin } from '../groups/answers.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { Connection } from '../network/connection.ts'
 import { MAX_METADATA_BYTES } from '../groups/joins.ts'
 import { sizeOfProtocols } from '../groups/member.ts'

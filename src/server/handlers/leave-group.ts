@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import {
   LEAVE_GROUP_REQUEST,
   type LeaveGroupRequest,
@@ -8,7 +8,7 @@ import {
   LEAVE_GROUP_RESPONSE,
   type LeaveGroupResponse,
 } from '../../protocol/messages/leave-group-response.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from '../services.ts'
 

@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import {
   LIST_CONFIG_RESOURCES_REQUEST,
   type ListConfigResourcesRequest,
@@ -11,7 +11,7 @@ import {
 } from '../../protocol/messages/list-config-resources-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
+import { eachInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 import { RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
 

@@ -1,8 +1,8 @@
-import { performance } from '../../platform/timers.ts'
+import { performance } from '../../base/platform/timers.ts'
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
-import { CompressionFailedError } from '../../errors.ts'
-import { isMachineFailure } from '../../machine-failure.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
+import { CompressionFailedError } from '../../base/errors.ts'
+import { isMachineFailure } from '../../base/machine-failure.ts'
 import {
   LIST_OFFSETS_REQUEST,
   type ListOffsetsPartition,
@@ -20,15 +20,15 @@ import {
   type BatchCodecs,
   withoutBlocking,
 } from '../../storage/index.ts'
-import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
+import { eachInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { Semaphore } from '../../concurrency/semaphore.ts'
+import { Semaphore } from '../../base/concurrency/semaphore.ts'
 import type { BrokerServices } from '../services.ts'
 import { loadProducers } from '../replicas/background-scans.ts'
 import type { Partition } from '../replicas/partition.ts'
 import { checkLeaderEpoch } from '../replicas/replica-reader.ts'
-import { int32Key } from '../../collections/safe-key.ts'
+import { int32Key } from '../../base/collections/safe-key.ts'
 
 /** First version that allows each special target. */
 const SPECIAL_TARGETS: ReadonlyMap<bigint, number> = new Map([

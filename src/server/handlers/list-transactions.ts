@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import {
   type ListTransactionsRequest,
   LIST_TRANSACTIONS_REQUEST,
@@ -10,7 +10,7 @@ import {
 } from '../../protocol/messages/list-transactions-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { STATE_NAMES } from '../transactions/transaction.ts'
-import { filterInSteps, mapInSteps, type Steps } from '../../concurrency/steps.ts'
+import { filterInSteps, mapInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import type { BrokerServices } from '../services.ts'
 

@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   METADATA_REQUEST,
   type MetadataRequest,
@@ -13,7 +13,7 @@ import {
 } from '../../protocol/messages/metadata-response.ts'
 import { ZERO_UUID } from '../../protocol/reader.ts'
 import { isValidTopicName } from '../../storage/index.ts'
-import { filterInSteps, type Steps } from '../../concurrency/steps.ts'
+import { filterInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { ELEMENT_BYTES, FEW_ELEMENTS, MANY_ELEMENTS } from '../scheduling/request-cost.ts'

@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   OFFSET_DELETE_REQUEST,
   type OffsetDeleteRequest,
@@ -9,7 +9,7 @@ import {
   type OffsetDeleteResponse,
 } from '../../protocol/messages/offset-delete-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { filterInSteps, type Steps } from '../../concurrency/steps.ts'
+import { filterInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 

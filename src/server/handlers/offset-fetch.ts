@@ -1,7 +1,7 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import { MANY_OFFSETS } from '../../internal-topics/groups/offset-store.ts'
-import { ZERO_UUID } from '../../bytes/uuid.ts'
+import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 import {
   OFFSET_FETCH_REQUEST,
   type OffsetFetchRequest,
@@ -26,7 +26,7 @@ import {
   mapInSteps,
   splitInSteps,
   type Steps,
-} from '../../concurrency/steps.ts'
+} from '../../base/concurrency/steps.ts'
 import type { RequestContext } from '../network/request-context.ts'
 
 /** First version with an error for the whole group. */

@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   OFFSET_FOR_LEADER_EPOCH_REQUEST,
   type OffsetForLeaderPartition,
@@ -11,7 +11,7 @@ import {
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from '../services.ts'
 import { checkLeaderEpoch, endOffsetForEpoch } from '../replicas/replica-reader.ts'
-import { mapStepByStep } from '../../concurrency/steps.ts'
+import { mapStepByStep } from '../../base/concurrency/steps.ts'
 
 /** Kafka: core/server/ReplicaManager.scala, lastOffsetForLeaderEpoch */
 export function offsetForLeaderEpochHandler({ replicas }: BrokerServices): ApiHandler {

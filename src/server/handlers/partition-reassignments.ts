@@ -17,7 +17,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from '../services.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
 import { shortenedName } from '../topics/names.ts'
-import { mapStepByStep } from '../../concurrency/steps.ts'
+import { mapStepByStep } from '../../base/concurrency/steps.ts'
 
 /** No reassignment is ever in progress on a single broker. */
 export function listPartitionReassignmentsHandler(): ApiHandler {

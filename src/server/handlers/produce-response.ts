@@ -1,5 +1,5 @@
-import { ERROR_CODES } from '../../error-codes.ts'
-import { MAX_RECORD_ERRORS } from '../../errors.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
+import { MAX_RECORD_ERRORS } from '../../base/errors.ts'
 import type { ProduceRequest } from '../../protocol/messages/produce-request.ts'
 import type {
   PartitionProduceResponse,

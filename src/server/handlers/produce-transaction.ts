@@ -1,5 +1,5 @@
-import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
-import type { ErrorName } from '../../error-codes.ts'
+import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 import type { ProduceRequest } from '../../protocol/messages/produce-request.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { WAITING_PARTITION_BYTES } from '../replicas/delayed-outcomes.ts'

@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import { SASL_AUTHENTICATE_REQUEST } from '../../protocol/messages/sasl-authenticate-request.ts'
 import {
   SASL_AUTHENTICATE_RESPONSE,

@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import { SASL_HANDSHAKE_REQUEST } from '../../protocol/messages/sasl-handshake-request.ts'
 import {
   SASL_HANDSHAKE_RESPONSE,

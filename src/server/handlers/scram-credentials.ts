@@ -1,7 +1,7 @@
-import { lastingCopy } from '../../bytes/lasting-copy.ts'
-import { hashMapOrder, javaStringHash } from '../../collections/java-order.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
-import { textKey } from '../../collections/safe-key.ts'
+import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
+import { hashMapOrder, javaStringHash } from '../../base/collections/java-order.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
+import { textKey } from '../../base/collections/safe-key.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import {
   ALTER_USER_SCRAM_CREDENTIALS_REQUEST,
@@ -43,7 +43,7 @@ import {
   verifierOfSalted,
   type ScramMechanism,
 } from '../security/scram.ts'
-import { mapInSteps, type Steps } from '../../concurrency/steps.ts'
+import { mapInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import type { AdminServices } from '../services.ts'
 

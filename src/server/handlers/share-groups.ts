@@ -1,4 +1,4 @@
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { ALTER_SHARE_GROUP_OFFSETS_REQUEST } from '../../protocol/messages/alter-share-group-offsets-request.ts'
 import { ALTER_SHARE_GROUP_OFFSETS_RESPONSE } from '../../protocol/messages/alter-share-group-offsets-response.ts'

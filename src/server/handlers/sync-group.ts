@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
+import { ERROR_CODES } from '../../base/error-codes.ts'
 import { SYNC_GROUP_REQUEST } from '../../protocol/messages/sync-group-request.ts'
 import {
   SYNC_GROUP_RESPONSE,

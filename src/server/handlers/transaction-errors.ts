@@ -1,4 +1,4 @@
-import type { ErrorName } from '../../error-codes.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 
 /**
  * From this version on, these APIs return PRODUCER_FENCED. Earlier versions return

@@ -1,6 +1,6 @@
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { APIS } from '../../protocol/api-keys.ts'
-import type { ErrorName } from '../../error-codes.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 import {
   TXN_OFFSET_COMMIT_REQUEST,
   type TxnOffsetCommitRequest,
@@ -11,7 +11,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { coordinatorError } from '../coordinator/append.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { VerificationGuard } from '../../storage/index.ts'
-import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
+import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 import type { TransactionalProducer, Verdict } from '../transactions/verification.ts'
 import { commitKnown } from './committed-topics.ts'

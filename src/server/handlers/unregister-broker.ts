@@ -11,7 +11,7 @@ import {
   attemptedInSteps,
   CLUSTER_REFUSED,
 } from '../replicas/api-error.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { AdminServices } from '../services.ts'
 
 /**

@@ -17,7 +17,7 @@ import {
   isRefusal,
 } from '../replicas/api-error.ts'
 import type { MetadataChange } from '../../internal-topics/metadata/image.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { AdminServices } from '../services.ts'
 
 /** The message of success, which Kafka's results have. */

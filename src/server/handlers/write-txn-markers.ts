@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   type WritableTxnMarker,
   WRITE_TXN_MARKERS_REQUEST,
@@ -11,7 +11,7 @@ import {
   type WriteTxnMarkersResponse,
 } from '../../protocol/messages/write-txn-markers-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
+import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import { type ReplicatedAppend, whenReplicated } from '../replicas/delayed-produce.ts'
 import { MARKER_BYTES } from '../transactions/markers.ts'
 import type { BrokerServices } from '../services.ts'

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
-import { InvalidArgumentError } from '../../errors.ts'
-import { editDistance } from '../../text/edit-distance.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { editDistance } from '../../base/text/edit-distance.ts'
 
 /** The names that kafkajs, librdkafka, kafka-python and older Java clients have in the place of Kafka's. */
 const CLIENT_NAMES = {

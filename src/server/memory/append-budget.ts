@@ -1,4 +1,4 @@
-import { BrokerRefusedError } from '../../errors.ts'
+import { BrokerRefusedError } from '../../base/errors.ts'
 import type { Log, BatchWorkers } from '../../storage/index.ts'
 
 type Thread = Pick<BatchWorkers, 'prepare'>

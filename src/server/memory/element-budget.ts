@@ -1,4 +1,4 @@
-import type { Lane } from '../../concurrency/scheduler.ts'
+import type { Lane } from '../../base/concurrency/scheduler.ts'
 
 const MAX_ELEMENTS = 200_000
 

@@ -1,4 +1,4 @@
-import { KafkatsError } from '../../errors.ts'
+import { KafkatsError } from '../../base/errors.ts'
 
 /** The memory for one frame, from the moment its size is known until its request is answered. */
 export interface Allocation {

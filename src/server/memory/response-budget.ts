@@ -1,5 +1,5 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import type { Lane } from '../../concurrency/scheduler.ts'
+import type { Lane } from '../../base/concurrency/scheduler.ts'
 import { requestLane } from '../scheduling/lanes.ts'
 
 /** A response that its socket has not taken at once. */

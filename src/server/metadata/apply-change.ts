@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   type ConfigValues,
   type MetadataChange,
@@ -8,7 +8,7 @@ import {
   quotaKey,
   type TopicImage,
 } from '../../internal-topics/metadata/image.ts'
-import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
+import { eachInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
 /** Where an image has the settings of each type of resource. */
 export const RESOURCE_LAYERS = {

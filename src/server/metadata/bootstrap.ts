@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { CorruptSnapshotError } from '../../errors.ts'
+import { CorruptSnapshotError } from '../../base/errors.ts'
 import { readAnyMetadataRecord } from '../../protocol/metadata-record.ts'
 import { type FileSystem, replaceFile } from '../../storage/index.ts'
 import { snapshotBytes } from '../../internal-topics/metadata/kraft-control.ts'

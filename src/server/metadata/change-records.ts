@@ -1,6 +1,6 @@
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
 import type { PartitionChangeRecord } from '../../protocol/messages/partition-change-record.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type {
   ConfigValues,
   MetadataChange,

@@ -1,6 +1,10 @@
-import { hashMapOrder, javaStringHash, sizedHashMapOrder } from '../../collections/java-order.ts'
+import {
+  hashMapOrder,
+  javaStringHash,
+  sizedHashMapOrder,
+} from '../../base/collections/java-order.ts'
 import type { ClientQuota, QuotaEntity } from '../../internal-topics/metadata/image.ts'
-import { mapInSteps, type Steps } from '../../concurrency/steps.ts'
+import { mapInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
 /** Clients see quotas, and the types of an entity, in the order of the hash tables in which Kafka keeps them. */
 

@@ -1,5 +1,5 @@
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import { isDataError } from '../../machine-failure.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import { readGroupRecord, readTransactionRecord } from '../../protocol/coordinator-record.ts'
 import type { LogManager, ManagedLog } from '../../storage/index.ts'
 import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'

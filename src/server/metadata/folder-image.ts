@@ -1,7 +1,7 @@
 import { join } from 'node:path'
-import { CorruptCheckpointError, InvalidArgumentError } from '../../errors.ts'
+import { CorruptCheckpointError, InvalidArgumentError } from '../../base/errors.ts'
 import { readTransactionRecord } from '../../protocol/coordinator-record.ts'
-import { randomUuid, ZERO_UUID } from '../../bytes/uuid.ts'
+import { randomUuid, ZERO_UUID } from '../../base/bytes/uuid.ts'
 import {
   type BrokerLogs,
   damageOf,

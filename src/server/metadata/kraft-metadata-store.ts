@@ -1,9 +1,9 @@
 import { strict as assert } from 'node:assert'
 import { join } from 'node:path'
-import { wallClockMs } from '../../platform/timers.ts'
+import { wallClockMs } from '../../base/platform/timers.ts'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
-import { randomUuid } from '../../bytes/uuid.ts'
-import { StorageIoError } from '../../errors.ts'
+import { randomUuid } from '../../base/bytes/uuid.ts'
+import { StorageIoError } from '../../base/errors.ts'
 import { OFFSET_POSITION } from '../../records/layout.ts'
 import type { Log } from '../../storage/index.ts'
 import {
@@ -15,7 +15,7 @@ import {
   META_PROPERTIES_NAME,
   writeMetaProperties,
 } from '../../storage/index.ts'
-import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { applyChange, Copies, emptyImage } from './apply-change.ts'
 import { writeBootstrap } from './bootstrap.ts'
 import {

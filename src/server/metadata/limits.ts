@@ -5,7 +5,7 @@ import {
   type MetadataImage,
   quotaKey,
 } from '../../internal-topics/metadata/image.ts'
-import { PolicyViolationError } from '../../errors.ts'
+import { PolicyViolationError } from '../../base/errors.ts'
 import { isServed } from '../config/broker-config.ts'
 import { MAX_NAME_LENGTH } from '../long-names.ts'
 import { RESOURCE_LAYERS } from './apply-change.ts'

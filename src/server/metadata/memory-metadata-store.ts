@@ -4,7 +4,7 @@ import type {
   MetadataImage,
   MetadataStore,
 } from '../../internal-topics/metadata/image.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 
 /** Metadata that lives as long as the process: for a read-only mount. */
 export class MemoryMetadataStore implements MetadataStore {

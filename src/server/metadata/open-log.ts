@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import { MAX_METADATA_BATCH_BYTES } from '../../internal-topics/metadata/file.ts'
 import {
   METADATA_FOLDER,

@@ -1,11 +1,11 @@
 import { join } from 'node:path'
-import { randomUuid } from '../../bytes/uuid.ts'
+import { randomUuid } from '../../base/bytes/uuid.ts'
 import {
   CorruptCheckpointError,
   InvalidArgumentError,
   UnsupportedReleaseError,
   UnsupportedVersionError,
-} from '../../errors.ts'
+} from '../../base/errors.ts'
 import {
   diskFileSystem,
   type FileSystem,

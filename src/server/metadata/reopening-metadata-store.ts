@@ -1,13 +1,13 @@
-import { StorageIoError } from '../../errors.ts'
+import { StorageIoError } from '../../base/errors.ts'
 import type {
   MetadataChange,
   MetadataImage,
   MetadataStore,
 } from '../../internal-topics/metadata/image.ts'
-import { performance } from '../../platform/timers.ts'
+import { performance } from '../../base/platform/timers.ts'
 import { type DisplacedSegments, isOutOfSpace, type Log } from '../../storage/index.ts'
-import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
-import { Semaphore } from '../../concurrency/semaphore.ts'
+import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
+import { Semaphore } from '../../base/concurrency/semaphore.ts'
 import { checkLimits } from './limits.ts'
 
 /** A quota or the number of files can change without the free space. */

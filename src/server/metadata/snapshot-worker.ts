@@ -1,5 +1,5 @@
 import { workerData } from 'node:worker_threads'
-import { wallClockMs } from '../../platform/timers.ts'
+import { wallClockMs } from '../../base/platform/timers.ts'
 import { diskFileSystem } from '../../storage/index.ts'
 import { writeSnapshot } from './write-snapshot.ts'
 

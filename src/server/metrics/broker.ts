@@ -1,4 +1,4 @@
-import type { ErrorName } from '../../error-codes.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 import { type Log, parsePartitionFolder } from '../../storage/index.ts'
 import type { BrokerServices } from '../services.ts'
 import type { Metric, Sample } from './text.ts'

@@ -1,6 +1,6 @@
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'
-import { residentBytes } from '../../platform/system.ts'
+import { residentBytes } from '../../base/platform/system.ts'
 import type { Metric } from './text.ts'
 
 /** The delay is sampled with a timer, whose own time is part of what it measures. */

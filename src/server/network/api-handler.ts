@@ -1,4 +1,4 @@
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { Api } from '../../protocol/api-keys.ts'
 import { type ResponseFrame, writeResponseInSteps } from '../../protocol/frame.ts'
 import type { Message } from '../../protocol/message.ts'

@@ -1,4 +1,4 @@
-import { performance } from '../../platform/timers.ts'
+import { performance } from '../../base/platform/timers.ts'
 
 /** When a connection is closed for being idle, stalled or slow. All times are those of `performance.now()`. */
 

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
-import type { Lane } from '../../concurrency/scheduler.ts'
-import { setTimeout } from '../../platform/timers.ts'
+import type { Lane } from '../../base/concurrency/scheduler.ts'
+import { setTimeout } from '../../base/platform/timers.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import type { Allocation } from '../memory/request-memory-pool.ts'
 import type { Clock } from '../scheduling/clock.ts'

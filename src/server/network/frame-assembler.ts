@@ -1,7 +1,7 @@
 import { strict as assert } from 'node:assert'
-import { freeBuffer } from '../../bytes/free-buffer.ts'
-import { lastingCopy } from '../../bytes/lasting-copy.ts'
-import { KafkatsError } from '../../errors.ts'
+import { freeBuffer } from '../../base/bytes/free-buffer.ts'
+import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
+import { KafkatsError } from '../../base/errors.ts'
 
 const SIZE_BYTES = 4
 /** Enough for what producers send by default. */

@@ -7,14 +7,14 @@ import {
   performance,
   setInterval,
   setTimeout,
-} from '../../platform/timers.ts'
+} from '../../base/platform/timers.ts'
 import { Connection, type RequestHandler } from './connection.ts'
 import type { ConnectionLimits } from './connection-timeouts.ts'
 import { Handshakes } from './tls/handshakes.ts'
 import type { RequestMemoryPool } from '../memory/request-memory-pool.ts'
 import { ResponseBudget } from '../memory/response-budget.ts'
 import { CHUNK_BYTES } from './socket-reader.ts'
-import { SCHEDULER } from '../../concurrency/scheduler.ts'
+import { SCHEDULER } from '../../base/concurrency/scheduler.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
 /** An address that clients connect to. */

@@ -1,5 +1,5 @@
-import { int32Key } from '../../collections/safe-key.ts'
-import { mapInSteps, type Steps } from '../../concurrency/steps.ts'
+import { int32Key } from '../../base/collections/safe-key.ts'
+import { mapInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
 /**
  * For requests whose answers may be much larger than they are: a request of a few bytes a name must not make the broker answer

@@ -1,4 +1,4 @@
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { RequestContext } from './request-context.ts'
 
 /** A handler returns this to send no response, as for a produce request with acks=0. */

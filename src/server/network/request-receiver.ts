@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
-import { SCHEDULER } from '../../concurrency/scheduler.ts'
-import { performance } from '../../platform/timers.ts'
+import { SCHEDULER } from '../../base/concurrency/scheduler.ts'
+import { performance } from '../../base/platform/timers.ts'
 import {
   type Allocation,
   type RequestMemoryPool,

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import type { Lane } from '../../concurrency/scheduler.ts'
+import type { Lane } from '../../base/concurrency/scheduler.ts'
 import { laneOfGrown, type ResponseBudget, type UnsentResponse } from '../memory/response-budget.ts'
 import { LANES } from '../scheduling/lanes.ts'
 import {

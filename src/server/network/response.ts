@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
-import { performance } from '../../platform/timers.ts'
+import { performance } from '../../base/platform/timers.ts'
 import { descriptorShares, type OpenFile, transfer } from '../../storage/index.ts'
 import { fill, LARGEST_BYTES, type ResponsePart, writeWhole } from './whole-response.ts'
 import { LANES } from '../scheduling/lanes.ts'

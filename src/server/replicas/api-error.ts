@@ -1,8 +1,8 @@
-import { KafkatsError } from '../../errors.ts'
-import { isMachineFailure } from '../../machine-failure.ts'
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
-import { messageOf } from '../../platform/system-errors.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import { KafkatsError } from '../../base/errors.ts'
+import { isMachineFailure } from '../../base/machine-failure.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 
 /** Error code and message of one part of a response. */
 export interface ApiError {

@@ -1,8 +1,8 @@
-import { CorruptObjectError, KafkatsError, StoreError } from '../../errors.ts'
-import { isDataError } from '../../machine-failure.ts'
+import { CorruptObjectError, KafkatsError, StoreError } from '../../base/errors.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import { type Isolation, type Log, withoutBlocking } from '../../storage/index.ts'
-import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
-import { Semaphore } from '../../concurrency/semaphore.ts'
+import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
+import { Semaphore } from '../../base/concurrency/semaphore.ts'
 import { runInBackground } from '../scheduling/background.ts'
 
 /** So many take about 10 ms. */

@@ -1,4 +1,4 @@
-import type { ErrorName } from '../../error-codes.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 import { whenAllHaveOutcomes } from './delayed-outcomes.ts'
 import type { ReplicaManager } from './replica-manager.ts'
 import type { Partition } from './partition.ts'

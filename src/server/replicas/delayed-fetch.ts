@@ -1,4 +1,4 @@
-import { mapStepByStep, type Steps } from '../../concurrency/steps.ts'
+import { mapStepByStep, type Steps } from '../../base/concurrency/steps.ts'
 import { currentPart, type Fetch, FetchReader, recordsBytes } from './fetch-reader.ts'
 import type { DelayedOperation } from './purgatory.ts'
 import type { ReplicaManager } from './replica-manager.ts'

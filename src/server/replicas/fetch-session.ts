@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto'
-import { ChurnedMap } from '../../collections/churned-map.ts'
-import { performance } from '../../platform/timers.ts'
+import { ChurnedMap } from '../../base/collections/churned-map.ts'
+import { performance } from '../../base/platform/timers.ts'
 import { isWide } from '../long-names.ts'
 import { MAX_TOPIC_NAME_LENGTH } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'

@@ -1,4 +1,4 @@
-import type { ErrorName } from '../../error-codes.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 
 /** Where a follower's next fetch begins, which tells the leader what it has. */
 export interface FollowerPosition {

@@ -1,4 +1,4 @@
-import type { ErrorName } from '../../error-codes.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 import { compressionTypeId } from '../../records/compression.ts'
 import {
   ATTRIBUTES_POSITION,

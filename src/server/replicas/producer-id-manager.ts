@@ -1,7 +1,7 @@
 import type { MetadataChange, MetadataStore } from '../../internal-topics/metadata/image.ts'
 import type { ManagedLog } from '../../storage/index.ts'
-import type { Steps } from '../../concurrency/steps.ts'
-import { Semaphore } from '../../concurrency/semaphore.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
+import { Semaphore } from '../../base/concurrency/semaphore.ts'
 
 /** Kafka: server-common/ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE */
 const BLOCK_SIZE = 1000n

@@ -1,5 +1,10 @@
-import { type Lane, TIME_SLICE_MS } from '../../concurrency/scheduler.ts'
-import { clearTimeout, performance, queueMicrotask, setTimeout } from '../../platform/timers.ts'
+import { type Lane, TIME_SLICE_MS } from '../../base/concurrency/scheduler.ts'
+import {
+  clearTimeout,
+  performance,
+  queueMicrotask,
+  setTimeout,
+} from '../../base/platform/timers.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
 /** A request that waits until an event completes it or its time has passed. */

@@ -1,4 +1,4 @@
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import {
   type AbortedTransaction,
   type FetchData,

@@ -1,12 +1,12 @@
-import type { Steps } from '../../concurrency/steps.ts'
-import type { ErrorName } from '../../error-codes.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 import {
   OffsetOutOfRangeError,
   StorageIoError,
   StoreError,
   CorruptObjectError,
-} from '../../errors.ts'
-import { isMachineFailure } from '../../machine-failure.ts'
+} from '../../base/errors.ts'
+import { isMachineFailure } from '../../base/machine-failure.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { AppendInfo, BatchCodecs, BatchWorkers, BrokerLogs } from '../../storage/index.ts'
 import { Traffic } from '../metrics/traffic.ts'

@@ -1,4 +1,4 @@
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import { ensureSendable, type FetchData, type Isolation } from '../../storage/index.ts'
 import type { Partition } from './partition.ts'
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import { readControlRecordType } from '../../records/control-record.ts'
 import {
   type AbortedTransaction,

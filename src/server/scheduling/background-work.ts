@@ -1,6 +1,6 @@
-import { clearInterval, setInterval, setTimeout } from '../../platform/timers.ts'
+import { clearInterval, setInterval, setTimeout } from '../../base/platform/timers.ts'
 import type { BatchCodecs, BrokerLogs } from '../../storage/index.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerSetting } from '../config/broker-settings.ts'
 import type { MetadataSnapshots } from '../metadata/snapshots.ts'

@@ -1,5 +1,5 @@
-import { inLaterTurn, runSteps } from '../../concurrency/run-steps.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import { inLaterTurn, runSteps } from '../../base/concurrency/run-steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerLogs } from '../../storage/index.ts'
 import { LANES } from './lanes.ts'
 

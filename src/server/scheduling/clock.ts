@@ -1,5 +1,5 @@
-import type { Lane } from '../../concurrency/scheduler.ts'
-import { clearTimeout, performance, setTimeout, wallClockMs } from '../../platform/timers.ts'
+import type { Lane } from '../../base/concurrency/scheduler.ts'
+import { clearTimeout, performance, setTimeout, wallClockMs } from '../../base/platform/timers.ts'
 import { LANES } from './lanes.ts'
 
 /** The time that coordinators go by: a parameter, so that tests need not wait. */

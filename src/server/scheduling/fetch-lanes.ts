@@ -1,4 +1,4 @@
-import type { Lane } from '../../concurrency/scheduler.ts'
+import type { Lane } from '../../base/concurrency/scheduler.ts'
 import type { Log } from '../../storage/index.ts'
 import type { Fetch } from '../replicas/fetch-reader.ts'
 import type { WaitLanes } from '../replicas/purgatory.ts'

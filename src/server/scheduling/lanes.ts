@@ -2,12 +2,12 @@
  * Every lane of the broker, and what waits in it.
  *
  * The broker has one event loop where Kafka has pools of threads. When the loop is busy, work waits
- * in a lane, and all lanes that have work get equal time (`concurrency/scheduler.ts`). A flood of
+ * in a lane, and all lanes that have work get equal time (`base/concurrency/scheduler.ts`). A flood of
  * one kind of work therefore delays only its own kind. Add a lane when thousands of items of a new
  * kind can become ready at once; `test/tidy.test.ts` allows no other file of the broker to create
- * one. The engine has one more, for appends that have waited for the disk (`concurrency/serial-queue.ts`).
+ * one. The engine has one more, for appends that have waited for the disk (`base/concurrency/serial-queue.ts`).
  */
-import { type Lane, SCHEDULER } from '../../concurrency/scheduler.ts'
+import { type Lane, SCHEDULER } from '../../base/concurrency/scheduler.ts'
 import type { Api } from '../../protocol/api-keys.ts'
 
 export const LANES = {

@@ -1,4 +1,4 @@
-import { performance, setImmediate } from '../../platform/timers.ts'
+import { performance, setImmediate } from '../../base/platform/timers.ts'
 
 /** libuv polls for 1,024 ready sockets at a time, and polls again at once if it gets that many. */
 const SOCKETS_PER_TURN = 1000

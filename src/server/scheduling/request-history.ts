@@ -1,7 +1,7 @@
-import { performance } from '../../platform/timers.ts'
+import { performance } from '../../base/platform/timers.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import type { Standing } from '../memory/request-memory-pool.ts'
-import type { Lane } from '../../concurrency/scheduler.ts'
+import type { Lane } from '../../base/concurrency/scheduler.ts'
 import { requestLane } from './lanes.ts'
 
 /** A produce request that holds its frame for longer marks its connection as slow. */

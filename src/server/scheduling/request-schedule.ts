@@ -1,6 +1,6 @@
-import { inLaterTurn, runSteps } from '../../concurrency/run-steps.ts'
-import type { Lane, Work } from '../../concurrency/scheduler.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import { inLaterTurn, runSteps } from '../../base/concurrency/run-steps.ts'
+import type { Lane, Work } from '../../base/concurrency/scheduler.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 
 /**
  * One request's place in the scheduler: the lane in which it waits whenever it has to give way, and

@@ -1,5 +1,5 @@
-import { FairQueue } from '../../collections/queues.ts'
-import type { Work } from '../../concurrency/scheduler.ts'
+import { FairQueue } from '../../base/collections/queues.ts'
+import type { Work } from '../../base/concurrency/scheduler.ts'
 
 /**
  * Lets several owners share one place in a lane by taking turns, so that the backlog of one does

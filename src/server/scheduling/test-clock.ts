@@ -1,4 +1,4 @@
-import { fakedDateMs, wallClockMs } from '../../platform/timers.ts'
+import { fakedDateMs, wallClockMs } from '../../base/platform/timers.ts'
 import type { ClockSkew } from '../../storage/index.ts'
 import { type Clock, SYSTEM_CLOCK } from './clock.ts'
 

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { performance } from '../../platform/timers.ts'
+import { performance } from '../../base/platform/timers.ts'
 
 const WINDOW_MS = 60_000
 /** Failures with one name, from one address, within a window: after them an attempt has to wait for its turn. */

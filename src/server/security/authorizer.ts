@@ -1,4 +1,4 @@
-import { InvalidConfigError } from '../../errors.ts'
+import { InvalidConfigError } from '../../base/errors.ts'
 import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { clientHost } from '../groups/client-host.ts'
@@ -9,7 +9,7 @@ import {
   type Requester,
   type Resource,
 } from '../../internal-topics/metadata/access-control-list.ts'
-import { retryIfChanged, type Steps } from '../../concurrency/steps.ts'
+import { retryIfChanged, type Steps } from '../../base/concurrency/steps.ts'
 
 /** What the client of a request may do. */
 export interface Rights {

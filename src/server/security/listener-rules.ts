@@ -1,5 +1,5 @@
 import { isIPv4 } from 'node:net'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 
 const EVERY_ADDRESS: readonly string[] = ['0.0.0.0', '::', '']
 

@@ -1,6 +1,6 @@
 import { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { MAX_NAME_LENGTH, type SaslExchange, type SaslStep } from './sasl-exchange.ts'
 
 /** RFC 7677 and its like for SHA-512; what Kafka has. */

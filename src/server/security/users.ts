@@ -1,6 +1,6 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
-import { InvalidArgumentError } from '../../errors.ts'
-import { messageOf } from '../../platform/system-errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
 import { PlainExchange } from './plain.ts'
 import { MAX_NAME_LENGTH, type SaslExchange } from './sasl-exchange.ts'
 import {

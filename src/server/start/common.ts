@@ -1,4 +1,4 @@
-import { wallClockMs } from '../../platform/timers.ts'
+import { wallClockMs } from '../../base/platform/timers.ts'
 import { type LogManagerOptions, parseLogConfig } from '../../storage/index.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 import { checkBrokerSettings } from '../config/broker-config-table.ts'

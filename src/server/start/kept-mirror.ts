@@ -1,4 +1,4 @@
-import { MAX_INT32, MAX_INT64 } from '../../bytes/limits.ts'
+import { MAX_INT32, MAX_INT64 } from '../../base/bytes/limits.ts'
 import { MIRROR_NAME } from '../../internal-topics/placement/mirror-directory.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 

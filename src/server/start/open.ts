@@ -1,4 +1,4 @@
-import { PartitionLockedError } from '../../errors.ts'
+import { PartitionLockedError } from '../../base/errors.ts'
 import {
   LogManager,
   type LogManagerOptions,

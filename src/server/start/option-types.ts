@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
-import { InvalidArgumentError } from '../../errors.ts'
-import { checkOptionNames } from '../../text/option-names.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { checkOptionNames } from '../../base/text/option-names.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 
 /** What the value of an option has to be. */

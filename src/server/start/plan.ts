@@ -1,5 +1,9 @@
 import { join } from 'node:path'
-import { CorruptCheckpointError, InvalidArgumentError, LossNotAcceptedError } from '../../errors.ts'
+import {
+  CorruptCheckpointError,
+  InvalidArgumentError,
+  LossNotAcceptedError,
+} from '../../base/errors.ts'
 import {
   ChangeRefused,
   damageOf,
@@ -41,7 +45,7 @@ import { type MetadataPlan, planMetadata } from '../metadata/plan.ts'
 import { ReplicaManager } from '../replicas/replica-manager.ts'
 import type { StrayFolder } from '../topics/folders.ts'
 import { TopicManager } from '../topics/topic-manager.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** What a start takes away from one log. */
 export interface LogLoss extends LostRecords {

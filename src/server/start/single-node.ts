@@ -2,7 +2,7 @@ import { statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import { AccessControlList } from '../../internal-topics/metadata/access-control-list.ts'
-import { performance, wallClockMs } from '../../platform/timers.ts'
+import { performance, wallClockMs } from '../../base/platform/timers.ts'
 import {
   type BrokerLogs,
   diskFileSystem,
@@ -13,7 +13,7 @@ import {
   type LogManagerOptions,
   UntouchedFileSystem,
 } from '../../storage/index.ts'
-import { awaitInSteps } from '../../concurrency/steps.ts'
+import { awaitInSteps } from '../../base/concurrency/steps.ts'
 import { BackgroundWork } from '../scheduling/background-work.ts'
 import { configuredAuthorizer } from '../security/authorizer.ts'
 import { createServices } from '../services.ts'

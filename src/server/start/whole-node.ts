@@ -1,10 +1,10 @@
 import { join } from 'node:path'
-import { InvalidArgumentError, InvalidConfigError } from '../../errors.ts'
+import { InvalidArgumentError, InvalidConfigError } from '../../base/errors.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { absenceNotes, placementNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { isTiered } from '../../internal-topics/placement/tiering.ts'
 import { type BrokerLogs, type FileSystem, META_PROPERTIES_NAME } from '../../storage/index.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /**
  * Refuses to write to a log directory as a node of its own unless all of the node's data is in it. A start creates the partitions

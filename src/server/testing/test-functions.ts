@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { runInBackground } from '../scheduling/background.ts'

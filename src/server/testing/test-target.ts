@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { MetadataImage, NewTopic } from '../../internal-topics/metadata/image.ts'
 import type { Partition } from '../replicas/partition.ts'
 import type { BrokerServices } from '../services.ts'

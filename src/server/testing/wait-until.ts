@@ -1,5 +1,5 @@
-import { BrokerUnreachableError } from '../../errors.ts'
-import { performance, sleep } from '../../platform/timers.ts'
+import { BrokerUnreachableError } from '../../base/errors.ts'
+import { performance, sleep } from '../../base/platform/timers.ts'
 
 const POLL_MS = 5
 /** A longer time between two polls is a pause of the process, such as a breakpoint, and the rest of it does not count. */

@@ -1,8 +1,8 @@
-import { MAX_INT32 } from '../../bytes/limits.ts'
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import type { ConfigValues } from '../../internal-topics/metadata/image.ts'
-import { InvalidConfigError } from '../../errors.ts'
+import { InvalidConfigError } from '../../base/errors.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
-import { eachInSteps, runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { eachInSteps, runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
 import { BrokerConfig } from '../config/broker-config.ts'
 import {

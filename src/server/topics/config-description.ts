@@ -21,7 +21,7 @@ import {
   TOPIC_CONFIGS,
   topicConfigsAt,
 } from '../../internal-topics/configs/topic-config-table.ts'
-import { eachInSteps, mapInSteps, sortInSteps, type Steps } from '../../concurrency/steps.ts'
+import { eachInSteps, mapInSteps, sortInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
 /** The sources of a value. Kafka: common/requests/DescribeConfigsResponse.java, ConfigSource */
 export const CONFIG_SOURCES = {

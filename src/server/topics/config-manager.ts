@@ -1,6 +1,6 @@
-import { InvalidConfigError } from '../../errors.ts'
+import { InvalidConfigError } from '../../base/errors.ts'
 import type { BrokerLogs } from '../../storage/index.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import {
   apiError,
   attemptedInSteps,

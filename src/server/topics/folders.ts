@@ -1,6 +1,6 @@
 import type { TopicImage } from '../../internal-topics/metadata/image.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { StorageIoError } from '../../errors.ts'
+import { StorageIoError } from '../../base/errors.ts'
 import type { BrokerLogs, TopicPartition } from '../../storage/index.ts'
 
 /** A partition directory that was set aside, because no topic claims it. */

@@ -1,6 +1,6 @@
 import { internalTopic, type InternalTopic } from './internal-topics.ts'
-import { randomUuid } from '../../bytes/uuid.ts'
-import { InvalidArgumentError, KafkatsError, StorageIoError } from '../../errors.ts'
+import { randomUuid } from '../../base/bytes/uuid.ts'
+import { InvalidArgumentError, KafkatsError, StorageIoError } from '../../base/errors.ts'
 import {
   type ConfigProperties,
   isOutOfSpace,
@@ -8,11 +8,11 @@ import {
   type Log,
   type TopicPartition,
 } from '../../storage/index.ts'
-import { runToCompletion, awaitInSteps, type Steps } from '../../concurrency/steps.ts'
+import { runToCompletion, awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { isMissing, makeWayFor, reconcileFolders, type StrayFolder } from './folders.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { Semaphore } from '../../concurrency/semaphore.ts'
+import { Semaphore } from '../../base/concurrency/semaphore.ts'
 import { MetricNames } from './metric-names.ts'
 import type {
   ConfigValues,

@@ -1,5 +1,5 @@
-import type { ErrorName } from '../../error-codes.ts'
-import { KafkatsError } from '../../errors.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
+import { KafkatsError } from '../../base/errors.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../scheduling/clock.ts'
 import { TopicPatterns } from '../groups/consumer/topic-patterns.ts'
@@ -23,8 +23,8 @@ import {
   type Refused,
 } from './transitions.ts'
 import { isLongName } from '../long-names.ts'
-import { TIME_SLICE_MS } from '../../concurrency/scheduler.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import { TIME_SLICE_MS } from '../../base/concurrency/scheduler.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import { listTransactions, type TransactionFilter } from './listing.ts'
 import { TransactionLog } from './log.ts'
 import {

@@ -1,10 +1,10 @@
-import type { ErrorName } from '../../error-codes.ts'
-import { performance } from '../../platform/timers.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
+import { performance } from '../../base/platform/timers.ts'
 import { GroupRefusal } from '../groups/consumer/refusal.ts'
 import type { TopicPatterns } from '../groups/consumer/topic-patterns.ts'
-import { awaitInSteps, eachInSteps, type Steps } from '../../concurrency/steps.ts'
+import { awaitInSteps, eachInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { Transaction } from './transaction.ts'
-import { int64Key } from '../../collections/safe-key.ts'
+import { int64Key } from '../../base/collections/safe-key.ts'
 
 /** They are copied to another thread and back. */
 const IDS_AT_ONCE = 2000

@@ -1,4 +1,4 @@
-import type { ErrorName } from '../../error-codes.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'

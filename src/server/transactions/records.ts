@@ -1,4 +1,4 @@
-import { InvalidRecordError } from '../../errors.ts'
+import { InvalidRecordError } from '../../base/errors.ts'
 import {
   readTransactionRecord,
   writeTransactionRecord,

@@ -1,7 +1,7 @@
-import type { ErrorName } from '../../error-codes.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 import { CoordinatorLoader, loadIfSmall } from '../coordinator/loader.ts'
-import { isTransientFailure } from '../../machine-failure.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import { isTransientFailure } from '../../base/machine-failure.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { TransactionLog } from './log.ts'
 import { sizeOfTransaction, type Transaction } from './transaction.ts'
 

@@ -1,5 +1,5 @@
-import { MAX_INT32 } from '../../bytes/limits.ts'
-import type { ErrorName } from '../../error-codes.ts'
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
 import {
   hasPartition,
   isPrepared,

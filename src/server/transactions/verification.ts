@@ -1,14 +1,14 @@
-import type { ErrorName } from '../../error-codes.ts'
-import { performance, sleep } from '../../platform/timers.ts'
+import type { ErrorName } from '../../base/error-codes.ts'
+import { performance, sleep } from '../../base/platform/timers.ts'
 import type { VerificationGuard } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import type { Partition } from '../replicas/partition.ts'
 import type { TransactionCoordinator } from './coordinator.ts'
 import type { ProducerIdAndEpoch } from './transitions.ts'
-import { inLaterTurn, runSteps } from '../../concurrency/run-steps.ts'
+import { inLaterTurn, runSteps } from '../../base/concurrency/run-steps.ts'
 import { LANES } from '../scheduling/lanes.ts'
-import { mapStepByStep } from '../../concurrency/steps.ts'
+import { mapStepByStep } from '../../base/concurrency/steps.ts'
 
 /** A producer that appends within its transaction. */
 export interface TransactionalProducer extends ProducerIdAndEpoch {

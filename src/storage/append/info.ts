@@ -1,4 +1,8 @@
-import { InvalidRecordError, OffsetsOutOfOrderError, RecordTooLargeError } from '../../errors.ts'
+import {
+  InvalidRecordError,
+  OffsetsOutOfOrderError,
+  RecordTooLargeError,
+} from '../../base/errors.ts'
 import { NO_PARTITION_LEADER_EPOCH, NO_TIMESTAMP, type Batch } from '../../records/batch.ts'
 import { batchesIn } from '../../records/batches.ts'
 import type { CompressionType } from '../../records/compression.ts'

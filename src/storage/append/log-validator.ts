@@ -6,8 +6,8 @@ import {
   MAX_RECORD_ERRORS,
   type KafkatsErrorOptions,
   type RecordRejection,
-} from '../../errors.ts'
-import { crc32c } from '../../bytes/checksum.ts'
+} from '../../base/errors.ts'
+import { crc32c } from '../../base/bytes/checksum.ts'
 import { NO_TIMESTAMP, type Batch, type ReadRecordsOptions } from '../../records/batch.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import { batchAt } from '../../records/batches.ts'

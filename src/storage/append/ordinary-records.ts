@@ -1,4 +1,4 @@
-import { int64NumberAt, int64ToNumber } from '../../bytes/int64.ts'
+import { int64NumberAt, int64ToNumber } from '../../base/bytes/int64.ts'
 import type { ReadRecordsOptions } from '../../records/batch.ts'
 import { BASE_TIMESTAMP_POSITION, OFFSET_POSITION } from '../../records/layout.ts'
 import type { RecordBatch } from '../../records/record-batch.ts'

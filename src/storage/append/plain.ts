@@ -1,5 +1,5 @@
-import { crc32c } from '../../bytes/checksum.ts'
-import { int64NumberAt, putInt64 } from '../../bytes/int64.ts'
+import { crc32c } from '../../base/bytes/checksum.ts'
+import { int64NumberAt, putInt64 } from '../../base/bytes/int64.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import {
   ATTRIBUTES_POSITION,

@@ -1,5 +1,5 @@
-import { MAX_INT64 } from '../../bytes/limits.ts'
-import { UnexpectedAppendOffsetError } from '../../errors.ts'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { UnexpectedAppendOffsetError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'

@@ -1,9 +1,13 @@
 import { Worker } from 'node:worker_threads'
-import { FairQueue } from '../../collections/queues.ts'
-import { CompressionFailedError, KafkatsError, ResourceUnavailableError } from '../../errors.ts'
-import { messageOf } from '../../platform/system-errors.ts'
-import { clearTimeout, performance, setImmediate, setTimeout } from '../../platform/timers.ts'
-import { workerEntry } from '../../platform/worker-entry.ts'
+import { FairQueue } from '../../base/collections/queues.ts'
+import {
+  CompressionFailedError,
+  KafkatsError,
+  ResourceUnavailableError,
+} from '../../base/errors.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
+import { clearTimeout, performance, setImmediate, setTimeout } from '../../base/platform/timers.ts'
+import { workerEntry } from '../../base/platform/worker-entry.ts'
 import type { PreparationAnswer, PreparationOrder, SentAppend } from './preparation-worker.ts'
 
 /** For whom a thread works. */

@@ -1,5 +1,5 @@
-import { CorruptCheckpointError, StorageIoError } from '../../errors.ts'
-import { throwIfMachineFailure } from '../../machine-failure.ts'
+import { CorruptCheckpointError, StorageIoError } from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'

@@ -10,7 +10,7 @@ import {
 } from './text-checkpoint.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile } from '../files/file-operations.ts'
-import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 
 /**
  * The four checkpoint files of a log root, with one offset for each partition: lines of `topic partition offset`.

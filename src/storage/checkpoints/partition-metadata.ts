@@ -1,8 +1,8 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { damagedSideFile, decodeUtf8, linesOf, parseInt32, quoted } from './text-checkpoint.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile } from '../files/file-operations.ts'
-import { formatUuid, parseUuid, ZERO_UUID } from '../../bytes/uuid.ts'
+import { formatUuid, parseUuid, ZERO_UUID } from '../../base/bytes/uuid.ts'
 
 /**
  * `partition.metadata`, two lines of UTF-8 without a line end after the second:

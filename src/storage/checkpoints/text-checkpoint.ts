@@ -1,5 +1,5 @@
-import { CorruptCheckpointError, StorageIoError } from '../../errors.ts'
-import { byteOrderMarkProblem } from '../../text/charset.ts'
+import { CorruptCheckpointError, StorageIoError } from '../../base/errors.ts'
+import { byteOrderMarkProblem } from '../../base/text/charset.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile } from '../files/file-operations.ts'
 

@@ -1,4 +1,4 @@
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { AbortedTxn } from '../segments/txn-index.ts'
 import { RECORDS_PER_STEP } from './batch-filter.ts'
 import type { CleanedTransactions } from './cleaned-transactions.ts'

@@ -1,4 +1,4 @@
-import { InvalidRecordError } from '../../errors.ts'
+import { InvalidRecordError } from '../../base/errors.ts'
 import { NO_TIMESTAMP, type Batch, type ReadRecordsOptions } from '../../records/batch.ts'
 import {
   BatchBuilder,
@@ -8,7 +8,7 @@ import {
 import { encodeAttributes, incrementSequence } from '../../records/record-batch.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { sizeOfRecordBody, type LogRecord } from '../../records/record.ts'
-import { awaitInSteps, BYTES_PER_STEP, type Steps } from '../../concurrency/steps.ts'
+import { awaitInSteps, BYTES_PER_STEP, type Steps } from '../../base/concurrency/steps.ts'
 import {
   COMPRESSED_PER_STEP,
   free,

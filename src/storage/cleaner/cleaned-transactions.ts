@@ -1,4 +1,4 @@
-import { int64Key } from '../../collections/safe-key.ts'
+import { int64Key } from '../../base/collections/safe-key.ts'
 import type { Batch } from '../../records/batch.ts'
 import { readControlRecordType } from '../../records/control-record.ts'
 import type { AbortedTxn, TransactionIndex } from '../segments/txn-index.ts'

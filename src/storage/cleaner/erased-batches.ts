@@ -1,4 +1,4 @@
-import { runToCompletion } from '../../concurrency/steps.ts'
+import { runToCompletion } from '../../base/concurrency/steps.ts'
 import { type Batch, NO_TIMESTAMP } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import type { ProducerState } from '../producers/state.ts'

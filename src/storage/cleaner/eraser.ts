@@ -1,5 +1,5 @@
-import { runToCompletion } from '../../concurrency/steps.ts'
-import { CorruptBatchError } from '../../errors.ts'
+import { runToCompletion } from '../../base/concurrency/steps.ts'
+import { CorruptBatchError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import { rebuildProducerState } from '../opening/producer-state-loader.ts'

@@ -1,7 +1,7 @@
 import { hash as digest } from 'node:crypto'
-import { InvalidArgumentError } from '../../errors.ts'
-import { freeBuffer } from '../../bytes/free-buffer.ts'
-import { int32Key } from '../../collections/safe-key.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { freeBuffer } from '../../base/bytes/free-buffer.ts'
+import { int32Key } from '../../base/collections/safe-key.ts'
 
 const HASH_BYTES = 16
 export const SLOT_BYTES = HASH_BYTES + 8

@@ -1,4 +1,4 @@
-import { MAX_INT64 } from '../../bytes/limits.ts'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import type { LogConfig } from './log-config.ts'
 
 /** How far the clocks of a log's writers are known to be from its own. Neither distance is negative. */

@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 
 /** What the releases of Kafka's engine decide differently, as far as it shows in answers or files. */
 export interface EngineRules {

@@ -1,5 +1,5 @@
-import { MAX_INT32, MAX_INT64 } from '../../bytes/limits.ts'
-import { InvalidConfigError } from '../../errors.ts'
+import { MAX_INT32, MAX_INT64 } from '../../base/bytes/limits.ts'
+import { InvalidConfigError } from '../../base/errors.ts'
 import { COMPRESSION_TYPES, type CompressionType } from '../../records/compression.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { CorruptCheckpointError } from '../../errors.ts'
+import { CorruptCheckpointError } from '../../base/errors.ts'
 
 const ESCAPES: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', f: '\f' }
 

@@ -1,9 +1,9 @@
 /** What the engine does with any {@link FileSystem} in more than one call. */
 import { dirname, resolve } from 'node:path'
-import { StorageIoError } from '../../errors.ts'
-import { throwIfMachineFailure } from '../../machine-failure.ts'
-import { renamesOpenFiles } from '../../platform/system.ts'
-import { nextTurn } from '../../platform/timers.ts'
+import { StorageIoError } from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { renamesOpenFiles } from '../../base/platform/system.ts'
+import { nextTurn } from '../../base/platform/timers.ts'
 import { TMP_SUFFIX } from './names.ts'
 import type { FileSystem, FolderEntries, OpenFile } from './file-system.ts'
 

@@ -1,4 +1,4 @@
-import type { ByteRange } from '../../platform/file-holes.ts'
+import type { ByteRange } from '../../base/platform/file-holes.ts'
 import type { Writer } from './writer.ts'
 
 /**

@@ -1,5 +1,9 @@
-import { KafkatsError, StorageIoError } from '../../errors.ts'
-import { errorCodeOf, systemErrorHint, systemErrorReason } from '../../platform/system-errors.ts'
+import { KafkatsError, StorageIoError } from '../../base/errors.ts'
+import {
+  errorCodeOf,
+  systemErrorHint,
+  systemErrorReason,
+} from '../../base/platform/system-errors.ts'
 
 /** The `errno` name (such as `ENOENT`) of an error from the operating system or of a {@link StorageIoError}; undefined for others. */
 export function osErrorCode(error: unknown): string | undefined {

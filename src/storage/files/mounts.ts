@@ -1,4 +1,4 @@
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 
 /**
  * A mounted partition directory has turned out to have other segments than it listed. What was read so far is right, and the reader

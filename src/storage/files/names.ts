@@ -1,4 +1,4 @@
-import { MAX_INT32, MAX_INT64 } from '../../bytes/limits.ts'
+import { MAX_INT32, MAX_INT64 } from '../../base/bytes/limits.ts'
 /**
  * Names of the files in a partition directory, and of the directory itself.
  *

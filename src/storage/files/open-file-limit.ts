@@ -1,4 +1,4 @@
-import { readProc } from '../../platform/system.ts'
+import { readProc } from '../../base/platform/system.ts'
 
 /** No system lets a process that has no limit open more. */
 const MAX_FILES = 1_048_576

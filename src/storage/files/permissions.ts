@@ -1,7 +1,7 @@
 /** Who may use a new file or directory. The broker often runs as another user than the operator who repairs its log. */
 import * as fs from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { isSystemError } from '../../platform/system-errors.ts'
+import { isSystemError } from '../../base/platform/system-errors.ts'
 import { LOG_SUFFIX, parseFileName, parsePartitionFolder } from './names.ts'
 
 const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK } = fs.constants

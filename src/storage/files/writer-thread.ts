@@ -1,6 +1,6 @@
 import { Worker } from 'node:worker_threads'
-import { performance, setImmediate, setTimeout } from '../../platform/timers.ts'
-import { workerEntry } from '../../platform/worker-entry.ts'
+import { performance, setImmediate, setTimeout } from '../../base/platform/timers.ts'
+import { workerEntry } from '../../base/platform/worker-entry.ts'
 import { writeInPieces } from './write-in-pieces.ts'
 import type { HeldDescriptor, WriteJob, WriteOutcome, Writer } from './writer.ts'
 import * as ring from './writer-ring.ts'

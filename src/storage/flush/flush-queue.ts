@@ -1,6 +1,6 @@
 // Not the global one, which a test beside the broker may replace.
-import { FairQueue } from '../../collections/queues.ts'
-import { setImmediate } from '../../platform/timers.ts'
+import { FairQueue } from '../../base/collections/queues.ts'
+import { setImmediate } from '../../base/platform/timers.ts'
 
 /** Node has four threads for file operations, and password checks need one of them. */
 const JOBS_AT_ONCE = 3

@@ -12,7 +12,7 @@ import { isOutOfSpace } from '../files/io-errors.ts'
 import { LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME } from '../files/names.ts'
 import type { LocalLog } from '../segments/local-log.ts'
 import type { LogSegment } from '../segments/segment.ts'
-import { SerialQueue } from '../../concurrency/serial-queue.ts'
+import { SerialQueue } from '../../base/concurrency/serial-queue.ts'
 
 /** A coordinator may append while a segment is synced for its roll. After so many syncs the roll itself does the rest. */
 const SYNCS_BEFORE_ROLL = 3

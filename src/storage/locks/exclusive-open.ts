@@ -1,6 +1,6 @@
 /** Node has no call that locks a file, but on macOS and Windows a flag of `open` conflicts with the lock of a broker. */
 import { closeSync, constants, openSync } from 'node:fs'
-import { errorCodeOf } from '../../platform/system-errors.ts'
+import { errorCodeOf } from '../../base/platform/system-errors.ts'
 
 /** macOS takes a lock as flock(2) does, which there conflicts with the JDK's fcntl(2). */
 const O_EXLOCK = 0x20

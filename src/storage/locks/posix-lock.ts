@@ -1,7 +1,7 @@
 import { closeSync, constants as flags, openSync, statfsSync } from 'node:fs'
 import { constants } from 'node:os'
-import { linuxCalls } from '../../platform/linux.ts'
-import { isSystemError } from '../../platform/system-errors.ts'
+import { linuxCalls } from '../../base/platform/linux.ts'
+import { isSystemError } from '../../base/platform/system-errors.ts'
 
 const { EACCES, EAGAIN, EINVAL } = constants.errno
 const F_SETLK = 6

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { PartitionLockedError } from '../../errors.ts'
+import { PartitionLockedError } from '../../base/errors.ts'
 import {
   ensureNoBroker,
   holdEmptyRootLock,

@@ -1,4 +1,4 @@
-import { SerialQueue } from '../../concurrency/serial-queue.ts'
+import { SerialQueue } from '../../base/concurrency/serial-queue.ts'
 import type { AppendInfo } from '../append/info.ts'
 import type { AppendPlan } from '../append/plan.ts'
 import { movePlan } from '../append/prepared.ts'

@@ -1,4 +1,4 @@
-import { KafkatsError, RecordListTooLargeError } from '../../errors.ts'
+import { KafkatsError, RecordListTooLargeError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { nothingAppended, type AppendInfo } from '../append/info.ts'
 import type { AppendPlan } from '../append/plan.ts'

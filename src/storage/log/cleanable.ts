@@ -1,6 +1,6 @@
-import { MAX_INT64 } from '../../bytes/limits.ts'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import type { Log } from './log.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { learnTimestamps } from '../segments/timestamp-lookup.ts'
 

@@ -1,7 +1,7 @@
-import { StorageIoError } from '../../errors.ts'
+import { StorageIoError } from '../../base/errors.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { pathIn } from '../files/path-in.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { Log } from './log.ts'
 
 interface KnownFile {

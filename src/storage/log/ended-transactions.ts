@@ -1,4 +1,4 @@
-import { runToCompletion } from '../../concurrency/steps.ts'
+import { runToCompletion } from '../../base/concurrency/steps.ts'
 import type { LoadFinding } from '../opening/loader.ts'
 import { type TransactionTrace, traceTransactions } from '../producers/transaction-traces.ts'
 import type { LogState } from './state.ts'

@@ -1,4 +1,4 @@
-import { CorruptBatchError } from '../../errors.ts'
+import { CorruptBatchError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { AbortedFilter } from '../segments/aborted-filter.ts'
 import { collectAbortedTxns } from '../segments/fetch.ts'

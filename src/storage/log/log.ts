@@ -1,13 +1,13 @@
 import { strict as assert } from 'node:assert'
 import { basename } from 'node:path'
-import { MAX_INT32 } from '../../bytes/limits.ts'
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import {
   KafkatsError,
   OffsetOutOfRangeError,
   PolicyViolationError,
   StorageIoError,
-} from '../../errors.ts'
-import { isMachineFailure } from '../../machine-failure.ts'
+} from '../../base/errors.ts'
+import { isMachineFailure } from '../../base/machine-failure.ts'
 import type { BatchWorkers } from '../append/batch-workers.ts'
 import { planPrepared } from '../append/prepared.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -28,10 +28,10 @@ import { parsePartitionFolder } from '../files/names.ts'
 import type { EpochEndOffset, LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import { append, appendAll, takeBack, type AppendOutcome } from './append.ts'
 import { AsyncAppends, type ExpectedAppend } from './append-async.ts'
-import { ownTurn } from '../../concurrency/serial-queue.ts'
+import { ownTurn } from '../../base/concurrency/serial-queue.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
 import type { LogConfig } from '../config/log-config.ts'
-import { awaitInSteps, runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { awaitInSteps, runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
 import { iterateBatches } from './iteration.ts'
 import type { LoadFinding } from '../opening/loader.ts'

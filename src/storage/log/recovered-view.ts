@@ -1,4 +1,4 @@
-import { isDataError } from '../../machine-failure.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type {
   FileStat,
@@ -12,7 +12,7 @@ import { ForwardingFileSystem } from '../files/forwarding.ts'
 import { LOG_SUFFIX } from '../files/names.ts'
 import { type FileChange, OverlayFileSystem } from '../files/overlay-file-system.ts'
 import type { LogOptions } from '../opening/options.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import { Log } from './log.ts'
 
 /**

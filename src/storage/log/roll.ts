@@ -1,4 +1,4 @@
-import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
+import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { LocalLog } from '../segments/local-log.ts'
 import type { ComingAppend } from '../segments/segment.ts'
 import type { LogState } from './state.ts'

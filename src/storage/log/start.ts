@@ -1,4 +1,4 @@
-import { OffsetOutOfRangeError } from '../../errors.ts'
+import { OffsetOutOfRangeError } from '../../base/errors.ts'
 import type { AsyncAppends } from './append-async.ts'
 import { roll } from './roll.ts'
 import type { LogState } from './state.ts'
@@ -9,7 +9,7 @@ import {
   type RetainedLog,
 } from '../segments/retention.ts'
 import { deleteSegments } from '../segments/files.ts'
-import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
+import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import { learnTimestamps } from '../segments/timestamp-lookup.ts'
 import type { LogSegment } from '../segments/segment.ts'
 

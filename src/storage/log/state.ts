@@ -1,5 +1,5 @@
-import { InvalidArgumentError, LogClosedError, StorageIoError } from '../../errors.ts'
-import { isTransientFailure } from '../../machine-failure.ts'
+import { InvalidArgumentError, LogClosedError, StorageIoError } from '../../base/errors.ts'
+import { isTransientFailure } from '../../base/machine-failure.ts'
 import { LogFlusher } from '../flush/log-flusher.ts'
 import type { OffsetMetadata } from '../segments/fetch.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
@@ -10,7 +10,7 @@ import type { Isolation, LogOptions } from '../opening/options.ts'
 import type { PartitionLock } from '../locks/partition-lock.ts'
 import type { ProducerState } from '../producers/state.ts'
 import { rebuildProducerState, type RebuildParams } from '../opening/producer-state-loader.ts'
-import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import type { SegmentContext } from '../segments/segment.ts'
 
 const REPLAY_PAUSE_MS = 60_000n

@@ -1,4 +1,4 @@
-import { isDataError } from '../../machine-failure.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import type { LogState } from './state.ts'
 

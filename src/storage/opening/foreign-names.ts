@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { NotAPartitionError } from '../../errors.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { NotAPartitionError } from '../../base/errors.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import {
   CLEANED_SUFFIX,
@@ -12,7 +12,7 @@ import {
   TIME_INDEX_SUFFIX,
   TXN_INDEX_SUFFIX,
 } from '../files/names.ts'
-import { hasWindowsShell } from '../../platform/user.ts'
+import { hasWindowsShell } from '../../base/platform/user.ts'
 
 /** Kafka's loader reads the beginning of every name with one of these suffixes as an offset. */
 const NAMED_BY_OFFSET = [

@@ -1,5 +1,5 @@
-import { MAX_INT32 } from '../../bytes/limits.ts'
-import { CorruptBatchError, InvalidRecordError } from '../../errors.ts'
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
+import { CorruptBatchError, InvalidRecordError } from '../../base/errors.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { LOG_SUFFIX, logFileName, offsetOfFileName } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'

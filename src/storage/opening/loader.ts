@@ -4,7 +4,7 @@ import {
   LossNotAcceptedError,
   OffsetOverflowError,
   StorageIoError,
-} from '../../errors.ts'
+} from '../../base/errors.ts'
 import {
   CLEANED_SUFFIX,
   DELETED_SUFFIX,
@@ -25,7 +25,7 @@ import type { ProducerState } from '../producers/state.ts'
 import { foreignName, isRegular } from './foreign-names.ts'
 import { rebuildProducerState } from './producer-state-loader.ts'
 import { deleteSegments, splitOverflowedSegment } from '../segments/files.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import { LogSegment, type SegmentContext } from '../segments/segment.ts'
 import type { LogSegments } from '../segments/segments.ts'
 import { finishedSwaps, offsetsOfSwaps } from './swap-files.ts'

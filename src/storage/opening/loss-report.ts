@@ -1,5 +1,5 @@
-import { LossNotAcceptedError } from '../../errors.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { LossNotAcceptedError } from '../../base/errors.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import type { LoadFinding } from './loader.ts'
 import { lostRecords } from './lost-records.ts'

@@ -1,13 +1,13 @@
 import { basename } from 'node:path'
-import { MAX_INT64 } from '../../bytes/limits.ts'
-import { LossNotAcceptedError } from '../../errors.ts'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { LossNotAcceptedError } from '../../base/errors.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { LOG_SUFFIX, offsetOfFileName, SWAP_SUFFIX } from '../files/names.ts'
 import { isZero } from '../files/zeros.ts'
 import type { LoadFinding } from './loader.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
 import { findNextBatch, searchBudget } from '../segments/batch-search.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** What a log loses when it is recovered. */
 export interface LostRecords {

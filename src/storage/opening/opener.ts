@@ -4,7 +4,7 @@ import {
   InvalidArgumentError,
   NotAPartitionError,
   StorageIoError,
-} from '../../errors.ts'
+} from '../../base/errors.ts'
 import { DEFAULT_KAFKA_VERSION, engineRulesOf } from '../config/kafka-version.ts'
 import {
   LEADER_EPOCH_CHECKPOINT_NAME,
@@ -22,7 +22,7 @@ import { OpeningFileSystem } from '../files/opening-file-system.ts'
 import { OverlayFileSystem } from '../files/overlay-file-system.ts'
 import { damageOf, topicIdIn } from '../checkpoints/damaged-files.ts'
 import { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import { parseLogConfig, type ConfigProperties, type LogConfig } from '../config/log-config.ts'
 import { LogLoader, type LoadedOffsets, type LoadFinding } from './loader.ts'
 import { LossReport } from './loss-report.ts'

@@ -1,10 +1,10 @@
-import { highest } from '../../collections/highest.ts'
-import { CorruptBatchError } from '../../errors.ts'
+import { highest } from '../../base/collections/highest.ts'
+import { CorruptBatchError } from '../../base/errors.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import { JavaLongHashMap } from '../producers/java-long-hash-map.ts'
 import type { CompletedTxn, ProducerAppendInfo } from '../producers/append-info.ts'
 import { MANY_PRODUCERS, type ProducerState } from '../producers/state.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import type { LogSegments } from '../segments/segments.ts'
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { CorruptBatchError } from '../../errors.ts'
+import { CorruptBatchError } from '../../base/errors.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
 import {
   LOG_SUFFIX,

@@ -1,10 +1,10 @@
-import { MAX_INT32 } from '../../bytes/limits.ts'
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import {
   CoordinatorFencedError,
   InvalidTxnStateError,
   OutOfOrderSequenceError,
   ProducerFencedError,
-} from '../../errors.ts'
+} from '../../base/errors.ts'
 import { NO_PRODUCER_EPOCH, NO_SEQUENCE, type Batch } from '../../records/batch.ts'
 import {
   readEndTransactionMarker,

@@ -1,4 +1,4 @@
-import { InvalidTxnStateError } from '../../errors.ts'
+import { InvalidTxnStateError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { JavaLongHashMap } from './java-long-hash-map.ts'
 import type { AppendOrigin, CompletedTxn, ProducerAppendInfo } from './append-info.ts'

@@ -1,4 +1,4 @@
-import { int64Key } from '../../collections/safe-key.ts'
+import { int64Key } from '../../base/collections/safe-key.ts'
 
 interface Node<V> {
   readonly key: bigint

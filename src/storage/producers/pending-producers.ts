@@ -1,4 +1,4 @@
-import { int64Key } from '../../collections/safe-key.ts'
+import { int64Key } from '../../base/collections/safe-key.ts'
 import { ProducerAppendInfo, type AppendOrigin } from './append-info.ts'
 import type { KnownProducers } from './check.ts'
 import { ProducerStateEntry } from './state-entry.ts'

@@ -1,5 +1,5 @@
 import { NO_SEQUENCE } from '../../records/batch.ts'
-import { runToCompletion } from '../../concurrency/steps.ts'
+import { runToCompletion } from '../../base/concurrency/steps.ts'
 import type { JavaLongHashMap } from './java-long-hash-map.ts'
 import {
   encodeSnapshotEntries,

@@ -1,6 +1,6 @@
-import { crc32c } from '../../bytes/checksum.ts'
-import { Reader } from '../../bytes/reader.ts'
-import { CorruptSnapshotError } from '../../errors.ts'
+import { crc32c } from '../../base/bytes/checksum.ts'
+import { Reader } from '../../base/bytes/reader.ts'
+import { CorruptSnapshotError } from '../../base/errors.ts'
 import type { FileSystem } from '../files/file-system.ts'
 
 /**

@@ -1,11 +1,11 @@
-import { int64Key } from '../../collections/safe-key.ts'
+import { int64Key } from '../../base/collections/safe-key.ts'
 import {
   CorruptSnapshotError,
   ProducerFencedError,
   StorageIoError,
   UnsupportedVersionError,
-} from '../../errors.ts'
-import { throwIfMachineFailure } from '../../machine-failure.ts'
+} from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { DELETED_SUFFIX, offsetOfFileName, snapshotFileName } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'

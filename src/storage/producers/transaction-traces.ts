@@ -1,4 +1,4 @@
-import { CorruptBatchError } from '../../errors.ts'
+import { CorruptBatchError } from '../../base/errors.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import type { StartedTxn } from './append-info.ts'
 

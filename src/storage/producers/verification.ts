@@ -1,6 +1,6 @@
-import { ChurnedMap } from '../../collections/churned-map.ts'
+import { ChurnedMap } from '../../base/collections/churned-map.ts'
 import type { Batch } from '../../records/batch.ts'
-import { int64Key } from '../../collections/safe-key.ts'
+import { int64Key } from '../../base/collections/safe-key.ts'
 
 /** What a transactional producer is about to append to a partition in which it has no open transaction. */
 export interface VerificationRequest {

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { isDataError } from '../../machine-failure.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import {
   readOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,

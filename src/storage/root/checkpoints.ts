@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { nextTurn } from '../../platform/timers.ts'
+import { nextTurn } from '../../base/platform/timers.ts'
 import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   encodeOffsetCheckpoint,
@@ -10,7 +10,7 @@ import {
 } from '../checkpoints/offset-checkpoint.ts'
 import type { RootCheckpoint } from '../flush/log-flusher.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
-import { awaitInSteps, runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { awaitInSteps, runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import type { LogCleanerManager } from './log-cleaner-manager.ts'
 import type { Log } from '../log/log.ts'
 import { readRootCheckpoint } from './checkpoint-files.ts'

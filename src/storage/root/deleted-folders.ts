@@ -1,10 +1,10 @@
 import { join } from 'node:path'
-import { randomUuid } from '../../bytes/uuid.ts'
+import { randomUuid } from '../../base/bytes/uuid.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { asideName, DELETE_FOLDER_SUFFIX, type FolderSuffix } from '../files/names.ts'
 import { removeTreeInSteps } from '../files/remove-tree.ts'
-import { forAllInSteps, type Steps } from '../../concurrency/steps.ts'
+import { forAllInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
 /** When a directory is tried again that could not be removed. */
 const REMOVE_AGAIN_MS = 60_000n

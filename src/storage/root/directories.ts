@@ -1,10 +1,10 @@
 import { sep } from 'node:path'
-import { InvalidArgumentError, KafkatsError, StorageIoError } from '../../errors.ts'
-import { messageOf } from '../../platform/system-errors.ts'
+import { InvalidArgumentError, KafkatsError, StorageIoError } from '../../base/errors.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
 import type { ConfigProperties } from '../config/log-config.ts'
 import { descriptorShares } from '../files/open-file-limit.ts'
 import { partitionFolderName } from '../files/names.ts'
-import { forAll, forAllInSteps, type Steps } from '../../concurrency/steps.ts'
+import { forAll, forAllInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
 import { JoinedMap } from './joined-map.ts'
 import type {

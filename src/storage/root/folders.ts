@@ -1,4 +1,4 @@
-import { NotAPartitionError } from '../../errors.ts'
+import { NotAPartitionError } from '../../base/errors.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { entriesOf, isFolder } from '../files/file-operations.ts'
 import { parsePartitionFolder, type PartitionFolder } from '../files/names.ts'

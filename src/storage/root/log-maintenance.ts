@@ -1,5 +1,5 @@
-import { LogClosedError } from '../../errors.ts'
-import { forAllInSteps, type Steps } from '../../concurrency/steps.ts'
+import { LogClosedError } from '../../base/errors.ts'
+import { forAllInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { Log } from '../log/log.ts'
 import type { ManagedLog } from './managed-log.ts'
 

@@ -1,4 +1,4 @@
-import { runAtOnce, runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { runAtOnce, runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
 import type { TopicPartition } from './managed-log.ts'
 

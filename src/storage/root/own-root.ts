@@ -1,5 +1,5 @@
-import { StorageIoError } from '../../errors.ts'
-import { performance } from '../../platform/timers.ts'
+import { StorageIoError } from '../../base/errors.ts'
+import { performance } from '../../base/platform/timers.ts'
 import { DescriptorPool } from '../files/descriptor-pool.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type { FileSystem, OpenFile, OpenMode } from '../files/file-system.ts'

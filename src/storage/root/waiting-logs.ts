@@ -1,6 +1,6 @@
 import { basename } from 'node:path'
-import { MAX_INT64 } from '../../bytes/limits.ts'
-import { KafkatsError } from '../../errors.ts'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { KafkatsError } from '../../base/errors.ts'
 import { readPartitionMetadata } from '../checkpoints/partition-metadata.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import {

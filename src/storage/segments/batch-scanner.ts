@@ -1,6 +1,6 @@
-import { crc32, crc32c } from '../../bytes/checksum.ts'
-import { asDataView } from '../../bytes/views.ts'
-import { CorruptBatchError } from '../../errors.ts'
+import { crc32, crc32c } from '../../base/bytes/checksum.ts'
+import { asDataView } from '../../base/bytes/views.ts'
+import { CorruptBatchError } from '../../base/errors.ts'
 import { type Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import {
@@ -25,7 +25,7 @@ import {
   PAGE_BYTES,
   releaseIoBuffer,
 } from '../files/io-buffer.ts'
-import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 
 /** A batch this large is skipped by reading only its header, unless more is asked for: copying 8 KiB costs as much as a call. */
 const HOP_FROM_BYTES = 8 * 1024

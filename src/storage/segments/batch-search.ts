@@ -1,4 +1,4 @@
-import { crc32, crc32c } from '../../bytes/checksum.ts'
+import { crc32, crc32c } from '../../base/bytes/checksum.ts'
 import {
   ATTRIBUTES_POSITION,
   CRC_POSITION,

@@ -1,4 +1,4 @@
-import { CorruptBatchError, OffsetOutOfRangeError } from '../../errors.ts'
+import { CorruptBatchError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import type { LogSegment, LogSlice } from './segment.ts'
 import type { LogSegments } from './segments.ts'
 import { ABORTED_TXN_LAYOUT } from './txn-index.ts'

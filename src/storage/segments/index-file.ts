@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
-import { int64ToNumber } from '../../bytes/int64.ts'
+import { int64ToNumber } from '../../base/bytes/int64.ts'
 import {
   CorruptIndexError,
   InvalidArgumentError,
   InvalidConfigError,
   OffsetOverflowError,
-} from '../../errors.ts'
+} from '../../base/errors.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { isZeroBytes } from '../files/zeros.ts'

@@ -1,5 +1,5 @@
-import { CorruptIndexError, LossNotAcceptedError, StorageIoError } from '../../errors.ts'
-import { isDataError } from '../../machine-failure.ts'
+import { CorruptIndexError, LossNotAcceptedError, StorageIoError } from '../../base/errors.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import {
   CLEANED_SUFFIX,
   offsetIndexFileName,
@@ -8,7 +8,7 @@ import {
   type FileSuffix,
 } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { IndexOptions } from './index-file.ts'
 import { OffsetIndex } from './offset-index.ts'
 import type { SegmentContext } from './context.ts'

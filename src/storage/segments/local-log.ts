@@ -1,5 +1,5 @@
 import assert from 'node:assert'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import { locateOffset, type OffsetMetadata } from './fetch.ts'
 import { deleteSegments, removeSegmentFiles, takeOutEmpty } from './files.ts'

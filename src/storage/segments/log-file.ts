@@ -1,5 +1,5 @@
-import { MAX_INT32 } from '../../bytes/limits.ts'
-import { StorageIoError } from '../../errors.ts'
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
+import { StorageIoError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { BatchScanner } from './batch-scanner.ts'
 import type { OpenFile } from '../files/file-system.ts'

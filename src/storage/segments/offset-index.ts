@@ -1,4 +1,4 @@
-import { CorruptIndexError, InvalidOffsetError } from '../../errors.ts'
+import { CorruptIndexError, InvalidOffsetError } from '../../base/errors.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { IndexFile, type IndexOptions, type OpenedIndex, openIndexFile } from './index-file.ts'

@@ -1,10 +1,10 @@
-import { CorruptBatchError, CorruptIndexError } from '../../errors.ts'
+import { CorruptBatchError, CorruptIndexError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import type { BatchScanner } from './batch-scanner.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { OffsetIndex } from './offset-index.ts'
 import type { LogFile } from './log-file.ts'
 

@@ -1,9 +1,9 @@
 /** What a segment ends with, found by walking the headers that follow the last entries of its indexes. */
-import { MAX_INT64 } from '../../bytes/limits.ts'
-import { CorruptBatchError } from '../../errors.ts'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { CorruptBatchError } from '../../base/errors.ts'
 import { offsetAfter } from '../../records/batches.ts'
 import type { BatchScanner } from './batch-scanner.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { TimestampOffset } from './time-index.ts'
 import { type BatchPosition, HEADERS_PER_STEP } from './positions.ts'
 import { findUntrimmedTime, type IndexedSegment, lastIndexedOffset } from './untrimmed-indexes.ts'

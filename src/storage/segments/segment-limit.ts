@@ -1,5 +1,5 @@
 import { getHeapStatistics } from 'node:v8'
-import { performance } from '../../platform/timers.ts'
+import { performance } from '../../base/platform/timers.ts'
 
 /** An open segment takes a quarter of it. */
 const HEAP_BYTES_A_SEGMENT = 20_000

@@ -3,8 +3,8 @@ import {
   InvalidRecordError,
   OffsetOverflowError,
   StorageIoError,
-} from '../../errors.ts'
-import { isDataError } from '../../machine-failure.ts'
+} from '../../base/errors.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import { NO_TIMESTAMP, type Batch } from '../../records/batch.ts'
 import { maxSegmentMs } from '../config/log-config.ts'
 import { isZero } from '../files/zeros.ts'
@@ -33,7 +33,12 @@ import {
 import { readLargestTimestamp, readNextOffset } from './segment-end.ts'
 import { findUntrimmedEnd, lastIndexedOffset } from './untrimmed-indexes.ts'
 import { SegmentIndexes } from './indexes.ts'
-import { BYTES_PER_STEP, runAtOnce, runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import {
+  BYTES_PER_STEP,
+  runAtOnce,
+  runToCompletion,
+  type Steps,
+} from '../../base/concurrency/steps.ts'
 import { recoverSegment } from './recovery.ts'
 import type { TimeIndex, TimestampOffset } from './time-index.ts'
 import type { TransactionIndex } from './txn-index.ts'

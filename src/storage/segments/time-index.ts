@@ -1,5 +1,5 @@
-import { int64At, putInt64 } from '../../bytes/int64.ts'
-import { CorruptIndexError, InvalidOffsetError } from '../../errors.ts'
+import { int64At, putInt64 } from '../../base/bytes/int64.ts'
+import { CorruptIndexError, InvalidOffsetError } from '../../base/errors.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { IndexFile, type IndexOptions, type OpenedIndex, openIndexFile } from './index-file.ts'

@@ -1,7 +1,7 @@
 import type { Batch } from '../../records/batch.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
-import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import type { RemotePart } from '../files/file-system.ts'
 import type { LogSegment } from './segment.ts'
 import { pauses, withUnpacked, type BatchCodecs } from './unpacking.ts'

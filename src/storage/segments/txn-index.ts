@@ -4,9 +4,9 @@ import {
   InvalidArgumentError,
   type Place,
   UnsupportedVersionError,
-} from '../../errors.ts'
+} from '../../base/errors.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
-import { runToCompletion } from '../../concurrency/steps.ts'
+import { runToCompletion } from '../../base/concurrency/steps.ts'
 
 /**
  * One entry of a `.txnindex` file: an aborted transaction. 34 bytes, big-endian, no checksum.

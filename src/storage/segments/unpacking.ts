@@ -1,11 +1,11 @@
 import { createRequire } from 'node:module'
 import type * as Threads from 'node:worker_threads'
-import { DecompressedTooLargeError, type Place } from '../../errors.ts'
+import { DecompressedTooLargeError, type Place } from '../../base/errors.ts'
 import type { Batch, ReadRecordsOptions } from '../../records/batch.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
-import { awaitInSteps, BYTES_PER_STEP, type Steps } from '../../concurrency/steps.ts'
+import { awaitInSteps, BYTES_PER_STEP, type Steps } from '../../base/concurrency/steps.ts'
 import type { LogRecord } from '../../records/record.ts'
 
 /** The batch that a payload is of. */

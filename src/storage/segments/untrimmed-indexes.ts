@@ -2,8 +2,8 @@
  * A running or crashed broker leaves indexes whose last slots are zeros, so Kafka's searches in them begin at the start of the segment.
  * Their used entries may be ahead of the log, or left from before a truncation. So one counts here only if the log confirms it.
  */
-import { countWhile } from '../../collections/count-while.ts'
-import { CorruptBatchError } from '../../errors.ts'
+import { countWhile } from '../../base/collections/count-while.ts'
+import { CorruptBatchError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { BatchScanner } from './batch-scanner.ts'
 import type { OffsetIndex, OffsetPosition } from './offset-index.ts'

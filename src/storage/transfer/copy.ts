@@ -1,10 +1,10 @@
-import { TransferFailedError } from '../../errors.ts'
+import { TransferFailedError } from '../../base/errors.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import { PAGE_BYTES } from '../files/io-buffer.ts'
 import type { LogSlice } from '../segments/segment.ts'
 import { acquireCopyBuffer, COPY_BYTES, releaseCopyBuffer } from './buffers.ts'
 import type { TransferTarget } from './target.ts'
-import { yieldEvery } from '../../concurrency/yield-every.ts'
+import { yieldEvery } from '../../base/concurrency/yield-every.ts'
 
 /** The number of chunks in flight: one is read while the other is written. */
 const MAX_UNDERWAY = 2

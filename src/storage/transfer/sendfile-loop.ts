@@ -1,12 +1,12 @@
 import { readSync } from 'node:fs'
-import { freeBuffer } from '../../bytes/free-buffer.ts'
+import { freeBuffer } from '../../base/bytes/free-buffer.ts'
 import {
   POLL_ENTRY_BYTES,
   polledEvents,
   POLLIN,
   POLLOUT,
   writePollEntry,
-} from '../../platform/linux.ts'
+} from '../../base/platform/linux.ts'
 import type { Sendfile, Sent } from './sendfile.ts'
 
 /** What is sent: a range of a file by its descriptor, or bytes of memory. */

@@ -3,7 +3,7 @@ import { Worker } from 'node:worker_threads'
 import type { SendfileEnd, SendfileOrder, SendfilePart } from './sendfile-loop.ts'
 import type { SendfileAnswer, SendfileWorkerData } from './sendfile-worker.ts'
 import { Sendfile } from './sendfile.ts'
-import { workerEntry } from '../../platform/worker-entry.ts'
+import { workerEntry } from '../../base/platform/worker-entry.ts'
 
 /** How a job ended; `died`: how far it came is unknown. */
 export type ThreadEnd =

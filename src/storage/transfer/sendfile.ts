@@ -1,5 +1,5 @@
 import { constants } from 'node:os'
-import { linuxCalls, type LinuxCalls } from '../../platform/linux.ts'
+import { linuxCalls, type LinuxCalls } from '../../base/platform/linux.ts'
 
 /** Linux, 64 bits. */
 const F_GETFL = 3

@@ -1,7 +1,11 @@
 import { Socket } from 'node:net'
 import type { Writable } from 'node:stream'
-import { ConnectionLostError, TransferCancelledError, type KafkatsError } from '../../errors.ts'
-import { errorCodeOf } from '../../platform/system-errors.ts'
+import {
+  ConnectionLostError,
+  TransferCancelledError,
+  type KafkatsError,
+} from '../../base/errors.ts'
+import { errorCodeOf } from '../../base/platform/system-errors.ts'
 
 /** A Writable while a transfer goes to it: whether it was cancelled or lost, and what is called then. */
 export class TransferTarget {

@@ -1,5 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { StorageIoError } from '../../errors.ts'
+import { StorageIoError } from '../../base/errors.ts'
 import { LOG_START_OFFSET_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
 import { LOG_SUFFIX, TMP_SUFFIX } from '../files/names.ts'
 import { osErrorCode } from '../files/io-errors.ts'

@@ -1,5 +1,5 @@
 import { basename, dirname, join } from 'node:path'
-import { CorruptBatchError, CorruptIndexError } from '../../errors.ts'
+import { CorruptBatchError, CorruptIndexError } from '../../base/errors.ts'
 import { BackupFileSystem, backupFolderIn } from './backup-file-system.ts'
 import { LOG_SUFFIX, parseFileName } from '../files/names.ts'
 import { PARTITION_LOCK_NAME } from '../locks/partition-lock.ts'
@@ -11,7 +11,7 @@ import type { LogOptions } from '../opening/options.ts'
 import { Log } from '../log/log.ts'
 import { ensureLossAccepted, lostRecords } from '../opening/lost-records.ts'
 import { OverlayFileSystem, type FileChange } from '../files/overlay-file-system.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** What opening a log has cut. */
 export interface OpeningCut {

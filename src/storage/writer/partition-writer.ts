@@ -1,5 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { PartitionLockedError } from '../../errors.ts'
+import { PartitionLockedError } from '../../base/errors.ts'
 import type { LockProbe } from '../locks/data-root-guard.ts'
 import { dataRootOf, readRootState } from '../locks/data-root.ts'
 import { LOG_SUFFIX, parseFileName } from '../files/names.ts'

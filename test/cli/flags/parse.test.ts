@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { parseConfig, parseOffset, parseSize, parseTime } from '../../../src/cli/flags/parse.ts'
-import { InvalidArgumentError } from '../../../src/errors.ts'
+import { InvalidArgumentError } from '../../../src/base/errors.ts'
 
 describe('parseSize', () => {
   test.each([

@@ -9,7 +9,7 @@ import { METADATA_FOLDER } from '../../../src/internal-topics/metadata/log.ts'
 import { ObservedLog } from '../../../src/internal-topics/metadata/observed-log.ts'
 import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { metadataLines, orderedMetadata } from '../../support/metadata-lines.ts'
 

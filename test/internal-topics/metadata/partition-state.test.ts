@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
+import { ZERO_UUID } from '../../../src/base/bytes/uuid.ts'
 import {
   partitionOf,
   type PartitionState,

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseHostPort } from '../../../src/text/host-port.ts'
+import { parseHostPort } from '../../../src/base/text/host-port.ts'
 import { METADATA_WITH_IDS } from '../../../src/client/exchanges.ts'
 import { NodeConnection } from '../../../src/client/node-connection.ts'
 import { partitionsOf } from '../../../src/cluster-broker/metadata.ts'

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Controller } from '../../../src/controller/controller.ts'
 import { CONTROLLER_ID } from '../../../src/controller/metadata-log.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
-import { parseHostPort } from '../../../src/text/host-port.ts'
+import { parseHostPort } from '../../../src/base/text/host-port.ts'
 import {
   type ClusterImage,
   ObservedMetadata,

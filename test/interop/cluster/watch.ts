@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseHostPort } from '../../../src/text/host-port.ts'
+import { parseHostPort } from '../../../src/base/text/host-port.ts'
 import { LIST_OFFSETS } from '../../../src/client/exchanges.ts'
 import { NodeConnection } from '../../../src/client/node-connection.ts'
-import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import {
   type ClusterImage,
   type ObservedMetadata,

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { parseHostPort } from '../../../src/text/host-port.ts'
+import { parseHostPort } from '../../../src/base/text/host-port.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { KafkaCluster } from '../../support/kafka/cluster.ts'

@@ -8,7 +8,7 @@ import {
   RESOURCES,
 } from '../../../src/internal-topics/metadata/access-control-list.ts'
 import { Authorizer } from '../../../src/server/security/authorizer.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { KafkaOracle } from '../../support/kafka/oracle.ts'
 
 /** Any lists over few names, so that they meet; Kafka's StandardAuthorizer decides, too. */

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { Readable } from 'node:stream'
 import { describe, expect, test } from 'vitest'
-import { CorruptBatchError } from '../../../src/errors.ts'
+import { CorruptBatchError } from '../../../src/base/errors.ts'
 import { BatchSplitter } from '../../../src/operations/append/batches.ts'
 import { lineRecords } from '../../../src/operations/input/formats.ts'
 import { Input } from '../../../src/operations/input/input.ts'

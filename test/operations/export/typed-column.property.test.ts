@@ -16,7 +16,7 @@ import { LeafColumn, ParquetFile } from '../../../src/operations/export/parquet-
 import { Runs } from '../../../src/operations/export/parquet-runs.ts'
 import { TypedColumn } from '../../../src/operations/export/typed-column.ts'
 import { widthNotes } from '../../../src/operations/export/width-notes.ts'
-import { parseJsonExact } from '../../../src/text/exact-json.ts'
+import { parseJsonExact } from '../../../src/base/text/exact-json.ts'
 import { fuzz } from '../../support/fuzz.ts'
 
 /** The file is empty if a value does not fit. */

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { Views } from '../../../src/bytes/views.ts'
+import { Views } from '../../../src/base/bytes/views.ts'
 import { CsvFields, type CsvSyntax, QUOTINGS } from '../../../src/operations/input/csv/fields.ts'
 import { DECLINED, findCsvLoop } from '../../../src/operations/input/csv/loop.ts'
 import { jsonMembersOf, RowBuffer } from '../../../src/operations/input/row-buffer.ts'

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type Encodings, recordToJsonLine } from '../../../src/operations/read/record-json.ts'
-import { KafkatsError } from '../../../src/errors.ts'
+import { KafkatsError } from '../../../src/base/errors.ts'
 import type { LogRecord } from '../../../src/records/record.ts'
 import { readText } from '../../support/input.ts'
 import type { RecordContext } from '../../../src/operations/read/record-view.ts'

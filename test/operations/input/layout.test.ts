@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { Views } from '../../../src/bytes/views.ts'
+import { Views } from '../../../src/base/bytes/views.ts'
 import { YearLastDates } from '../../../src/operations/input/dates.ts'
 import { JsonReader } from '../../../src/operations/input/json/reader.ts'
 import { InputTable } from '../../../src/records/input-table.ts'

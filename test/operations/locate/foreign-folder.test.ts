@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { InvalidArgumentError } from '../../../src/errors.ts'
+import { InvalidArgumentError } from '../../../src/base/errors.ts'
 import { refuseStrangerInDataRoot } from '../../../src/operations/locate/foreign-folder.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'

@@ -1,7 +1,7 @@
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, expect, it, test } from 'vitest'
-import { NotAPartitionError } from '../../../src/errors.ts'
+import { NotAPartitionError } from '../../../src/base/errors.ts'
 import { destinationOf } from '../../../src/operations/locate/destination.ts'
 import { dumpTargets } from '../../../src/operations/locate/file-target.ts'
 import { resolvePath, rootStateOf } from '../../../src/operations/locate/resolve-path.ts'

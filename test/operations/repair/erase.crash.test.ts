@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { StorageIoError } from '../../../src/errors.ts'
+import { StorageIoError } from '../../../src/base/errors.ts'
 import { erasePartition } from '../../../src/operations/repair/erase.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { Log, PartitionWriter, replaceFile, segmentBases } from '../../../src/storage/index.ts'

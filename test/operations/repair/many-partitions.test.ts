@@ -1,7 +1,7 @@
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { StorageIoError } from '../../../src/errors.ts'
+import { StorageIoError } from '../../../src/base/errors.ts'
 import { defaultPartitioner } from '../../../src/operations/append/partitioner.ts'
 import { appendToRoot } from '../../../src/operations/append/root.ts'
 import { damageNotes } from '../../../src/operations/locate/damage-notes.ts'

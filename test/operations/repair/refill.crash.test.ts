@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { StorageIoError } from '../../../src/errors.ts'
+import { StorageIoError } from '../../../src/base/errors.ts'
 import { refillPartition } from '../../../src/operations/repair/refill/refill.ts'
 import { Replica } from '../../../src/operations/repair/refill/replica.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import { basename } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { StorageIoError } from '../../../src/errors.ts'
+import { StorageIoError } from '../../../src/base/errors.ts'
 import { compactPartition } from '../../../src/operations/repair/compact.ts'
 import { erasePartition } from '../../../src/operations/repair/erase.ts'
 import { OffsetSet } from '../../../src/operations/repair/offset-set.ts'

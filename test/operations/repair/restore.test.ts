@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { StorageIoError } from '../../../src/errors.ts'
+import { StorageIoError } from '../../../src/base/errors.ts'
 import { compactPartition } from '../../../src/operations/repair/compact.ts'
 import { erasePartition } from '../../../src/operations/repair/erase.ts'
 import { OffsetSet } from '../../../src/operations/repair/offset-set.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { PartitionLockedError } from '../../../src/errors.ts'
+import { PartitionLockedError } from '../../../src/base/errors.ts'
 import { refillPartition } from '../../../src/operations/repair/refill/refill.ts'
 import { Replica } from '../../../src/operations/repair/refill/replica.ts'
 import { reindexPartition } from '../../../src/operations/repair/reindex.ts'

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
-import { KafkatsError } from '../../../src/errors.ts'
+import { KafkatsError } from '../../../src/base/errors.ts'
 import { RepairThreads } from '../../../src/operations/repair/threads.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import { copyFixture } from '../../support/fixtures.ts'

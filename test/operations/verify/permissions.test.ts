@@ -1,6 +1,6 @@
 import { join, sep } from 'node:path'
 import { expect, it, test } from 'vitest'
-import type { KafkatsError } from '../../../src/errors.ts'
+import type { KafkatsError } from '../../../src/base/errors.ts'
 import { findSegments } from '../../../src/operations/locate/segment-files.ts'
 import { Source } from '../../../src/operations/locate/source.ts'
 import { checkedInfoOf } from '../../../src/operations/summary/info.ts'

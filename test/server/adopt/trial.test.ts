@@ -10,7 +10,7 @@ import { copyFixture } from '../../support/fixtures.ts'
 import { folderBytes } from '../../support/folders/repaired.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
-import { shellQuoted } from '../../../src/text/shell-quoted.ts'
+import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
 
 /** A byte is wrong near the beginning of its first segment, and nothing says that it was flushed. */
 function damagedPartition(): string {

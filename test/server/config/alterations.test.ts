@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { RESOURCE_TYPES } from '../../../src/internal-topics/metadata/state.ts'
 import { BROKER_ALTERATIONS } from '../../support/kafka/broker-alterations.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'

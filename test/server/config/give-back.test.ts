@@ -1,6 +1,6 @@
 // With each of these in its metadata, Kafka 4.1.0 did not start, or lost settings or records.
 import { expect, it } from 'vitest'
-import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { clientQuotaFault } from '../../../src/server/metadata/client-quota-rules.ts'
 import { folderState } from '../../support/folders/state.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'

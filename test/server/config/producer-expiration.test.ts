@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { type Broker, startBroker } from '../../../src/server/index.ts'
 import type { Log } from '../../../src/storage/index.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const DAY_MS = 86_400_000

@@ -7,10 +7,10 @@ import {
   type CoordinatorRecord,
 } from '../../../src/protocol/coordinator-record.ts'
 import type { HeartbeatRequest } from '../../../src/server/groups/consumer/membership.ts'
-import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
+import { ZERO_UUID } from '../../../src/base/bytes/uuid.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 
 /**
  * The records that Kafka 4.1 wrote while members came and went (fixtures/coordinators/records.json), and those of the same

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
-import type { ErrorName } from '../../../src/error-codes.ts'
+import type { ErrorName } from '../../../src/base/error-codes.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { ClassicGroup } from '../../../src/server/groups/classic-group.ts'
@@ -8,7 +8,7 @@ import type { HeartbeatAnswer } from '../../../src/server/groups/consumer/member
 import type { GroupProtocol } from '../../../src/server/groups/member.ts'
 import { coordinatorPartition } from '../../../src/internal-topics/coordinator-partition.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { offsetRecord } from '../../../src/internal-topics/groups/offset-record.ts'
 
 const DAY_MS = 86_400_000

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { TimelineMap } from '../../../src/collections/java-order.ts'
+import { TimelineMap } from '../../../src/base/collections/java-order.ts'
 import { ConsumerGroup } from '../../../src/server/groups/consumer/group.ts'
 import { patternRecord, patternTombstone } from '../../../src/server/groups/consumer/records.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { randomUuid } from '../../../src/bytes/uuid.ts'
+import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import type { DescribedConsumerGroup } from '../../../src/server/groups/description.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 
 const JOIN = {

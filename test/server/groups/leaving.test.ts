@@ -1,10 +1,10 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
-import { TimelineMap } from '../../../src/collections/java-order.ts'
-import { randomUuid } from '../../../src/bytes/uuid.ts'
+import { TimelineMap } from '../../../src/base/collections/java-order.ts'
+import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { PatternResolver } from '../../../src/server/groups/consumer/pattern-resolver.ts'
 import { parseLogConfig } from '../../../src/storage/config/log-config.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 
 const range = (length: number): string[] => Array.from({ length }, (_, i) => String(i))

@@ -2,7 +2,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
 import { CONSUMER_PROTOCOL_SUBSCRIPTION } from '../../../src/protocol/messages/consumer-protocol-subscription.ts'
 import { assignUniformly } from '../../../src/assignors/uniform.ts'
-import { randomUuid } from '../../../src/bytes/uuid.ts'
+import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { ProtocolWriter } from '../../../src/protocol/writer.ts'
 import { ClassicGroup } from '../../../src/server/groups/classic-group.ts'
 import { ConsumerGroup } from '../../../src/server/groups/consumer/group.ts'
@@ -18,7 +18,7 @@ import { ManualClock } from '../../support/manual-clock.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import { GroupLog } from '../../../src/server/groups/log.ts'
 import { parseLogConfig } from '../../../src/storage/index.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 
 function harness(options: ConstructorParameters<typeof GroupHarness>[0] = {}): GroupHarness {
   const groups = new GroupHarness(options)

@@ -1,11 +1,11 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
-import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
+import { ZERO_UUID } from '../../../src/base/bytes/uuid.ts'
 import { writeGroupRecord } from '../../../src/protocol/coordinator-record.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { GroupTable } from '../../../src/server/groups/table.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 
 /** With a batch of so many offsets of the group `g` for each count. */

@@ -15,7 +15,7 @@ import { copyFixture } from '../../support/fixtures.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { emptyImage, withTopic } from '../../../src/server/metadata/apply-change.ts'
-import { randomUuid } from '../../../src/bytes/uuid.ts'
+import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { offsetRecord, offsetTombstone } from '../../../src/internal-topics/groups/offset-record.ts'
 
 const MAGIC_POSITION = 16

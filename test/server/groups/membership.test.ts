@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest'
-import type { ErrorName } from '../../../src/error-codes.ts'
+import type { ErrorName } from '../../../src/base/error-codes.ts'
 import { ClassicGroup } from '../../../src/server/groups/classic-group.ts'
 import type { JoinAnswer, SyncAnswer } from '../../../src/server/groups/answers.ts'
 import {

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { groupHash, topicHash } from '../../../src/server/groups/consumer/metadata-hash.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 
 /** Topics with what `Utils.computeTopicHash` and `computeGroupHash` of Kafka 4.1.0 make of them. */

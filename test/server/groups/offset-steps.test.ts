@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
+import { randomUuid, ZERO_UUID } from '../../../src/base/bytes/uuid.ts'
 import { OffsetStore } from '../../../src/internal-topics/groups/offset-store.ts'
-import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { GroupLog } from '../../../src/server/groups/log.ts'
 import type { CommitRequest } from '../../../src/server/groups/offsets.ts'
@@ -10,7 +10,7 @@ import { emptyImage } from '../../../src/server/metadata/apply-change.ts'
 import { MemoryMetadataStore } from '../../../src/server/metadata/memory-metadata-store.ts'
 import { groupMetrics } from '../../../src/server/metrics/broker.ts'
 import { ALL_RIGHTS } from '../../../src/server/security/authorizer.ts'
-import { runToCompletion, type Steps } from '../../../src/concurrency/steps.ts'
+import { runToCompletion, type Steps } from '../../../src/base/concurrency/steps.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 
 function harness(maxOffsets = 10_000): GroupHarness {

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { randomUuid } from '../../../src/bytes/uuid.ts'
+import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { ConsumerGroup } from '../../../src/server/groups/consumer/group.ts'
 import { newMember, type ConsumerMember } from '../../../src/server/groups/consumer/member.ts'
 import { memberRecord, memberTombstones } from '../../../src/server/groups/consumer/records.ts'

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
+import { SCHEDULER } from '../../../src/base/concurrency/scheduler.ts'
 import { BatchWorkers } from '../../../src/storage/append/batch-workers.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'

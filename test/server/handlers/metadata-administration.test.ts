@@ -8,7 +8,7 @@ import { ADMIN_ANSWERS, ADMIN_STEPS } from '../../support/server/admin-requests.
 import { RawClient } from '../../support/server/raw-client.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { connected, served } from '../../support/server/served.ts'
-import { InvalidArgumentError } from '../../../src/errors.ts'
+import { InvalidArgumentError } from '../../../src/base/errors.ts'
 import { ALTER_CLIENT_QUOTAS_REQUEST } from '../../../src/protocol/messages/alter-client-quotas-request.ts'
 import { ALTER_CLIENT_QUOTAS_RESPONSE } from '../../../src/protocol/messages/alter-client-quotas-response.ts'
 

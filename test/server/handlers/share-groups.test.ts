@@ -4,7 +4,7 @@ import {
   type CoordinatorRecord,
   writeGroupRecord,
 } from '../../../src/protocol/coordinator-record.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { JOINING } from '../../support/server/classic-pair.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import {

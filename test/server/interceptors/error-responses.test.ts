@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import type { FetchResponse } from '../../../src/protocol/messages/fetch-response.ts'
 import type { MetadataResponse } from '../../../src/protocol/messages/metadata-response.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { AppendBudget } from '../../../src/server/memory/append-budget.ts'
 import type { PreparationParams, PreparedAppend } from '../../../src/storage/append/prepared.ts'

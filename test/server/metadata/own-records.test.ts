@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { randomUuid } from '../../../src/bytes/uuid.ts'
+import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
 import { NEWEST_LEVEL, RECORD_LEVELS } from '../../../src/internal-topics/metadata/releases.ts'
 import { encodeOwnRecords, topicRecords } from '../../../src/server/metadata/change-records.ts'

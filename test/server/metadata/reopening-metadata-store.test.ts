@@ -1,10 +1,10 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
-import { randomUuid } from '../../../src/bytes/uuid.ts'
+import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import type { MetadataChange } from '../../../src/internal-topics/metadata/image.ts'
 import { MetadataState } from '../../../src/internal-topics/metadata/state.ts'
-import { StorageIoError } from '../../../src/errors.ts'
+import { StorageIoError } from '../../../src/base/errors.ts'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
 import {
   ReopeningMetadataStore,
@@ -12,7 +12,7 @@ import {
 } from '../../../src/server/metadata/reopening-metadata-store.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import type { Log } from '../../../src/storage/index.ts'
-import { runToCompletion, type Steps } from '../../../src/concurrency/steps.ts'
+import { runToCompletion, type Steps } from '../../../src/base/concurrency/steps.ts'
 import { HeldSyncs } from '../../storage/flush/held-syncs.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'

@@ -8,7 +8,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { Handshakes } from '../../../src/server/network/tls/handshakes.ts'
 import { HelloSizes } from '../../../src/server/network/tls/hellos.ts'
 import { PieceCutter } from '../../../src/server/network/tls/pieces.ts'
-import { TIME_SLICE_MS, SCHEDULER } from '../../../src/concurrency/scheduler.ts'
+import { TIME_SLICE_MS, SCHEDULER } from '../../../src/base/concurrency/scheduler.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import {

@@ -3,7 +3,7 @@ import { PRODUCE_REQUEST } from '../../../src/protocol/messages/produce-request.
 import { PRODUCE_RESPONSE } from '../../../src/protocol/messages/produce-response.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import type { WriteJob } from '../../../src/storage/files/writer.ts'
 import { WriterThread } from '../../../src/storage/files/writer-thread.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'

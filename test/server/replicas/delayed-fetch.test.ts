@@ -9,7 +9,7 @@ import type { ReadResult } from '../../../src/server/replicas/replica-reader.ts'
 import type { Partition } from '../../../src/server/replicas/partition.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 
 const PARTITIONS = 50
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { StorageIoError } from '../../../src/errors.ts'
+import { StorageIoError } from '../../../src/base/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { served } from '../../support/server/served.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
+import { ZERO_UUID } from '../../../src/base/bytes/uuid.ts'
 import { PRODUCE_REQUEST } from '../../../src/protocol/messages/produce-request.ts'
 import { PRODUCE_RESPONSE } from '../../../src/protocol/messages/produce-response.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import { ERROR_CODES, errorName } from '../../../src/error-codes.ts'
+import { ERROR_CODES, errorName } from '../../../src/base/error-codes.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { CompressionType } from '../../../src/records/compression.ts'
 import { ReopeningMetadataStore } from '../../../src/server/metadata/reopening-metadata-store.ts'
 import type { Partition } from '../../../src/server/replicas/partition.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { served } from '../../support/server/served.ts'
 
 function batchOf(

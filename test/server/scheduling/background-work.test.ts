@@ -6,7 +6,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { startBroker } from '../../../src/server/index.ts'
 import { runInBackground } from '../../../src/server/scheduling/background.ts'
 import { LogFile } from '../../../src/storage/segments/log-file.ts'
-import { BYTES_PER_STEP } from '../../../src/concurrency/steps.ts'
+import { BYTES_PER_STEP } from '../../../src/base/concurrency/steps.ts'
 import { served } from '../../support/server/served.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 

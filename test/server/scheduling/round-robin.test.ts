@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import type { Work } from '../../../src/concurrency/scheduler.ts'
+import type { Work } from '../../../src/base/concurrency/scheduler.ts'
 import { RoundRobin } from '../../../src/server/scheduling/round-robin.ts'
 
 it('owners take turns in one place of the lane, also with work that adds work', () => {

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
+import { SCHEDULER } from '../../../src/base/concurrency/scheduler.ts'
 import { SlowReads } from '../../../src/server/scheduling/slow-reads.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'

@@ -12,7 +12,7 @@ import {
   Authorizer,
   type Rights,
 } from '../../../src/server/security/authorizer.ts'
-import { runToCompletion, type Steps } from '../../../src/concurrency/steps.ts'
+import { runToCompletion, type Steps } from '../../../src/base/concurrency/steps.ts'
 
 const [TOPIC, CLUSTER] = [2, 4]
 const [DENY, ALLOW] = [2, 3]

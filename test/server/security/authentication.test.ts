@@ -1,6 +1,6 @@
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto'
 import { afterEach, describe, expect, it } from 'vitest'
-import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { readResponse } from '../../../src/protocol/frame.ts'
 import { API_VERSIONS_REQUEST } from '../../../src/protocol/messages/api-versions-request.ts'
 import { API_VERSIONS_RESPONSE } from '../../../src/protocol/messages/api-versions-response.ts'

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, it, vi } from 'vitest'
 import type { RequestContext } from '../../../src/server/network/request-context.ts'
-import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
+import { SCHEDULER } from '../../../src/base/concurrency/scheduler.ts'
 import { AuthenticationAttempts } from '../../../src/server/security/attempts.ts'
 import { Authentication } from '../../../src/server/security/authentication.ts'
 import { ScramExchange, verifierOfSalted } from '../../../src/server/security/scram.ts'

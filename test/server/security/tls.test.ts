@@ -11,7 +11,7 @@ import { FETCH_RESPONSE } from '../../../src/protocol/messages/fetch-response.ts
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { startBroker, type Broker } from '../../../src/server/index.ts'
-import { messageOf } from '../../../src/platform/system-errors.ts'
+import { messageOf } from '../../../src/base/platform/system-errors.ts'
 import {
   answerOf,
   crowdedHello,

@@ -2,7 +2,7 @@ import { appendFileSync, cpSync, existsSync, mkdtempSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { startBroker } from '../../../src/server/index.ts'
 import { TransactionMarkers } from '../../../src/server/transactions/markers.ts'

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { metadataLevel } from '../../../src/internal-topics/metadata/releases.ts'
 import { kafkaBrokerFault } from '../../../src/server/topics/config-checks.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 
 it('checks each setting of a broker in a step of its own', () => {
   const names = Array.from({ length: 50 }, (_, i) => `listener.name.a${i}.max.connections`)

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { PRODUCE_REQUEST } from '../../../src/protocol/messages/produce-request.ts'
 import { PRODUCE_RESPONSE } from '../../../src/protocol/messages/produce-response.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'

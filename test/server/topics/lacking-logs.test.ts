@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest'
-import { StorageIoError } from '../../../src/errors.ts'
+import { StorageIoError } from '../../../src/base/errors.ts'
 import { newTopic } from '../../../src/server/topics/topic-manager.ts'
 import type { LogManager } from '../../../src/storage/index.ts'
 import { served } from '../../support/server/served.ts'

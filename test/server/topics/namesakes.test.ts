@@ -1,12 +1,12 @@
 import { readdirSync } from 'node:fs'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { StorageIoError } from '../../../src/errors.ts'
+import { StorageIoError } from '../../../src/base/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { Broker } from '../../../src/server/index.ts'
 import type { Partition } from '../../../src/server/replicas/partition.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { LogManager } from '../../../src/storage/index.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { served } from '../../support/server/served.ts'
 
 function ordersOf({ services }: Broker): Partition {

@@ -11,7 +11,7 @@ import {
   resumed,
   type Produced,
 } from '../../support/transaction-history.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 
 const opened: TransactionHarness[] = []
 afterEach(() => {

@@ -11,8 +11,8 @@ import { transactionRecord } from '../../../src/server/transactions/records.ts'
 import { isPrepared, type Transaction } from '../../../src/server/transactions/transaction.ts'
 import { TransactionHarness } from '../../support/transaction-harness.ts'
 import { historyOf } from '../../support/transaction-history.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
-import { runSteps } from '../../../src/concurrency/run-steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
+import { runSteps } from '../../../src/base/concurrency/run-steps.ts'
 
 const opened: TransactionHarness[] = []
 afterEach(() => {

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { StorageIoError } from '../../../src/errors.ts'
+import { StorageIoError } from '../../../src/base/errors.ts'
 import { SIZE_POSITION } from '../../../src/records/layout.ts'
 import { TRANSACTIONS_TOPIC } from '../../../src/server/transactions/log.ts'
 import { TransactionHarness } from '../../support/transaction-harness.ts'

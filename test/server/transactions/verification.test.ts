@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest'
-import type { ErrorName } from '../../../src/error-codes.ts'
-import { OutOfOrderSequenceError } from '../../../src/errors.ts'
+import type { ErrorName } from '../../../src/base/error-codes.ts'
+import { OutOfOrderSequenceError } from '../../../src/base/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import {
   TransactionVerification,

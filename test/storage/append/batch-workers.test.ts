@@ -3,13 +3,13 @@ import type { Worker } from 'node:worker_threads'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { afterAll, expect, it, vi } from 'vitest'
-import { KafkatsError, ResourceUnavailableError } from '../../../src/errors.ts'
+import { KafkatsError, ResourceUnavailableError } from '../../../src/base/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { CompressionType } from '../../../src/records/compression.ts'
 import { BatchWorkers } from '../../../src/storage/append/batch-workers.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
-import { workerEntry, workerFiles } from '../../../src/platform/worker-entry.ts'
+import { workerEntry, workerFiles } from '../../../src/base/platform/worker-entry.ts'
 
 const NOW = 1_767_225_600_000n
 const thread = new BatchWorkers()

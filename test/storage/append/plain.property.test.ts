@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { KafkatsError } from '../../../src/errors.ts'
-import { crc32c } from '../../../src/bytes/checksum.ts'
+import { KafkatsError } from '../../../src/base/errors.ts'
+import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { planPlainAppend } from '../../../src/storage/append/plain.ts'
 import {

@@ -1,7 +1,7 @@
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, test, vi } from 'vitest'
-import { CorruptCheckpointError, InvalidArgumentError } from '../../../src/errors.ts'
+import { CorruptCheckpointError, InvalidArgumentError } from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { LeaderEpochs } from '../../../src/storage/checkpoints/leader-epochs.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'

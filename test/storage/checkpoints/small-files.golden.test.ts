@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { CorruptSnapshotError } from '../../../src/errors.ts'
+import { CorruptSnapshotError } from '../../../src/base/errors.ts'
 import { encodeCheckpoint } from '../../../src/storage/checkpoints/text-checkpoint.ts'
 import { offsetOfFileName, parseFileName } from '../../../src/storage/files/names.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'

@@ -6,7 +6,7 @@ import {
   CorruptSnapshotError,
   InvalidArgumentError,
   StorageIoError,
-} from '../../../src/errors.ts'
+} from '../../../src/base/errors.ts'
 import { readCheckpoint } from '../../../src/storage/checkpoints/text-checkpoint.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { readMetaProperties } from '../../../src/storage/checkpoints/meta-properties.ts'
@@ -26,7 +26,7 @@ import {
   encodeSnapshotEntries,
   writeSnapshotFile,
 } from '../../../src/storage/producers/snapshot.ts'
-import { formatUuid, parseUuid, randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
+import { formatUuid, parseUuid, randomUuid, ZERO_UUID } from '../../../src/base/bytes/uuid.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 let path: string

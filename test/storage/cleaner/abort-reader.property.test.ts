@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { AbortReader } from '../../../src/storage/cleaner/abort-reader.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import type { AbortedTxn } from '../../../src/storage/segments/txn-index.ts'
 
 /** @param producers by offset: each begins and aborts transactions in turns */

@@ -3,7 +3,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { batchAt } from '../../../src/records/batches.ts'
 import { compress, decompress } from '../../../src/records/compression.ts'
 import { type BatchFilter, filterBatch } from '../../../src/storage/cleaner/batch-filter.ts'
-import { BYTES_PER_STEP, runToCompletion } from '../../../src/concurrency/steps.ts'
+import { BYTES_PER_STEP, runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import type { BatchCodecs } from '../../../src/storage/segments/unpacking.ts'
 
 const KEEPS_ALL: BatchFilter = {

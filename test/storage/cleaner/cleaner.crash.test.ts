@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { StorageIoError } from '../../../src/errors.ts'
+import { StorageIoError } from '../../../src/base/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import { Log } from '../../../src/storage/log/log.ts'

@@ -2,8 +2,8 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { crc32c } from '../../../src/bytes/checksum.ts'
-import { MAX_INT64, MIN_INT64 } from '../../../src/bytes/limits.ts'
+import { crc32c } from '../../../src/base/bytes/checksum.ts'
+import { MAX_INT64, MIN_INT64 } from '../../../src/base/bytes/limits.ts'
 import { BatchBuilder, KafkatsError, Log } from '../../../src/index.ts'
 import {
   ATTRIBUTES_POSITION,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { InvalidConfigError } from '../../../src/errors.ts'
+import { InvalidConfigError } from '../../../src/base/errors.ts'
 import { maxSegmentMs, parseLogConfig } from '../../../src/storage/config/log-config.ts'
 
 test("what is not said has Kafka's default", () => {

@@ -7,7 +7,7 @@ import type { Worker } from 'node:worker_threads'
 import fc from 'fast-check'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { WriterThread } from '../../../src/storage/files/writer-thread.ts'
-import { workerFiles } from '../../../src/platform/worker-entry.ts'
+import { workerFiles } from '../../../src/base/platform/worker-entry.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const KIB = 1024

@@ -1,8 +1,8 @@
 import { expect, it, vi } from 'vitest'
-import { LogClosedError, StorageIoError } from '../../../src/errors.ts'
+import { LogClosedError, StorageIoError } from '../../../src/base/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { ConfigProperties } from '../../../src/storage/index.ts'
-import type { Steps } from '../../../src/concurrency/steps.ts'
+import type { Steps } from '../../../src/base/concurrency/steps.ts'
 import { batch, DIR, heldLog, produce, type HeldSyncs } from './held-syncs.ts'
 
 const EPOCHS = `${DIR}/leader-epoch-checkpoint`

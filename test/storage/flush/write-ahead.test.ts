@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { OutOfOrderSequenceError, StorageIoError } from '../../../src/errors.ts'
+import { OutOfOrderSequenceError, StorageIoError } from '../../../src/base/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import type { OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'

@@ -3,7 +3,7 @@ import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { startError } from '../../../src/cli/start-error.ts'
-import { PartitionLockedError } from '../../../src/errors.ts'
+import { PartitionLockedError } from '../../../src/base/errors.ts'
 import {
   ensureNoBroker,
   hasLiveWriter,

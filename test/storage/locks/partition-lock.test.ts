@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { describe, expect, test } from 'vitest'
-import { PartitionLockedError, StorageIoError } from '../../../src/errors.ts'
+import { PartitionLockedError, StorageIoError } from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import {
   isOwnerAlive,

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { KafkatsError } from '../../../src/errors.ts'
+import { KafkatsError } from '../../../src/base/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'
 import { Log, type LogAppend } from '../../../src/storage/index.ts'

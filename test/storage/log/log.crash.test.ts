@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { StorageIoError } from '../../../src/errors.ts'
+import { StorageIoError } from '../../../src/base/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { checkRecovery, CrashSession, openAfterCrash } from '../../support/crash-session.ts'
 import { FaultFileSystem, type PowerLoss } from '../../support/fault-file-system.ts'

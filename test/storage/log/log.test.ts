@@ -8,7 +8,7 @@ import {
   PartitionLockedError,
   PolicyViolationError,
   StorageIoError,
-} from '../../../src/errors.ts'
+} from '../../../src/base/errors.ts'
 import {
   BatchBuilder,
   buildEndTransactionMarker,

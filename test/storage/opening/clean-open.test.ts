@@ -3,7 +3,7 @@ import {
   CorruptIndexError,
   NotAPartitionError,
   OutOfOrderSequenceError,
-} from '../../../src/errors.ts'
+} from '../../../src/base/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import {
   LAST_OFFSET_DELTA_POSITION,

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { KafkatsError } from '../../../src/errors.ts'
+import { KafkatsError } from '../../../src/base/errors.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import {
   copyFixture,

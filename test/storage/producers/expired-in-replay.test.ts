@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { crc32c } from '../../../src/bytes/checksum.ts'
+import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import {
   ATTRIBUTES_POSITION,

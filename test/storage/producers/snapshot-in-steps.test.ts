@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { crc32c } from '../../../src/bytes/checksum.ts'
-import { CorruptSnapshotError } from '../../../src/errors.ts'
+import { crc32c } from '../../../src/base/bytes/checksum.ts'
+import { CorruptSnapshotError } from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import {
   encodeProducerSnapshot,

@@ -4,10 +4,10 @@ import {
   InvalidTxnStateError,
   OutOfOrderSequenceError,
   ProducerFencedError,
-} from '../../../src/errors.ts'
+} from '../../../src/base/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const PRODUCER_ID = 7n

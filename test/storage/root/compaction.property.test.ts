@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker, type Log } from '../../../src/index.ts'
 import { LogManager } from '../../../src/storage/index.ts'
-import { runToCompletion, type Steps } from '../../../src/concurrency/steps.ts'
+import { runToCompletion, type Steps } from '../../../src/base/concurrency/steps.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const CONFIG = {

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { DescriptorPool, diskFileSystem } from '../../../src/storage/index.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { DeletedFolders } from '../../../src/storage/root/deleted-folders.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 

@@ -19,10 +19,10 @@ import {
   CompressionFailedError,
   ResourceUnavailableError,
   StorageIoError,
-} from '../../../src/errors.ts'
+} from '../../../src/base/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import type { Log } from '../../../src/storage/index.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { CorruptBatchError } from '../../../src/errors.ts'
+import { CorruptBatchError } from '../../../src/base/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { BatchScanner } from '../../../src/storage/segments/batch-scanner.ts'
 import type { OpenFile } from '../../../src/storage/files/file-system.ts'

@@ -7,7 +7,7 @@ import {
   InvalidOffsetError,
   OffsetOverflowError,
   StorageIoError,
-} from '../../../src/errors.ts'
+} from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { OffsetIndex } from '../../../src/storage/segments/offset-index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'

@@ -1,7 +1,7 @@
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, expect, test } from 'vitest'
-import { InvalidOffsetError, OffsetOverflowError } from '../../../src/errors.ts'
+import { InvalidOffsetError, OffsetOverflowError } from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { TimeIndex } from '../../../src/storage/segments/time-index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'

@@ -6,7 +6,7 @@ import {
   CorruptIndexError,
   InvalidArgumentError,
   UnsupportedVersionError,
-} from '../../../src/errors.ts'
+} from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import {

@@ -13,7 +13,7 @@ import {
   InvalidArgumentError,
   TransferCancelledError,
   TransferFailedError,
-} from '../../../src/errors.ts'
+} from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { OpenFile } from '../../../src/storage/files/file-system.ts'
 import { canSendfile, transfer } from '../../../src/storage/transfer/transfer.ts'

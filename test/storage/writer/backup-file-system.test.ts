@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { StorageIoError } from '../../../src/errors.ts'
+import { StorageIoError } from '../../../src/base/errors.ts'
 import { backupFolderIn, BackupFileSystem } from '../../../src/storage/writer/backup-file-system.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { StorageIoError } from '../../../src/errors.ts'
+import { StorageIoError } from '../../../src/base/errors.ts'
 import { BackupFileSystem, PartitionWriter } from '../../../src/storage/index.ts'
 import {
   appendRecord,

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, statSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { PartitionLockedError, StorageIoError } from '../../../src/errors.ts'
+import { PartitionLockedError, StorageIoError } from '../../../src/base/errors.ts'
 import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { PartitionLock } from '../../../src/storage/locks/partition-lock.ts'
 import { diskFileSystem, LogManager, PartitionWriter } from '../../../src/storage/index.ts'

@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { crc32c } from '../../../src/bytes/checksum.ts'
+import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import { BatchBuilder, type BatchBuilderOptions } from '../../../src/records/batch-builder.ts'
 import {
   ATTRIBUTES_POSITION,

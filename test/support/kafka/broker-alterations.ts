@@ -1,4 +1,4 @@
-import type { ErrorName } from '../../../src/error-codes.ts'
+import type { ErrorName } from '../../../src/base/error-codes.ts'
 
 const [SET, DELETE, APPEND, SUBTRACT] = [0, 1, 2, 3]
 

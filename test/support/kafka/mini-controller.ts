@@ -1,11 +1,11 @@
-import { randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
-import { Condition } from '../../../src/concurrency/condition.ts'
+import { randomUuid, ZERO_UUID } from '../../../src/base/bytes/uuid.ts'
+import { Condition } from '../../../src/base/concurrency/condition.ts'
 import {
   metadataBatch,
   snapshotBatches,
 } from '../../../src/internal-topics/metadata/kraft-control.ts'
 import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
-import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { ERROR_CODES } from '../../../src/base/error-codes.ts'
 import { readRequestStart, writeResponse } from '../../../src/protocol/frame.ts'
 import { ALTER_PARTITION_REQUEST } from '../../../src/protocol/messages/alter-partition-request.ts'
 import { ALTER_PARTITION_RESPONSE } from '../../../src/protocol/messages/alter-partition-response.ts'

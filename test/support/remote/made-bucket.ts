@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { randomUuid } from '../../../src/bytes/uuid.ts'
+import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { compress } from '../../../src/records/compression.ts'
 import { encodeCheckpoint, logFileName } from '../../../src/storage/index.ts'

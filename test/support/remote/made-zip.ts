@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { deflateRawSync } from 'node:zlib'
-import { crc32 } from '../../../src/bytes/checksum.ts'
+import { crc32 } from '../../../src/base/bytes/checksum.ts'
 
 export interface ZipEntry {
   readonly name: string

@@ -1,4 +1,4 @@
-import type { ErrorName } from '../../../src/error-codes.ts'
+import type { ErrorName } from '../../../src/base/error-codes.ts'
 import type { JsonObject } from '../protocol/json-requests.ts'
 
 /** A request, and the errors that a client without any right gets for it, once each. */

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect } from 'vitest'
-import type { ErrorName } from '../../../src/error-codes.ts'
+import type { ErrorName } from '../../../src/base/error-codes.ts'
 import { APIS } from '../../../src/protocol/api-keys.ts'
 import type { Message } from '../../../src/protocol/message.ts'
 import { ProtocolReader } from '../../../src/protocol/reader.ts'

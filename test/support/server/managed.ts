@@ -2,7 +2,7 @@
 import { onTestFinished, vi } from 'vitest'
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../src/client/exchanges.ts'
 import { NodeConnection } from '../../../src/client/node-connection.ts'
-import type { ErrorName } from '../../../src/error-codes.ts'
+import type { ErrorName } from '../../../src/base/error-codes.ts'
 import type { Broker } from '../../../src/server/index.ts'
 
 interface Configured {

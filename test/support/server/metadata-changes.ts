@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import type { MetadataChange, MetadataImage } from '../../../src/internal-topics/metadata/image.ts'
-import { randomUuid } from '../../../src/bytes/uuid.ts'
+import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 
 /** A change drawn without looking at the image; {@link changeFor} makes one of it that fits. */
 export interface Draw {

@@ -1,11 +1,11 @@
-import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
+import { ZERO_UUID } from '../../../src/base/bytes/uuid.ts'
 import {
   type CoordinatorRecord,
   writeGroupRecord,
 } from '../../../src/protocol/coordinator-record.ts'
 import type { GroupRecord } from '../../../src/protocol/messages/group-records.ts'
 import type { CommitRequest } from '../../../src/server/groups/offsets.ts'
-import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import type { GroupHarness } from './group-harness.ts'
 
 /** The streams group `g` in epoch 1. */

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { dirname, isAbsolute, join } from 'node:path'
-import { InvalidInputError, StorageIoError } from '../../../errors.ts'
+import { InvalidInputError, StorageIoError } from '../../../base/errors.ts'
 import { diskFileSystem as fs, makeDurableDirectory, replaceFile } from '../../../storage/index.ts'
-import { findHomeDirectory } from '../../../platform/user.ts'
+import { findHomeDirectory } from '../../../base/platform/user.ts'
 
 /** A config that a restore has set for its own sake. */
 export interface ReplacedConfig {

@@ -1,6 +1,6 @@
 import type { Producer } from '../../../client/producer-id.ts'
 import type { PartitionProducer } from '../../../client/topic-producer.ts'
-import { BrokerRefusedError } from '../../../errors.ts'
+import { BrokerRefusedError } from '../../../base/errors.ts'
 import { BatchBuilder, writeRecordBatchHeader } from '../../../records/batch-builder.ts'
 import {
   NO_PARTITION_LEADER_EPOCH,

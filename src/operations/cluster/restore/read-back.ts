@@ -1,4 +1,4 @@
-import { BrokerRefusedError, type KafkatsError } from '../../../errors.ts'
+import { BrokerRefusedError, type KafkatsError } from '../../../base/errors.ts'
 import { sourcesOfTopic } from '../topic-sources.ts'
 import { compareRecords } from './compare.ts'
 import { TargetChangedError } from './partition-sender.ts'

@@ -1,4 +1,4 @@
-import { countWhile } from '../../../collections/count-while.ts'
+import { countWhile } from '../../../base/collections/count-while.ts'
 import type { Batch } from '../../../records/batch.ts'
 import type { SourceBatch } from './source-batch.ts'
 

@@ -6,8 +6,12 @@ import {
 } from '../../../client/cluster.ts'
 import { hasMembers } from '../../../client/group-coordinator.ts'
 import { isOfCluster } from '../../../client/refusal.ts'
-import { mapInChunks } from '../../../concurrency/map-in-chunks.ts'
-import { BrokerRefusedError, type KafkatsError, LossNotAcceptedError } from '../../../errors.ts'
+import { mapInChunks } from '../../../base/concurrency/map-in-chunks.ts'
+import {
+  BrokerRefusedError,
+  type KafkatsError,
+  LossNotAcceptedError,
+} from '../../../base/errors.ts'
 import type { Source } from '../../locate/source.ts'
 import type { OperationOptions } from '../../operation.ts'
 import { commitToCluster } from '../commit-offsets.ts'

@@ -1,7 +1,7 @@
 import { newProducer } from '../../../client/producer-id.ts'
 import { TopicPartition } from '../../../client/topic-partition.ts'
 import { TopicProducer } from '../../../client/topic-producer.ts'
-import { BrokerRefusedError } from '../../../errors.ts'
+import { BrokerRefusedError } from '../../../base/errors.ts'
 import { PartitionSender, TargetChangedError } from './partition-sender.ts'
 import type { SourceBatch } from './source-batch.ts'
 import type { OnRead } from './source-log.ts'

@@ -1,4 +1,4 @@
-import { highest } from '../../../collections/highest.ts'
+import { highest } from '../../../base/collections/highest.ts'
 import { logFileName } from '../../../storage/index.ts'
 import { absenceText } from '../../locate/absence.ts'
 import type { NodePaths } from '../../locate/nodes.ts'

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto'
 import { dirname, join } from 'node:path'
-import { groupBy } from '../../../collections/group-by.ts'
-import { StorageIoError } from '../../../errors.ts'
-import { throwIfMachineFailure } from '../../../machine-failure.ts'
+import { groupBy } from '../../../base/collections/group-by.ts'
+import { StorageIoError } from '../../../base/errors.ts'
+import { throwIfMachineFailure } from '../../../base/machine-failure.ts'
 import {
   earlierTopics,
   MIRROR_NAME,
@@ -20,7 +20,7 @@ import {
 } from '../../../internal-topics/placement/mirror-holds.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
 import { diskFileSystem, hasLiveWriter, isOwnerAlive, thisProcess } from '../../../storage/index.ts'
-import { shellQuoted } from '../../../text/shell-quoted.ts'
+import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import type { Source } from '../../locate/source.ts'
 import type { RestoredOffset } from './result.ts'
 import type { SourceTopic } from './source-topics.ts'

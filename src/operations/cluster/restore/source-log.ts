@@ -1,5 +1,5 @@
 import { isPlaceholder } from '../../../internal-topics/placement/mirror-directory.ts'
-import { InvalidInputError } from '../../../errors.ts'
+import { InvalidInputError } from '../../../base/errors.ts'
 import { segmentBases } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../locate/resolve-path.ts'
 import { doubtText, type LostMarker } from '../../outcomes/lost-marker.ts'

@@ -1,6 +1,6 @@
 import { topicPattern } from '../../../client/topic-pattern.ts'
-import { groupBy } from '../../../collections/group-by.ts'
-import { InvalidArgumentError } from '../../../errors.ts'
+import { groupBy } from '../../../base/collections/group-by.ts'
+import { InvalidArgumentError } from '../../../base/errors.ts'
 import { byTopicAndNumber, isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
 import { compactionOf } from '../../../internal-topics/placement/compaction.ts'
 import {

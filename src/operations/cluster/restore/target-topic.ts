@@ -1,4 +1,4 @@
-import { ZERO_UUID } from '../../../bytes/uuid.ts'
+import { ZERO_UUID } from '../../../base/bytes/uuid.ts'
 import { type Cluster, reworded } from '../../../client/cluster.ts'
 import {
   HIGH_WATERMARK,
@@ -17,7 +17,7 @@ import {
   describeTopicConfigs,
   type TopicConfigs,
 } from '../../../client/topic-admin.ts'
-import { BrokerRefusedError, InvalidArgumentError } from '../../../errors.ts'
+import { BrokerRefusedError, InvalidArgumentError } from '../../../base/errors.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import {
   type AcceptedConfigs,

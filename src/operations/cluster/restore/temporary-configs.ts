@@ -1,5 +1,5 @@
 /** The configs that may keep records from arriving unchanged: what a restore sets meanwhile, and what follows where it cannot. */
-import { MAX_INT32, MAX_INT64 } from '../../../bytes/limits.ts'
+import { MAX_INT32, MAX_INT64 } from '../../../base/bytes/limits.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import type { TopicNeeds } from './topic-needs.ts'
 import type { TopicNote } from './topic-notes.ts'

@@ -1,4 +1,4 @@
-import { groupBy } from '../../../collections/group-by.ts'
+import { groupBy } from '../../../base/collections/group-by.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
 
 /** A sentence that may concern many topics. */

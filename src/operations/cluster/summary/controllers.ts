@@ -1,6 +1,6 @@
-import { BrokerUnreachableError } from '../../../errors.ts'
+import { BrokerUnreachableError } from '../../../base/errors.ts'
 import type { ClusterMetadata } from '../../summary/metadata.ts'
-import { parseHostPort } from '../../../text/host-port.ts'
+import { parseHostPort } from '../../../base/text/host-port.ts'
 import { type ClusterOptions, reworded } from '../../../client/cluster.ts'
 import { MetadataObserver } from '../../../client/metadata-observer.ts'
 import { protocolMismatch } from '../../../client/protocol-mismatch.ts'

@@ -1,4 +1,4 @@
-import { ERROR_CODES, errorName } from '../../../error-codes.ts'
+import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
 import { embeddedMessage, type ReplayedGroup } from '../../../internal-topics/groups/replay.ts'
 import type { GroupMember } from '../../summary/groups.ts'
 import { CONSUMER_PROTOCOL_ASSIGNMENT } from '../../../protocol/messages/consumer-protocol-assignment.ts'

@@ -1,4 +1,4 @@
-import { KafkatsError } from '../../../errors.ts'
+import { KafkatsError } from '../../../base/errors.ts'
 import { byTopicAndNumber } from '../../../internal-topics/internal-topics.ts'
 import { passErrors, type SummaryOptions } from '../../operation.ts'
 import { type GroupOffset, type GroupSummary, totalLag } from '../../summary/groups.ts'

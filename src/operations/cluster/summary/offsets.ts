@@ -1,4 +1,4 @@
-import { KafkatsError } from '../../../errors.ts'
+import { KafkatsError } from '../../../base/errors.ts'
 import type { TopicChoice } from '../../locate/source.ts'
 import type { PartitionOffsets } from '../../summary/offsets.ts'
 import { type ClusterOptions, withCluster } from '../../../client/cluster.ts'

@@ -1,5 +1,5 @@
-import { ZERO_UUID } from '../../../bytes/uuid.ts'
-import { KafkatsError } from '../../../errors.ts'
+import { ZERO_UUID } from '../../../base/bytes/uuid.ts'
+import { KafkatsError } from '../../../base/errors.ts'
 import { isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
 import { isTiered } from '../../../internal-topics/placement/tiering.ts'
 import { isChosen, requireChosen, type TopicChoice } from '../../locate/source.ts'

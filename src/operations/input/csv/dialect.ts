@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../../errors.ts'
+import { InvalidArgumentError } from '../../../base/errors.ts'
 import type { ColumnChoice } from '../columns.ts'
 import { inMebibytes, MAX_NAMES_BYTES } from '../limits.ts'
 import { InvalidLineError } from '../record.ts'

@@ -1,9 +1,9 @@
-import { InvalidArgumentError } from '../../../errors.ts'
+import { InvalidArgumentError } from '../../../base/errors.ts'
 import type { Field, InputTable } from '../../../records/input-table.ts'
 import { MAX_COLUMNS } from '../limits.ts'
 import type { JsonMember, RowBuffer } from '../row-buffer.ts'
 import { CARRIAGE_RETURN, LINE_FEED } from '../text-reader.ts'
-import { Views } from '../../../bytes/views.ts'
+import { Views } from '../../../base/bytes/views.ts'
 
 /** How a quote stands inside a quoted field: doubled as in RFC 4180, or after a backslash. With `none` every quote is text. */
 export const QUOTINGS = ['double', 'backslash', 'none'] as const

@@ -1,4 +1,4 @@
-import { parseDateTime } from '../../../text/date-time.ts'
+import { parseDateTime } from '../../../base/text/date-time.ts'
 import type { SampleRow } from './sample.ts'
 
 /** The names of the columns are looked for in so many rows. */

@@ -1,6 +1,6 @@
 import { endianness } from 'node:os'
-import { Views } from '../../../bytes/views.ts'
-import { findLoops, type Loops } from '../../../platform/loops.ts'
+import { Views } from '../../../base/bytes/views.ts'
+import { findLoops, type Loops } from '../../../base/platform/loops.ts'
 import type { JsonMember, RowBuffer } from '../row-buffer.ts'
 import { type CsvFields, type CsvSyntax, FIELD_NUMBERS, QUOTINGS } from './fields.ts'
 

@@ -1,6 +1,6 @@
-import { InvalidArgumentError } from '../../../errors.ts'
+import { InvalidArgumentError } from '../../../base/errors.ts'
 import { RowBuffer } from '../row-buffer.ts'
-import { asBuffer, Views } from '../../../bytes/views.ts'
+import { asBuffer, Views } from '../../../base/bytes/views.ts'
 import { CsvFields, type CsvSyntax, INCOMPLETE } from './fields.ts'
 
 const MAX_ROWS = 100

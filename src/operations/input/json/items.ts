@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../../errors.ts'
+import { InvalidArgumentError } from '../../../base/errors.ts'
 import type { Field, InputTable } from '../../../records/input-table.ts'
 import {
   afterValue,
@@ -15,12 +15,12 @@ import {
   OPEN_OBJECT,
   QUOTE,
   ZERO,
-} from '../../../text/json-scan.ts'
+} from '../../../base/text/json-scan.ts'
 import { MAX_COLUMNS, MAX_JSON_DEPTH } from '../limits.ts'
 import type { RowBuffer } from '../row-buffer.ts'
 import type { CellKind } from '../row.ts'
 import { LINE_FEED } from '../text-reader.ts'
-import { Views } from '../../../bytes/views.ts'
+import { Views } from '../../../base/bytes/views.ts'
 
 /** The bytes end before the JSON does. */
 export const INCOMPLETE = -1

@@ -1,4 +1,4 @@
-import { compactJson } from '../../../text/compact-json.ts'
+import { compactJson } from '../../../base/text/compact-json.ts'
 import {
   afterValue,
   CLOSE_LIST,
@@ -8,7 +8,7 @@ import {
   OPEN_LIST,
   OPEN_OBJECT,
   stringAt,
-} from '../../../text/json-scan.ts'
+} from '../../../base/text/json-scan.ts'
 
 /** Escapes that are not needed, and names that are integers: `JSON.stringify` writes these in another way. */
 const NOT_NORMAL = /\\[u/]|"\d+":/

@@ -1,11 +1,11 @@
-import { InvalidArgumentError } from '../../../errors.ts'
+import { InvalidArgumentError } from '../../../base/errors.ts'
 import type { Headers } from '../../../records/input-table.ts'
 import type { Encoding } from '../../read/record-json.ts'
 import { decodeBytes, decodeText } from '../encoding.ts'
 import { NO_HEADERS, quoted } from '../record.ts'
 import { RowBuffer } from '../row-buffer.ts'
-import { asBuffer, Views } from '../../../bytes/views.ts'
-import { afterBlanks, CLOSE_LIST, OPEN_LIST, OPEN_OBJECT } from '../../../text/json-scan.ts'
+import { asBuffer, Views } from '../../../base/bytes/views.ts'
+import { afterBlanks, CLOSE_LIST, OPEN_LIST, OPEN_OBJECT } from '../../../base/text/json-scan.ts'
 import { INCOMPLETE, JsonItems, jsonKindOf } from './items.ts'
 
 /** The parts of a record that are JSON inside a cell. They are read as bytes, because kcat prints headers that are not UTF-8. */

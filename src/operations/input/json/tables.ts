@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../../errors.ts'
+import { InvalidArgumentError } from '../../../base/errors.ts'
 import type { ColumnChoice, Layout } from '../columns.ts'
 import { Table, type TableOptions } from '../table.ts'
 

@@ -1,6 +1,6 @@
 import type { Compressors } from 'hyparquet'
 import { brotliDecompressSync } from 'node:zlib'
-import { asBuffer } from '../../../bytes/views.ts'
+import { asBuffer } from '../../../base/bytes/views.ts'
 import { decompress } from '../../../records/compression.ts'
 import { readLz4Block } from '../../../records/lz4-frame.ts'
 

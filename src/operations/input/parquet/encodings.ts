@@ -1,7 +1,7 @@
 import type { Encoding, SchemaElement } from 'hyparquet'
 import { deltaBinaryUnpack } from 'hyparquet/src/delta.js'
 import { readVarInt } from 'hyparquet/src/thrift.js'
-import { asBuffer, Views } from '../../../bytes/views.ts'
+import { asBuffer, Views } from '../../../base/bytes/views.ts'
 import { Runs } from './runs.ts'
 import { type Reader, readerOf } from './thrift.ts'
 

@@ -1,7 +1,7 @@
 import type { PageHeader } from 'hyparquet'
 import { decompressPage } from 'hyparquet/src/datapage.js'
 import { getMaxDefinitionLevel, getMaxRepetitionLevel } from 'hyparquet/src/schema.js'
-import { asBuffer } from '../../../bytes/views.ts'
+import { asBuffer } from '../../../base/bytes/views.ts'
 import { CODECS } from './codecs.ts'
 import { dictionaryOf, type NextValue, type ValueAt, valuesOf } from './encodings.ts'
 import { Runs } from './runs.ts'

@@ -1,5 +1,5 @@
-import { asBuffer } from '../../../bytes/views.ts'
-import { int64ToNumber } from '../../../bytes/int64.ts'
+import { asBuffer } from '../../../base/bytes/views.ts'
+import { int64ToNumber } from '../../../base/bytes/int64.ts'
 import { RowBuffer } from '../row-buffer.ts'
 
 const DAY_SECONDS = 86_400

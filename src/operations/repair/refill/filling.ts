@@ -1,6 +1,6 @@
-import { highest } from '../../../collections/highest.ts'
-import { crc32c } from '../../../bytes/checksum.ts'
-import { countWhile } from '../../../collections/count-while.ts'
+import { highest } from '../../../base/collections/highest.ts'
+import { crc32c } from '../../../base/bytes/checksum.ts'
+import { countWhile } from '../../../base/collections/count-while.ts'
 import { MAX_OFFSET_DELTA } from '../../../records/layout.ts'
 import {
   type LogConfig,

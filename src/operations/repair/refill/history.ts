@@ -1,6 +1,6 @@
 /** Proves that another log has the same history as the one to be repaired. */
 import { basename } from 'node:path'
-import { MAX_INT64 } from '../../../bytes/limits.ts'
+import { MAX_INT64 } from '../../../base/bytes/limits.ts'
 import { NO_PARTITION_LEADER_EPOCH } from '../../../records/batch.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../../records/layout.ts'
 import { parsePartitionFolder } from '../../../storage/index.ts'

@@ -1,5 +1,5 @@
-import { highest, lowest } from '../../../collections/highest.ts'
-import { MAX_INT64 } from '../../../bytes/limits.ts'
+import { highest, lowest } from '../../../base/collections/highest.ts'
+import { MAX_INT64 } from '../../../base/bytes/limits.ts'
 import { ifReadable } from '../../../internal-topics/placement/directories.ts'
 import { targetCompaction } from '../compacted.ts'
 import type { OffsetRange } from '../offset-set.ts'

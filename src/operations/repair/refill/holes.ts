@@ -1,6 +1,6 @@
 /** Lists the places of a log that a repair may have to fill. */
 import { join } from 'node:path'
-import { highest } from '../../../collections/highest.ts'
+import { highest } from '../../../base/collections/highest.ts'
 import { ifReadable } from '../../../internal-topics/placement/directories.ts'
 import { BACKUP_FOLDER_PREFIX, LOG_SUFFIX } from '../../../storage/index.ts'
 import type { Absence } from '../../locate/absence.ts'

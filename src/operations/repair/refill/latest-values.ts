@@ -1,6 +1,6 @@
 /** Proves that batches of a log which is compacted differently give no key another value. */
 import { createHash } from 'node:crypto'
-import { highest, lowest } from '../../../collections/highest.ts'
+import { highest, lowest } from '../../../base/collections/highest.ts'
 import { readControlRecordType } from '../../../records/control-record.ts'
 import type { OffsetSpan } from '../../locate/missing-offsets.ts'
 import type { PlacedBatch, Replica } from './replica.ts'

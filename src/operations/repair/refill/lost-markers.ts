@@ -1,4 +1,4 @@
-import { countWhile } from '../../../collections/count-while.ts'
+import { countWhile } from '../../../base/collections/count-while.ts'
 import { ifReadable } from '../../../internal-topics/placement/directories.ts'
 import type { Batch } from '../../../records/batch.ts'
 import { readEndTransactionMarker } from '../../../records/control-record.ts'

@@ -1,5 +1,5 @@
 import { basename, dirname, join } from 'node:path'
-import { MAX_INT64 } from '../../../bytes/limits.ts'
+import { MAX_INT64 } from '../../../base/bytes/limits.ts'
 import {
   checkpointedName,
   CLEANER_OFFSET_CHECKPOINT_NAME,

@@ -1,8 +1,8 @@
 /** Plans a partition directory of which nothing is left that would tell its log from another. */
 import { basename, dirname, join } from 'node:path'
-import { MAX_INT32 } from '../../../bytes/limits.ts'
-import { highest, lowest } from '../../../collections/highest.ts'
-import { LossNotAcceptedError } from '../../../errors.ts'
+import { MAX_INT32 } from '../../../base/bytes/limits.ts'
+import { highest, lowest } from '../../../base/collections/highest.ts'
+import { LossNotAcceptedError } from '../../../base/errors.ts'
 import {
   CLEANED_SUFFIX,
   CLEANER_OFFSET_CHECKPOINT_NAME,

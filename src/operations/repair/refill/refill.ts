@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { InvalidInputError } from '../../../errors.ts'
+import { InvalidInputError } from '../../../base/errors.ts'
 import {
   CLEANED_SUFFIX,
   type FileSystem,
@@ -13,7 +13,7 @@ import {
   SWAP_SUFFIX,
   VerifiedLogs,
 } from '../../../storage/index.ts'
-import { shellQuoted } from '../../../text/shell-quoted.ts'
+import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import { fingerprint } from '../../loading/fingerprint.ts'
 import { salvageHint } from '../../loading/remedy.ts'
 import { falseNames } from '../../scan/false-names.ts'

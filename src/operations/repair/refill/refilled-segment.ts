@@ -1,7 +1,7 @@
-import { crc32c } from '../../../bytes/checksum.ts'
-import { countWhile } from '../../../collections/count-while.ts'
-import { groupBy } from '../../../collections/group-by.ts'
-import { StorageIoError } from '../../../errors.ts'
+import { crc32c } from '../../../base/bytes/checksum.ts'
+import { countWhile } from '../../../base/collections/count-while.ts'
+import { groupBy } from '../../../base/collections/group-by.ts'
+import { StorageIoError } from '../../../base/errors.ts'
 import {
   acquireIoBuffer,
   type FileContents,

@@ -1,5 +1,5 @@
 import { readRootState } from '../../../storage/index.ts'
-import { shellQuoted } from '../../../text/shell-quoted.ts'
+import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import { type Finding, FindingReporter, isAtLeast } from '../../finding.ts'
 import { resultOf } from '../../operation.ts'
 import { reportLosses } from '../../verify/losses.ts'

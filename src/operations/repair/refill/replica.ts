@@ -1,5 +1,5 @@
 import { basename, join } from 'node:path'
-import { countWhile } from '../../../collections/count-while.ts'
+import { countWhile } from '../../../base/collections/count-while.ts'
 import { ifReadable } from '../../../internal-topics/placement/directories.ts'
 import { isPlaceholder } from '../../../internal-topics/placement/mirror-directory.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../../records/batch.ts'

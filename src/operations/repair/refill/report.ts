@@ -1,6 +1,6 @@
 /** What a refill tells its user. */
 import { join } from 'node:path'
-import { InvalidInputError, LossNotAcceptedError } from '../../../errors.ts'
+import { InvalidInputError, LossNotAcceptedError } from '../../../base/errors.ts'
 import { logFileName } from '../../../storage/index.ts'
 import { type OffsetRange, OffsetSet } from '../offset-set.ts'
 import type { RefilledRange, RepairFinding, RepairTarget } from '../result.ts'

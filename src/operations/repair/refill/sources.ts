@@ -1,5 +1,5 @@
-import { groupBy } from '../../../collections/group-by.ts'
-import { InvalidArgumentError } from '../../../errors.ts'
+import { groupBy } from '../../../base/collections/group-by.ts'
+import { InvalidArgumentError } from '../../../base/errors.ts'
 import { topicIdIn } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../../locate/source.ts'

@@ -1,4 +1,4 @@
-import { MAX_INT64 } from '../../../bytes/limits.ts'
+import { MAX_INT64 } from '../../../base/bytes/limits.ts'
 import { isPlaceholder } from '../../../internal-topics/placement/mirror-directory.ts'
 import type { DamagedBytes, PlacedBatch, Replica } from './replica.ts'
 

@@ -1,7 +1,7 @@
 import { type Assignment, NOTHING_ASSIGNED } from '../../../assignors/assignment.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
-import type { Steps } from '../../../concurrency/steps.ts'
+import type { Steps } from '../../../base/concurrency/steps.ts'
 import type { Admitted } from './admission.ts'
 import type { ConsumerGroup } from './group.ts'
 import { isSameProgress, type ConsumerMember } from './member.ts'

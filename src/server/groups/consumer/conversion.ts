@@ -4,10 +4,10 @@ import {
   type Assignment,
 } from '../../../assignors/assignment.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
-import { messageOf } from '../../../platform/system-errors.ts'
+import { messageOf } from '../../../base/platform/system-errors.ts'
 import type { Clock } from '../../scheduling/clock.ts'
 import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
-import { mapInSteps, type Steps } from '../../../concurrency/steps.ts'
+import { mapInSteps, type Steps } from '../../../base/concurrency/steps.ts'
 import { CONSUMER_PROTOCOL_TYPE, ClassicGroup } from '../classic-group.ts'
 import { GroupMember, sizeOfProtocols } from '../member.ts'
 import { MAX_TOPICS, topicCountOf } from '../subscribed-topics.ts'

@@ -1,11 +1,11 @@
-import { ChurnedMap } from '../../../collections/churned-map.ts'
+import { ChurnedMap } from '../../../base/collections/churned-map.ts'
 import {
   NOTHING_ASSIGNED,
   partitionCountOf,
   type Assignment,
 } from '../../../assignors/assignment.ts'
-import { hashSetOrder, javaStringHash, TimelineMap } from '../../../collections/java-order.ts'
-import { lastingCopy } from '../../../bytes/lasting-copy.ts'
+import { hashSetOrder, javaStringHash, TimelineMap } from '../../../base/collections/java-order.ts'
+import { lastingCopy } from '../../../base/bytes/lasting-copy.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import { sizeOfProtocols } from '../member.ts'
 import { coordinatorHash } from '../../../internal-topics/coordinator-partition.ts'

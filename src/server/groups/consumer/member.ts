@@ -1,6 +1,6 @@
 import type { Assignment } from '../../../assignors/assignment.ts'
 import { isSameAssignment, NOTHING_ASSIGNED } from '../../../assignors/assignment.ts'
-import { hashSetOrder, javaStringHash } from '../../../collections/java-order.ts'
+import { hashSetOrder, javaStringHash } from '../../../base/collections/java-order.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import { isWide } from '../../long-names.ts'
 import type { ClassicMemberMetadata } from '../../../protocol/messages/consumer-group-member-metadata-value.ts'

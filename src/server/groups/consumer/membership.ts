@@ -3,7 +3,7 @@ import {
   isSameAssignment,
   partitionCountOf,
 } from '../../../assignors/assignment.ts'
-import { randomUuid } from '../../../bytes/uuid.ts'
+import { randomUuid } from '../../../base/bytes/uuid.ts'
 import type { ConsumerGroupHeartbeatRequest } from '../../../protocol/messages/consumer-group-heartbeat-request.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import type { Clock } from '../../scheduling/clock.ts'
@@ -12,7 +12,7 @@ import type { ClassicGroup } from '../classic-group.ts'
 import { leavingAtOnce } from '../leaving.ts'
 import { groupTombstone } from '../records.ts'
 import type { GroupTable } from '../table.ts'
-import { retryIfChanged, type Steps } from '../../../concurrency/steps.ts'
+import { retryIfChanged, type Steps } from '../../../base/concurrency/steps.ts'
 import { TOO_LARGE, type GroupBatch } from '../log.ts'
 import { admit, staticMemberOf, unknownMember } from './admission.ts'
 import { advance } from './advance.ts'

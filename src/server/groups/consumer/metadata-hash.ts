@@ -1,7 +1,7 @@
 import { loadCodecLibrary } from '../../../records/codec-library.ts'
-import { parseUuid, UUID_BYTES } from '../../../bytes/uuid.ts'
+import { parseUuid, UUID_BYTES } from '../../../base/bytes/uuid.ts'
 import type { TopicImage } from '../../../internal-topics/metadata/image.ts'
-import { eachInSteps, sortInSteps, type Steps } from '../../../concurrency/steps.ts'
+import { eachInSteps, sortInSteps, type Steps } from '../../../base/concurrency/steps.ts'
 
 type Xxh3 = (input: Uint8Array) => bigint
 

@@ -4,7 +4,7 @@
  */
 import { parentPort } from 'node:worker_threads'
 import { RE2JS, RE2JSSyntaxException } from 're2js'
-import { messageOf } from '../../../platform/system-errors.ts'
+import { messageOf } from '../../../base/platform/system-errors.ts'
 
 /** Whether expressions are valid, and which of the topics each matches as a whole. */
 export interface Question {

@@ -1,5 +1,5 @@
 import { lookupIn, NOTHING_ASSIGNED, type Assignment } from '../../../assignors/assignment.ts'
-import type { Steps } from '../../../concurrency/steps.ts'
+import type { Steps } from '../../../base/concurrency/steps.ts'
 import { isReconciled } from './group.ts'
 import { MEMBER_STATES, type ConsumerMember } from './member.ts'
 import { GroupRefusal } from './refusal.ts'

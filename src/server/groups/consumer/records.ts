@@ -4,9 +4,9 @@ import {
   hashSetOrder,
   javaIntegerHash,
   javaUuidHash,
-} from '../../../collections/java-order.ts'
+} from '../../../base/collections/java-order.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
-import type { Steps } from '../../../concurrency/steps.ts'
+import type { Steps } from '../../../base/concurrency/steps.ts'
 import type { ConsumerMember } from './member.ts'
 
 /**

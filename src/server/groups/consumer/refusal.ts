@@ -1,4 +1,4 @@
-import type { ErrorName } from '../../../error-codes.ts'
+import type { ErrorName } from '../../../base/error-codes.ts'
 
 /** It may repeat any name of the request, and an answer holds 32,767 bytes of it. */
 const MAX_MESSAGE_LENGTH = 10_000

@@ -1,4 +1,4 @@
-import { secretHash } from '../../../collections/safe-key.ts'
+import { secretHash } from '../../../base/collections/safe-key.ts'
 import { isSameSet } from './member.ts'
 
 type Names = readonly string[]

@@ -1,4 +1,4 @@
-import { secretHash } from '../../../collections/safe-key.ts'
+import { secretHash } from '../../../base/collections/safe-key.ts'
 
 const PARTS = 64
 /** A second copy of such a name costs little more than an object, and a million objects keep the collector busy. */

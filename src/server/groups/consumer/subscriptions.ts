@@ -1,5 +1,5 @@
 import type { MetadataImage, TopicImage } from '../../../internal-topics/metadata/image.ts'
-import { eachInSteps, runToCompletion, type Steps } from '../../../concurrency/steps.ts'
+import { eachInSteps, runToCompletion, type Steps } from '../../../base/concurrency/steps.ts'
 import type { ConsumerGroup } from './group.ts'
 import { patternOf, type ConsumerMember } from './member.ts'
 import { groupHash, topicHash } from './metadata-hash.ts'

@@ -1,5 +1,5 @@
 import assert from 'node:assert'
-import { ERROR_CODES, type ErrorName } from '../../../error-codes.ts'
+import { ERROR_CODES, type ErrorName } from '../../../base/error-codes.ts'
 import { FRAME_SIZE_BYTES, readResponse, writeResponse } from '../../../protocol/frame.ts'
 import type { Message } from '../../../protocol/message.ts'
 import type { ProtocolReader } from '../../../protocol/reader.ts'

@@ -1,4 +1,4 @@
-import { runToCompletion } from '../../../concurrency/steps.ts'
+import { runToCompletion } from '../../../base/concurrency/steps.ts'
 import { ALTER_REPLICA_LOG_DIRS_REQUEST } from '../../../protocol/messages/alter-replica-log-dirs-request.ts'
 import { ALTER_REPLICA_LOG_DIRS_RESPONSE } from '../../../protocol/messages/alter-replica-log-dirs-response.ts'
 import { DELETE_RECORDS_REQUEST } from '../../../protocol/messages/delete-records-request.ts'

@@ -1,4 +1,4 @@
-import type { ErrorName } from '../../../error-codes.ts'
+import type { ErrorName } from '../../../base/error-codes.ts'
 import { ALTER_PARTITION_REASSIGNMENTS_REQUEST } from '../../../protocol/messages/alter-partition-reassignments-request.ts'
 import { ALTER_PARTITION_REASSIGNMENTS_RESPONSE } from '../../../protocol/messages/alter-partition-reassignments-response.ts'
 import { CREATE_PARTITIONS_REQUEST } from '../../../protocol/messages/create-partitions-request.ts'

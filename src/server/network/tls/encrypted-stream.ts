@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
-import { nextTick, performance } from '../../../platform/timers.ts'
+import { nextTick, performance } from '../../../base/platform/timers.ts'
 import { acceptsHello, type HelloBudget, helloIn, HelloSizes, MAX_HELLO_BYTES } from './hellos.ts'
 import { type Piece, PIECE_BYTES, PieceCutter } from './pieces.ts'
 import { readSocket } from '../socket-reader.ts'
-import { type Lane, SCHEDULER } from '../../../concurrency/scheduler.ts'
+import { type Lane, SCHEDULER } from '../../../base/concurrency/scheduler.ts'
 import { LANES } from '../../scheduling/lanes.ts'
 
 /** A piece with more is not what producers and consumers send, and takes longer. */

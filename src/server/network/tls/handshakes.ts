@@ -7,10 +7,10 @@ import {
   type TLSSocket,
   type TlsOptions,
 } from 'node:tls'
-import { clearTimeout, setTimeout } from '../../../platform/timers.ts'
+import { clearTimeout, setTimeout } from '../../../base/platform/timers.ts'
 import { EncryptedStream } from './encrypted-stream.ts'
 import { HelloBudget } from './hellos.ts'
-import { TIME_SLICE_MS, SCHEDULER } from '../../../concurrency/scheduler.ts'
+import { TIME_SLICE_MS, SCHEDULER } from '../../../base/concurrency/scheduler.ts'
 import { LANES } from '../../scheduling/lanes.ts'
 
 /** How long a client may take for its first message, and then for the rest of the handshake. */

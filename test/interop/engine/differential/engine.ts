@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { KafkatsError } from '../../../../src/errors.ts'
+import { KafkatsError } from '../../../../src/base/errors.ts'
 import { Log, type Isolation, parseKafkaVersion } from '../../../../src/storage/index.ts'
 import type { FetchData } from '../../../../src/storage/segments/fetch.ts'
 import { JUDGE, type OracleAnswer, type OracleCommand } from '../../../support/kafka/oracle.ts'
