@@ -24,9 +24,7 @@ export default tseslint.config(
   },
   {
     // A broker must not depend on what a test's fake timers replace: see src/base/platform/timers.ts.
-    files: [
-      'src/{client,cluster-broker,base/collections,base/concurrency,controller,server,storage,test-cluster}/**/*.ts',
-    ],
+    files: ['src/{base/collections,base/concurrency,client,server,storage}/**/*.ts'],
     rules: {
       'no-restricted-globals': [
         'error',
@@ -38,7 +36,7 @@ export default tseslint.config(
   },
   {
     // The engine is given the broker's clock. Used alone, it goes by `Date`.
-    files: ['src/{cluster-broker,controller,server,test-cluster}/**/*.ts'],
+    files: ['src/server/**/*.ts'],
     rules: { 'no-restricted-properties': ['error', { object: 'Date', property: 'now' }] },
   },
   {

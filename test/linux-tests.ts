@@ -7,7 +7,7 @@ export const LINUX_TESTS = [
   'cli/completion/bash.test.ts',
   'cli/completion/cache.test.ts',
   'client/connecting.test.ts',
-  'cluster-broker/security.test.ts',
+  'server/cluster-broker/security.test.ts',
   'commands/examples.test.ts',
   'docs/blocks.test.ts',
   'docs/cluster.test.ts',

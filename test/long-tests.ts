@@ -12,7 +12,7 @@ export const LONG_TESTS = [
   'server/network/serve-raw.test.ts',
   // Limits and fairness, which show only with thousands of items or many megabytes.
   'cli/heap.test.ts',
-  'cluster-broker/{forwarding,publication,turns}.test.ts',
+  'server/cluster-broker/{forwarding,publication,turns}.test.ts',
   'commands/{import-memory,large-value}.test.ts',
   'operations/scan/work.test.ts',
   'render/large-values.test.ts',

@@ -17,7 +17,7 @@ const ENGINE = ['base', 'records', 'storage']
 /** What both the toolkit and the broker stand on. */
 const SHARED = [...ENGINE, 'protocol', 'internal-topics']
 
-/** A layer is a directory of src, or a single file: one in src itself, or an entry point of the package. */
+/** Each entry of src is a layer, and may import the layers that are listed for it. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
   base: [],
   records: ['base'],
@@ -35,34 +35,11 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   operations: [...SHARED, 'client', 'stores', 'tiered', 'assignors'],
   // Pure functions from the result of an operation to text.
   render: [...SHARED, 'assignors', 'operations'],
-  server: [...SHARED, 'assignors'],
+  server: [...SHARED, 'assignors', 'client'],
   // A cluster's partitions in a log directory: reads with the client, keeps with the broker's metadata.
   mirror: [...SHARED, 'client', 'server'],
-  // A broker of a cluster: the server's parts, led by controllers that it reaches with the client.
-  'cluster-broker': [...SHARED, 'client', 'server'],
-  // A controller for tests, which shares the admin handlers of a single node.
-  controller: [...SHARED, 'server'],
-  'test-cluster': [...SHARED, 'client', 'server', 'cluster-broker', 'controller'],
-  'server/index.ts': [...SHARED, 'server', 'test-cluster'],
-  cli: [
-    'base',
-    'render',
-    'operations',
-    'cluster-broker',
-    'server',
-    'server/index.ts',
-    'test-cluster',
-  ],
-  commands: [
-    ...SHARED,
-    'cli',
-    'render',
-    'mirror',
-    'cluster-broker',
-    'operations',
-    'server',
-    'server/index.ts',
-  ],
+  cli: ['base', 'operations', 'render', 'server'],
+  commands: [...SHARED, 'operations', 'render', 'server', 'mirror', 'cli'],
   'index.ts': [...ENGINE, 'assignors'],
 }
 
@@ -78,6 +55,7 @@ const ORDERS: Readonly<Record<string, readonly string[]>> = {
     ...['summary', 'append', 'stream', 'groups', 'copy', 'report', 'bench', 'assign'],
     ...['library', 'cluster', 'index.ts'],
   ],
+  server: ['controller', 'cluster-broker', 'test-cluster', 'index.ts'],
 }
 
 /** Layers that other layers take only through a door, and which file that is. */
@@ -127,7 +105,7 @@ interface Import {
 const slashed = (path: string): string => path.split(sep).join('/')
 
 function layerOf(file: string): string {
-  return file in LAYERS ? file : (file.split('/')[0] ?? file)
+  return file.split('/')[0] ?? file
 }
 
 /** Relative to the directory, with `/`. */
@@ -230,6 +208,16 @@ describe('imports', () => {
     expect(found.map(({ place }) => place)).toEqual([])
   })
 
+  it('keep the client out of a broker that runs alone', () => {
+    const found = imports.filter(
+      ({ from, to = '' }) => layerOf(from) === 'server' && layerOf(to) === 'client',
+    )
+    expect([...new Set(found.map(({ from }) => partOf(from)))]).toEqual([
+      'server/cluster-broker',
+      'server/test-cluster',
+    ])
+  })
+
   it('form no cycle', () => {
     const graph = new Map(
       files.map((file) => [
@@ -314,8 +302,7 @@ describe('every file of src', () => {
 
   it('leaves it to scheduling/lanes.ts to create the lanes of a broker', () => {
     const found = [...texts].filter(
-      ([file, text]) =>
-        ['server', 'cluster-broker'].includes(layerOf(file)) && /\.lane\(|\bnew Lane\(/.test(text),
+      ([file, text]) => layerOf(file) === 'server' && /\.lane\(|\bnew Lane\(/.test(text),
     )
     expect(found.map(([file]) => file)).toEqual(['server/scheduling/lanes.ts'])
   })

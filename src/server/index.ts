@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { unsyncedFileSystem } from '../storage/index.ts'
-import type { TestCluster } from '../test-cluster/cluster.ts'
-import type { ClusterOptions, ClusterTopic } from '../test-cluster/options.ts'
+import type { TestCluster } from './test-cluster/cluster.ts'
+import type { ClusterOptions, ClusterTopic } from './test-cluster/options.ts'
 import { Broker } from './broker.ts'
 import type { BrokerOptions } from './broker-options.ts'
 import { BROKER_OPTION_TYPES, checkedOptions, FOREIGN_OPTIONS } from './start/option-types.ts'
@@ -43,8 +43,8 @@ export {
   type ScramVerifier,
 } from './security/scram.ts'
 export { parseUsers, type SaslUser } from './security/users.ts'
-export type { BrokerStatus, PartitionStatus, TestCluster } from '../test-cluster/cluster.ts'
-export type { ClusterOptions, ClusterTopic } from '../test-cluster/options.ts'
+export type { BrokerStatus, PartitionStatus, TestCluster } from './test-cluster/cluster.ts'
+export type { ClusterOptions, ClusterTopic } from './test-cluster/options.ts'
 export type { TestFunctions } from './testing/test-functions.ts'
 export type { SeedRecord, TopicRecord } from './testing/test-records.ts'
 export type { MarkerHold } from './transactions/completion.ts'
@@ -123,6 +123,6 @@ function refuseReplicas({ topics = {}, lenientReplication = false }: StartOption
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<TestCluster> {
   // Loaded on first use, so that a program with one broker does not pay for it.
-  const loaded = await import('../test-cluster/cluster.ts')
+  const loaded = await import('./test-cluster/cluster.ts')
   return loaded.TestCluster.start(options)
 }

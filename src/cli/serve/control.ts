@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Broker, BrokerSettings, TestCluster } from '../../server/index.ts'
-import type { ControlEndpoint } from '../../test-cluster/control-endpoint.ts'
+import type { ControlEndpoint } from '../../server/test-cluster/control-endpoint.ts'
 import type { HostPort } from '../../base/text/host-port.ts'
 import { startError } from '../start-error.ts'
 import type { ServeFlags } from './settings.ts'
@@ -20,7 +20,7 @@ export async function checkControl(flags: ServeFlags, settings: BrokerSettings):
   }
   if (controlFile && readyFile && resolve(controlFile) === resolve(readyFile))
     throw new InvalidArgumentError('--control-file and --ready-file name the same file')
-  const { checkControlAddress } = await import('../../test-cluster/control-endpoint.ts')
+  const { checkControlAddress } = await import('../../server/test-cluster/control-endpoint.ts')
   checkControlAddress(control)
 }
 
@@ -29,7 +29,7 @@ export async function openControl(
   served: Broker | TestCluster,
   address: HostPort,
 ): Promise<ControlEndpoint> {
-  const { ControlEndpoint } = await import('../../test-cluster/control-endpoint.ts')
+  const { ControlEndpoint } = await import('../../server/test-cluster/control-endpoint.ts')
   return ControlEndpoint.open(served, address).catch((error: unknown) => {
     throw startError(error, address, '--control')
   })

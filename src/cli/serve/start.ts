@@ -1,4 +1,4 @@
-import type { ClusterBrokerOptions } from '../../cluster-broker/options.ts'
+import type { ClusterBrokerOptions } from '../../server/cluster-broker/options.ts'
 import type { ErrorName } from '../../base/error-codes.ts'
 import { BrokerUnreachableError, KafkatsError } from '../../base/errors.ts'
 import type { Broker, BrokerOptions, BrokerSettings } from '../../server/index.ts'
@@ -61,7 +61,7 @@ export async function startServed(
           onFatal()
         },
       }
-      return await (await import('../../cluster-broker/start.ts')).startClusterBroker(cluster)
+      return await (await import('../../server/cluster-broker/start.ts')).startClusterBroker(cluster)
     }
     const topics = (flags.topic ?? []).map(parseFirstTopic)
     const { Broker } = await import('../../server/index.ts')

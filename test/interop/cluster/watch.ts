@@ -7,7 +7,7 @@ import {
   type ClusterImage,
   type ObservedMetadata,
   partitionsOf,
-} from '../../../src/cluster-broker/metadata.ts'
+} from '../../../src/server/cluster-broker/metadata.ts'
 import type { Broker } from './broker.ts'
 
 const POLL_MS = 300

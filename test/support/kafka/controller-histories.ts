@@ -5,7 +5,11 @@ import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { CREATE_TOPICS } from '../../../src/client/exchanges.ts'
 import { MetadataObserver } from '../../../src/client/metadata-observer.ts'
 import { type Address, NodeConnection } from '../../../src/client/node-connection.ts'
-import { ALTER_PARTITION, HEARTBEAT, REGISTRATION } from '../../../src/cluster-broker/exchanges.ts'
+import {
+  ALTER_PARTITION,
+  HEARTBEAT,
+  REGISTRATION,
+} from '../../../src/server/cluster-broker/exchanges.ts'
 import { errorName } from '../../../src/base/error-codes.ts'
 import type { PartitionState } from '../../../src/internal-topics/metadata/partition-state.ts'
 import { SUPPORTED_FEATURES } from '../../../src/internal-topics/metadata/releases.ts'

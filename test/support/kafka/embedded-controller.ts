@@ -1,4 +1,4 @@
-import { Controller, type ControllerOptions } from '../../../src/controller/controller.ts'
+import { Controller, type ControllerOptions } from '../../../src/server/controller/controller.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import { atEndOfTest } from '../cleanup.ts'
 import { temporaryFolder } from '../folders/temporary.ts'

@@ -1,0 +1,160 @@
+import { ERROR_CODES, errorName, type ErrorName } from '../../base/error-codes.ts'
+import { BrokerUnreachableError } from '../../base/errors.ts'
+import { sleep } from '../../base/platform/timers.ts'
+import type { TopicData } from '../../protocol/messages/alter-partition-request.ts'
+import type { AlterPartitionResponse } from '../../protocol/messages/alter-partition-response.ts'
+import type { ControllerChannel } from './controller-channel.ts'
+import { ALTER_PARTITION } from './exchanges.ts'
+import type { LeaderPartition } from './leader-partition.ts'
+
+/** A partition that this broker leads, with the ids by which the controllers know it. */
+export interface PlacedPartition {
+  readonly topicId: string
+  readonly partition: number
+  readonly led: LeaderPartition
+}
+
+/** The most partitions in one request. Its response is processed without yielding. */
+const MAX_AT_ONCE = 1000
+const RETRY_MS = 50
+const TIMEOUT_MS = 30_000
+/** After these errors the controllers have already changed the partition, so the proposal waits for the metadata. */
+const OVERTAKEN: readonly ErrorName[] = [
+  'FENCED_LEADER_EPOCH',
+  'INVALID_UPDATE_VERSION',
+  'INVALID_REQUEST',
+  'UNKNOWN_TOPIC_ID',
+  'UNKNOWN_TOPIC_OR_PARTITION',
+  'NEW_LEADER_ELECTED',
+]
+const DECLINED: readonly ErrorName[] = ['INELIGIBLE_REPLICA', 'OPERATION_NOT_ATTEMPTED']
+
+/**
+ * Sends the ISR changes that leaders propose to the controllers. One request is in flight at a time, and it takes
+ * the partitions that have waited longest.
+ *
+ * Kafka: core/server/AlterPartitionManager.scala
+ */
+export class AlterPartitionManager {
+  readonly #channel: ControllerChannel
+  readonly #nodeId: number
+  readonly #brokerEpoch: () => bigint
+  readonly #onFailure: (error: unknown) => void
+  readonly #waiting = new Map<string, PlacedPartition>()
+  #isSending = false
+  #isStopped = false
+
+  constructor(options: {
+    readonly channel: ControllerChannel
+    readonly nodeId: number
+    readonly brokerEpoch: () => bigint
+    readonly onFailure: (error: unknown) => void
+  }) {
+    this.#channel = options.channel
+    this.#nodeId = options.nodeId
+    this.#brokerEpoch = options.brokerEpoch
+    this.#onFailure = options.onFailure
+  }
+
+  /** Queues a partition whose leader has a new proposal. */
+  submit(placed: PlacedPartition): void {
+    this.#waiting.set(keyOf(placed.topicId, placed.partition), placed)
+    if (this.#isSending) return
+    this.#isSending = true
+    void this.#send()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+  }
+
+  async #send(): Promise<void> {
+    // Proposals that are submitted in the same tick share one request.
+    await Promise.resolve()
+    while (this.#waiting.size > 0 && !this.#isStopped) {
+      const sent = new Map<string, PlacedPartition>()
+      for (const [key, placed] of this.#waiting) {
+        this.#waiting.delete(key)
+        if (sent.set(key, placed).size === MAX_AT_ONCE) break
+      }
+      try {
+        const topics = topicsOf(sent.values())
+        if (topics.length === 0) continue
+        const response = await this.#channel.send(
+          ALTER_PARTITION,
+          { brokerId: this.#nodeId, brokerEpoch: this.#brokerEpoch(), topics },
+          { isElsewhere: isNotController, giveUpMs: TIMEOUT_MS },
+        )
+        const left = response.errorCode === ERROR_CODES.NONE ? take(response, sent) : sent
+        if (left.size > 0) await this.#again(left)
+      } catch (error) {
+        if (!(error instanceof BrokerUnreachableError)) this.#onFailure(error)
+        await this.#again(sent)
+      }
+    }
+    this.#isSending = false
+  }
+
+  async #again(sent: ReadonlyMap<string, PlacedPartition>): Promise<void> {
+    await sleep(RETRY_MS)
+    // A leader that has resigned meanwhile must not replace the proposal of its successor.
+    for (const [key, placed] of sent) if (!this.#waiting.has(key)) this.#waiting.set(key, placed)
+  }
+}
+
+/**
+ * Applies a response.
+ * @returns the partitions to send again, including those that the response leaves out
+ */
+function take(
+  { topics }: AlterPartitionResponse,
+  sent: ReadonlyMap<string, PlacedPartition>,
+): ReadonlyMap<string, PlacedPartition> {
+  const left = new Map(sent)
+  for (const { topicId = '', partitions } of topics) {
+    for (const { partitionIndex, errorCode, isr, leaderEpoch, partitionEpoch } of partitions) {
+      const key = keyOf(topicId, partitionIndex)
+      const placed = sent.get(key)
+      if (placed === undefined) continue
+      const name = errorName(errorCode)
+      if (name === 'NONE') placed.led.accepted({ isr, leaderEpoch, partitionEpoch })
+      else if (DECLINED.includes(name)) placed.led.declined()
+      else if (!OVERTAKEN.includes(name)) continue
+      left.delete(key)
+    }
+  }
+  return left
+}
+
+function topicsOf(all: Iterable<PlacedPartition>): TopicData[] {
+  const byTopic = new Map<string, TopicData['partitions'][number][]>()
+  for (const { topicId, partition: partitionIndex, led } of all) {
+    const { proposal } = led
+    if (proposal === undefined) continue
+    const partitions = byTopic.get(topicId) ?? []
+    byTopic.set(topicId, partitions)
+    const { isr, leaderEpoch, partitionEpoch } = proposal
+    partitions.push({
+      partitionIndex,
+      leaderEpoch,
+      partitionEpoch,
+      newIsr: [],
+      newIsrWithEpochs: isr,
+      leaderRecoveryState: 0,
+    })
+  }
+  return Array.from(byTopic, ([topicId, partitions]) => ({ topicId, partitions }))
+}
+
+/** NOT_CONTROLLER for a single partition means that the leader has newer metadata than this controller. */
+function isNotController({ errorCode, topics }: AlterPartitionResponse): boolean {
+  const codes = [
+    errorCode,
+    ...topics.flatMap(({ partitions }) => partitions.map((each) => each.errorCode)),
+  ]
+  return codes.includes(ERROR_CODES.NOT_CONTROLLER)
+}
+
+function keyOf(topicId: string, partition: number): string {
+  return `${topicId}/${partition}`
+}

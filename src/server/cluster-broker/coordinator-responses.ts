@@ -1,0 +1,135 @@
+import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { type Api, APIS } from '../../protocol/api-keys.ts'
+import type { BrokerServices } from '../services.ts'
+import type { ApiHandler } from '../network/api-handler.ts'
+import { whenReplicated } from '../replicas/delayed-produce.ts'
+import type { ReplicaManager } from '../replicas/replica-manager.ts'
+import type { Partition } from '../replicas/partition.ts'
+import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
+
+/** The APIs that change or reveal the state of groups and their offsets. */
+const OF_GROUPS: ReadonlySet<Api> = new Set([
+  APIS.ConsumerGroupHeartbeat,
+  APIS.DeleteGroups,
+  APIS.JoinGroup,
+  APIS.LeaveGroup,
+  APIS.OffsetCommit,
+  APIS.OffsetDelete,
+  APIS.OffsetFetch,
+  APIS.SyncGroup,
+  APIS.TxnOffsetCommit,
+])
+/** The APIs that change or reveal the state of transactions. */
+const OF_TRANSACTIONS: ReadonlySet<Api> = new Set([
+  APIS.AddOffsetsToTxn,
+  APIS.AddPartitionsToTxn,
+  APIS.DescribeTransactions,
+  APIS.EndTxn,
+  APIS.InitProducerId,
+])
+/** `offsets.commit.timeout.ms` */
+const REPLICATION_MS = 5000
+
+/**
+ * Wraps handlers so that a client gets its response only when the coordinator's records are on all in-sync
+ * replicas. If they do not get there, the connection is closed, and the client looks for its coordinator again.
+ *
+ * Kafka: coordinator/common/runtime/CoordinatorRuntime.java, whose events wait for the high watermark;
+ * coordinator/transaction/TransactionStateManager.scala (appendTransactionToLog)
+ */
+export function respondingWhenReplicated(
+  handlers: readonly ApiHandler[],
+  services: Pick<BrokerServices, 'groups' | 'replicas' | 'transactions'>,
+): readonly ApiHandler[] {
+  const { groups, replicas, transactions } = services
+  /** The coordinator's partitions for the ids of a request, as far as this broker leads them. */
+  const partitionsOf = (api: Api, ids: readonly string[]): readonly Partition[] => {
+    const [topic, coordinator] = OF_GROUPS.has(api)
+      ? [OFFSETS_TOPIC, groups]
+      : [TRANSACTIONS_TOPIC, transactions]
+    return [...new Set(ids.map((id) => coordinator.partitionFor(id)))]
+      .map((index = -1) => replicas.partition(topic, index))
+      .filter((partition) => typeof partition !== 'string')
+  }
+  return handlers.map((handler) => {
+    const { api } = handler
+    if (!OF_GROUPS.has(api) && !OF_TRANSACTIONS.has(api)) return handler
+    return {
+      ...handler,
+      // This is not an async function, which would keep the request in memory while a group member waits for a
+      // rebalance.
+      handle: (reader, context, correlationId) => {
+        let ids: readonly string[] = []
+        let before: readonly Partition[] = []
+        const answering = handler.handle(reader, context, correlationId, (body) => {
+          ids = (OF_GROUPS.has(api) ? groupsOf : transactionalIdsOf)(body as CoordinatorRequest)
+          before = partitionsOf(api, ids)
+        })
+        return Promise.resolve(answering).then(async (answer) => {
+          const after = partitionsOf(api, ids)
+          const epochs = new Map(after.map((now) => [now.partition, now.leaderEpoch]))
+          const isCoordinator = before.every((was) => epochs.get(was.partition) === was.leaderEpoch)
+          if (!isCoordinator) return 'close'
+          const { connection } = context
+          ids = []
+          connection.releaseFrame()
+          connection.withhold(answer)
+          return (await areReplicated(replicas, after, connection.signal)) ? answer : 'close'
+        })
+      },
+    }
+  })
+}
+
+/** The fields in which requests name groups and transactional ids. */
+interface CoordinatorRequest {
+  readonly groupId?: string
+  readonly groupsNames?: readonly string[]
+  readonly groups?: readonly { readonly groupId: string }[]
+  readonly transactionalId?: string | null
+  readonly v3AndBelowTransactionalId?: string
+  readonly transactions?: readonly { readonly transactionalId: string }[]
+  readonly transactionalIds?: readonly string[]
+}
+
+/**
+ * The empty string is a valid id of a group that only commits. It is also the value of `groupId` in versions that
+ * use `groups`.
+ */
+export function groupsOf({
+  groupId,
+  groupsNames = [],
+  groups = [],
+}: CoordinatorRequest): readonly string[] {
+  if (groups.length > 0) return groups.map((group) => group.groupId)
+  return groupId === undefined ? groupsNames : [groupId]
+}
+
+function transactionalIdsOf(request: CoordinatorRequest): string[] {
+  const { transactionalId, v3AndBelowTransactionalId, transactions = [] } = request
+  const ids = [
+    transactionalId ?? '',
+    v3AndBelowTransactionalId ?? '',
+    ...(request.transactionalIds ?? []),
+    ...transactions.map((transaction) => transaction.transactionalId),
+  ]
+  return ids.filter((id) => id !== '')
+}
+
+/**
+ * Waits until everything in the coordinators' partitions is replicated.
+ * @param hurry its abort ends the wait
+ * @returns false if another broker has become the coordinator, or the replicas take too long
+ */
+export async function areReplicated(
+  replicas: ReplicaManager,
+  partitions: readonly Partition[],
+  hurry?: AbortSignal,
+): Promise<boolean> {
+  const appends = partitions
+    .map((partition) => ({ partition, endOffset: partition.log.logEndOffset }))
+    .filter(({ partition, endOffset }) => partition.log.highWatermark < endOffset)
+  if (appends.length === 0) return true
+  const errors = await whenReplicated(replicas, appends, REPLICATION_MS, hurry)
+  return errors.every((error) => error === 'NONE')
+}

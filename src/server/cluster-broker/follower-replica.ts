@@ -1,0 +1,92 @@
+import { refusal } from '../../client/refusal.ts'
+import {
+  type CopyOptions,
+  type LeaderRange,
+  PartitionCopy,
+} from '../../client/replica-fetcher/partition-copy.ts'
+import { divergingEpochOf } from '../../client/replica-fetcher/replica-fetch.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
+import { CorruptBatchError, KafkatsError } from '../../base/errors.ts'
+import { isMachineFailure } from '../../base/machine-failure.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
+import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
+import { runInBackground } from '../scheduling/background.ts'
+
+export interface FollowerReplicaOptions extends CopyOptions {
+  /** The disk of the replica has failed. */
+  readonly onFatal: (error: unknown) => void
+  readonly onHighWatermark: () => void
+  /** The log has lost the records that the leader does not have. It ended at `from`, and now ends at `to`. */
+  readonly onTruncated: (from: bigint, to: bigint) => void
+}
+
+/** A partition that this broker follows. Unlike a plain copy it keeps the leader's high watermark, up to which it serves consumers. */
+export class FollowerReplica extends PartitionCopy {
+  readonly #options: FollowerReplicaOptions
+  /** Where the log ended before the truncation that is under way. A long one lowers the end in several steps. */
+  #endBeforeTruncation: bigint | undefined
+
+  constructor(options: FollowerReplicaOptions) {
+    const prepareTruncation = (
+      offset: bigint,
+      isWanted: () => boolean,
+    ): Promise<void> | undefined => {
+      this.#endBeforeTruncation ??= options.log.logEndOffset
+      const steps = this.#eachOnDisk(options.log.approachTruncation(offset, isWanted))
+      const first = steps.next()
+      if (first.done === true) return undefined
+      return Promise.resolve(first.value).then(() => runInBackground(steps, () => false))
+    }
+    super({ ...options, prepareTruncation, endsAtSync: true })
+    this.#options = options
+  }
+
+  override take(data: PartitionData): number {
+    return this.#onDisk(() => {
+      const bytes = super.take(data)
+      const { log } = this
+      // What is left after a truncation may still differ from the leader's log, so its high watermark does not apply yet.
+      if (divergingEpochOf(data) !== undefined) this.#reportTruncation()
+      // After an election the leader's high watermark may be lower for a while.
+      else if (data.highWatermark !== log.highWatermark) log.updateHighWatermark(data.highWatermark)
+      return bytes
+    })
+  }
+
+  override outOfRange(range: LeaderRange): void {
+    this.#onDisk(() => super.outOfRange(range))
+    this.#reportTruncation()
+  }
+
+  #reportTruncation(): void {
+    const [from = 0n, to] = [this.#endBeforeTruncation, this.log.logEndOffset]
+    this.#endBeforeTruncation = undefined
+    if (to < from) this.#options.onTruncated(from, to)
+  }
+
+  *#eachOnDisk(steps: Steps<void>): Steps<void> {
+    for (;;) {
+      const step = this.#onDisk(() => steps.next())
+      if (step.done === true) return
+      yield step.value
+    }
+  }
+
+  /** A batch is fetched again if it is damaged or the machine fails. A storage error takes the log directory offline. */
+  #onDisk<T>(work: () => T): T {
+    const before = this.log.highWatermark
+    try {
+      const result = work()
+      if (this.log.highWatermark !== before) this.#options.onHighWatermark()
+      return result
+    } catch (error) {
+      if (error instanceof CorruptBatchError) throw error
+      if (isMachineFailure(error) && this.log.isOpen)
+        throw refusal('KAFKA_STORAGE_ERROR', messageOf(error), { cause: error })
+      const { kafkaError: name = 'UNKNOWN_SERVER_ERROR' } =
+        error instanceof KafkatsError ? error : { kafkaError: 'KAFKA_STORAGE_ERROR' as const }
+      if (name === 'KAFKA_STORAGE_ERROR') this.#options.onFatal(error)
+      throw refusal(name, messageOf(error), { cause: error })
+    }
+  }
+}

@@ -1,0 +1,127 @@
+import { type Credentials, secureContextOf } from '../../client/credentials.ts'
+import type { Address } from '../../client/node-connection.ts'
+import type { OpenConnection } from '../../client/open-connection.ts'
+import { InvalidConfigError } from '../../base/errors.ts'
+import type { BrokerOptions } from '../broker-options.ts'
+import type { BrokerConfig } from '../config/broker-config.ts'
+import { DEFAULT_HOST } from '../listen.ts'
+import { checkListener } from '../security/listener-rules.ts'
+import { brokerConfigOf } from '../start/common.ts'
+import type { FileSystem } from '../../storage/index.ts'
+import type { NamedListener } from './pending-listener.ts'
+import { protectionOf } from './security-protocol.ts'
+
+export interface ClusterBrokerOptions extends Pick<
+  BrokerOptions,
+  | 'advertised'
+  | 'allowAnonymous'
+  | 'backup'
+  | 'brokerConfig'
+  | 'clock'
+  | 'config'
+  | 'dir'
+  | 'host'
+  | 'onClosed'
+  | 'onFailure'
+  | 'onTaskFailure'
+  | 'onWritability'
+  | 'port'
+  | 'sasl'
+  | 'tls'
+> {
+  /** The controllers to contact first. */
+  readonly controllers: readonly Address[]
+  /** No other node of the cluster may have this id. */
+  readonly nodeId: number
+  /** Further log directories. */
+  readonly moreDirs?: readonly string[] | undefined
+  readonly rack?: string | undefined
+  /** `inter.broker.listener.name`, which all brokers share. By default it is the name of the security protocol. */
+  readonly listenerName?: string | undefined
+  /** Further listeners, for clients that do not use the inter-broker listener. */
+  readonly clientListeners?: readonly NamedListener[] | undefined
+  /**
+   * Only the other brokers of a test cluster use the inter-broker listener. Interceptors and ACLs then
+   * do not apply to it, and `Broker.address` is that of the first client listener.
+   */
+  readonly hidesInterBrokerListener?: boolean | undefined
+  /** How the broker authenticates to other brokers. With SASL its own listener requires authentication too. */
+  readonly credentials?: Credentials | undefined
+  /** How it authenticates to the controllers; `credentials` by default. */
+  readonly controllerCredentials?: Credentials | undefined
+  /** Opens every connection to another node. A test cluster replaces it to cut the network. */
+  readonly open?: OpenConnection | undefined
+  /** Whether another broker of a test cluster runs and is connected. Its lag is then a pause of the shared process, so it stays in the ISR. */
+  readonly isAlive?: ((brokerId: number) => boolean) | undefined
+  /** Writes the logs; the disk unless given. A temporary test cluster passes one without fsync. */
+  readonly fs?: FileSystem | undefined
+  /** Receives what an operator should know, such as a slow start, a lost controller or a truncated replica. */
+  readonly onNotice?: ((text: string, level: 'info' | 'warn') => void) | undefined
+  /** Receives each change of leader, ISR or replicas of a partition that this broker has a replica of. */
+  readonly onPartitionChange?: ((text: string) => void) | undefined
+  /** Called once if the broker cannot go on, because its disk has failed or another broker has its id. The caller closes it. */
+  readonly onFatal?: ((error: unknown) => void) | undefined
+}
+
+/** The options of a broker after they were checked, with their defaults. */
+export interface BrokerSetup {
+  readonly options: ClusterBrokerOptions
+  readonly config: BrokerConfig
+  readonly nodeId: number
+  readonly dirs: readonly string[]
+  /** The inter-broker listener comes first. */
+  readonly listeners: readonly NamedListener[]
+  readonly listenerName: string
+  readonly credentials: Credentials
+  readonly controllerCredentials: Credentials
+  readonly notice: (text: string, level?: 'info' | 'warn') => void
+  /** Returns the function that reports the failures of a task. */
+  readonly failed: (task: string) => (error: unknown) => void
+  readonly fatal: (error: unknown) => void
+}
+
+const RACK_AWARE_SELECTOR = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
+
+/** @throws InvalidArgumentError, InvalidConfigError */
+export function setupOf(options: ClusterBrokerOptions): BrokerSetup {
+  const { credentials = {}, controllerCredentials = credentials } = options
+  const { protocol, sasl } = protectionOf(options, credentials)
+  const { host, port, advertised, allowAnonymous, tls, listenerName = protocol } = options
+  const config = brokerConfigOf(options)
+  checkSelector(config)
+  // Parsing certificates blocks the event loop, so it is done while no client waits.
+  if (credentials.tlsCa !== undefined) secureContextOf(credentials.tlsCa)
+  const listeners: readonly NamedListener[] = [
+    { host, port, advertised, allowAnonymous, tls, sasl, name: listenerName },
+    ...(options.clientListeners ?? []),
+  ]
+  for (const listener of listeners) {
+    checkListener({
+      host: listener.host ?? DEFAULT_HOST,
+      isAdvertised: listener.advertised !== undefined,
+      hasUsers: listener.sasl !== undefined,
+      allowAnonymous: allowAnonymous === true || listener.allowAnonymous === true,
+    })
+  }
+  let hasFailed = false
+  return {
+    ...{ options, config, listeners, listenerName, credentials, controllerCredentials },
+    nodeId: options.nodeId,
+    dirs: [options.dir, ...(options.moreDirs ?? [])],
+    notice: (text, level = 'info') => options.onNotice?.(text, level),
+    failed: (task) => (error) => options.onTaskFailure?.(task, error),
+    fatal: (error) => {
+      if (!hasFailed) options.onFatal?.(error)
+      hasFailed = true
+    },
+  }
+}
+
+/** @throws InvalidConfigError for a class that is not Kafka's own */
+function checkSelector(config: BrokerConfig): void {
+  const name = config.get('replica.selector.class')
+  if (name === '' || name === RACK_AWARE_SELECTOR) return
+  throw new InvalidConfigError(
+    `replica.selector.class is ${name}, but kafkats supports only ${RACK_AWARE_SELECTOR}`,
+  )
+}

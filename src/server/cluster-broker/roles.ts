@@ -1,0 +1,418 @@
+import { isDeepStrictEqual } from 'node:util'
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
+import type { PartitionCopy } from '../../client/replica-fetcher/partition-copy.ts'
+import { partitionChangeText } from '../../internal-topics/metadata/partition-change-text.ts'
+import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
+import { InvalidArgumentError, KafkatsError, StorageIoError } from '../../base/errors.ts'
+import { clearInterval, performance, setInterval } from '../../base/platform/timers.ts'
+import type { BrokerConfig } from '../config/broker-config.ts'
+import type { ReplicaManager } from '../replicas/replica-manager.ts'
+import { partitionKey } from '../replicas/partition.ts'
+import { minInsyncReplicas } from '../replicas/min-insync-replicas.ts'
+import { repeatInBackground, runInBackground } from '../scheduling/background.ts'
+import type { StrayFolder } from '../topics/folders.ts'
+import { usableTopicProperties } from '../topics/usable-configs.ts'
+import {
+  type LogDirectories,
+  type ManagedLog,
+  MAX_FOLDER_NAME_LENGTH,
+  type TopicPartition,
+} from '../../storage/index.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
+import type { DirectoryAssignment } from './assignments-manager.ts'
+import { FollowerReplica } from './follower-replica.ts'
+import type { ReplicaFetcherManager } from './replica-fetcher-manager.ts'
+import type { AlterPartitionManager } from './alter-partition-manager.ts'
+import { type IsrChange, LeaderPartition } from './leader-partition.ts'
+import type { ClusterImage } from './metadata.ts'
+import { isTiered } from '../../internal-topics/placement/tiering.ts'
+
+/** How many unchanged partitions or topics one step looks at. */
+const LOOKS_PER_STEP = 200
+/** How many logs are created before the next change of the metadata is read. Each takes milliseconds. */
+const CREATED_AT_ONCE = 50
+
+export interface RolesOptions {
+  readonly nodeId: number
+  readonly brokerEpoch: bigint
+  readonly config: BrokerConfig
+  readonly logs: LogDirectories
+  readonly replicas: ReplicaManager
+  readonly fetchers: ReplicaFetcherManager
+  readonly alterPartitions: AlterPartitionManager
+  /** See `ClusterBrokerOptions.isAlive`. */
+  readonly isAlive?: ((brokerId: number) => boolean) | undefined
+  readonly onFailure: (task: string, error: unknown) => void
+  /** The disk of a partition, or else of the error's file, has failed. The broker must no longer lead what is on it. */
+  readonly onDiskFailure: (error: unknown, partition?: TopicPartition) => void
+  /** A replica is in another log directory than the metadata says. */
+  readonly onPlaced: (assignment: DirectoryAssignment) => void
+  /** The start has renamed a partition directory that the metadata does not assign to this broker. */
+  readonly onStray?: ((stray: StrayFolder) => void) | undefined
+  /** Is told what a follower has truncated or missed. */
+  readonly onNotice?: ((text: string, level: 'info' | 'warn') => void) | undefined
+  /** Is told of each change of leader, ISR or replicas after the first image. */
+  readonly onPartitionChange?: ((text: string) => void) | undefined
+  /** Called when a partition that this node leads, or led, gets a leader or a leader epoch. */
+  readonly onLeaderChange: (topic: string, partition: number) => void
+}
+
+/** A replica of this node, as the metadata has it. */
+interface Assigned {
+  readonly topic: string
+  readonly topicId: string
+  readonly partition: number
+  readonly state: PartitionState
+}
+
+/**
+ * Whether this broker leads or follows each partition. It compares each image of the metadata with the one before,
+ * and creates, leads, follows and deletes logs accordingly.
+ *
+ * Kafka: image/TopicsDelta.java (localChanges), core/server/ReplicaManager.scala (applyDelta)
+ */
+export class Roles {
+  readonly #options: RolesOptions
+  readonly #led = new Map<string, LeaderPartition>()
+  readonly #followed = new Map<string, FollowerReplica>()
+  /** The state of each partition that was last applied. */
+  readonly #applied = new Map<string, Assigned>()
+  #now: ClusterImage
+  /** The failing replicas that were already reported. */
+  #failing: ReadonlyMap<string, unknown> = new Map()
+  #looks = 0
+  /** Creates, in the background, the logs that the last image has left to do. */
+  #creation: Steps<void> | undefined
+  /** Resolves when the renaming of deleted partition directories is durable. */
+  #removal: Promise<void> | undefined
+  #lagTimer: NodeJS.Timeout | undefined
+  /** Counts the expansions and shrinks of ISRs, for the metrics. */
+  readonly isrChanges: Record<IsrChange, number> = { expand: 0, shrink: 0 }
+  /** A controlled shutdown is under way. Partitions whose ISR the broker has left need no longer be followed. */
+  isLeaving = false
+
+  constructor(now: ClusterImage, options: RolesOptions) {
+    this.#options = options
+    this.#now = now
+    const maxLagMs = options.config.number('replica.lag.time.max.ms')
+    this.#lagTimer = setInterval(
+      () => {
+        runInBackground(this.#checkLags(maxLagMs), () => this.#lagTimer === undefined).catch(
+          (error: unknown) => options.onFailure('in-sync replicas', error),
+        )
+      },
+      Math.min(maxLagMs / 2, MAX_INT32),
+    )
+    this.#lagTimer.unref()
+  }
+
+  *#checkLags(maxLagMs: number): Steps<void> {
+    for (const led of this.#led.values()) {
+      led.checkLag()
+      yield
+    }
+    yield* this.#reportFailing(maxLagMs)
+  }
+
+  /** Reports each replica, once, whose fetches have been failing for this long. */
+  *#reportFailing(forMs: number): Steps<void> {
+    const [before, failing] = [this.#failing, this.#options.fetchers.failing(forMs)]
+    this.#failing = failing
+    for (const [name, problem] of failing) {
+      yield
+      if (!before.has(name)) this.#options.onFailure(name, problem)
+    }
+  }
+
+  /** The partitions that this node leads, by `topic-partition`. */
+  get led(): ReadonlyMap<string, LeaderPartition> {
+    return this.#led
+  }
+
+  /** Copies of partitions that others lead. */
+  get followed(): Iterable<PartitionCopy> {
+    return this.#followed.values()
+  }
+
+  /**
+   * Applies an image, one partition a step. For the first image, logs that are not assigned to this broker are
+   * renamed as strays. For later ones, most new logs are created in the background, so that no election waits for
+   * them.
+   */
+  *apply(now: ClusterImage, isFirst: boolean): Steps<void> {
+    this.#now = now
+    this.#looks = 0
+    this.#creation = undefined
+    const assigned = yield* this.#assigned()
+    const { logs, offline } = this.#options.logs
+    let hasRemoved = false
+    // A topic may have been created again under the same name.
+    for (const [key, managed] of [...logs]) {
+      if (this.#isStepOver()) yield
+      if (assigned.get(key)?.topicId === managed.topicId) continue
+      // Its directory may have failed since the first step.
+      if (offline.has(key) && logs.get(key) !== managed) continue
+      this.#attempt(key, managed, () => this.#remove(key, managed, isFirst))
+      hasRemoved = true
+      yield
+    }
+    if (hasRemoved && !isFirst)
+      this.#removal = this.#options.logs.syncRoot().catch(this.#options.onDiskFailure)
+    const missing = new Map<string, Assigned[]>()
+    for (const [key, replica] of assigned) {
+      if (this.#isStepOver()) yield
+      const before = this.#applied.get(key)
+      const isApplied =
+        before?.topicId === replica.topicId &&
+        before.state.partitionEpoch === replica.state.partitionEpoch
+      if (isApplied && !this.isLeaving) continue
+      if (isFirst || logs.has(key) || offline.has(key)) {
+        this.#attempt(key, replica, () => this.#take(key, replica))
+        yield
+      } else if (missing.has(replica.topic)) missing.get(replica.topic)?.push(replica)
+      else missing.set(replica.topic, [replica])
+    }
+    // A small topic does not wait for a large one.
+    const wanted = [...missing.values()].sort((a, b) => a.length - b.length).flat()
+    yield* this.#create(wanted.splice(0, CREATED_AT_ONCE))
+    if (wanted.length > 0) this.#createLater(wanted)
+  }
+
+  /** The next image cancels this, and works out again which logs are missing. */
+  #createLater(wanted: readonly Assigned[]): void {
+    const steps = (this.#creation = this.#create(wanted))
+    runInBackground(steps, () => this.#creation !== steps || this.#lagTimer === undefined).catch(
+      (error: unknown) => this.#options.onFailure('new replicas', error),
+    )
+  }
+
+  *#create(wanted: readonly Assigned[]): Steps<void> {
+    if (wanted.length > 0 && this.#removal !== undefined) yield this.#removal
+    for (const [i, replica] of wanted.entries()) {
+      // Fetching begins for the logs created so far, because producers may be waiting for them.
+      if (i % CREATED_AT_ONCE === 0) this.#options.fetchers.refresh()
+      const key = partitionKey(replica.topic, replica.partition)
+      const prepared = this.#options.logs.prepareCreation(replica)
+      // A failure is ignored here, because the creation meets it too and reports it.
+      if (prepared !== undefined) yield prepared.catch(() => undefined)
+      this.#attempt(key, replica, () => this.#take(key, replica))
+      yield
+    }
+    this.#options.fetchers.refresh()
+  }
+
+  #isStepOver(): boolean {
+    return ++this.#looks % LOOKS_PER_STEP === 0
+  }
+
+  *#assigned(): Steps<ReadonlyMap<string, Assigned>> {
+    const found = new Map<string, Assigned>()
+    const { image, partitions } = this.#now
+    for (const { name: topic, topicId } of image.topics.values()) {
+      for (const [partition, state] of (partitions.get(topicId) ?? []).entries()) {
+        if (this.#isStepOver()) yield
+        if (!state.replicas.includes(this.#options.nodeId)) continue
+        found.set(partitionKey(topic, partition), { topic, topicId, partition, state })
+      }
+    }
+    return found
+  }
+
+  /** One partition that fails must not keep the others from their roles. */
+  #attempt(key: string, partition: TopicPartition, work: () => void): void {
+    try {
+      work()
+    } catch (error) {
+      if (!(error instanceof KafkatsError)) throw error
+      this.#options.onFailure(key, error)
+      if (error instanceof StorageIoError) this.#options.onDiskFailure(error, partition)
+    }
+  }
+
+  #remove(key: string, managed: ManagedLog, isStray: boolean): void {
+    const { logs, replicas } = this.#options
+    const { topic, partition } = managed
+    this.#resign(key, managed)
+    this.#unfollow(key)
+    this.#applied.delete(key)
+    if (isStray) this.#setStray(key, managed)
+    else logs.delete([{ topic, partition }], { sync: false })
+    replicas.removed(topic, partition)
+  }
+
+  #setStray(name: string, managed: ManagedLog): void {
+    const { logStartOffset, logEndOffset } = managed.log
+    const aside = this.#options.logs.setStray(managed)
+    const why = 'the metadata does not assign it to this broker'
+    const { topicId } = managed
+    this.#options.onStray?.({ name, aside, topicId, why, logStartOffset, logEndOffset })
+  }
+
+  #take(key: string, replica: Assigned): void {
+    const { logs, nodeId, replicas } = this.#options
+    const { topic, topicId, partition, state } = replica
+    if (logs.offline.has(key)) logs.forgetNamesakes(replica)
+    if (logs.offline.has(key)) return
+    const obstacle = this.#obstacleTo(key, topic)
+    if (obstacle !== undefined) {
+      this.#applied.set(key, replica)
+      throw obstacle
+    }
+    const known = state.directories[state.replicas.indexOf(nodeId)]
+    const managed =
+      logs.logs.get(key) ?? logs.create({ topic, partition }, topicId, { directoryId: known })
+    const directoryId = logs.directoryOf(managed)
+    if (directoryId !== undefined && directoryId !== known) {
+      this.#options.onPlaced({ topicId, partition, directoryId })
+    }
+    if (state.leader === nodeId) this.#lead(key, replica, managed)
+    else this.#follow(key, replica, managed)
+    const before = this.#applied.get(key)?.state
+    this.#applied.set(key, replica)
+    const change = before && partitionChangeText(key, before, state)
+    if (change !== undefined) this.#options.onPartitionChange?.(change)
+    // Requests that wait for the partition may have to be sent to another leader now.
+    replicas.purgatory.check(key)
+  }
+
+  /** Why this broker cannot serve a replica; undefined if it can. */
+  #obstacleTo(key: string, topic: string): KafkatsError | undefined {
+    // The file system's own error would be taken for a failure of the disk.
+    if (key.length > MAX_FOLDER_NAME_LENGTH) {
+      return new InvalidArgumentError(
+        `no directory can have this name of ${key.length} characters`,
+        {
+          hint: 'use a topic with a shorter name',
+        },
+      )
+    }
+    const hasRole = this.#led.has(key) || this.#followed.has(key)
+    if (hasRole || !isTiered(this.#now.image.topicConfigs.get(topic))) return undefined
+    // Followers would take its first local offset for the log's start, and Kafka would delete the remote segments below that.
+    return new InvalidArgumentError('it is not served, because its topic has tiered storage', {
+      hint: 'move its replica to a Kafka broker with kafka-reassign-partitions.sh',
+    })
+  }
+
+  #lead(key: string, { topic, topicId, partition, state }: Assigned, { log }: ManagedLog): void {
+    this.#unfollow(key)
+    const known = this.#led.get(key)
+    if (known?.log === log && known.leaderEpoch === state.leaderEpoch) {
+      known.update(state)
+      return
+    }
+    known?.resign()
+    const { nodeId, config, replicas, alterPartitions } = this.#options
+    const led: LeaderPartition = new LeaderPartition({
+      nodeId,
+      log,
+      state,
+      now: () => performance.now(),
+      maxLagMs: config.number('replica.lag.time.max.ms'),
+      isAlive: this.#options.isAlive,
+      minInsyncReplicas: () => minInsyncReplicas(config, this.#now.image, topic),
+      epochOf: (id) => this.#epochOf(id),
+      rackOf: config.get('replica.selector.class') === '' ? undefined : (id) => this.#rackOf(id),
+      onProgress: () => replicas.purgatory.check(key),
+      onAccepted: (change) => this.isrChanges[change]++,
+      onProposal: () => alterPartitions.submit({ topicId, partition, led }),
+    })
+    this.#led.set(key, led)
+    this.#options.onLeaderChange(topic, partition)
+  }
+
+  #resign(key: string, { topic, partition }: TopicPartition): void {
+    this.#led.get(key)?.resign()
+    if (this.#led.delete(key)) this.#options.onLeaderChange(topic, partition)
+  }
+
+  #epochOf(id: number): bigint | undefined {
+    const { nodeId, brokerEpoch } = this.#options
+    if (id === nodeId) return brokerEpoch
+    const broker = this.#now.brokers.get(id)
+    if (broker === undefined || broker.fenced || broker.inControlledShutdown) return undefined
+    return broker.brokerEpoch
+  }
+
+  #rackOf(id: number): string | null {
+    const broker = this.#now.brokers.get(id)
+    return broker?.fenced === false ? broker.rack : null
+  }
+
+  #follow(key: string, { topic, topicId, partition, state }: Assigned, { log }: ManagedLog): void {
+    const { nodeId } = this.#options
+    this.#resign(key, { topic, partition })
+    // During a controlled shutdown, only partitions whose ISR still includes this broker are followed.
+    if (state.leader < 0 || (this.isLeaving && !state.isr.includes(nodeId))) {
+      this.#unfollow(key)
+      return
+    }
+    const known = this.#followed.get(key)
+    if (known?.log === log && known.leaderEpoch === state.leaderEpoch) return
+    // A new replica object fetches from the new leader at once, without the backoff of the old one.
+    this.#unfollow(key)
+    const { onDiskFailure, onNotice, replicas } = this.#options
+    const replica = new FollowerReplica({
+      ...{ topic, partition, topicId, log },
+      onFatal: (error) => onDiskFailure(error, { topic, partition }),
+      onHighWatermark: () => replicas.purgatory.check(key),
+      onTruncated: (from, to) => {
+        const why = `which the log of leader ${state.leader} (epoch ${state.leaderEpoch}) does not have`
+        onNotice?.(`${key}: truncated offsets ${to} to ${from - 1n}, ${why}`, 'info')
+      },
+      onMissed: (offset, start) => {
+        const why = `leader ${state.leader} has deleted the records from offset ${offset} on`
+        onNotice?.(`${key}: begins again at offset ${start}, because ${why}`, 'info')
+      },
+    })
+    replica.leader = state.leader
+    replica.leaderEpoch = state.leaderEpoch
+    this.#followed.set(key, replica)
+    this.#options.fetchers.add(replica)
+  }
+
+  #unfollow(key: string): void {
+    if (!this.#followed.delete(key)) return
+    this.#options.fetchers.remove(key)
+  }
+
+  /** Updates the configs of the logs whose topic or broker configs have changed, one topic a step. */
+  *configure(before: ClusterImage | undefined, now: ClusterImage): Generator<void, void, void> {
+    // The image is stored first, because leaders read `min.insync.replicas` from it.
+    const { image } = (this.#now = now)
+    const { logs, config, onFailure } = this.#options
+    const isForAll = !isDeepStrictEqual(before?.image.brokerConfigs, image.brokerConfigs)
+    for (const topic of image.topics.keys()) {
+      if (this.#isStepOver()) yield
+      const own = image.topicConfigs.get(topic)
+      const isChanged = own !== before?.image.topicConfigs.get(topic)
+      if (!isForAll && !isChanged) continue
+      const report = isChanged ? (error: unknown): void => onFailure(topic, error) : undefined
+      logs.updateConfig(topic, usableTopicProperties(config, own, topic, report))
+      yield
+    }
+  }
+
+  /** Stops leading and following the logs of a failed directory: the first ones at once, and the rest in the background. */
+  dropOffline(): void {
+    const { logs, replicas, onFailure } = this.#options
+    const dropSome = (): boolean => {
+      const taken = logs.takeOffline()
+      for (const offline of taken) {
+        const key = partitionKey(offline.topic, offline.partition)
+        this.#resign(key, offline)
+        this.#unfollow(key)
+        replicas.purgatory.check(key)
+      }
+      return taken.length > 0
+    }
+    if (dropSome())
+      repeatInBackground(dropSome).catch((error: unknown) => onFailure('log directories', error))
+  }
+
+  async stop(): Promise<void> {
+    clearInterval(this.#lagTimer)
+    this.#lagTimer = undefined
+    await this.#options.fetchers.stop()
+  }
+}

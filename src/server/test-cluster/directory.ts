@@ -1,0 +1,42 @@
+import { existsSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { META_PROPERTIES_NAME } from '../../storage/index.ts'
+
+/** Without a hyphen, because `broker-1` would be the name of a partition directory. */
+export function brokerDirectory(dir: string, brokerId: number): string {
+  return join(dir, `broker${brokerId}`)
+}
+
+export function controllerDirectory(dir: string): string {
+  return join(dir, 'controller')
+}
+
+/**
+ * Checks, before anything is written, that a cluster of this size can continue with what a directory holds.
+ * @throws InvalidArgumentError
+ */
+export function checkClusterDirectory(dir: string, brokers: number): void {
+  const names = existsSync(dir) ? readdirSync(dir) : []
+  const hint = 'choose a new directory'
+  if (names.includes(META_PROPERTIES_NAME)) {
+    const message = `${dir} is the log directory of one broker, not the directory of a test cluster`
+    throw new InvalidArgumentError(message, { file: dir, hint })
+  }
+  const known = Math.max(0, ...names.map((name) => Number(/^broker(\d+)$/.exec(name)?.[1] ?? 0)))
+  if (known > brokers) {
+    throw new InvalidArgumentError(
+      `${dir} holds a cluster of ${known} brokers, not of ${brokers}`,
+      {
+        file: dir,
+        hint: `start it with ${known} brokers, or ${hint}`,
+      },
+    )
+  }
+  if (known > 0 && !existsSync(controllerDirectory(dir))) {
+    throw new InvalidArgumentError(`${dir} has brokers, but its controller's directory is gone`, {
+      file: controllerDirectory(dir),
+      hint: `restore it, or ${hint}`,
+    })
+  }
+}

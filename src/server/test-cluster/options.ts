@@ -1,0 +1,157 @@
+import { InvalidArgumentError, InvalidConfigError } from '../../base/errors.ts'
+import type { BrokerOptions, InitialTopic } from '../broker-options.ts'
+import { DEFAULT_HOST } from '../listen.ts'
+import { checkListener } from '../security/listener-rules.ts'
+import {
+  BROKER_OPTION_TYPES,
+  checkedOptions,
+  FOREIGN_OPTIONS,
+  type OptionType,
+} from '../start/option-types.ts'
+import { DEFAULT_TIMEOUT_MS } from '../testing/test-target.ts'
+import type { ConfigProperties } from '../../storage/index.ts'
+
+/** A topic that a cluster creates at its start. */
+export interface ClusterTopic extends InitialTopic {
+  /** `default.replication.factor` unless given, which is 3 or the number of brokers if there are fewer. */
+  readonly replicationFactor?: number | undefined
+}
+
+/** Options of `startCluster`. Those shared with `startBroker` apply to every broker. */
+export interface ClusterOptions extends Pick<
+  BrokerOptions,
+  | 'allowAnonymous'
+  | 'brokerConfig'
+  | 'clock'
+  | 'config'
+  | 'onFailure'
+  | 'onTaskFailure'
+  | 'sasl'
+  | 'tls'
+> {
+  /** How many brokers there are; 3 unless given. Their ids count from 1. */
+  readonly brokers?: number | undefined
+  /** Created at the start if missing. */
+  readonly topics?: Readonly<Record<string, ClusterTopic>> | undefined
+  /**
+   * Gets the log directories `broker1`, `broker2`, … and `controller`. A later cluster continues with them.
+   * Without it the cluster uses a temporary directory that `close()` removes.
+   */
+  readonly dir?: string | undefined
+  /** Where the brokers listen for clients; 127.0.0.1 unless given. Replication and the controller stay on loopback. */
+  readonly host?: string | undefined
+  /** The port of broker 1; the others take the following ones. Free ports unless given. */
+  readonly port?: number | undefined
+  /** The address of broker 1 that clients are told; the others have the following ports. Port 0 stands for the bound ports. */
+  readonly advertised?: BrokerOptions['advertised']
+  /** How long the start, an operation or a wait may take; 30 s unless given. */
+  readonly timeoutMs?: number | undefined
+  /** Receives a line for each election, change of an ISR, fencing and truncation. */
+  readonly onLog?: ((line: string, level: 'info' | 'warn') => void) | undefined
+}
+
+/** All brokers share one event loop and the process's file descriptors. */
+const MAX_BROKERS = 16
+const MAX_PORT = 65_535
+/** How often the nodes of an idle cluster exchange requests. */
+export const IDLE_MS = 4000
+
+const SHARED = [
+  'advertised',
+  'allowAnonymous',
+  'brokerConfig',
+  'clock',
+  'config',
+  'dir',
+  'host',
+  'onFailure',
+  'onTaskFailure',
+  'port',
+  'sasl',
+  'tls',
+  'topics',
+] as const
+
+const OPTION_TYPES: Readonly<Record<keyof ClusterOptions, OptionType>> = {
+  ...(Object.fromEntries(SHARED.map((name) => [name, BROKER_OPTION_TYPES[name]])) as Record<
+    (typeof SHARED)[number],
+    OptionType
+  >),
+  brokers: 'integer',
+  onLog: 'function',
+  timeoutMs: 'integer',
+}
+
+const REFUSED_OPTIONS: Readonly<Record<string, string>> = {
+  ...FOREIGN_OPTIONS,
+  ...Object.fromEntries(
+    Object.keys(BROKER_OPTION_TYPES)
+      .filter((name) => !Object.hasOwn(OPTION_TYPES, name))
+      .map((name) => [name, 'only startBroker has it']),
+  ),
+}
+
+/** The options of a cluster after they were checked, with their defaults. */
+export interface ClusterSetup extends ClusterOptions {
+  readonly brokers: number
+  readonly timeoutMs: number
+  readonly brokerConfig: ConfigProperties
+  /** `broker.session.timeout.ms`, which only the controller uses. */
+  readonly sessionTimeoutMs: number
+}
+
+/** @throws InvalidArgumentError, InvalidConfigError */
+export function clusterSetupOf(given: ClusterOptions): ClusterSetup {
+  const options = checkedOptions(given, 'startCluster', OPTION_TYPES, REFUSED_OPTIONS)
+  const { brokers = 3, host = DEFAULT_HOST, port = 0, timeoutMs = DEFAULT_TIMEOUT_MS } = options
+  if (brokers < 1 || brokers > MAX_BROKERS) {
+    throw new InvalidArgumentError(`a test cluster has 1 to ${MAX_BROKERS} brokers, not ${brokers}`)
+  }
+  const { advertised, allowAnonymous = false, sasl } = options
+  // Each broker checks this too, but only after the controller has written its directory.
+  checkListener({
+    host,
+    allowAnonymous,
+    isAdvertised: advertised !== undefined,
+    hasUsers: sasl !== undefined,
+  })
+  for (const first of [port, advertised?.port ?? 0]) {
+    if (Number(first) + brokers - 1 <= MAX_PORT) continue
+    throw new InvalidArgumentError(`${brokers} brokers do not fit on the ports from ${first} on`)
+  }
+  for (const [name, { replicationFactor = 1 }] of Object.entries(options.topics ?? {})) {
+    if (replicationFactor >= 1 && replicationFactor <= brokers) continue
+    throw new InvalidArgumentError(
+      `the topic ${name} cannot have ${replicationFactor} replicas on ${brokers} brokers`,
+    )
+  }
+  const { 'broker.session.timeout.ms': timeout = '300', ...brokerConfig } = {
+    ...defaultsFor(brokers),
+    ...options.brokerConfig,
+  }
+  if (!/^\s*[1-9]\d{0,8}\s*$/.test(timeout)) {
+    const text = JSON.stringify(timeout)
+    throw new InvalidConfigError(`broker.session.timeout.ms is ${text}, not a positive integer`)
+  }
+  return { ...options, brokers, timeoutMs, brokerConfig, sessionTimeoutMs: Number(timeout) }
+}
+
+/** Short timers, small internal topics, and as many replicas as in production where there are enough brokers. */
+function defaultsFor(brokers: number): ConfigProperties {
+  const replicas = String(Math.min(3, brokers))
+  return {
+    // These two apply only to an idle cluster, because brokers with news are hurried.
+    'broker.heartbeat.interval.ms': String(IDLE_MS),
+    'replica.fetch.wait.max.ms': String(IDLE_MS),
+    'replica.lag.time.max.ms': '5000',
+    'replica.fetch.backoff.ms': '20',
+    // A test may then choose a short session for its consumers, which bounds a rebalance after a crash.
+    'group.min.session.timeout.ms': '100',
+    'default.replication.factor': replicas,
+    'offsets.topic.num.partitions': '1',
+    'offsets.topic.replication.factor': replicas,
+    'transaction.state.log.num.partitions': '1',
+    'transaction.state.log.replication.factor': replicas,
+    'transaction.state.log.min.isr': brokers >= 3 ? '2' : '1',
+  }
+}
