@@ -7,16 +7,16 @@ import { join, sep } from 'node:path'
  */
 export const MODULES_WITH_PACKAGES = [
   'client/key-stores',
-  'operations/decode/avro',
-  'operations/decode/protobuf',
-  'operations/decode/protobuf-imports',
+  'formats/decode/avro',
+  'formats/decode/protobuf',
+  'formats/decode/protobuf-imports',
   'base/platform/proxy-agents',
-  'stores/inflater',
-  'stores/s3-client',
-  'stores/s3-listing',
-  'stores/s3-worker',
-  'stores/tar-entries',
-  'stores/zip',
+  'sources/objects/inflater',
+  'sources/objects/s3-client',
+  'sources/objects/s3-listing',
+  'sources/objects/s3-worker',
+  'sources/objects/tar-entries',
+  'sources/objects/zip',
 ]
 
 /**

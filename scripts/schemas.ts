@@ -162,9 +162,9 @@ for (const name of files) {
   await write(id, title, writer.anyOf(parts.filter((part) => !ofMode.includes(part))))
   await write(id + mode.flag, title.replace('--json', `${mode.flag} --json`), writer.anyOf(ofMode))
 }
-const errors = program.getSourceFile(join(ROOT, 'src/operations/error-json.ts'))
+const errors = program.getSourceFile(join(ROOT, 'src/sources/error-json.ts'))
 if (errors === undefined)
-  throw new Error('src/operations/error-json.ts is not imported by any command')
+  throw new Error('src/sources/error-json.ts is not imported by any command')
 await write('error', 'kafkats COMMAND --json, if the command failed', {
   type: 'object',
   properties: { error: new SchemaWriter(checker).of(exportedType(checker, errors, 'ErrorJson')) },

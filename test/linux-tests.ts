@@ -19,7 +19,7 @@ export const LINUX_TESTS = [
   'server/security/tls.test.ts',
   'storage/locks/posix-lock.test.ts',
   'storage/transfer/sendfile-thread.test.ts',
-  'stores/s3-settings.test.ts',
+  'sources/objects/s3-settings.test.ts',
   'support/kafka/guard.test.ts',
   'support/kafka/network.test.ts',
 ].map((pattern) => `test/${pattern}`)

@@ -14,7 +14,7 @@ export const LONG_TESTS = [
   'cli/heap.test.ts',
   'server/cluster-broker/{forwarding,publication,turns}.test.ts',
   'commands/{import-memory,large-value}.test.ts',
-  'operations/scan/work.test.ts',
+  'sources/scan/work.test.ts',
   'render/large-values.test.ts',
   'server/{limit-settings,limits,uncounted-memory}.test.ts',
   'server/groups/{group-requests,heartbeat-steps,limits,offset-steps,reloading,topic-patterns}.test.ts',
@@ -25,7 +25,7 @@ export const LONG_TESTS = [
   'storage/producers/expired-in-replay.test.ts',
   'storage/segments/unpacking.test.ts',
   'storage/transfer/transfer.test.ts',
-  'stores/archive-memory.test.ts',
+  'sources/objects/archive-memory.test.ts',
   // It compiles the declarations of the whole library.
   'compatibility/reports.test.ts',
   // Benchmarks and other programs, which start many processes.

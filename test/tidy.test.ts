@@ -16,6 +16,7 @@ const MIN_EXAMPLES = 2
 const ENGINE = ['base', 'records', 'storage']
 /** What both the toolkit and the broker stand on. */
 const SHARED = [...ENGINE, 'protocol', 'internal-topics']
+const TOOLKIT = ['sources', 'formats', 'operations', 'render']
 
 /** Each entry of src is a layer, and may import the layers that are listed for it. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
@@ -24,22 +25,19 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   storage: ['base', 'records'],
   assignors: ['base'],
   protocol: ['base', 'records'],
-  // What a cluster keeps in its internal topics, as both the broker and the commands read it.
   'internal-topics': [...ENGINE, 'protocol'],
-  // Buckets and archives as read-only directories.
-  stores: ENGINE,
-  // The objects of tiered storage as partition directories.
-  tiered: [...ENGINE, 'protocol', 'stores'],
-  // Connections and requests to a cluster.
   client: SHARED,
-  operations: [...SHARED, 'client', 'stores', 'tiered', 'assignors'],
-  // Pure functions from the result of an operation to text.
-  render: [...SHARED, 'assignors', 'operations'],
+  // The toolkit.
+  sources: SHARED,
+  formats: [...SHARED, 'client', 'sources'],
+  operations: [...SHARED, 'assignors', 'client', 'sources', 'formats'],
+  render: [...SHARED, 'assignors', 'sources', 'formats', 'operations'],
+  // The broker.
   server: [...SHARED, 'assignors', 'client'],
-  // A cluster's partitions in a log directory: reads with the client, keeps with the broker's metadata.
   mirror: [...SHARED, 'client', 'server'],
-  cli: ['base', 'operations', 'render', 'server'],
-  commands: [...SHARED, 'operations', 'render', 'server', 'mirror', 'cli'],
+  // The command line.
+  cli: ['base', ...TOOLKIT, 'server'],
+  commands: [...SHARED, ...TOOLKIT, 'server', 'mirror', 'cli'],
   'index.ts': [...ENGINE, 'assignors'],
 }
 
@@ -49,11 +47,14 @@ const ORDERS: Readonly<Record<string, readonly string[]>> = {
     ...['platform', 'collections', 'concurrency'],
     ...['error-codes.ts', 'errors.ts', 'bytes', 'machine-failure.ts', 'text'],
   ],
+  sources: [
+    ...['objects', 'tiered'],
+    ...['scan', 'locate', 'outcomes', 'parallel', 'start-checks', 'read', 'mount'],
+  ],
+  formats: ['decode', 'export', 'input'],
   operations: [
-    ...['scan', 'locate', 'outcomes', 'parallel', 'loading', 'read', 'mount'],
-    ...['decode', 'export', 'input', 'verify', 'dump', 'repair'],
-    ...['summary', 'append', 'stream', 'groups', 'copy', 'report', 'bench', 'assign'],
-    ...['library', 'cluster', 'index.ts'],
+    ...['verify', 'dump', 'repair', 'summary', 'append', 'stream', 'groups', 'copy'],
+    ...['report', 'bench', 'assign', 'library', 'cluster', 'index.ts'],
   ],
   server: ['controller', 'cluster-broker', 'test-cluster', 'index.ts'],
 }
@@ -246,8 +247,8 @@ describe('the rules themselves', () => {
     expect(check('server/a.ts', "import { Log } from '../storage/log.ts'")).toEqual([
       'server takes storage through src/storage/index.ts only',
     ])
-    expect(check('operations/scan/a.ts', "import { x } from '../verify/b.ts'")).toEqual([
-      'operations/scan may not import operations/verify',
+    expect(check('sources/scan/a.ts', "import { x } from '../read/b.ts'")).toEqual([
+      'sources/scan may not import sources/read',
     ])
     expect(check('operations/a.ts', "import ora from 'ora'")).toEqual([
       'operations knows nothing of terminals, but imports ora',

@@ -1,4 +1,4 @@
-// Finds the fields of many rows of CSV, and writes each row as an object of JSON. src/operations/input/csv/loop.ts calls this, and
+// Finds the fields of many rows of CSV, and writes each row as an object of JSON. src/formats/input/csv/loop.ts calls this, and
 // fields.ts beside it does the same work in TypeScript. The loop stops before a row that it leaves to TypeScript: one that is
 // incomplete or too large, lacks a column, has a carriage return alone, has text after a closing quote, or escapes with a backslash.
 #include <stdbool.h>

@@ -1,4 +1,4 @@
-// Takes JSON apart into the levels and PLAIN values of Parquet's columns. src/operations/export/column-loop.ts calls this, and
+// Takes JSON apart into the levels and PLAIN values of Parquet's columns. src/formats/export/column-loop.ts calls this, and
 // typed-column.ts does the same work in TypeScript. The JSON is checked and has no blanks. Each `add_` function for a value returns
 // the address after it, or NULL for what it leaves to TypeScript: another type, a name that comes twice, a rare spelling, or a value
 // for which its column has no room.

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { isFileOnDisk } from '../operations/mount/store-paths.ts'
+import { isFileOnDisk } from '../sources/mount/store-paths.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { errorToJson } from './errors.ts'
 import type { SpelledCommand } from './flags/spellings.ts'

@@ -17,11 +17,11 @@ import {
   UnsupportedVersionError,
 } from '../base/errors.ts'
 import { isMachineFailure } from '../base/machine-failure.ts'
-import { isDamage } from '../operations/read/damage.ts'
+import { isDamage } from '../sources/read/damage.ts'
 import { paint } from '../render/color.ts'
 import { wrap, wrapHint } from '../render/wrap.ts'
 import { errorCodeOf } from '../base/platform/system-errors.ts'
-import { type ErrorJson, errorJsonOf } from '../operations/error-json.ts'
+import { type ErrorJson, errorJsonOf } from '../sources/error-json.ts'
 
 /** How a command ends. Scripts depend on these, so they are a contract. */
 export const EXIT = { ok: 0, failed: 1, usage: 2, corrupt: 3, different: 4 } as const

@@ -1,6 +1,6 @@
 import type { PartitionerFactory } from '../operations/append/partitioner.ts'
-import { isEmptyLine, type RecordGroups, takenRows } from '../operations/input/record.ts'
-import type { ReadEvent } from '../operations/read/record-pass.ts'
+import { isEmptyLine, type RecordGroups, takenRows } from '../formats/input/record.ts'
+import type { ReadEvent } from '../sources/read/record-pass.ts'
 import type { OtherTools } from './other-tools.ts'
 
 /** The differences from kcat that show only in the records. Each is noted at the first record that it concerns. */

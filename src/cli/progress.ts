@@ -1,5 +1,5 @@
 import type { Ora } from 'ora'
-import type { OperationOptions } from '../operations/operation.ts'
+import type { OperationOptions } from '../sources/operation.ts'
 import { formatBytes, formatDuration } from '../render/format.ts'
 import { wantsColor } from './output.ts'
 import { escapeLine } from '../base/text/escape.ts'
@@ -112,7 +112,7 @@ export function progressText(
   return parts.join('  ')
 }
 
-export { yieldToEventLoop } from '../operations/operation.ts'
+export { yieldToEventLoop } from '../sources/operation.ts'
 
 /** {@link startProgress} while an operation runs. */
 export async function withOperationProgress<T>(

@@ -1,7 +1,7 @@
 import { fstatSync } from 'node:fs'
-import type { Decoding } from '../operations/read/record-search.ts'
-import { sizeOfSources } from '../operations/read/record-source.ts'
-import { watchedSource } from '../operations/read/watched-source.ts'
+import type { Decoding } from '../sources/read/record-search.ts'
+import { sizeOfSources } from '../sources/read/record-source.ts'
+import { watchedSource } from '../sources/read/watched-source.ts'
 import { isWholeRange } from './flags/range.ts'
 import {
   isProgressShown,

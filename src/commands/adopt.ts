@@ -5,13 +5,13 @@ import { configFlag } from '../cli/flags/common.ts'
 import { parseConfig } from '../cli/flags/parse.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { withConsent } from '../cli/question.ts'
-import { adoptedPaths } from '../operations/locate/adopted-paths.ts'
-import { requireDataRoot } from '../operations/locate/data-root.ts'
+import { adoptedPaths } from '../sources/locate/adopted-paths.ts'
+import { requireDataRoot } from '../sources/locate/data-root.ts'
 import { adoptionText } from '../render/adoption.ts'
 import type { AdoptedPartition, Adoption } from '../server/index.ts'
 import { diskFileSystem } from '../storage/index.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
-import type { PartitionError } from '../operations/error-json.ts'
+import type { PartitionError } from '../sources/error-json.ts'
 
 /** An adoption as it is printed: among the partitions are those that could not be adopted. */
 interface PrintedAdoption extends Omit<Adoption, 'partitions'> {

@@ -21,8 +21,8 @@ import { batchFeed } from '../operations/append/batch-feed.ts'
 import { recordFeed } from '../operations/append/feed.ts'
 import { appendToFolder } from '../operations/append/folder.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
-import { decodeText } from '../operations/input/encoding.ts'
-import { allowsLargeRows } from '../operations/input/limits.ts'
+import { decodeText } from '../formats/input/encoding.ts'
+import { allowsLargeRows } from '../formats/input/limits.ts'
 
 export default class Append extends AppendCommand {
   static override enableJsonFlag = true

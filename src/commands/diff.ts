@@ -3,13 +3,13 @@ import { EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { withOperationProgress } from '../cli/progress.ts'
-import type { Source } from '../operations/locate/source.ts'
+import type { Source } from '../sources/locate/source.ts'
 import type { PartitionDiff, ReplicaDiff } from '../operations/summary/replica-diff.ts'
 import { diffOf } from '../operations/summary/replica-pairs.ts'
 import { clusterDiffOf, type PartitionStates } from '../operations/summary/replica-states.ts'
 import { clusterDiffText } from '../render/summary/cluster-diff.ts'
 import { diffText, rootDiffText } from '../render/summary/diff.ts'
-import type { PartitionError } from '../operations/error-json.ts'
+import type { PartitionError } from '../sources/error-json.ts'
 
 type PairResult = ReplicaDiff | readonly (PartitionDiff | PartitionError)[]
 

@@ -6,7 +6,7 @@ import { parseOffset } from '../cli/flags/parse.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
-import { decodingOf } from '../operations/decode/decoding.ts'
+import { decodingOf } from '../formats/decode/decoding.ts'
 import {
   type EraseResult,
   type PartitionErasure,

@@ -18,9 +18,9 @@ import {
   exportToStream,
   formatOfOutput,
   type ExportResult,
-} from '../operations/export/destination.ts'
-import { importCommandNote } from '../operations/input/import-command.ts'
-import { type RecordSource, sizeOfSources } from '../operations/read/record-source.ts'
+} from '../formats/export/destination.ts'
+import { importCommandNote } from '../formats/input/import-command.ts'
+import { type RecordSource, sizeOfSources } from '../sources/read/record-source.ts'
 import { exportText, uncommittedNote } from '../render/export-text.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { withSignal } from '../cli/signals.ts'

@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core'
 import { AppendCommand, type AppendResult } from '../cli/base/append-command.ts'
-import type { ErrorJson } from '../operations/error-json.ts'
+import type { ErrorJson } from '../sources/error-json.ts'
 import {
   appendTargetOf,
   batchFlags,
@@ -16,10 +16,10 @@ import { printText } from '../cli/terminal.ts'
 import { countRecords, dryRunFileSystem } from '../operations/append/dry-run.ts'
 import { recordFeed } from '../operations/append/feed.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
-import { openImport } from '../operations/input/import.ts'
-import { allowsLargeRows } from '../operations/input/limits.ts'
-import { type PreviewRecord, withPreview } from '../operations/input/preview.ts'
-import { isPartitionName } from '../operations/locate/destination.ts'
+import { openImport } from '../formats/input/import.ts'
+import { allowsLargeRows } from '../formats/input/limits.ts'
+import { type PreviewRecord, withPreview } from '../formats/input/preview.ts'
+import { isPartitionName } from '../sources/locate/destination.ts'
 import { plural } from '../render/format.ts'
 import { type ImportDryRun, previewText } from '../render/import-text.ts'
 

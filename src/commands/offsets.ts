@@ -4,9 +4,9 @@ import { type Connection, connectionInsteadOf, summaryFlags } from '../cli/flags
 import { parseTime } from '../cli/flags/parse.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { KafkatsError } from '../base/errors.ts'
-import type { Source } from '../operations/locate/source.ts'
-import type { Absence } from '../operations/locate/absence.ts'
-import type { MissingOffsets } from '../operations/locate/missing-offsets.ts'
+import type { Source } from '../sources/locate/source.ts'
+import type { Absence } from '../sources/locate/absence.ts'
+import type { MissingOffsets } from '../sources/locate/missing-offsets.ts'
 import type { Inspected } from '../operations/summary/inspect.ts'
 import {
   inspectOffsets,

@@ -3,9 +3,9 @@ import { dirname, resolve } from 'node:path'
 import { PartitionsRepairCommand } from '../cli/base/repair-command.ts'
 import { repairFlags } from '../cli/flags/repair.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
-import { rootsBeside } from '../operations/loading/log-directories.ts'
-import type { Source } from '../operations/locate/source.ts'
-import type { TopicIdSource } from '../operations/locate/topic-ids.ts'
+import { rootsBeside } from '../sources/start-checks/log-directories.ts'
+import type { Source } from '../sources/locate/source.ts'
+import type { TopicIdSource } from '../sources/locate/topic-ids.ts'
 import { reindexPartition, type ReindexOptions } from '../operations/repair/reindex.ts'
 import type { RepairResult, RepairTarget } from '../operations/repair/result.ts'
 import {
@@ -18,7 +18,7 @@ import {
 import { ensureTopicId, needsTopicId } from '../operations/repair/side-files.ts'
 import { repairTargets } from '../operations/repair/target.ts'
 import { dataRootOf, diskFileSystem } from '../storage/index.ts'
-import type { PartitionError } from '../operations/error-json.ts'
+import type { PartitionError } from '../sources/error-json.ts'
 import { repairEach } from '../operations/repair/each.ts'
 
 export default class Reindex extends PartitionsRepairCommand<RepairResult> {
@@ -108,7 +108,7 @@ exits with 3 if something would change.`
 /** The metadata log, which is loaded only if an id is needed. */
 async function topicIdSource(targets: readonly RepairTarget[]): Promise<TopicIdSource | undefined> {
   if (!targets.some((target) => needsTopicId(target))) return undefined
-  const { topicIdsInLogs } = await import('../operations/loading/metadata-log.ts')
+  const { topicIdsInLogs } = await import('../sources/start-checks/metadata-log.ts')
   return topicIdsInLogs(diskFileSystem)
 }
 

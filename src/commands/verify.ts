@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core'
 import { EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
-import { type Progress, walkToEnd } from '../operations/operation.ts'
+import { type Progress, walkToEnd } from '../sources/operation.ts'
 import {
   knowsTopics,
   verifiedRoot,
@@ -13,7 +13,7 @@ import { findingsText } from '../render/findings-text.ts'
 import { stringify } from '../render/json.ts'
 import { Output } from '../cli/output.ts'
 import { startProgress } from '../cli/progress.ts'
-import { isAtLeast, type Finding } from '../operations/finding.ts'
+import { isAtLeast, type Finding } from '../sources/finding.ts'
 
 export default class Verify extends ReadingCommand<VerifyResult> {
   static override summary = 'Check logs, indexes and checkpoints for damage.'

@@ -2,14 +2,14 @@
  * `kafkats/operations`: commands as functions. Each takes paths, returns what its command prints with `--json`, and prints
  * nothing. All that is exported here is promised; see docs/compatibility.md.
  */
-export type { DecodingOptions } from './decode/decoding.ts'
-export type { ErrorJson, PartitionError } from './error-json.ts'
-export type { ExportResult } from './export/destination.ts'
-export type { Finding } from './finding.ts'
+export type { DecodingOptions } from '../formats/decode/decoding.ts'
+export type { ErrorJson, PartitionError } from '../sources/error-json.ts'
+export type { ExportResult } from '../formats/export/destination.ts'
+export type { Finding } from '../sources/finding.ts'
 export { exportRecords, type ExportOptions } from './library/export-records.ts'
 export { groups, type GroupsOptions } from './library/groups.ts'
 export { info } from './library/info.ts'
-export type { OperationOptions, Progress } from './operation.ts'
+export type { OperationOptions, Progress } from '../sources/operation.ts'
 export type { ReadingOptions } from './library/source.ts'
 export {
   type DecodedRecordJson,

@@ -1,6 +1,6 @@
 import { formatBytes, formatCount, formatDuration, plural } from './format.ts'
 import { paint, type Style } from './color.ts'
-import { isAtLeast, type Finding, type Severity } from '../operations/finding.ts'
+import { isAtLeast, type Finding, type Severity } from '../sources/finding.ts'
 import { caveatsText, notesText } from './notes-text.ts'
 import { wrap, wrapHint } from './wrap.ts'
 import { basename } from 'node:path'

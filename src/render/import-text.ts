@@ -1,5 +1,5 @@
-import type { ImportDecisions } from '../operations/input/decisions.ts'
-import type { PreviewRecord } from '../operations/input/preview.ts'
+import type { ImportDecisions } from '../formats/input/decisions.ts'
+import type { PreviewRecord } from '../formats/input/preview.ts'
 import { escapeLine } from '../base/text/escape.ts'
 import { formatTime } from './format.ts'
 import { renderTable } from './table.ts'

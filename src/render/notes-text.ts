@@ -1,6 +1,6 @@
 import { basename, isAbsolute, relative } from 'node:path'
 import { namesText } from '../internal-topics/placement/notes.ts'
-import type { Finding, FindingCode } from '../operations/finding.ts'
+import type { Finding, FindingCode } from '../sources/finding.ts'
 import { paint } from './color.ts'
 import { formatCount, plural, sentence } from './format.ts'
 import { wrap } from './wrap.ts'

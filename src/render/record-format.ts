@@ -6,15 +6,15 @@ import {
   partitionColumnsOf,
   writeRecordJson,
   type Encodings,
-} from '../operations/read/record-json.ts'
-import type { SelectedBatch } from '../operations/read/record-pass.ts'
+} from '../sources/read/record-json.ts'
+import type { SelectedBatch } from '../sources/read/record-pass.ts'
 import { compileTemplate, loopParts, type TemplatePlace } from './record-template.ts'
 import { writeRecordText } from './record-text.ts'
 import { writeRows } from './template-loop.ts'
 import { escapeData, escapeLine } from '../base/text/escape.ts'
-import { type NextView, type RecordView, viewsOfRecords } from '../operations/read/record-view.ts'
-import type { RecordWindow } from '../operations/read/record-window.ts'
-import { windowOf } from '../operations/read/selected-records.ts'
+import { type NextView, type RecordView, viewsOfRecords } from '../sources/read/record-view.ts'
+import type { RecordWindow } from '../sources/read/record-window.ts'
+import { windowOf } from '../sources/read/selected-records.ts'
 
 /**
  * Writes the next records with their newlines, or the batch if the format is of batches, and returns how many. It stops after `most`,

@@ -1,7 +1,7 @@
 import type { TextBuffer } from '../base/text/text-buffer.ts'
 import { LARGE_BYTES } from '../base/text/text-pieces.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
-import type { ByteRange, RecordView } from '../operations/read/record-view.ts'
+import type { ByteRange, RecordView } from '../sources/read/record-view.ts'
 
 /**
  * kcat's `-f` templates.

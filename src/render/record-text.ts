@@ -9,10 +9,10 @@ import {
   textPieces,
 } from '../base/text/text-pieces.ts'
 import type { LogRecord } from '../records/record.ts'
-import type { Encoding, Encodings } from '../operations/read/record-json.ts'
+import type { Encoding, Encodings } from '../sources/read/record-json.ts'
 import { escapeByte, escapeData, escapeText } from '../base/text/escape.ts'
 import { endOfVisibleUtf8 } from '../base/text/visible-utf8.ts'
-import { type ByteRange, RecordView, type RecordContext } from '../operations/read/record-view.ts'
+import { type ByteRange, RecordView, type RecordContext } from '../sources/read/record-view.ts'
 
 /**
  * Records as human-readable lines: `offset  time  key  value  [header=value …]`, separated by two blanks. Null is `∅`. What could

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
-import { SAMPLE_RECORDS } from '../../src/operations/export/parquet-passes.ts'
+import { SAMPLE_RECORDS } from '../../src/formats/export/parquet-passes.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 

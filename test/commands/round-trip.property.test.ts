@@ -7,11 +7,7 @@ import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
-import {
-  COLUMN_KINDS,
-  type ColumnKind,
-  PARQUET_CODECS,
-} from '../../src/operations/export/parquet.ts'
+import { COLUMN_KINDS, type ColumnKind, PARQUET_CODECS } from '../../src/formats/export/parquet.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { bytesToText, recordToText } from '../../src/render/record-text.ts'
-import type { RecordContext } from '../../src/operations/read/record-view.ts'
+import type { RecordContext } from '../../src/sources/read/record-view.ts'
 
 const CONTEXT: RecordContext = {
   timestampType: 'CreateTime',

@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream'
-import type { ImportFormat } from '../../src/operations/input/format-names.ts'
-import { type TextOptions, textRecords } from '../../src/operations/input/formats.ts'
-import { Input } from '../../src/operations/input/input.ts'
-import type { RecordGroups } from '../../src/operations/input/record.ts'
+import type { ImportFormat } from '../../src/formats/input/format-names.ts'
+import { type TextOptions, textRecords } from '../../src/formats/input/formats.ts'
+import { Input } from '../../src/formats/input/input.ts'
+import type { RecordGroups } from '../../src/formats/input/record.ts'
 import { type InputRecord, type InputRows, InputTable } from '../../src/records/input-table.ts'
 
 /** A record of an input, in memory of its own. */

@@ -1,4 +1,4 @@
-import type { Finding } from '../../src/operations/finding.ts'
+import type { Finding } from '../../src/sources/finding.ts'
 import { verify, type VerifyTotals } from '../../src/operations/verify/run.ts'
 import { diskFileSystem } from '../../src/storage/files/disk.ts'
 import type { FileSystem } from '../../src/storage/files/file-system.ts'

@@ -5,8 +5,8 @@ import { IS_BUNDLED } from './packaged-files.ts'
 export const WORKERS = {
   pattern: 'server/groups/consumer/pattern-worker',
   preparation: 'storage/append/preparation-worker',
-  s3: 'stores/s3-worker',
-  search: 'operations/read/search-worker',
+  s3: 'sources/objects/s3-worker',
+  search: 'sources/read/search-worker',
   sendfile: 'storage/transfer/sendfile-worker',
   snapshot: 'server/metadata/snapshot-worker',
   stats: 'operations/summary/stats-worker',

@@ -1,11 +1,7 @@
 import { Command, Errors, Flags, settings, type Interfaces } from '@oclif/core'
-import type { PartitionError } from '../../operations/error-json.ts'
-import {
-  type OpenedSource,
-  type OpenOptions,
-  openSource,
-} from '../../operations/mount/open-source.ts'
-import { walkToEnd } from '../../operations/operation.ts'
+import type { PartitionError } from '../../sources/error-json.ts'
+import { type OpenedSource, type OpenOptions, openSource } from '../../sources/mount/open-source.ts'
+import { walkToEnd } from '../../sources/operation.ts'
 import {
   errorToJson,
   EXIT,

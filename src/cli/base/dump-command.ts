@@ -1,6 +1,6 @@
 import type { DumpPiece } from '../../operations/dump/file.ts'
 import type { DumpFailure } from '../../operations/dump/source.ts'
-import { yieldToEventLoop } from '../../operations/operation.ts'
+import { yieldToEventLoop } from '../../sources/operation.ts'
 import { Output } from '../output.ts'
 import { ReadingCommand } from './reading-command.ts'
 

@@ -1,13 +1,13 @@
 import { Args, type Interfaces } from '@oclif/core'
-import type { Absence } from '../../operations/locate/absence.ts'
-import type { MissingOffsets } from '../../operations/locate/missing-offsets.ts'
-import type { PartitionPath } from '../../operations/locate/resolve-path.ts'
-import type { Source } from '../../operations/locate/source.ts'
+import type { Absence } from '../../sources/locate/absence.ts'
+import type { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import type { Source } from '../../sources/locate/source.ts'
 import type { Inspected } from '../../operations/summary/inspect.ts'
 import { topicFlags } from '../flags/topic.ts'
 import { ReadingCommand } from './reading-command.ts'
 import { escapeLine } from '../../base/text/escape.ts'
-import type { ErrorJson, PartitionError } from '../../operations/error-json.ts'
+import type { ErrorJson, PartitionError } from '../../sources/error-json.ts'
 import { labelled, type RowName, rowNamer } from '../../operations/summary/row-names.ts'
 
 /** The result of one partition, or why it has none. */

@@ -1,13 +1,13 @@
 import type { Interfaces } from '@oclif/core'
-import { decodingOf, type DecodingOptions } from '../../operations/decode/decoding.ts'
-import type { Source } from '../../operations/locate/source.ts'
-import type { Encodings } from '../../operations/read/record-json.ts'
-import { RecordSearch, type SearchOptions } from '../../operations/read/record-search.ts'
+import { decodingOf, type DecodingOptions } from '../../formats/decode/decoding.ts'
+import type { Source } from '../../sources/locate/source.ts'
+import type { Encodings } from '../../sources/read/record-json.ts'
+import { RecordSearch, type SearchOptions } from '../../sources/read/record-search.ts'
 import type {
   RecordSource,
   SourceSelection,
   TopicChanges,
-} from '../../operations/read/record-source.ts'
+} from '../../sources/read/record-source.ts'
 import { type ClusterTarget, consumerOf, needOneTarget } from '../flags/cluster.ts'
 import { encodingsOf } from '../flags/common.ts'
 import { filterOf } from '../flags/filter.ts'

@@ -2,15 +2,15 @@ import { Args } from '@oclif/core'
 import { availableParallelism } from 'node:os'
 import { dirname } from 'node:path'
 import { KafkatsError } from '../../base/errors.ts'
-import { RepairRefusedError } from '../../operations/loading/refusal.ts'
-import { LossReport } from '../../operations/locate/loss-report.ts'
-import type { PartitionPath } from '../../operations/locate/resolve-path.ts'
-import { Source, type SourceOptions } from '../../operations/locate/source.ts'
+import { RepairRefusedError } from '../../sources/start-checks/refusal.ts'
+import { LossReport } from '../../sources/locate/loss-report.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { Source, type SourceOptions } from '../../sources/locate/source.ts'
 import {
   type TopicSettings,
   topicSettings,
   withheldText,
-} from '../../operations/locate/topic-settings.ts'
+} from '../../sources/locate/topic-settings.ts'
 import {
   hasWork,
   type RepairResult,

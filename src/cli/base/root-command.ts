@@ -1,5 +1,5 @@
 import type { KafkatsError } from '../../base/errors.ts'
-import type { SummaryOptions } from '../../operations/operation.ts'
+import type { SummaryOptions } from '../../sources/operation.ts'
 import { ReadingCommand } from './reading-command.ts'
 import { withOperationProgress } from '../progress.ts'
 

@@ -1,5 +1,5 @@
 import type { Interfaces } from '@oclif/core'
-import { parseS3Url, refuseStore } from '../../operations/mount/store-paths.ts'
+import { parseS3Url, refuseStore } from '../../sources/mount/store-paths.ts'
 
 /** The names of arguments, and the value names of flags, that stand for a directory. */
 const DIRECTORY = /^(dir|directory|folder|path|root|source|destination|backup)$/i

@@ -1,13 +1,13 @@
 import { Flags } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { columnKindsOf } from '../../operations/export/column-kinds.ts'
-import { EXPORT_FORMATS, type ExportFormat } from '../../operations/export/destination.ts'
+import { columnKindsOf } from '../../formats/export/column-kinds.ts'
+import { EXPORT_FORMATS, type ExportFormat } from '../../formats/export/destination.ts'
 import {
   COLUMN_KINDS,
   type ColumnKind,
   PARQUET_CODECS,
   type ParquetOptions,
-} from '../../operations/export/parquet.ts'
+} from '../../formats/export/parquet.ts'
 
 /** How a command writes records to a table; spread them into `flags`. */
 export const columnFlags = {

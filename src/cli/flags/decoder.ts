@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core'
-import { DECODER_CHOICES } from '../../operations/read/decoder-choice.ts'
+import { DECODER_CHOICES } from '../../sources/read/decoder-choice.ts'
 
 /** `--decoder`, for records of internal topics. */
 export const decoderFlag = Flags.option({

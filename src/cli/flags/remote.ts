@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import type { TopicChoice } from '../../operations/locate/source.ts'
+import type { TopicChoice } from '../../sources/locate/source.ts'
 
 const helpGroup = 'REMOTE STORAGE'
 

@@ -1,5 +1,5 @@
 import type { Interfaces } from '@oclif/core'
-import { parseS3Url } from '../../operations/mount/store-paths.ts'
+import { parseS3Url } from '../../sources/mount/store-paths.ts'
 import type { CommandLine } from '../base/written-paths.ts'
 
 type Parsed = CommandLine & Pick<Interfaces.ParserOutput, 'metadata'>

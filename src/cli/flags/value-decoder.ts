@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core'
-import { DECODERS } from '../../operations/decode/decoder.ts'
-import type { DecodingOptions } from '../../operations/decode/decoding.ts'
+import { DECODERS } from '../../formats/decode/decoder.ts'
+import type { DecodingOptions } from '../../formats/decode/decoding.ts'
 
 /** How keys and values are decoded; spread them into `flags`. */
 export const decoderFlags = {

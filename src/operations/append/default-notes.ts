@@ -1,5 +1,5 @@
 import { defaultText } from '../../internal-topics/placement/topic-configs.ts'
-import { type TopicSettings, withheldText } from '../locate/topic-settings.ts'
+import { type TopicSettings, withheldText } from '../../sources/locate/topic-settings.ts'
 
 /** Names the defaults that a leader would apply and an append does not, and the one that replaces the records' timestamps. */
 export function defaultNotes({ configs, withheld }: TopicSettings): readonly string[] {

@@ -1,8 +1,8 @@
 import { padded } from '../../base/bytes/copy-range.ts'
 import { type Headers, type InputRows, KEY, VALUE } from '../../records/input-table.ts'
-import { isSlower } from '../input/is-slower.ts'
-import type { RecordGroups } from '../input/record.ts'
-import { likelyUnit, timestampText } from '../scan/segment-age.ts'
+import { isSlower } from '../../formats/input/is-slower.ts'
+import type { RecordGroups } from '../../formats/input/record.ts'
+import { likelyUnit, timestampText } from '../../sources/scan/segment-age.ts'
 import type { RecordFeed, RecordSink } from './sink.ts'
 import { untilAborted } from '../../base/concurrency/unless-aborted.ts'
 

@@ -15,13 +15,13 @@ import {
   PartitionWriter,
   type RootSession,
 } from '../../storage/index.ts'
-import { refuseNewStranger } from '../locate/foreign-folder.ts'
-import { topicSettings } from '../locate/topic-settings.ts'
+import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
+import { topicSettings } from '../../sources/locate/topic-settings.ts'
 import { defaultNotes } from './default-notes.ts'
 import { DEFAULT_BATCH_BYTES, type AppendOutcome } from './sink.ts'
 import { hasRemoteOffsets } from '../repair/tiered.ts'
 import { type NodeLookup, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
-import { nodeAround } from '../locate/resolve-path.ts'
+import { nodeAround } from '../../sources/locate/resolve-path.ts'
 
 /** A producer to write as. */
 export interface AppendProducer {

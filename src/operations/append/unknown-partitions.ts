@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { diskFileSystem, parsePartitionFolder } from '../../storage/index.ts'
-import { nodeAround } from '../locate/resolve-path.ts'
+import { nodeAround } from '../../sources/locate/resolve-path.ts'
 
 /**
  * A note on partition directories of one log directory that its metadata log does not know, because a broker does not serve them;

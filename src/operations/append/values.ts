@@ -1,9 +1,9 @@
 import { createReadStream, statSync } from 'node:fs'
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
-import { isStdin } from '../input/input.ts'
-import { inMebibytes, MAX_LINE_BYTES } from '../input/limits.ts'
-import type { RecordGroups } from '../input/record.ts'
-import { TableFiller } from '../input/table-filler.ts'
+import { isStdin } from '../../formats/input/input.ts'
+import { inMebibytes, MAX_LINE_BYTES } from '../../formats/input/limits.ts'
+import type { RecordGroups } from '../../formats/input/record.ts'
+import { TableFiller } from '../../formats/input/table-filler.ts'
 
 /** A record without a key for each value. */
 export async function* valueRecords(values: readonly Uint8Array[]): RecordGroups {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { InvalidArgumentError, StorageIoError } from '../../base/errors.ts'
 import { diskFileSystem, osErrorCode, storageIoError } from '../../storage/index.ts'
-import { refuseNewStranger } from '../locate/foreign-folder.ts'
+import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
 
 /** Free space that a run leaves over, beside its own data. */
 const SPARE_BYTES = 64 * 1024 * 1024

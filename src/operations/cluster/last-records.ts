@@ -1,5 +1,5 @@
 import type { OffsetRange } from '../../client/batch-fetcher.ts'
-import type { SourcePass } from '../read/record-pass.ts'
+import type { SourcePass } from '../../sources/read/record-pass.ts'
 
 /** The offset at which the last records of a range begin. Offsets have gaps, so ever larger pieces of its end are counted. */
 export async function startOfLast(

@@ -1,8 +1,12 @@
 import { CorruptBatchError } from '../../base/errors.ts'
-import type { ReadEvent, SelectedBatch, SourcePass } from '../read/record-pass.ts'
-import type { SourceSelection } from '../read/record-source.ts'
-import { RecordWindow } from '../read/record-window.ts'
-import { mayHoldSelected, SelectedRecords, wholeCountOf } from '../read/selected-records.ts'
+import type { ReadEvent, SelectedBatch, SourcePass } from '../../sources/read/record-pass.ts'
+import type { SourceSelection } from '../../sources/read/record-source.ts'
+import { RecordWindow } from '../../sources/read/record-window.ts'
+import {
+  mayHoldSelected,
+  SelectedRecords,
+  wholeCountOf,
+} from '../../sources/read/selected-records.ts'
 import type { Batch } from '../../records/batch.ts'
 import { PayloadBuffer } from '../../records/payload-buffer.ts'
 import { RecordBatch } from '../../records/record-batch.ts'

@@ -12,7 +12,7 @@ import {
 import type { TopicPartition } from '../../client/topic-partition.ts'
 import { OffsetOutOfRangeError } from '../../base/errors.ts'
 import { performance } from '../../base/platform/timers.ts'
-import type { SourceSelection } from '../read/record-source.ts'
+import type { SourceSelection } from '../../sources/read/record-source.ts'
 
 /**
  * Turns selections into offsets. Partitions that are opened at about the same time share a listing. A later one gets a new listing,

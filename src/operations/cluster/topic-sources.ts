@@ -10,8 +10,12 @@ import { type Isolation, TopicFetcher } from '../../client/topic-fetcher.ts'
 import { partitionsOfTopic, TopicPartition } from '../../client/topic-partition.ts'
 import { Condition } from '../../base/concurrency/condition.ts'
 import { performance } from '../../base/platform/timers.ts'
-import type { TopicChoice } from '../locate/source.ts'
-import type { RecordSource, SourceSelection, TopicChanges } from '../read/record-source.ts'
+import type { TopicChoice } from '../../sources/locate/source.ts'
+import type {
+  RecordSource,
+  SourceSelection,
+  TopicChanges,
+} from '../../sources/read/record-source.ts'
 import { startOfLast } from './last-records.ts'
 import { PartitionReader } from './partition-reader.ts'
 import { type OffsetListing, TopicOffsets } from './topic-offsets.ts'

@@ -11,11 +11,11 @@ import {
   parsePartitionFolder,
   partitionFolderName,
 } from '../../storage/index.ts'
-import { isPartitionName } from '../locate/destination.ts'
-import { NewPartitions } from '../locate/new-partitions.ts'
-import type { Source } from '../locate/source.ts'
-import type { PartitionName } from '../read/record-pass.ts'
-import { type RecordSource, sourcesOf } from '../read/record-source.ts'
+import { isPartitionName } from '../../sources/locate/destination.ts'
+import { NewPartitions } from '../../sources/locate/new-partitions.ts'
+import type { Source } from '../../sources/locate/source.ts'
+import type { PartitionName } from '../../sources/read/record-pass.ts'
+import { type RecordSource, sourcesOf } from '../../sources/read/record-source.ts'
 import type { AppendedTotals, AppendOutcome } from '../append/sink.ts'
 
 /** Where a copy is written, and the name that it gets. */

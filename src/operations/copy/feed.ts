@@ -1,7 +1,7 @@
 import type { RecordFeed } from '../append/sink.ts'
-import { TableFiller } from '../input/table-filler.ts'
-import { consume, type ConsumeOptions } from '../read/consume.ts'
-import type { RecordSource } from '../read/record-source.ts'
+import { TableFiller } from '../../formats/input/table-filler.ts'
+import { consume, type ConsumeOptions } from '../../sources/read/consume.ts'
+import type { RecordSource } from '../../sources/read/record-source.ts'
 
 /** How often what is ready is appended, in batches that were read. */
 const APPEND_EVERY = 16

@@ -14,11 +14,11 @@ import {
   type OpenFile,
   parseFileName,
 } from '../../storage/index.ts'
-import type { PartitionPath } from '../locate/resolve-path.ts'
-import type { Source } from '../locate/source.ts'
-import { walkToEnd } from '../operation.ts'
-import { isDamage } from '../read/damage.ts'
-import { LogWalk } from '../scan/log-walk.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import type { Source } from '../../sources/locate/source.ts'
+import { walkToEnd } from '../../sources/operation.ts'
+import { isDamage } from '../../sources/read/damage.ts'
+import { LogWalk } from '../../sources/scan/log-walk.ts'
 import { Redaction } from './redaction.ts'
 import { copyEach, type CopyPlace } from './each.ts'
 

@@ -27,8 +27,8 @@ import {
   TransactionIndex,
   usedSlots,
 } from '../../storage/index.ts'
-import type { DumpTarget } from '../locate/file-target.ts'
-import type { IndexUse } from '../locate/segment-index.ts'
+import type { DumpTarget } from '../../sources/locate/file-target.ts'
+import type { IndexUse } from '../../sources/locate/segment-index.ts'
 
 /** One entry of a file that is not a log. */
 export type DumpEntry =

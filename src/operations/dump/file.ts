@@ -8,14 +8,14 @@ import {
 } from '../../base/errors.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import { type FileSystem, parseFileName, parsePartitionFolder } from '../../storage/index.ts'
-import type { IndexType } from '../locate/segment-index.ts'
+import type { IndexType } from '../../sources/locate/segment-index.ts'
 import { dumpEntries, indexUse } from './entries.ts'
 import type { DumpFormat, DumpFormatOptions, DumpText } from './format.ts'
 import { checkIndexes } from '../verify/indexes.ts'
 import { segmentIndexes } from './index-entries.ts'
 import { dumpLog } from './log.ts'
-import { segmentFiles } from '../locate/segment-files.ts'
-import type { DumpKind, DumpTarget } from '../locate/file-target.ts'
+import { segmentFiles } from '../../sources/locate/segment-files.ts'
+import type { DumpKind, DumpTarget } from '../../sources/locate/file-target.ts'
 
 /** The topic whose records a file holds: snapshots of KRaft hold metadata, for others the directory decides. */
 export function topicOf(target: DumpTarget): string {

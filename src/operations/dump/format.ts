@@ -1,8 +1,8 @@
 import type { DumpRules } from '../../storage/index.ts'
 import type { DumpEntry } from './entries.ts'
 import type { DumpedBatch } from './log.ts'
-import type { DumpTarget } from '../locate/file-target.ts'
-import type { Encodings } from '../read/record-json.ts'
+import type { DumpTarget } from '../../sources/locate/file-target.ts'
+import type { Encodings } from '../../sources/read/record-json.ts'
 
 export interface DumpFormatOptions {
   /** Records, too, not only batches. */

@@ -5,9 +5,13 @@ import type {
   OffsetPosition,
   TimestampOffset,
 } from '../../storage/index.ts'
-import { INDEX_TYPES, type IndexType, type SegmentIndex } from '../locate/segment-index.ts'
+import {
+  INDEX_TYPES,
+  type IndexType,
+  type SegmentIndex,
+} from '../../sources/locate/segment-index.ts'
 import { indexUse, offsetEntries, timeEntries, txnEntries } from './entries.ts'
-import type { SegmentFiles } from '../locate/segment-files.ts'
+import type { SegmentFiles } from '../../sources/locate/segment-files.ts'
 
 const KINDS = { offset: 'offset-index', time: 'time-index', txn: 'txn-index' } as const
 

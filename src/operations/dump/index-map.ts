@@ -1,4 +1,4 @@
-import type { IndexType } from '../locate/segment-index.ts'
+import type { IndexType } from '../../sources/locate/segment-index.ts'
 import type { IndexRow } from './index-rows.ts'
 
 /** Where a segment's index entries point, for a picture of the log as a row of cells. */

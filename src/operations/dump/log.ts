@@ -9,10 +9,15 @@ import {
   type OffsetBounds,
   offsetOfFileName,
 } from '../../storage/index.ts'
-import { claimOf, type BatchPlace, HeaderCheck, type Predecessor } from '../scan/header-check.ts'
-import { type DamagedBatch, LogWalk, type LostRange } from '../scan/log-walk.ts'
-import { isLastSegment } from '../scan/segment-walk.ts'
-import { unprovenBatches } from '../scan/unproven-batches.ts'
+import {
+  claimOf,
+  type BatchPlace,
+  HeaderCheck,
+  type Predecessor,
+} from '../../sources/scan/header-check.ts'
+import { type DamagedBatch, LogWalk, type LostRange } from '../../sources/scan/log-walk.ts'
+import { isLastSegment } from '../../sources/scan/segment-walk.ts'
+import { unprovenBatches } from '../../sources/scan/unproven-batches.ts'
 
 export interface LogDumpOptions {
   /** Batches that lie within the first `maxBytes` bytes; all by default. */

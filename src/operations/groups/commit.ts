@@ -9,9 +9,9 @@ import {
   parseLogConfig,
   PartitionWriter,
 } from '../../storage/index.ts'
-import type { PartitionPath } from '../locate/resolve-path.ts'
-import { topicSettings } from '../locate/topic-settings.ts'
-import { knownEpochs } from '../scan/header-check.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { topicSettings } from '../../sources/locate/topic-settings.ts'
+import { knownEpochs } from '../../sources/scan/header-check.ts'
 import type { ResetOffset } from './plan.ts'
 
 export interface CommitOptions {

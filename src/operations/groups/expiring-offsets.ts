@@ -1,7 +1,7 @@
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { diskFileSystem } from '../../storage/index.ts'
-import { Source } from '../locate/source.ts'
+import { Source } from '../../sources/locate/source.ts'
 import { listGroups } from '../summary/groups.ts'
 
 /** A note on the adopted groups whose offsets a broker removes at its first check. */

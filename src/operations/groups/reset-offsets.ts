@@ -2,7 +2,7 @@ import { groupBy } from '../../base/collections/group-by.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
 import { ensureNoBroker } from '../../storage/index.ts'
-import { livePartitions, type NodePaths } from '../locate/nodes.ts'
+import { livePartitions, type NodePaths } from '../../sources/locate/nodes.ts'
 import { commitOffsets, type CommitOptions } from './commit.ts'
 import { nameOf } from './new-offset.ts'
 import {

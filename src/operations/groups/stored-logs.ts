@@ -1,8 +1,8 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import type { Log } from '../../storage/index.ts'
-import { inspectLog } from '../locate/partition-log.ts'
-import type { PartitionPath } from '../locate/resolve-path.ts'
+import { inspectLog } from '../../sources/locate/partition-log.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { offsetsOf } from '../summary/offsets.ts'
 import { type LogLookup, nameOf } from './new-offset.ts'
 

@@ -1,14 +1,14 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { columnKindsOf } from '../export/column-kinds.ts'
+import { columnKindsOf } from '../../formats/export/column-kinds.ts'
 import {
   EXPORT_FORMATS,
   type ExportFormat,
   type ExportResult,
   exportToFile,
   formatOfOutput,
-} from '../export/destination.ts'
-import { parseS3Url, refuseStore } from '../mount/store-paths.ts'
-import { yieldToEventLoop } from '../operation.ts'
+} from '../../formats/export/destination.ts'
+import { parseS3Url, refuseStore } from '../../sources/mount/store-paths.ts'
+import { yieldToEventLoop } from '../../sources/operation.ts'
 import { checkChoice } from './options.ts'
 import { recordCallOf, recordRequestOf, type RecordsOptions } from './record-selection.ts'
 import { withSource } from './source.ts'

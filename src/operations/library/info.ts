@@ -1,4 +1,4 @@
-import type { OperationOptions } from '../operation.ts'
+import type { OperationOptions } from '../../sources/operation.ts'
 import { type CheckedInfo, checkedInfoOf } from '../summary/info.ts'
 import { type ReadingOptions, withSource } from './source.ts'
 

@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { checkOptionNames, type OptionNames } from '../../base/text/option-names.ts'
-import type { TopicChoice } from '../locate/source.ts'
+import type { TopicChoice } from '../../sources/locate/source.ts'
 
 const COMMON = 'signal onProgress onNote topic partition'
 const SOURCE = `${COMMON} remote remoteKeys s3Endpoint noSignRequest`

@@ -1,17 +1,17 @@
 import { KafkatsError } from '../../base/errors.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { parseJsonExact } from '../../base/text/exact-json.ts'
-import type { Source } from '../locate/source.ts'
-import { yieldToEventLoop } from '../operation.ts'
-import { consume } from '../read/consume.ts'
-import { openSelected } from '../read/last-matches.ts'
+import type { Source } from '../../sources/locate/source.ts'
+import { yieldToEventLoop } from '../../sources/operation.ts'
+import { consume } from '../../sources/read/consume.ts'
+import { openSelected } from '../../sources/read/last-matches.ts'
 import {
   encodeBytes,
   type Encoding,
   type Encodings,
   partitionColumnsOf,
-} from '../read/record-json.ts'
-import type { SelectedBatch } from '../read/record-pass.ts'
+} from '../../sources/read/record-json.ts'
+import type { SelectedBatch } from '../../sources/read/record-pass.ts'
 import { recordCallOf, recordRequestOf, type RecordsOptions } from './record-selection.ts'
 import { passFailure, passLosses, sourceOfCall } from './source.ts'
 

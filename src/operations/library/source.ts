@@ -1,6 +1,11 @@
 import { CorruptObjectError, KafkatsError } from '../../base/errors.ts'
-import { type OpenedSource, openSource } from '../mount/open-source.ts'
-import { type OperationOptions, passErrors, type SummaryOptions, walkToEnd } from '../operation.ts'
+import { type OpenedSource, openSource } from '../../sources/mount/open-source.ts'
+import {
+  type OperationOptions,
+  passErrors,
+  type SummaryOptions,
+  walkToEnd,
+} from '../../sources/operation.ts'
 import { checkedPaths, type FunctionName } from './options.ts'
 
 /** Options of every function that reads. Its paths may lead into archives, S3 and the buckets of tiered storage. */

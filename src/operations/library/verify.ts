@@ -1,4 +1,4 @@
-import type { Finding } from '../finding.ts'
+import type { Finding } from '../../sources/finding.ts'
 import type { BucketChecks } from '../verify/bucket.ts'
 import { type VerifyResult, verifySource, type VerifySourceOptions } from '../verify/source.ts'
 import { checkChoice } from './options.ts'

@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import { type Compaction, compactionOf } from '../../internal-topics/placement/compaction.ts'
 import { parsePartitionFolder } from '../../storage/index.ts'
-import { nodeAround } from '../locate/resolve-path.ts'
+import { nodeAround } from '../../sources/locate/resolve-path.ts'
 import type { RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
 

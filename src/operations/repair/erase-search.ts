@@ -1,11 +1,11 @@
 import { InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
-import { isDamage } from '../read/damage.ts'
-import type { RecordFilter } from '../read/filter.ts'
-import type { SelectedBatch } from '../read/record-pass.ts'
-import { RecordReader } from '../read/record-reader.ts'
-import type { RecordSource, SourceSelection } from '../read/record-source.ts'
-import type { TimeRange } from '../read/time-range.ts'
+import { isDamage } from '../../sources/read/damage.ts'
+import type { RecordFilter } from '../../sources/read/filter.ts'
+import type { SelectedBatch } from '../../sources/read/record-pass.ts'
+import { RecordReader } from '../../sources/read/record-reader.ts'
+import type { RecordSource, SourceSelection } from '../../sources/read/record-source.ts'
+import type { TimeRange } from '../../sources/read/time-range.ts'
 import { type OffsetRange, OffsetSet } from './offset-set.ts'
 
 /** The records to erase: those that meet all that is given. */

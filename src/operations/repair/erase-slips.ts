@@ -9,10 +9,10 @@ import {
   selectsAbsence,
   type Term,
   termsOf,
-} from '../read/condition-slips.ts'
-import type { Condition, Expression } from '../read/condition-syntax.ts'
-import { NO_FILTER, RecordFilter } from '../read/filter.ts'
-import type { RecordSource } from '../read/record-source.ts'
+} from '../../sources/read/condition-slips.ts'
+import type { Condition, Expression } from '../../sources/read/condition-syntax.ts'
+import { NO_FILTER, RecordFilter } from '../../sources/read/filter.ts'
+import type { RecordSource } from '../../sources/read/record-source.ts'
 import { type EraseSelection, hasMatch } from './erase-search.ts'
 
 /** What the records show to be a probable mistake in one condition. */

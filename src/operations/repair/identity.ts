@@ -10,8 +10,13 @@ import {
   readMetaProperties,
   writeMetaProperties,
 } from '../../storage/index.ts'
-import { hasPartitions, idsHint, metaProblem, namedIds } from '../loading/data-root.ts'
-import { commonId, idsBeside } from '../loading/log-directories.ts'
+import {
+  hasPartitions,
+  idsHint,
+  metaProblem,
+  namedIds,
+} from '../../sources/start-checks/data-root.ts'
+import { commonId, idsBeside } from '../../sources/start-checks/log-directories.ts'
 import { shownPath, type RepairTarget } from './result.ts'
 import type { RebuiltSideFiles } from './side-files.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'

@@ -4,7 +4,7 @@ import { readDamagedMetadata } from '../../internal-topics/metadata/damaged-log.
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import { diskFileSystem, parsePartitionFolder } from '../../storage/index.ts'
-import { loadMetadata, nodesIn } from '../loading/metadata-log.ts'
+import { loadMetadata, nodesIn } from '../../sources/start-checks/metadata-log.ts'
 import type { IdentityInLog } from './identity.ts'
 
 /**

@@ -4,13 +4,18 @@ import { CorruptSnapshotError, InvalidArgumentError } from '../../base/errors.ts
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { type SnapshotFile, snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
 import { type FileSystem, replaceFile, segmentBases } from '../../storage/index.ts'
-import { FindingReporter } from '../finding.ts'
-import { checkSnapshots, isSoundSnapshot, isSpare, lacksStart } from '../loading/metadata-files.ts'
-import { RepairRefusedError } from '../loading/refusal.ts'
-import { MetadataCopy, newestFirst } from '../locate/metadata-copy.ts'
-import { findConflict, findDivergence } from '../locate/metadata-history.ts'
-import { ranked } from '../locate/replicas.ts'
-import { resolvePath } from '../locate/resolve-path.ts'
+import { FindingReporter } from '../../sources/finding.ts'
+import {
+  checkSnapshots,
+  isSoundSnapshot,
+  isSpare,
+  lacksStart,
+} from '../../sources/start-checks/metadata-files.ts'
+import { RepairRefusedError } from '../../sources/start-checks/refusal.ts'
+import { MetadataCopy, newestFirst } from '../../sources/locate/metadata-copy.ts'
+import { findConflict, findDivergence } from '../../sources/locate/metadata-history.ts'
+import { ranked } from '../../sources/locate/replicas.ts'
+import { resolvePath } from '../../sources/locate/resolve-path.ts'
 import { type RepairFinding, type RepairTarget, shownPath } from './result.ts'
 
 /** Keeps the snapshots of a metadata log in step with a repair of its segments. Other partitions have no such snapshots. */

@@ -1,8 +1,13 @@
-import { remedyFor, directRemedyFor, missingTopicIdHint, salvageHint } from '../loading/remedy.ts'
+import {
+  remedyFor,
+  directRemedyFor,
+  missingTopicIdHint,
+  salvageHint,
+} from '../../sources/start-checks/remedy.ts'
 import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
-import { isRefusal, RepairRefusedError } from '../loading/refusal.ts'
-import { tryLoading } from '../loading/trial.ts'
-import { WITHOUT_LOG_START } from '../finding.ts'
+import { isRefusal, RepairRefusedError } from '../../sources/start-checks/refusal.ts'
+import { tryLoading } from '../../sources/start-checks/trial.ts'
+import { WITHOUT_LOG_START } from '../../sources/finding.ts'
 import { basename, dirname, join } from 'node:path'
 import {
   CorruptCheckpointError,
@@ -37,7 +42,7 @@ import {
   TXN_INDEX_SUFFIX,
   type VerifiedLogs,
 } from '../../storage/index.ts'
-import { noTopicIdHint } from '../locate/topic-ids.ts'
+import { noTopicIdHint } from '../../sources/locate/topic-ids.ts'
 import { type IdentitySources, rebuildMetaProperties } from './identity.ts'
 import { shownPath, type RepairFinding, type RepairResult, type RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'

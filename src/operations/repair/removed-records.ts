@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { isDataError } from '../../base/machine-failure.ts'
 import { type FileSystem, logFileName, segmentBases } from '../../storage/index.ts'
-import { RecordReader } from '../read/record-reader.ts'
+import { RecordReader } from '../../sources/read/record-reader.ts'
 import type { RemovedRecords } from './result.ts'
 
 /** Removing segments takes no time, and an operator whose disk is full should not wait until they have been read. */

@@ -25,8 +25,8 @@ import {
   inStoredCase,
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { RecordReader } from '../read/record-reader.ts'
-import { refuseLinkOutOfRoot } from '../locate/links.ts'
+import { RecordReader } from '../../sources/read/record-reader.ts'
+import { refuseLinkOutOfRoot } from '../../sources/locate/links.ts'
 import { isUnfinished, settleRenames } from './interrupted.ts'
 import {
   type ChangedFile,

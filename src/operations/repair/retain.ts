@@ -14,7 +14,7 @@ import {
   parsePartitionFolder,
   type PartitionWriter,
 } from '../../storage/index.ts'
-import { newestRecord, timestampText } from '../scan/segment-age.ts'
+import { newestRecord, timestampText } from '../../sources/scan/segment-age.ts'
 import type { RepairFinding, RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
 import { restoreHighWatermark, withWriter, writeCheckpointedOffset } from './writer-pass.ts'

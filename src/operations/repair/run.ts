@@ -1,9 +1,9 @@
 import { basename, dirname, join } from 'node:path'
 import { PartitionLockedError, StorageIoError } from '../../base/errors.ts'
-import { fingerprint } from '../loading/fingerprint.ts'
-import { heldBySnapshot } from '../loading/metadata-files.ts'
-import { RepairRefusedError } from '../loading/refusal.ts'
-import { refuseStrangerInDataRoot } from '../locate/foreign-folder.ts'
+import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
+import { heldBySnapshot } from '../../sources/start-checks/metadata-files.ts'
+import { RepairRefusedError } from '../../sources/start-checks/refusal.ts'
+import { refuseStrangerInDataRoot } from '../../sources/locate/foreign-folder.ts'
 import {
   BackupFileSystem,
   backupFolderIn,
@@ -31,9 +31,9 @@ import {
   segmentBases,
   type VerifiedLogs,
 } from '../../storage/index.ts'
-import { refuseLinkOutOfRoot } from '../locate/links.ts'
-import { believedHeaders } from '../scan/believed-headers.ts'
-import { segmentEndOf } from '../scan/segment-probes.ts'
+import { refuseLinkOutOfRoot } from '../../sources/locate/links.ts'
+import { believedHeaders } from '../../sources/scan/believed-headers.ts'
+import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import {
   changedFile,
   isReported,

@@ -1,7 +1,7 @@
 import { basename, join, resolve } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { isDataError } from '../../base/machine-failure.ts'
-import { refuseStrangerInDataRoot } from '../locate/foreign-folder.ts'
+import { refuseStrangerInDataRoot } from '../../sources/locate/foreign-folder.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAX_OFFSET_DELTA, PARTITION_LEADER_EPOCH_POSITION } from '../../records/layout.ts'
 import {
@@ -20,20 +20,24 @@ import {
 } from '../../storage/index.ts'
 import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
-import { soundSnapshots } from '../loading/metadata-files.ts'
+import { soundSnapshots } from '../../sources/start-checks/metadata-files.ts'
 import { highest } from '../../base/collections/highest.ts'
-import type { Absence } from '../locate/absence.ts'
-import { MissingOffsets as Absences } from '../locate/missing-offsets.ts'
-import { appendMarker, type LostMarker, type TransactionInDoubt } from '../outcomes/lost-marker.ts'
-import { TransactionOutcomes } from '../outcomes/transaction-outcomes.ts'
-import { withRightNames } from '../scan/false-names.ts'
-import { LogWalk } from '../scan/log-walk.ts'
-import { claimOf, type BatchPlace, HeaderCheck } from '../scan/header-check.ts'
-import { withOffset, withRightSize } from '../scan/header-correction.ts'
-import { countUnproven } from '../scan/unproven-batches.ts'
+import type { Absence } from '../../sources/locate/absence.ts'
+import { MissingOffsets as Absences } from '../../sources/locate/missing-offsets.ts'
+import {
+  appendMarker,
+  type LostMarker,
+  type TransactionInDoubt,
+} from '../../sources/outcomes/lost-marker.ts'
+import { TransactionOutcomes } from '../../sources/outcomes/transaction-outcomes.ts'
+import { withRightNames } from '../../sources/scan/false-names.ts'
+import { LogWalk } from '../../sources/scan/log-walk.ts'
+import { claimOf, type BatchPlace, HeaderCheck } from '../../sources/scan/header-check.ts'
+import { withOffset, withRightSize } from '../../sources/scan/header-correction.ts'
+import { countUnproven } from '../../sources/scan/unproven-batches.ts'
 import { shownPath, type RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
-import { NewPartitions, requireEmpty } from '../locate/new-partitions.ts'
+import { NewPartitions, requireEmpty } from '../../sources/locate/new-partitions.ts'
 
 /** Bytes of the source that are not in the new partition. */
 export interface LostBytes {

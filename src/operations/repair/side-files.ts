@@ -28,7 +28,7 @@ import {
   topicIdProblem,
   topicIdsBeside,
   type TopicIdSource,
-} from '../locate/topic-ids.ts'
+} from '../../sources/locate/topic-ids.ts'
 import { shownPath, type RepairFinding, type RepairTarget } from './result.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 

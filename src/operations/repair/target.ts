@@ -8,10 +8,15 @@ import {
   type FileSystem,
   parseFileName,
 } from '../../storage/index.ts'
-import type { Source } from '../locate/source.ts'
+import type { Source } from '../../sources/locate/source.ts'
 import type { RepairOptions } from './run.ts'
 import type { RepairTarget } from './result.ts'
-import { type FilePath, needLog, type PartitionPath, resolvePath } from '../locate/resolve-path.ts'
+import {
+  type FilePath,
+  needLog,
+  type PartitionPath,
+  resolvePath,
+} from '../../sources/locate/resolve-path.ts'
 
 /**
  * The partition directories that a source names: themselves, or all in a log directory but those that a broker is about to remove. One that

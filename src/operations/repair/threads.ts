@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { Worker } from 'node:worker_threads'
-import { startOptionalWorker, stopWorkers } from '../parallel/workers.ts'
+import { startOptionalWorker, stopWorkers } from '../../sources/parallel/workers.ts'
 import { MAGIC_POSITION, MAGIC_VALUE_V2, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import {
   CLEANED_SUFFIX,
@@ -14,8 +14,13 @@ import {
   SWAP_SUFFIX,
 } from '../../storage/index.ts'
 import type { VerifyUnit } from '../verify/ahead.ts'
-import { ChunkWorker, LogChunks } from '../parallel/chunk-walk.ts'
-import { CHUNK_BYTES, ChunkBoard, planChunks, THREADS_FROM_BYTES } from '../parallel/chunks.ts'
+import { ChunkWorker, LogChunks } from '../../sources/parallel/chunk-walk.ts'
+import {
+  CHUNK_BYTES,
+  ChunkBoard,
+  planChunks,
+  THREADS_FROM_BYTES,
+} from '../../sources/parallel/chunks.ts'
 import { workerEntry } from '../../base/platform/worker-entry.ts'
 
 /** After this long the walk no longer waits for a thread to finish a chunk. */

@@ -6,7 +6,7 @@ import {
   tieringAt,
   tieringOf,
 } from '../../internal-topics/placement/tiering.ts'
-import { nodeAround } from '../locate/resolve-path.ts'
+import { nodeAround } from '../../sources/locate/resolve-path.ts'
 import type { RepairTarget } from './result.ts'
 import {
   type ConfigProperties,

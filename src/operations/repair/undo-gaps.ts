@@ -7,7 +7,7 @@ import {
   offsetOfFileName,
   segmentBases,
 } from '../../storage/index.ts'
-import { offsetsAre } from '../finding.ts'
+import { offsetsAre } from '../../sources/finding.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { endOfBatches } from './run.ts'
 

@@ -9,8 +9,8 @@ import {
   TIME_INDEX_ENTRY_BYTES,
   timeIndexFileName,
 } from '../../storage/index.ts'
-import { FindingReporter, isAtLeast } from '../finding.ts'
-import { resultOf } from '../operation.ts'
+import { FindingReporter, isAtLeast } from '../../sources/finding.ts'
+import { resultOf } from '../../sources/operation.ts'
 import { verifyPartition } from '../verify/partition.ts'
 import type { RoutineContext } from './routine.ts'
 

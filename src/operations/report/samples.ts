@@ -1,7 +1,7 @@
-import type { PartitionPath } from '../locate/resolve-path.ts'
-import { yieldToEventLoop } from '../operation.ts'
-import { consume } from '../read/consume.ts'
-import { folderSource } from '../read/record-source.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { yieldToEventLoop } from '../../sources/operation.ts'
+import { consume } from '../../sources/read/consume.ts'
+import { folderSource } from '../../sources/read/record-source.ts'
 
 /** Of a key or value, so that a report stays small. */
 const MAX_TEXT = 200

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { ExportFile } from '../export/file.ts'
+import { ExportFile } from '../../formats/export/file.ts'
 
 /**
  * Writes a text to a file, which gets its name when it is complete. An error leaves nothing behind.

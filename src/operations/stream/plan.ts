@@ -7,11 +7,11 @@ import {
   type SegmentContext,
   segmentBases,
 } from '../../storage/index.ts'
-import type { NamedLog, Source } from '../locate/source.ts'
-import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
-import { rootStateOf, type PartitionPath } from '../locate/resolve-path.ts'
-import { RecordReader } from '../read/record-reader.ts'
-import { type EarlyEnd, earlyEndOf } from '../scan/segment-walk.ts'
+import type { NamedLog, Source } from '../../sources/locate/source.ts'
+import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
+import { rootStateOf, type PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { RecordReader } from '../../sources/read/record-reader.ts'
+import { type EarlyEnd, earlyEndOf } from '../../sources/scan/segment-walk.ts'
 
 /** A byte range of a file. */
 export interface StreamRange {

@@ -5,9 +5,9 @@ import {
   LeaderEpochs,
   type Log,
 } from '../../storage/index.ts'
-import type { PartitionPath } from '../locate/resolve-path.ts'
-import { resultOf } from '../operation.ts'
-import { walkSegment } from '../scan/segment-walk.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { resultOf } from '../../sources/operation.ts'
+import { walkSegment } from '../../sources/scan/segment-walk.ts'
 import { type Inspected, inspectToEnd } from './inspect.ts'
 
 /** A leader epoch and the offsets that it wrote. */

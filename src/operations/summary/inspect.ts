@@ -1,8 +1,8 @@
 import type { KafkatsError } from '../../base/errors.ts'
 import type { Log } from '../../storage/index.ts'
-import { inspectLog } from '../locate/partition-log.ts'
-import type { PartitionPath } from '../locate/resolve-path.ts'
-import { earlyEndOf } from '../scan/segment-walk.ts'
+import { inspectLog } from '../../sources/locate/partition-log.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { earlyEndOf } from '../../sources/scan/segment-walk.ts'
 import type { SoundLog } from './sound-log.ts'
 
 /** What was found in a log, and the damage that makes it incomplete. */

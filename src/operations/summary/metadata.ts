@@ -12,8 +12,8 @@ import {
   META_PROPERTIES_NAME,
   readMetaProperties,
 } from '../../storage/index.ts'
-import type { NodePaths } from '../locate/nodes.ts'
-import { isChosen, requireChosen, type TopicChoice } from '../locate/source.ts'
+import type { NodePaths } from '../../sources/locate/nodes.ts'
+import { isChosen, requireChosen, type TopicChoice } from '../../sources/locate/source.ts'
 import type { Quorum } from '../../internal-topics/metadata/quorum.ts'
 
 /** The metadata of a cluster, from a log directory or from its controllers. */

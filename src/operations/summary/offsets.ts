@@ -4,7 +4,7 @@ import {
   type Log,
   MAX_TIMESTAMP,
 } from '../../storage/index.ts'
-import type { PartitionPath } from '../locate/resolve-path.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { type Inspected, inspectToEnd } from './inspect.ts'
 import { openSoundLog } from './sound-log.ts'
 

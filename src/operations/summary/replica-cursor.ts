@@ -2,8 +2,8 @@ import { basename } from 'node:path'
 import type { CorruptBatchError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchFrom, type FileSystem, hasLiveWriter } from '../../storage/index.ts'
-import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
-import { rootStateOf, type PartitionPath } from '../locate/resolve-path.ts'
+import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
+import { rootStateOf, type PartitionPath } from '../../sources/locate/resolve-path.ts'
 
 /** The place of a batch in one replica. */
 export interface BatchPlace {

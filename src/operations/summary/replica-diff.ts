@@ -1,6 +1,6 @@
 import type { Batch } from '../../records/batch.ts'
 import type { FileSystem } from '../../storage/index.ts'
-import type { PartitionPath } from '../locate/resolve-path.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { type BatchPlace, type OnDamage, ReplicaCursor } from './replica-cursor.ts'
 
 export interface FirstDifference extends BatchPlace {

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { LogRecord } from '../../records/record.ts'
-import type { Replica as RankedReplica } from '../locate/replicas.ts'
+import type { Replica as RankedReplica } from '../../sources/locate/replicas.ts'
 import {
   countRecords,
   type OffsetRange,

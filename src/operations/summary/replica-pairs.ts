@@ -5,9 +5,9 @@ import {
   needLog,
   type PartitionPath,
   type ResolvedPath,
-} from '../locate/resolve-path.ts'
-import type { Source } from '../locate/source.ts'
-import { countedAfter, type OperationOptions, walkToEnd } from '../operation.ts'
+} from '../../sources/locate/resolve-path.ts'
+import type { Source } from '../../sources/locate/source.ts'
+import { countedAfter, type OperationOptions, walkToEnd } from '../../sources/operation.ts'
 import { logBytesIn } from './log-bytes.ts'
 import { diffReplicas, type PartitionDiff, type ReplicaDiff } from './replica-diff.ts'
 

@@ -1,6 +1,6 @@
 import { basename, resolve, sep } from 'node:path'
-import type { Source } from '../locate/source.ts'
-import type { PartitionError } from '../error-json.ts'
+import type { Source } from '../../sources/locate/source.ts'
+import type { PartitionError } from '../../sources/error-json.ts'
 
 /** What a result of one partition is called in a list. */
 export interface RowName {

@@ -1,8 +1,8 @@
 import { dirname, resolve } from 'node:path'
 import { KafkatsError } from '../../base/errors.ts'
-import { findSegments, type SegmentFiles } from '../locate/segment-files.ts'
-import type { Source } from '../locate/source.ts'
-import { countedAfter, type OperationOptions, walkToEnd } from '../operation.ts'
+import { findSegments, type SegmentFiles } from '../../sources/locate/segment-files.ts'
+import type { Source } from '../../sources/locate/source.ts'
+import { countedAfter, type OperationOptions, walkToEnd } from '../../sources/operation.ts'
 import { segmentStats, type SegmentStats } from './segment-stats.ts'
 import { type RowName, rowNamer } from './row-names.ts'
 

@@ -15,9 +15,9 @@ import {
   OFFSET_INDEX_ENTRY_BYTES,
   TIME_INDEX_ENTRY_BYTES,
 } from '../../storage/index.ts'
-import type { SegmentFiles } from '../locate/segment-files.ts'
-import type { LogWalk } from '../scan/log-walk.ts'
-import { walkSegmentAt } from '../scan/segment-walk.ts'
+import type { SegmentFiles } from '../../sources/locate/segment-files.ts'
+import type { LogWalk } from '../../sources/scan/log-walk.ts'
+import { walkSegmentAt } from '../../sources/scan/segment-walk.ts'
 import { IndexEntries } from '../verify/entry-reader.ts'
 import { firstTimestampOf } from './record-count.ts'
 

@@ -11,9 +11,9 @@ import {
   readSnapshotFile,
   snapshotFileName,
 } from '../../storage/index.ts'
-import { MissingOffsets } from '../locate/missing-offsets.ts'
-import type { PartitionPath } from '../locate/resolve-path.ts'
-import { headerProblem } from '../scan/log-walk.ts'
+import { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { headerProblem } from '../../sources/scan/log-walk.ts'
 
 const READ_ONLY = {
   config: parseLogConfig(),

@@ -1,4 +1,4 @@
-import { encodeBytes } from '../read/record-json.ts'
+import { encodeBytes } from '../../sources/read/record-json.ts'
 
 /** Up to this many different keys are counted exactly. */
 const MAX_COUNTED = 2000

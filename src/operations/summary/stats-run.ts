@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os'
-import type { Source } from '../locate/source.ts'
-import { countedAfter, type OperationOptions, walkToEnd } from '../operation.ts'
+import type { Source } from '../../sources/locate/source.ts'
+import { countedAfter, type OperationOptions, walkToEnd } from '../../sources/operation.ts'
 import { segmentsOfSource, type SegmentSummaries, WalkedEnds } from './segment-list.ts'
 import { sumInThreads } from './stats-threads.ts'
 import { type PartitionStats, segmentSums, StatsSums } from './stats.ts'

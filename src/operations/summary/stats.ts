@@ -11,7 +11,7 @@ import {
 import { RecordCursor } from '../../records/record.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { FileSystem } from '../../storage/index.ts'
-import { walkSegmentAt } from '../scan/segment-walk.ts'
+import { walkSegmentAt } from '../../sources/scan/segment-walk.ts'
 import { DistinctCounter, type DistinctCount, type DistinctState } from './stats-distinct.ts'
 import { FrequentKeys, type FrequentKey, type FrequentState } from './stats-frequent.ts'
 import {

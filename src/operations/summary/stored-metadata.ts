@@ -6,12 +6,12 @@ import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { isDataRoot, topicIdIn } from '../../storage/index.ts'
-import { MetadataChoice } from '../locate/metadata-choice.ts'
-import { needDataRoot } from '../locate/nodes.ts'
-import { type PartitionPath, resolvePath } from '../locate/resolve-path.ts'
-import { partitionsAt, type Source } from '../locate/source.ts'
+import { MetadataChoice } from '../../sources/locate/metadata-choice.ts'
+import { needDataRoot } from '../../sources/locate/nodes.ts'
+import { type PartitionPath, resolvePath } from '../../sources/locate/resolve-path.ts'
+import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { type ClusterMetadata, metadataOfRoot, type MetadataCopySummary } from './metadata.ts'
-import { VolumeError } from '../locate/below.ts'
+import { VolumeError } from '../../sources/locate/below.ts'
 
 /**
  * The best metadata among log directories and copies of `__cluster_metadata-0`, with its quorum and the ranking.

@@ -3,16 +3,21 @@ import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { KafkatsError } from '../../base/errors.ts'
 import { type Log, parseLogConfig } from '../../storage/index.ts'
-import { openToInspect } from '../locate/partition-log.ts'
-import { type PartitionPath, sideFilesOf } from '../locate/resolve-path.ts'
-import { livePartitions, type NodePaths } from '../locate/nodes.ts'
+import { openToInspect } from '../../sources/locate/partition-log.ts'
+import { type PartitionPath, sideFilesOf } from '../../sources/locate/resolve-path.ts'
+import { livePartitions, type NodePaths } from '../../sources/locate/nodes.ts'
 import { placementNotes } from '../../internal-topics/placement/notes.ts'
 import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
-import type { MissingOffsets, SegmentEnds } from '../locate/missing-offsets.ts'
-import type { LossReport } from '../locate/loss-report.ts'
-import { isChosen, type Source } from '../locate/source.ts'
-import { countedAfter, passErrors, type SummaryOptions, walkToEnd } from '../operation.ts'
-import { walkSegment } from '../scan/segment-walk.ts'
+import type { MissingOffsets, SegmentEnds } from '../../sources/locate/missing-offsets.ts'
+import type { LossReport } from '../../sources/locate/loss-report.ts'
+import { isChosen, type Source } from '../../sources/locate/source.ts'
+import {
+  countedAfter,
+  passErrors,
+  type SummaryOptions,
+  walkToEnd,
+} from '../../sources/operation.ts'
+import { walkSegment } from '../../sources/scan/segment-walk.ts'
 import { RecordCount, TimeSpan } from './record-count.ts'
 import { openSoundLog } from './sound-log.ts'
 

@@ -1,7 +1,7 @@
 import { isDataError } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../../storage/index.ts'
-import { livePartitions, needDataRoot } from '../locate/nodes.ts'
-import { type PartitionPath, resolvePath } from '../locate/resolve-path.ts'
+import { livePartitions, needDataRoot } from '../../sources/locate/nodes.ts'
+import { type PartitionPath, resolvePath } from '../../sources/locate/resolve-path.ts'
 import {
   type TransactionalId,
   transactionalIdsOf,

@@ -3,8 +3,8 @@ import { readTransactionRecord } from '../../protocol/coordinator-record.ts'
 import type { TransactionLogValue } from '../../protocol/messages/transaction-log-value.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import { isDataError } from '../../base/machine-failure.ts'
-import type { PartitionPath } from '../locate/resolve-path.ts'
-import { intactBatches } from '../locate/intact-batches.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { intactBatches } from '../../sources/locate/intact-batches.ts'
 
 export const TRANSACTIONS_TOPIC = '__transaction_state'
 

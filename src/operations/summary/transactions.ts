@@ -8,15 +8,18 @@ import {
   snapshotFileName,
   traceTransactions,
 } from '../../storage/index.ts'
-import type { TransactionInDoubt } from '../outcomes/lost-marker.ts'
-import { type ProducersAt, TransactionOutcomes } from '../outcomes/transaction-outcomes.ts'
-import type { CompletedTransaction } from '../scan/open-transactions.ts'
-import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
+import type { TransactionInDoubt } from '../../sources/outcomes/lost-marker.ts'
+import {
+  type ProducersAt,
+  TransactionOutcomes,
+} from '../../sources/outcomes/transaction-outcomes.ts'
+import type { CompletedTransaction } from '../../sources/scan/open-transactions.ts'
+import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import { type Inspected, inspectToEnd } from './inspect.ts'
 import { type CoordinatorView, coordinatorViews } from './transaction-coordinator.ts'
-import type { OffsetSpan } from '../locate/missing-offsets.ts'
-import { inspectLog } from '../locate/partition-log.ts'
-import type { PartitionPath } from '../locate/resolve-path.ts'
+import type { OffsetSpan } from '../../sources/locate/missing-offsets.ts'
+import { inspectLog } from '../../sources/locate/partition-log.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { join } from 'node:path'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'

@@ -1,6 +1,6 @@
 import { readControlRecordType } from '../../records/control-record.ts'
-import type { PartitionPath } from '../locate/resolve-path.ts'
-import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 
 /** What a range of offsets holds if consumers of committed records get nothing from it. */
 export type WithoutRecords = 'only-markers' | 'only-aborted'

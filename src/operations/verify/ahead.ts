@@ -1,5 +1,5 @@
-import type { UnprovenFinding } from '../finding.ts'
-import type { ChunkPlan } from '../parallel/chunks.ts'
+import type { UnprovenFinding } from '../../sources/finding.ts'
+import type { ChunkPlan } from '../../sources/parallel/chunks.ts'
 import type { PartitionReport, PartitionTask, SegmentsAhead } from './partition.ts'
 
 /** The totals of a partition and everything that was found in it, in order: plain data that threads can hand over. */

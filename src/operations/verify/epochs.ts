@@ -13,7 +13,7 @@ import {
   RECOVER,
   REINDEX,
   reportDenied,
-} from '../finding.ts'
+} from '../../sources/finding.ts'
 import type { SoundBatch } from './log.ts'
 
 const MAX_CANONICAL_BYTES = 16 * 1024 * 1024

@@ -14,9 +14,9 @@ import {
   timeIndexFileName,
   txnIndexFileName,
 } from '../../storage/index.ts'
-import type { FindingReporter } from '../finding.ts'
-import { holdsLog } from '../locate/below.ts'
-import { believedHeaders } from '../scan/believed-headers.ts'
+import type { FindingReporter } from '../../sources/finding.ts'
+import { holdsLog } from '../../sources/locate/below.ts'
+import { believedHeaders } from '../../sources/scan/believed-headers.ts'
 import { reportUnchecked } from './unchecked.ts'
 import { hasWindowsShell } from '../../base/platform/user.ts'
 

@@ -1,7 +1,7 @@
-import type { IndexType, SegmentIndex } from '../locate/segment-index.ts'
-import { HeaderCheck } from '../scan/header-check.ts'
+import type { IndexType, SegmentIndex } from '../../sources/locate/segment-index.ts'
+import { HeaderCheck } from '../../sources/scan/header-check.ts'
 import { dirname, join } from 'node:path'
-import type { SegmentFiles } from '../locate/segment-files.ts'
+import type { SegmentFiles } from '../../sources/locate/segment-files.ts'
 import {
   ABORTED_TXN_BYTES,
   type FileSystem,
@@ -11,7 +11,12 @@ import {
   snapshotFileName,
   TIME_INDEX_ENTRY_BYTES,
 } from '../../storage/index.ts'
-import { type Finding, type FindingCode, FindingReporter, isAtLeast } from '../finding.ts'
+import {
+  type Finding,
+  type FindingCode,
+  FindingReporter,
+  isAtLeast,
+} from '../../sources/finding.ts'
 import { ProducerReplay } from './replay.ts'
 import { verifySegment } from './segment.ts'
 import { verifySnapshot } from './snapshot.ts'

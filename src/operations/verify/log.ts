@@ -12,22 +12,26 @@ import {
 } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import { hasRightCrc, type OffsetBounds, type OpenFile } from '../../storage/index.ts'
-import { type FindingCode, type FindingReporter, offsetsAre } from '../finding.ts'
-import type { BatchesAhead } from '../parallel/chunks.ts'
-import { verifyBatchHeader, verifyControlBatch, verifyRecords } from '../scan/record-check.ts'
+import { type FindingCode, type FindingReporter, offsetsAre } from '../../sources/finding.ts'
+import type { BatchesAhead } from '../../sources/parallel/chunks.ts'
+import {
+  verifyBatchHeader,
+  verifyControlBatch,
+  verifyRecords,
+} from '../../sources/scan/record-check.ts'
 import {
   type BatchPlace,
   claimOf,
   type HeaderCheck,
   type OffsetProblem,
-} from '../scan/header-check.ts'
+} from '../../sources/scan/header-check.ts'
 import {
   type DamagedBatch,
   headerProblem,
   type LogProblem,
   LogWalk,
   type LostRange,
-} from '../scan/log-walk.ts'
+} from '../../sources/scan/log-walk.ts'
 import type { PartitionWatcher } from './watcher.ts'
 
 const MAX_OFFSET = 0x7fffffffffffffffn

@@ -4,8 +4,8 @@ import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
-import type { DataRootPath } from '../locate/resolve-path.ts'
-import type { Source } from '../locate/source.ts'
+import type { DataRootPath } from '../../sources/locate/resolve-path.ts'
+import type { Source } from '../../sources/locate/source.ts'
 
 /** A log directory, and what the newest metadata of its cluster says of its node. */
 interface Disk {

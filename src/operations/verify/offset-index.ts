@@ -1,6 +1,6 @@
 import type { Batch } from '../../records/batch.ts'
 import { OFFSET_INDEX_ENTRY_BYTES } from '../../storage/index.ts'
-import type { FindingCode, FindingReporter } from '../finding.ts'
+import type { FindingCode, FindingReporter } from '../../sources/finding.ts'
 import type { IndexEntries } from './entry-reader.ts'
 import type { LogVisitor, SoundBatch } from './log.ts'
 

@@ -8,15 +8,20 @@ import {
   type ProducerSnapshotEntry,
   readPartitionMetadata,
 } from '../../storage/index.ts'
-import type { LoadState } from '../loading/trial.ts'
-import { type FindingReporter, type Instead, reportDenied, reportUnreadable } from '../finding.ts'
-import type { OffsetSpan } from '../locate/missing-offsets.ts'
-import type { BatchesAhead } from '../parallel/chunks.ts'
+import type { LoadState } from '../../sources/start-checks/trial.ts'
+import {
+  type FindingReporter,
+  type Instead,
+  reportDenied,
+  reportUnreadable,
+} from '../../sources/finding.ts'
+import type { OffsetSpan } from '../../sources/locate/missing-offsets.ts'
+import type { BatchesAhead } from '../../sources/parallel/chunks.ts'
 import { EpochCheck } from './epochs.ts'
 import { listPartition, snapshotPath, type PartitionFiles } from './folder.ts'
 import type { SoundBatch } from './log.ts'
-import { HeaderCheck } from '../scan/header-check.ts'
-import { verifyLoad } from '../loading/findings.ts'
+import { HeaderCheck } from '../../sources/scan/header-check.ts'
+import { verifyLoad } from '../../sources/start-checks/findings.ts'
 import { ProducerReplay, type PassedMarker } from './replay.ts'
 import { verifySegment } from './segment.ts'
 import { verifySnapshot } from './snapshot.ts'

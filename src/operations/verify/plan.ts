@@ -6,12 +6,16 @@ import {
   offsetOfFileName,
   osErrorCode,
 } from '../../storage/index.ts'
-import { FindingReporter } from '../finding.ts'
+import { FindingReporter } from '../../sources/finding.ts'
 import type { PartitionUnit } from './ahead.ts'
-import { CHUNK_BYTES, planChunks, type ChunkPlan } from '../parallel/chunks.ts'
+import { CHUNK_BYTES, planChunks, type ChunkPlan } from '../../sources/parallel/chunks.ts'
 import { listPartition, type PartitionFiles } from './folder.ts'
 import type { PartitionInRoot } from './partition.ts'
-import { type PartitionPath, type ResolvedPath, resolveEach } from '../locate/resolve-path.ts'
+import {
+  type PartitionPath,
+  type ResolvedPath,
+  resolveEach,
+} from '../../sources/locate/resolve-path.ts'
 import { RootFiles } from './root.ts'
 
 interface PlannedLog {

@@ -8,7 +8,7 @@ import {
   DEFAULT_PRODUCER_ID_EXPIRATION_MS,
   type ProducerSnapshotEntry,
 } from '../../storage/index.ts'
-import type { FindingCode, FindingReporter } from '../finding.ts'
+import type { FindingCode, FindingReporter } from '../../sources/finding.ts'
 import type { SoundBatch } from './log.ts'
 import { MAX_PRODUCERS, TransactionHistory } from './transaction-history.ts'
 

@@ -1,8 +1,8 @@
 import { dirname, resolve } from 'node:path'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import type { Finding } from '../finding.ts'
-import { FROM_ANY_REPLICA } from '../hints.ts'
-import type { Source } from '../locate/source.ts'
+import type { Finding } from '../../sources/finding.ts'
+import { FROM_ANY_REPLICA } from '../../sources/hints.ts'
+import type { Source } from '../../sources/locate/source.ts'
 
 /** Puts the other replicas of a partition into the hint to repair it from one, if their log directories are checked too. */
 export function replicaHints(source: Source): (finding: Finding) => Finding {

@@ -20,14 +20,19 @@ import {
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   topicIdIn,
 } from '../../storage/index.ts'
-import { type FindingCode, type FindingReporter, RECOVER, reportDenied } from '../finding.ts'
+import {
+  type FindingCode,
+  type FindingReporter,
+  RECOVER,
+  reportDenied,
+} from '../../sources/finding.ts'
 import type { PartitionInRoot, PartitionReport } from './partition.ts'
 import { reportUnchecked } from './unchecked.ts'
 import { BEFORE_0_11, zooKeeperReleases } from './writer-era.ts'
-import { missingTopicIdHint } from '../loading/remedy.ts'
-import { type Siblings, siblingsOn } from '../locate/topic-ids.ts'
-import { metaProblem } from '../loading/data-root.ts'
-import { identityHint, rootsOfNode } from '../loading/log-directories.ts'
+import { missingTopicIdHint } from '../../sources/start-checks/remedy.ts'
+import { type Siblings, siblingsOn } from '../../sources/locate/topic-ids.ts'
+import { metaProblem } from '../../sources/start-checks/data-root.ts'
+import { identityHint, rootsOfNode } from '../../sources/start-checks/log-directories.ts'
 import {
   type LoadedMetadata,
   loadedNode,
@@ -35,14 +40,14 @@ import {
   metadataLogs,
   type MetadataLogs,
   nodesIn,
-} from '../loading/metadata-log.ts'
-import { checkStray, type PlacedRoot, strayHint } from '../loading/placement.ts'
+} from '../../sources/start-checks/metadata-log.ts'
+import { checkStray, type PlacedRoot, strayHint } from '../../sources/start-checks/placement.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { remoteOffsetsOf, tieringOf } from '../../internal-topics/placement/tiering.ts'
 import { remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
-import { expiryText, expiryTimeOf } from '../loading/expiry.ts'
+import { expiryText, expiryTimeOf } from '../../sources/start-checks/expiry.ts'
 
 /** The directories of a log directory that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */
 const OWN_FOLDERS = ['remote-log-index-cache', CLEAN_SHUTDOWN_NAME, REPLACED_TOPICS_FOLDER]

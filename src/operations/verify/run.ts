@@ -21,7 +21,7 @@ import {
   reportUnreadable,
   type UnprovenFinding,
   withTrueHint,
-} from '../finding.ts'
+} from '../../sources/finding.ts'
 import type { VerifyAhead } from './ahead.ts'
 import type { PartitionWatcher } from './watcher.ts'
 import { checkLog } from './log.ts'
@@ -32,19 +32,23 @@ import {
   resolveEach,
   type PartitionPath,
   type ResolvedPath,
-} from '../locate/resolve-path.ts'
-import { HeaderCheck } from '../scan/header-check.ts'
+} from '../../sources/locate/resolve-path.ts'
+import { HeaderCheck } from '../../sources/scan/header-check.ts'
 import { ROOT_FILE_NAMES, RootFiles } from './root.ts'
-import { checkBootstrap } from '../loading/metadata-files.ts'
+import { checkBootstrap } from '../../sources/start-checks/metadata-files.ts'
 import {
   BOOTSTRAP_NAME,
   checkClusterFiles,
   checkTwins,
   sharedIdHint,
-} from '../loading/data-root.ts'
-import { compareRoots } from '../loading/log-directories.ts'
-import { metadataLogs, type MetadataLogs, readableMetadata } from '../loading/metadata-log.ts'
-import { checkPlacement } from '../loading/placement.ts'
+} from '../../sources/start-checks/data-root.ts'
+import { compareRoots } from '../../sources/start-checks/log-directories.ts'
+import {
+  metadataLogs,
+  type MetadataLogs,
+  readableMetadata,
+} from '../../sources/start-checks/metadata-log.ts'
+import { checkPlacement } from '../../sources/start-checks/placement.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'

@@ -4,10 +4,10 @@ import {
   type OpenFile,
   TIME_INDEX_ENTRY_BYTES,
 } from '../../storage/index.ts'
-import type { BatchesAhead } from '../parallel/chunks.ts'
-import type { HeaderCheck } from '../scan/header-check.ts'
-import { likelyUnit, timestampText } from '../scan/segment-age.ts'
-import { type FindingReporter, offsetsAre, reportUnreadable } from '../finding.ts'
+import type { BatchesAhead } from '../../sources/parallel/chunks.ts'
+import type { HeaderCheck } from '../../sources/scan/header-check.ts'
+import { likelyUnit, timestampText } from '../../sources/scan/segment-age.ts'
+import { type FindingReporter, offsetsAre, reportUnreadable } from '../../sources/finding.ts'
 import type { SegmentFiles } from './folder.ts'
 import { IndexEntries } from './entry-reader.ts'
 import { checkLog, type LogTotals, type LogVisitor, type SoundBatch } from './log.ts'

@@ -5,7 +5,7 @@ import {
   readProducerSnapshot,
   SNAPSHOT_ENTRY_BYTES,
 } from '../../storage/index.ts'
-import type { FindingCode, FindingReporter } from '../finding.ts'
+import type { FindingCode, FindingReporter } from '../../sources/finding.ts'
 
 const HEADER_BYTES = 10
 /** About one and a half million producers; a larger one is not checked against the log. */

@@ -1,7 +1,7 @@
 import { Worker } from 'node:worker_threads'
 import { diskFileSystem } from '../../storage/index.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
-import { stopWorkers } from '../parallel/workers.ts'
+import { stopWorkers } from '../../sources/parallel/workers.ts'
 import type {
   PartitionOutcome,
   PartitionUnit,
@@ -9,8 +9,8 @@ import type {
   VerifyAnswer,
   VerifyUnit,
 } from './ahead.ts'
-import { ChunkWorker, LogChunks } from '../parallel/chunk-walk.ts'
-import { type BatchesAhead, ChunkBoard } from '../parallel/chunks.ts'
+import { ChunkWorker, LogChunks } from '../../sources/parallel/chunk-walk.ts'
+import { type BatchesAhead, ChunkBoard } from '../../sources/parallel/chunks.ts'
 import { planUnits, type VerifyPlan } from './plan.ts'
 import { workerEntry } from '../../base/platform/worker-entry.ts'
 import { verify, type VerifyOptions, type VerifyTotals } from './run.ts'

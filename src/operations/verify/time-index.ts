@@ -1,5 +1,5 @@
 import { TIME_INDEX_ENTRY_BYTES } from '../../storage/index.ts'
-import type { FindingCode, FindingReporter } from '../finding.ts'
+import type { FindingCode, FindingReporter } from '../../sources/finding.ts'
 import type { IndexEntries } from './entry-reader.ts'
 import type { LogTotals, LogVisitor, SoundBatch } from './log.ts'
 

@@ -6,7 +6,7 @@ import {
   type OpenFile,
   takesTxnVersion,
 } from '../../storage/index.ts'
-import type { FindingCode, FindingReporter } from '../finding.ts'
+import type { FindingCode, FindingReporter } from '../../sources/finding.ts'
 import { IndexEntries } from './entry-reader.ts'
 import type { SoundBatch } from './log.ts'
 import type { PassedMarker } from './replay.ts'

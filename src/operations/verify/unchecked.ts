@@ -2,8 +2,8 @@ import { basename } from 'node:path'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import type { FindingReporter } from '../finding.ts'
-import { logsAtOrBelow } from '../locate/below.ts'
+import type { FindingReporter } from '../../sources/finding.ts'
+import { logsAtOrBelow } from '../../sources/locate/below.ts'
 
 /** Names a directory that lies in a checked one and is no part of it, because the verdict says nothing about what it holds. */
 export function reportUnchecked(fs: FileSystem, dir: string, reporter: FindingReporter): void {

@@ -1,9 +1,9 @@
 import { parentPort } from 'node:worker_threads'
 import { diskFileSystem } from '../../storage/index.ts'
 import type { PartitionUnit, VerifyAnswer, VerifyUnit } from './ahead.ts'
-import { ChunkWorker } from '../parallel/chunk-walk.ts'
-import { ChunkBoard, type ChunkPlan } from '../parallel/chunks.ts'
-import type { UnprovenFinding } from '../finding.ts'
+import { ChunkWorker } from '../../sources/parallel/chunk-walk.ts'
+import { ChunkBoard, type ChunkPlan } from '../../sources/parallel/chunks.ts'
+import type { UnprovenFinding } from '../../sources/finding.ts'
 
 /** Entry of a worker thread of `verify`: takes a unit at a time and answers, with progress in between. */
 const say = (answer: VerifyAnswer): void => {
@@ -21,7 +21,7 @@ parentPort?.on('message', (unit: VerifyUnit) => {
 
 async function partition({ task }: PartitionUnit): Promise<void> {
   // Most of the program's code, which chunks do not need: a thread begins with them 20 ms earlier without it.
-  const { FindingReporter } = await import('../finding.ts')
+  const { FindingReporter } = await import('../../sources/finding.ts')
   const { verifyPartition } = await import('./partition.ts')
   const findings: UnprovenFinding[] = []
   const reporter = new FindingReporter((finding, remedy) => findings.push({ finding, remedy }))

@@ -1,5 +1,5 @@
 import type { IndexDump } from '../../operations/dump/source.ts'
-import type { IndexType, SegmentIndex } from '../../operations/locate/segment-index.ts'
+import type { IndexType, SegmentIndex } from '../../sources/locate/segment-index.ts'
 import { formatCount, plural } from '../format.ts'
 import { formatTime } from './text.ts'
 import type { IndexCheck, IndexProblem } from '../../operations/verify/indexes.ts'

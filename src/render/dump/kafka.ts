@@ -26,7 +26,7 @@ import { readControlContent } from '../../operations/dump/control-record.ts'
 import type { DumpEntry } from '../../operations/dump/entries.ts'
 import type { DumpFormat, DumpFormatOptions } from '../../operations/dump/format.ts'
 import type { DumpedBatch } from '../../operations/dump/log.ts'
-import type { DumpTarget } from '../../operations/locate/file-target.ts'
+import type { DumpTarget } from '../../sources/locate/file-target.ts'
 import { javaUtf8 } from '../../operations/dump/java-utf8.ts'
 import { remoteLogText } from '../remote-log-text.ts'
 

@@ -7,9 +7,9 @@ import type { Batch } from '../../records/batch.ts'
 import type { DumpEntry } from '../../operations/dump/entries.ts'
 import type { DumpFormat, DumpFormatOptions } from '../../operations/dump/format.ts'
 import type { DumpedBatch } from '../../operations/dump/log.ts'
-import type { DumpTarget } from '../../operations/locate/file-target.ts'
-import { writeRecordJson } from '../../operations/read/record-json.ts'
-import { viewsOfRecords } from '../../operations/read/record-view.ts'
+import type { DumpTarget } from '../../sources/locate/file-target.ts'
+import { writeRecordJson } from '../../sources/read/record-json.ts'
+import { viewsOfRecords } from '../../sources/read/record-view.ts'
 
 /**
  * A line of JSON for each batch or entry. Batches have Kafka's field names; those of magic 0 and 1 have no `count` and no

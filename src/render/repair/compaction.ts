@@ -1,5 +1,5 @@
 import type { CleanerBound, CompactionPass } from '../../operations/repair/compact.ts'
-import { timestampText } from '../../operations/scan/segment-age.ts'
+import { timestampText } from '../../sources/scan/segment-age.ts'
 import { formatBytes, formatCount, formatLogOffsets } from '../table.ts'
 import { repairText, type TextLength } from './result.ts'
 

@@ -11,7 +11,7 @@ import {
   plural,
 } from '../format.ts'
 import { type Html, markup } from './html.ts'
-import type { Finding } from '../../operations/finding.ts'
+import type { Finding } from '../../sources/finding.ts'
 import { basename } from 'node:path'
 
 /**

@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import type { Report } from '../../operations/report/collect.ts'
 import type { PartitionPicture } from '../../operations/report/partition.ts'
-import type { Finding } from '../../operations/finding.ts'
+import type { Finding } from '../../sources/finding.ts'
 import { verdictOf } from '../findings-text.ts'
 import { formatBytes, formatCount, formatTime, plural, sentence } from '../format.ts'
 import { shortPath } from '../notes-text.ts'

@@ -1,4 +1,4 @@
-import type { Severity } from '../../operations/finding.ts'
+import type { Severity } from '../../sources/finding.ts'
 import { verdictOf } from '../findings-text.ts'
 import { formatBytes } from '../format.ts'
 import { escapeLine } from '../../base/text/escape.ts'

@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { RepairRefusedError } from '../../../src/operations/loading/refusal.ts'
+import { RepairRefusedError } from '../../../src/sources/start-checks/refusal.ts'
 import { recoverPartition } from '../../../src/operations/repair/recover.ts'
 import type { RepairOptions } from '../../../src/operations/repair/run.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'

@@ -11,7 +11,7 @@ import { partitionFixture, PARTITIONS, RECOVERY_NOW } from '../../support/fixtur
 import { folderBytes, restored } from '../../support/folders/repaired.ts'
 import { int64, KafkaOracle } from '../../support/kafka/oracle.ts'
 import { KAFKA_VERSION } from './differential/engine.ts'
-import { knownEpochs } from '../../../src/operations/scan/header-check.ts'
+import { knownEpochs } from '../../../src/sources/scan/header-check.ts'
 
 /** RUNS=300 for a campaign; SEED repeats one. */
 const runs = Number(process.env['RUNS'] ?? 60)

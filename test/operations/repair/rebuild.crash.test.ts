@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Source } from '../../../src/operations/locate/source.ts'
+import { Source } from '../../../src/sources/locate/source.ts'
 import { refillEach } from '../../../src/operations/repair/refill/sources.ts'
 import { removeTree } from '../../../src/storage/index.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'

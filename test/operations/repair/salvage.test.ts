@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { salvagePartition, type SalvageResult } from '../../../src/operations/repair/salvage.ts'
-import { RecordReader } from '../../../src/operations/read/record-reader.ts'
+import { RecordReader } from '../../../src/sources/read/record-reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import {
   LOG_OVERHEAD_BYTES,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { type PartitionPath, resolvePath } from '../../../src/operations/locate/resolve-path.ts'
+import { type PartitionPath, resolvePath } from '../../../src/sources/locate/resolve-path.ts'
 import { truncatePartition } from '../../../src/operations/repair/truncate.ts'
 import { logBytesIn } from '../../../src/operations/summary/log-bytes.ts'
 import { CountingFileSystem } from '../../support/counting-file-system.ts'

@@ -1,7 +1,7 @@
 import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import type { Finding } from '../../../src/operations/finding.ts'
+import type { Finding } from '../../../src/sources/finding.ts'
 import { verify, type VerifyTotals } from '../../../src/operations/verify/run.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { diskFileSystem, Log, type OpenFile, type OpenMode } from '../../../src/storage/index.ts'

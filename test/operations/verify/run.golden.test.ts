@@ -1,7 +1,7 @@
 import { cpSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
-import type { Finding } from '../../../src/operations/finding.ts'
+import type { Finding } from '../../../src/sources/finding.ts'
 import { DAMAGES, FIXTURES, PARTITIONS } from '../../support/fixtures.ts'
 import { expectedBatches } from '../../support/expected.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'

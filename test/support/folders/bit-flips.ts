@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Finding } from '../../../src/operations/finding.ts'
+import type { Finding } from '../../../src/sources/finding.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { FileSystem, OpenFile } from '../../../src/storage/files/file-system.ts'
 import { verified } from '../verified.ts'

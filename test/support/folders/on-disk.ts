@@ -1,4 +1,4 @@
-import { Source } from '../../../src/operations/locate/source.ts'
+import { Source } from '../../../src/sources/locate/source.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 
 export function sourceAt(paths: readonly string[]): Source {

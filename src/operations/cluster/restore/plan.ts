@@ -5,8 +5,8 @@ import { mapInChunks } from '../../../base/concurrency/map-in-chunks.ts'
 import { METADATA_FOLDER } from '../../../internal-topics/metadata/log.ts'
 import { lackNotes } from '../../../internal-topics/placement/mirror-state.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
-import type { Source } from '../../locate/source.ts'
-import type { OperationOptions } from '../../operation.ts'
+import type { Source } from '../../../sources/locate/source.ts'
+import type { OperationOptions } from '../../../sources/operation.ts'
 import { retentionAdvice } from './configs.ts'
 import {
   damageOf,

@@ -1,6 +1,6 @@
-import type { PartitionPath } from '../../locate/resolve-path.ts'
-import { type OperationOptions, yieldToEventLoop } from '../../operation.ts'
-import { folderSource, sizeOfSources } from '../../read/record-source.ts'
+import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
+import { type OperationOptions, yieldToEventLoop } from '../../../sources/operation.ts'
+import { folderSource, sizeOfSources } from '../../../sources/read/record-source.ts'
 import type { OnRead } from './source-log.ts'
 
 /** Reports the progress of one pass over partitions, and lets the connections work meanwhile. */

@@ -12,8 +12,8 @@ import {
   type KafkatsError,
   LossNotAcceptedError,
 } from '../../../base/errors.ts'
-import type { Source } from '../../locate/source.ts'
-import type { OperationOptions } from '../../operation.ts'
+import type { Source } from '../../../sources/locate/source.ts'
+import type { OperationOptions } from '../../../sources/operation.ts'
 import { commitToCluster } from '../commit-offsets.ts'
 import { decideOffsets } from './group-offsets.ts'
 import { type PlanOptions, planRestore, type RestorePlan, summaryOf } from './plan.ts'

@@ -1,7 +1,7 @@
 import type { Batch } from '../../../records/batch.ts'
 import { RecordBatch } from '../../../records/record-batch.ts'
 import type { LogRecord } from '../../../records/record.ts'
-import type { SelectedBatch } from '../../read/record-pass.ts'
+import type { SelectedBatch } from '../../../sources/read/record-pass.ts'
 
 /** The records to restore of one batch. It is valid until the next batch is read. */
 export interface SourceBatch {

@@ -1,8 +1,12 @@
 import { highest } from '../../../base/collections/highest.ts'
 import { logFileName } from '../../../storage/index.ts'
-import { absenceText } from '../../locate/absence.ts'
-import type { NodePaths } from '../../locate/nodes.ts'
-import { currentPartitions, type PartitionPath, rootStateOf } from '../../locate/resolve-path.ts'
+import { absenceText } from '../../../sources/locate/absence.ts'
+import type { NodePaths } from '../../../sources/locate/nodes.ts'
+import {
+  currentPartitions,
+  type PartitionPath,
+  rootStateOf,
+} from '../../../sources/locate/resolve-path.ts'
 import { holesOf, isDamage } from '../../repair/refill/holes.ts'
 import { Replica } from '../../repair/refill/replica.ts'
 import { Survey } from '../../repair/refill/survey.ts'

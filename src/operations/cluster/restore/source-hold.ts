@@ -21,7 +21,7 @@ import {
 import { namesText } from '../../../internal-topics/placement/notes.ts'
 import { diskFileSystem, hasLiveWriter, isOwnerAlive, thisProcess } from '../../../storage/index.ts'
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
-import type { Source } from '../../locate/source.ts'
+import type { Source } from '../../../sources/locate/source.ts'
 import type { RestoredOffset } from './result.ts'
 import type { SourceTopic } from './source-topics.ts'
 import { isIncomplete, type TopicPlan } from './topic-plan.ts'

@@ -10,9 +10,9 @@ import {
 import { namesText, REMOTE_HINT, remoteNotes } from '../../../internal-topics/placement/notes.ts'
 import { uncopiedDefaultNotes } from '../../../internal-topics/placement/topic-configs.ts'
 import { type ConfigProperties, isValidTopicName, topicIdIn } from '../../../storage/index.ts'
-import type { NodePaths } from '../../locate/nodes.ts'
-import type { PartitionPath } from '../../locate/resolve-path.ts'
-import { requireChosen, Source } from '../../locate/source.ts'
+import type { NodePaths } from '../../../sources/locate/nodes.ts'
+import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
+import { requireChosen, Source } from '../../../sources/locate/source.ts'
 
 export interface TopicSelection {
   /** All topics by default. */

@@ -1,6 +1,6 @@
 import type { ConfigProperties } from '../../../storage/index.ts'
-import type { PartitionPath } from '../../locate/resolve-path.ts'
-import type { RecordSource } from '../../read/record-source.ts'
+import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
+import type { RecordSource } from '../../../sources/read/record-source.ts'
 import { sourcesOfTopic } from '../topic-sources.ts'
 import { compareRecords, type Comparison } from './compare.ts'
 import { type ConfigPlan, planConfigs } from './configs.ts'

@@ -1,6 +1,6 @@
 import { KafkatsError } from '../../../base/errors.ts'
 import { byTopicAndNumber } from '../../../internal-topics/internal-topics.ts'
-import { passErrors, type SummaryOptions } from '../../operation.ts'
+import { passErrors, type SummaryOptions } from '../../../sources/operation.ts'
 import { type GroupOffset, type GroupSummary, totalLag } from '../../summary/groups.ts'
 import { type Cluster, type ClusterOptions, withCluster } from '../../../client/cluster.ts'
 import { type ListedGroup, listGroups, offlineCoordinators } from '../../../client/group-listing.ts'

@@ -1,5 +1,5 @@
 import { KafkatsError } from '../../../base/errors.ts'
-import type { TopicChoice } from '../../locate/source.ts'
+import type { TopicChoice } from '../../../sources/locate/source.ts'
 import type { PartitionOffsets } from '../../summary/offsets.ts'
 import { type ClusterOptions, withCluster } from '../../../client/cluster.ts'
 import { partitionsOfTopic } from '../../../client/topic-partition.ts'

@@ -2,8 +2,8 @@ import { ZERO_UUID } from '../../../base/bytes/uuid.ts'
 import { KafkatsError } from '../../../base/errors.ts'
 import { isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
 import { isTiered } from '../../../internal-topics/placement/tiering.ts'
-import { isChosen, requireChosen, type TopicChoice } from '../../locate/source.ts'
-import { passErrors } from '../../operation.ts'
+import { isChosen, requireChosen, type TopicChoice } from '../../../sources/locate/source.ts'
+import { passErrors } from '../../../sources/operation.ts'
 import { RecordCount, TimeSpan } from '../../summary/record-count.ts'
 import {
   differingSettings,

@@ -18,10 +18,10 @@ import {
   topicIdIn,
   writePartitionMetadata,
 } from '../../../storage/index.ts'
-import { checkpointedEnd, type LostPartition } from '../../locate/lost-partitions.ts'
-import { ranked } from '../../locate/replicas.ts'
-import type { PartitionPath } from '../../locate/resolve-path.ts'
-import { knownEpochs } from '../../scan/header-check.ts'
+import { checkpointedEnd, type LostPartition } from '../../../sources/locate/lost-partitions.ts'
+import { ranked } from '../../../sources/locate/replicas.ts'
+import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
+import { knownEpochs } from '../../../sources/scan/header-check.ts'
 import type { RepairOptions } from '../run.ts'
 import { targetTiering } from '../tiered.ts'
 import { updateCheckpoint } from '../writer-pass.ts'

@@ -14,9 +14,9 @@ import {
   VerifiedLogs,
 } from '../../../storage/index.ts'
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
-import { fingerprint } from '../../loading/fingerprint.ts'
-import { salvageHint } from '../../loading/remedy.ts'
-import { falseNames } from '../../scan/false-names.ts'
+import { fingerprint } from '../../../sources/start-checks/fingerprint.ts'
+import { salvageHint } from '../../../sources/start-checks/remedy.ts'
+import { falseNames } from '../../../sources/scan/false-names.ts'
 import { type RecoverOptions, recoveryWork, rootsRecoveryPoint } from '../recover.ts'
 import type { RepairResult, RepairTarget } from '../result.ts'
 import { carryingDryRun, type RepairWork, runRepair } from '../run.ts'

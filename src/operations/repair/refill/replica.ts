@@ -13,11 +13,11 @@ import {
   segmentBases,
   topicIdIn,
 } from '../../../storage/index.ts'
-import { FormerLog } from '../../locate/former-log.ts'
-import type { IsrMembership } from '../../locate/isr.ts'
-import type { BatchClaim } from '../../scan/false-offsets.ts'
-import { type BatchPlace, HeaderCheck, knownEpochs } from '../../scan/header-check.ts'
-import { PartitionWalk, readOnlyContext } from '../../scan/partition-walk.ts'
+import { FormerLog } from '../../../sources/locate/former-log.ts'
+import type { IsrMembership } from '../../../sources/locate/isr.ts'
+import type { BatchClaim } from '../../../sources/scan/false-offsets.ts'
+import { type BatchPlace, HeaderCheck, knownEpochs } from '../../../sources/scan/header-check.ts'
+import { PartitionWalk, readOnlyContext } from '../../../sources/scan/partition-walk.ts'
 import type { RepairTarget } from '../result.ts'
 
 /** A batch with the right checksum, and where it lies. */

@@ -1,0 +1,70 @@
+import type { LogRecord, RecordHeader } from '../../records/record.ts'
+import { RecordView, type ViewedRecord } from '../../sources/read/record-view.ts'
+import { decodedBytesOf, JsonValue } from './json-text.ts'
+
+/** A record with decoded parts. The formats take its view, so bigints and buffers are made only for a caller that asks. */
+export class DecodedRecord implements ViewedRecord {
+  readonly view: RecordView
+  #keyJson: LogRecord['keyJson']
+  #valueJson: LogRecord['valueJson']
+  readonly decoded: { key: unknown; value: unknown } = { key: undefined, value: undefined }
+
+  /** Copies the view, which moves on to the next record. */
+  constructor({ context, offset, timestamp, key, value, headers, sequence }: RecordView) {
+    const view = (this.view = new RecordView(context))
+    view.offset = offset
+    view.timestamp = timestamp
+    view.key.set(key.source, key.start, key.length)
+    view.value.set(value.source, value.start, value.length)
+    view.headers = headers
+    view.sequence = sequence
+    view.record = this
+  }
+
+  /** Puts the text of what a decoder has made of `bytes` in their place. */
+  replace(part: 'key' | 'value', bytes: Buffer, decoded: unknown): void {
+    const { text, json } = decodedBytesOf(decoded, bytes)
+    if (part === 'key') this.#keyJson = json
+    else this.#valueJson = json
+    this.view[part].set(text, 0, text.length)
+    this.decoded[part] = decoded
+  }
+
+  /** {@link replace} for JSON, which is its own text. A null stays as it is. */
+  replaceByJson(part: 'key' | 'value', json: JsonValue | undefined): void {
+    if (json !== undefined) this.view[part].set(json.source, json.start, json.end - json.start)
+    this.decoded[part] = json
+  }
+
+  get keyJson(): LogRecord['keyJson'] {
+    return this.decoded.key instanceof JsonValue ? this.decoded.key.bytes : this.#keyJson
+  }
+
+  get valueJson(): LogRecord['valueJson'] {
+    return this.decoded.value instanceof JsonValue ? this.decoded.value.bytes : this.#valueJson
+  }
+
+  get offset(): bigint {
+    return BigInt(this.view.offset)
+  }
+
+  get timestamp(): bigint {
+    return BigInt(this.view.timestamp)
+  }
+
+  get key(): Buffer | null {
+    return this.view.key.toBuffer()
+  }
+
+  get value(): Buffer | null {
+    return this.view.value.toBuffer()
+  }
+
+  get headers(): readonly RecordHeader[] {
+    return this.view.headers
+  }
+
+  get sequence(): number {
+    return this.view.sequence
+  }
+}

@@ -1,0 +1,154 @@
+import { statSync } from 'node:fs'
+import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
+import { diskFileSystem, type FileSystem } from '../../storage/index.ts'
+import { shownOn } from '../../sources/locate/resolve-path.ts'
+import { refuseStore } from '../../sources/mount/store-paths.ts'
+import { avroDecoder } from './avro.ts'
+import { type FramedBytes, isGuid, unframe } from './framing.ts'
+import { protobufDecoder } from './protobuf.ts'
+import { readIndexes } from './protobuf-indexes.ts'
+import { type Schema, schemasIn, type SchemaSource } from './schemas.ts'
+import { findSchemasPartition, schemasBeside, schemasInTopic } from './schemas-topic.ts'
+import type { Decoder, DecoderFactory } from './source.ts'
+
+export interface DecoderOptions {
+  /** A file, a directory of schemas by id, or a directory with a registry's topic. For Protobuf `#Message` may follow a file. */
+  readonly schema: string | undefined
+  readonly registry: string | undefined
+  readonly onNote?: ((text: string) => void) | undefined
+}
+
+/** Decodes a key or value that is written with one schema. */
+type Decode = (framed: FramedBytes, whole: Buffer) => unknown
+type Compile = (schema: Schema) => Promise<Decode>
+
+/**
+ * The decoders of Avro or Protobuf. Schemas come from the path that is given, or else from the registry, or else from the topic
+ * `_schemas` in the log directory of each partition. Throws InvalidArgumentError for a schema that is missing or cannot be used.
+ */
+export async function schemaDecoders(
+  format: 'avro' | 'protobuf',
+  { schema, registry, onNote }: DecoderOptions,
+): Promise<DecoderFactory> {
+  const [path, message] = format === 'protobuf' ? (schema?.split('#') ?? []) : [schema]
+  const compile: Compile = (found) => {
+    if (found.type !== undefined && found.type !== format.toUpperCase()) {
+      throw new InvalidInputError(`its schema is ${found.type}, and the decoder is ${format}`)
+    }
+    return format === 'avro' ? avro(found) : protobuf(found, message, onNote)
+  }
+  const ofTopic = new Map<string, Decoder>()
+  const inTopic = (fs: FileSystem, dir: string): Decoder => {
+    const decoder =
+      ofTopic.get(dir) ?? decoderWith(schemasInTopic(fs, shownOn(fs, dir), onNote), compile)
+    ofTopic.set(dir, decoder)
+    return decoder
+  }
+  let decoder: Decoder | undefined
+  if (path !== undefined) {
+    refuseStore(path)
+    const source = schemasIn(path, onNote)
+    if (!statSync(path).isDirectory()) decoder = await decoderOfFile(path, source, compile)
+    else {
+      const partition = findSchemasPartition(path)
+      decoder =
+        partition === undefined ? decoderWith(source, compile) : inTopic(diskFileSystem, partition)
+    }
+  } else if (registry !== undefined) {
+    decoder = decoderWith((await import('./registry.ts')).schemasAt(registry, { onNote }), compile)
+  }
+  return ({ folder }) => {
+    if (decoder !== undefined) return decoder
+    const partition = folder && schemasBeside(folder)
+    if (folder !== undefined && partition !== undefined) return inTopic(folder.fs, partition)
+    throw new InvalidArgumentError(`the decoder ${format} needs a schema`, {
+      hint: `give --value-schema or --key-schema with a file or a directory, or --schema-registry URL; a log directory that holds ${SCHEMAS_PARTITION} needs neither`,
+    })
+  }
+}
+
+async function avro(schema: Schema): Promise<Decode> {
+  const decode = await avroDecoder(schema)
+  return ({ bytes, schema: id }) => decode(bytes, id !== undefined)
+}
+
+async function protobuf(
+  schema: Schema,
+  message: string | undefined,
+  onNote: DecoderOptions['onNote'],
+): Promise<Decode> {
+  const decode = await protobufDecoder(schema, message, onNote)
+  return ({ bytes, schema: id, indexes }, whole) => {
+    if (id === undefined) return decode(bytes, [0])
+    const isInHeader = bytes === whole
+    // A header may end after the id.
+    const { path, length } =
+      isInHeader && indexes.length === 0 ? { path: [0], length: 0 } : readIndexes(indexes)
+    return decode(isInHeader ? bytes : bytes.subarray(length), path)
+  }
+}
+
+/** Compiles the schema of each id once. Failures are kept too, so that a registry is not asked again for each record. */
+function decoderWith(source: SchemaSource, compile: Compile): Decoder {
+  const compiled = new Map<string, Decode | Promise<Decode>>()
+  const load = async (key: string, id: string | undefined, subject: string): Promise<Decode> => {
+    const decode = await compile(await source(id, subject))
+    // Later records need not wait.
+    compiled.set(key, decode)
+    return decode
+  }
+  // Most records have the schema of the one before, and need no key for the map.
+  let last: { id: string | undefined; topic: string; part: string; decode: Decode } | undefined
+  return (bytes, { headers, part, topic }) => {
+    const framed = unframe(bytes, headers, part)
+    const id = framed.schema
+    if (last?.topic === topic && last.id === id && last.part === part)
+      return last.decode(framed, bytes)
+    const subject = `${topic}-${part}`
+    const key = `${id} ${subject}`
+    let decode = compiled.get(key)
+    if (decode === undefined) compiled.set(key, (decode = load(key, id, subject)))
+    if (!(decode instanceof Promise)) last = { id, topic, part, decode }
+    return decode instanceof Promise
+      ? decode.then((each) => each(framed, bytes))
+      : decode(framed, bytes)
+  }
+}
+
+/** One schema for all records, which may be written with or without an id. It is compiled now, so that a mistake in it is not blamed on them. */
+async function decoderOfFile(
+  file: string,
+  source: SchemaSource,
+  compile: Compile,
+): Promise<Decoder> {
+  let decode: Decode
+  try {
+    decode = await compile(await source(undefined, ''))
+  } catch (cause) {
+    throwIfMachineFailure(cause)
+    throw new InvalidArgumentError(`${file} cannot be used as a schema: ${messageOf(cause)}`, {
+      file,
+      cause,
+    })
+  }
+  return (bytes, { headers, part }) => {
+    const framed = unframe(bytes, headers, part)
+    if (framed.schema === undefined || framed.bytes === bytes) return decode(framed, bytes)
+    // Bytes without an id may begin like one. Many begin with the 1 that announces a GUID, and few records have a GUID there.
+    const bare = { schema: undefined, bytes, indexes: bytes }
+    const likely = isGuid(framed.schema) ? bare : framed
+    try {
+      return decode(likely, bytes)
+    } catch (error) {
+      throwIfMachineFailure(error)
+      try {
+        return decode(likely === bare ? framed : bare, bytes)
+      } catch {
+        throw error
+      }
+    }
+  }
+}

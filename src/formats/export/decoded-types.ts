@@ -1,0 +1,53 @@
+import { LETTER_N } from '../../base/text/json-scan.ts'
+import { type ColumnType, TypedValue, typeOfValue, unifiedType } from '../decode/column-type.ts'
+import { JsonValue } from '../decode/json-text.ts'
+import { typeWithJson } from '../decode/json-type.ts'
+import type { RecordView } from '../../sources/read/record-view.ts'
+
+export type Part = 'key' | 'value'
+
+/** The types of decoded keys and values. */
+export interface DecodedTypes {
+  readonly key: ColumnType
+  readonly value: ColumnType
+  /** Of these some could not be decoded: their bytes have a column. */
+  readonly undecoded: readonly Part[]
+  /** They are those of the first records only. */
+  readonly isGuess?: boolean
+}
+
+export const NO_TYPES: DecodedTypes = {
+  key: { kind: 'null' },
+  value: { kind: 'null' },
+  undecoded: [],
+}
+
+/** A null of Avro is no longer than this, with the id of its schema. */
+const MAX_NULL_BYTES = 24
+
+/** Whether a key or value is there, but its typed column is null. That includes a decoded `null`, which is no tombstone. */
+export function isUndecoded(view: RecordView, part: Part): boolean {
+  const { length } = view[part]
+  const decoded = view.record?.decoded?.[part] ?? null
+  if (decoded instanceof JsonValue) return decoded.source[decoded.start] === LETTER_N
+  if (decoded instanceof TypedValue) return length <= MAX_NULL_BYTES && decoded.value === null
+  return length >= 0 && decoded === null
+}
+
+/** The type that takes the values of `known`, and what a decoder has returned. */
+export function typeWith(known: ColumnType, decoded: unknown): ColumnType {
+  return decoded instanceof JsonValue
+    ? typeWithJson(known, decoded.source, decoded.start, decoded.end)
+    : unifiedType(known, typeOfValue(decoded))
+}
+
+/** The types that take a record's key or value too. */
+export function typesWith(known: DecodedTypes, view: RecordView, part: Part): DecodedTypes {
+  if (view.context.isControl) return known
+  if (isUndecoded(view, part))
+    return known.undecoded.includes(part)
+      ? known
+      : { ...known, undecoded: [...known.undecoded, part] }
+  const type = typeWith(known[part], view.record?.decoded?.[part])
+  return type === known[part] ? known : { ...known, [part]: type }
+}

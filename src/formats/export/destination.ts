@@ -1,0 +1,198 @@
+import { existsSync } from 'node:fs'
+import { gzipSync } from 'node:zlib'
+import { unlessAborted } from '../../base/concurrency/unless-aborted.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import type { RecordSource } from '../../sources/read/record-source.ts'
+import { csvHeader, csvWriter, type CsvOptions, type Delimiter } from './csv.ts'
+import { ExportFile } from './file.ts'
+import { jsonListWriter, ndjsonWriter } from './ndjson.ts'
+import { exportParquet } from './parquet-passes.ts'
+import type { ParquetOptions } from './parquet.ts'
+import { ExportedRows } from './exported-rows.ts'
+import { resumedSources } from './resume.ts'
+import type { ExportWriter } from './row.ts'
+import {
+  exportRecords,
+  type ExportedPartition,
+  type ExportOptions,
+  type ExportOutcome,
+  type ExportSelection,
+} from './run.ts'
+
+export const EXPORT_FORMATS = ['parquet', 'csv', 'tsv', 'json', 'ndjson'] as const
+
+export type ExportFormat = (typeof EXPORT_FORMATS)[number]
+
+export interface ExportFileOptions extends ExportSelection, CsvOptions {
+  readonly path: string
+  readonly format: ExportFormat
+  readonly resume: boolean
+  readonly force: boolean
+  readonly parquet: ParquetOptions
+}
+
+/** What an export to a file did. */
+export interface ExportResult {
+  readonly file: string
+  readonly format: ExportFormat
+  readonly bytes: number
+  /** Written by this run. */
+  readonly records: number
+  readonly partitions: readonly ExportedPartition[]
+  /** Those of transactions that were aborted or are open; null if some may be, but a cluster does not say. */
+  readonly uncommittedRecords: number | null
+  /** Present if the signal ended it: the records are in `FILE.partial`. */
+  readonly interrupted?: true
+}
+
+const DELIMITERS: Partial<Record<ExportFormat, Delimiter>> = { csv: ',', tsv: '\t' }
+
+/** Formats whose file is nothing without its end. */
+const NOT_RESUMABLE: Partial<Record<ExportFormat, string>> = {
+  parquet: 'Parquet, whose contents are at its end',
+  json: 'a JSON list, which needs its end',
+}
+
+const GZIP_SUFFIX = '.gz'
+
+/** Whether a file is compressed as a whole, by its name. */
+function isGzip(path: string): boolean {
+  return path.toLowerCase().endsWith(GZIP_SUFFIX)
+}
+
+/** The format that the name of a file ends with; ndjson without a name. Throws InvalidArgumentError for any other name. */
+export function formatOfOutput(path: string | undefined): ExportFormat {
+  if (path === undefined) return 'ndjson'
+  const plain = isGzip(path) ? path.slice(0, -GZIP_SUFFIX.length) : path
+  const extension = plain.slice(plain.lastIndexOf('.') + 1).toLowerCase()
+  const format = EXPORT_FORMATS.find((name) => name === extension)
+  if (format !== undefined) return format
+  if (extension === 'jsonl') return 'ndjson'
+  throw new InvalidArgumentError(`the format does not follow from the name ${path}`, {
+    hint: 'give --format',
+  })
+}
+
+/**
+ * Exports to a file, which is `FILE.partial` until it is complete. After an error or the signal that stays if records are in
+ * it, to continue with `resume`; but the pieces of a Parquet file or a JSON list, which need their end, are removed.
+ *
+ * Throws InvalidArgumentError for a file that exists and is neither to be resumed nor to be overwritten, and what
+ * {@link exportRecords} throws.
+ */
+export async function exportToFile(
+  sources: readonly RecordSource[],
+  options: ExportFileOptions,
+): Promise<ExportResult> {
+  const { path, format, resume, isLabelled, onNote } = options
+  if (isGzip(path) && (resume || format === 'parquet')) {
+    throw new InvalidArgumentError(
+      resume
+        ? '--resume does not work with .gz'
+        : 'a Parquet file is compressed inside, not as .gz',
+    )
+  }
+  const reason = NOT_RESUMABLE[format]
+  if (resume && reason !== undefined) {
+    throw new InvalidArgumentError(`--resume does not work with ${reason}`, {
+      hint: '--force starts again; csv, tsv and ndjson can be resumed',
+    })
+  }
+  const delimiter = DELIMITERS[format]
+  const headerBytes = delimiter === undefined ? 0 : csvHeader(isLabelled, delimiter).length
+  const isResumable = reason === undefined && !isGzip(path)
+  const file = ExportFile.open(path, { ...options, isResumable })
+  let writtenBytes = 0
+  const write = (bytes: Uint8Array): boolean => {
+    // Streams one after the other are one stream to every program.
+    if (bytes.length > 0) file.write(isGzip(path) ? gzipSync(bytes) : bytes)
+    writtenBytes += bytes.length
+    return true
+  }
+  try {
+    const { partitions, isComplete, uncommittedRecords, lastName }: FileOutcome = await (format ===
+    'parquet'
+      ? exportParquet(sources, file, options)
+      : exportText(sources, file, { ...options, format, write }))
+    const records = partitions.reduce((sum, each) => sum + each.records, 0)
+    // As in earlier releases, the partitions that the file had finished are not listed, unless they have new records.
+    const resumedAt = partitions.findIndex(({ partition }) => partition === lastName)
+    const listed = partitions.filter((each, index) => index >= resumedAt || each.records > 0)
+    const exported = { records, partitions: listed, uncommittedRecords }
+    const result = { file: path, format, bytes: file.size, ...exported }
+    if (!isComplete) return { ...result, interrupted: true }
+    file.commit()
+    return result
+  } finally {
+    if (!file.isClosed) {
+      const hasRecords = writtenBytes > headerBytes
+      if (reason !== undefined || (file.isNew && !hasRecords)) file.discard()
+      else if (hasRecords) onNote(keptText(file), false)
+      file.close()
+    }
+  }
+}
+
+function keptText({ partialPath }: ExportFile): string {
+  return `${partialPath} holds what was exported; --resume continues after its last record, --force starts again`
+}
+
+/** Exports to a stream. Throws InvalidArgumentError for Parquet, whose file is written in pieces. */
+export async function exportToStream(
+  sources: readonly RecordSource[],
+  options: ExportSelection &
+    CsvOptions & {
+      readonly format: ExportFormat
+      /** Takes the bytes; false if the reader has gone. */
+      readonly write: (bytes: Uint8Array) => boolean | Promise<boolean>
+    },
+): Promise<ExportOutcome> {
+  const { format } = options
+  if (format === 'parquet') throw new InvalidArgumentError('--format parquet needs --output')
+  const writer = writerFor(format, options)
+  return exportRecords(sources, { ...options, writer })
+}
+
+interface FileOutcome extends ExportOutcome {
+  /** The partition with which a continued file ends. */
+  readonly lastName?: string | undefined
+}
+
+async function exportText(
+  sources: readonly RecordSource[],
+  file: ExportFile,
+  options: ExportFileOptions &
+    Pick<ExportOptions, 'write'> & { readonly format: Exclude<ExportFormat, 'parquet'> },
+): Promise<FileOutcome> {
+  const { format, isLabelled, signal } = options
+  const writer = writerFor(format, options)
+  if (!options.resume) return exportRecords(sources, { ...options, writer })
+  const delimiter = DELIMITERS[format]
+  const rows = new ExportedRows(file, { delimiter, isLabelled })
+  file.cut(rows.endPosition)
+  const resuming = resumedSources(sources, rows, {
+    ...options,
+    delimiter,
+    wasComplete: existsSync(file.path),
+    newWriter: () => writerFor(format, { ...options, onNote: () => undefined }),
+  })
+  // After the signal the export ends before its first record, whatever its sources are.
+  const from = (await unlessAborted(resuming, signal)) ?? sources
+  const { hasFirstLayout, lastName } = rows
+  const continued = { ...options, writer, isContinued: file.size > 0, hasFirstLayout }
+  return { ...(await exportRecords(from, continued)), lastName }
+}
+
+function writerFor(format: Exclude<ExportFormat, 'parquet'>, options: CsvOptions): ExportWriter {
+  const { encodings } = options
+  switch (format) {
+    case 'ndjson':
+      return ndjsonWriter(encodings)
+    case 'json':
+      return jsonListWriter(encodings)
+    case 'csv':
+      return csvWriter(',', options)
+    case 'tsv':
+      return csvWriter('\t', options)
+  }
+}

@@ -1,0 +1,189 @@
+import type { SchemaElement } from 'hyparquet'
+import { asBuffer } from '../../base/bytes/views.ts'
+import { InvalidInputError } from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { parseJsonExact } from '../../base/text/exact-json.ts'
+import { hasEscapes, LETTER_T, numberAt, stringAt } from '../../base/text/json-scan.ts'
+import type { ColumnType } from '../decode/column-type.ts'
+import { jsonTextOf } from '../decode/json-text.ts'
+import { exactNumberAt } from '../decode/json-type.ts'
+import { ByteRange } from '../../sources/read/record-view.ts'
+import type { LeafColumn } from './parquet-column.ts'
+
+/** The most digits that readers take for a number. */
+const MAX_PRECISION = 38
+
+/** What a type is in Parquet, and how a value that is not null gets into its column. */
+export interface LeafType {
+  readonly element: Omit<SchemaElement, 'name'>
+  readonly add: (to: LeafColumn, value: unknown, repetition: number) => void
+  /** Takes the value from checked JSON. Only the types that JSON can have need it. */
+  readonly addJson?: (
+    to: LeafColumn,
+    bytes: Buffer,
+    start: number,
+    end: number,
+    repetition: number,
+  ) => void
+}
+
+const range = new ByteRange()
+
+const BOOLEAN: LeafType = {
+  element: { type: 'BOOLEAN' },
+  add: (to, value, repetition) => to.addBoolean(value === true, repetition),
+  addJson: (to, bytes, start, _, repetition) =>
+    to.addBoolean(bytes[start] === LETTER_T, repetition),
+}
+
+const INT: LeafType = {
+  element: { type: 'INT32' },
+  add: (to, value, repetition) => {
+    const integer = value as number
+    if (integer !== (integer | 0)) throw doesNotFit(integer, 'an int32')
+    to.addInt32(integer, repetition)
+  },
+}
+
+const LONG: LeafType = {
+  element: { type: 'INT64' },
+  add: (to, value, repetition) => to.addInt64(value as number | bigint, repetition),
+  addJson: (to, bytes, start, end, repetition) =>
+    to.addInt64(exactNumberAt(bytes, start, end), repetition),
+}
+
+const FLOAT: LeafType = {
+  element: { type: 'FLOAT' },
+  add: (to, value, repetition) => to.addFloat(value as number, repetition),
+}
+
+const DOUBLE: LeafType = {
+  element: { type: 'DOUBLE' },
+  add: (to, value, repetition) => to.addDouble(value as number, repetition),
+  addJson: (to, bytes, start, end, repetition) =>
+    to.addDouble(numberAt(bytes, start, end), repetition),
+}
+
+const STRING: LeafType = {
+  element: { type: 'BYTE_ARRAY', converted_type: 'UTF8' },
+  add: (to, value, repetition) => to.addText(String(value), repetition),
+  addJson: (to, bytes, start, end, repetition) => {
+    if (hasEscapes(bytes, start, end)) to.addText(stringAt(bytes, start, end), repetition)
+    else to.addBytes(range.set(bytes, start + 1, end - start - 2), repetition)
+  },
+}
+
+const BYTES: LeafType = {
+  element: { type: 'BYTE_ARRAY' },
+  add: (to, value, repetition) =>
+    to.addBytes(ByteRange.of(asBuffer(value as Uint8Array)), repetition),
+}
+
+const JSON_TEXT: LeafType = {
+  element: STRING.element,
+  add: (to, value, repetition) => to.addText(jsonTextOf(value), repetition),
+  addJson: (to, bytes, start, end, repetition) =>
+    to.addText(normalJson(bytes.toString('utf8', start, end)), repetition),
+}
+
+/** Equal values get equal texts, except for those that are nested too deeply for the stack. */
+export function normalJson(text: string): string {
+  try {
+    return jsonTextOf(parseJsonExact(text))
+  } catch (error) {
+    throwIfMachineFailure(error)
+    if (error instanceof RangeError) return text
+    throw error
+  }
+}
+
+/** A list or a record in a single column is JSON. */
+export function leafType(type: ColumnType): LeafType {
+  switch (type.kind) {
+    case 'boolean':
+      return BOOLEAN
+    case 'int':
+      return INT
+    case 'date':
+      return { ...INT, element: { type: 'INT32', converted_type: 'DATE' } }
+    case 'integer':
+    case 'long':
+      return LONG
+    case 'ulong':
+      return { ...LONG, element: { type: 'INT64', converted_type: 'UINT_64' } }
+    case 'float':
+      return FLOAT
+    case 'double':
+      return DOUBLE
+    case 'string':
+      return STRING
+    case 'bytes':
+      return BYTES
+    case 'timestamp':
+      return timestampType(type)
+    case 'decimal':
+      return type.precision > MAX_PRECISION ? STRING : decimalType(type)
+    case 'list':
+    case 'record':
+    case 'json':
+    case 'null':
+      return JSON_TEXT
+  }
+}
+
+function timestampType({ unit, isUtc }: Extract<ColumnType, { kind: 'timestamp' }>): LeafType {
+  return {
+    element: isUtc
+      ? { type: 'INT64', converted_type: `TIMESTAMP_${unit}` }
+      : { type: 'INT64', logical_type: { type: 'TIMESTAMP', isAdjustedToUTC: false, unit } },
+    add: (to, value, repetition) =>
+      to.addInt64(timeOf(value as bigint | Date | ProtobufTimestamp), repetition),
+  }
+}
+
+interface ProtobufTimestamp {
+  readonly seconds?: bigint
+  readonly nanos?: number
+}
+
+function timeOf(time: bigint | Date | ProtobufTimestamp): bigint | number {
+  if (typeof time !== 'object') return time
+  if (time instanceof Date) {
+    if (Number.isNaN(time.getTime())) throw doesNotFit(String(time), 'a timestamp')
+    return time.getTime()
+  }
+  const { seconds = 0n, nanos = 0 } = time
+  const micros = seconds * 1_000_000n + BigInt(Math.floor(nanos / 1000))
+  if (BigInt.asIntN(64, micros) !== micros) throw doesNotFit(`of ${seconds} seconds`, 'a timestamp')
+  return micros
+}
+
+function decimalType({ precision, scale }: Extract<ColumnType, { kind: 'decimal' }>): LeafType {
+  const type_length = Math.ceil((precision * Math.log2(10) + 1) / 8)
+  return {
+    element: {
+      type: 'FIXED_LEN_BYTE_ARRAY',
+      type_length,
+      converted_type: 'DECIMAL',
+      precision,
+      scale,
+    },
+    add: (to, value, repetition) => {
+      const [whole = '', fraction = ''] = String(value).split('.')
+      const unscaled = BigInt(whole + fraction.padEnd(scale, '0'))
+      if (BigInt.asIntN(8 * type_length, unscaled) !== unscaled) {
+        throw doesNotFit(String(value), `a decimal of ${precision} digits`)
+      }
+      to.addDecimal(unscaled, repetition)
+    },
+  }
+}
+
+function doesNotFit(value: string | number, type: string): InvalidInputError {
+  return new InvalidInputError(
+    `the decoded value ${value} does not fit its column, which is ${type}`,
+    {
+      hint: '--value-as json and --key-as json export any decoded value',
+    },
+  )
+}

@@ -1,0 +1,35 @@
+import {
+  headOf,
+  writeRecordJson,
+  type Encodings,
+  type PartitionColumns,
+} from '../../sources/read/record-json.ts'
+import { textWriter, type ExportWriter } from './row.ts'
+
+/** The lines of `read --format ndjson`. */
+export function ndjsonWriter(encodings: Encodings): ExportWriter {
+  return jsonWriter(encodings, { begin: '', between: '', after: '\n', end: '' })
+}
+
+/** The same objects as one JSON list. */
+export function jsonListWriter(encodings: Encodings): ExportWriter {
+  return jsonWriter(encodings, { begin: '[\n', between: ',\n', after: '', end: '\n]\n' })
+}
+
+/** @param layout ASCII around the objects */
+function jsonWriter(
+  encodings: Encodings,
+  layout: Readonly<Record<'begin' | 'between' | 'after' | 'end', string>>,
+): ExportWriter {
+  let last: { readonly from: PartitionColumns | undefined; readonly head: Buffer } | undefined
+  return textWriter({
+    ...layout,
+    write: (out, view, from) => {
+      if (last !== undefined) out.ascii(layout.between)
+      if (last === undefined || last.from !== from) last = { from, head: Buffer.from(headOf(from)) }
+      out.bytes(last.head)
+      writeRecordJson(out, view, encodings)
+      out.ascii(layout.after)
+    },
+  })
+}

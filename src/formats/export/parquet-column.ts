@@ -1,0 +1,376 @@
+import type { ColumnChunk, Encoding, PageHeader, ParquetType, SchemaElement } from 'hyparquet'
+import { ByteWriter } from 'hyparquet-writer'
+import { writePageHeader } from 'hyparquet-writer/src/datapage.js'
+import { grownBuffer } from '../../base/bytes/grown-buffer.ts'
+import { asDataView } from '../../base/bytes/views.ts'
+import { compress } from '../../records/compression.ts'
+import { writeSnappyBlock } from '../../records/snappy-framing.ts'
+import type { ByteRange } from '../../sources/read/record-view.ts'
+import { Dictionary } from './parquet-dictionary.ts'
+import { Runs } from './parquet-runs.ts'
+import { Statistics } from './parquet-statistics.ts'
+
+const PAGE_BYTES = 256 * 1024
+/** Up to this many bytes a loop copies faster than a call into the runtime does. */
+const SHORT_BYTES = 64
+/** A buffer is given back if a row group has used less than this part of it, because each of many columns may be large in turn. */
+const LEAST_USE = 1 / 4
+const NOTHING = Buffer.alloc(0)
+const NO_VIEW = asDataView(NOTHING)
+const VALUE_BYTES: Partial<Record<ParquetType, number>> = {
+  INT32: 4,
+  INT64: 8,
+  FLOAT: 4,
+  DOUBLE: 8,
+}
+
+/** A buffer of this size has many values, so a view pays through which four bytes are copied at a time. */
+const VIEWED_FROM_BYTES = 4096
+const NOT_VIEWED: { readonly source: Buffer; readonly view: DataView } = {
+  source: NOTHING,
+  view: NO_VIEW,
+}
+let viewed = NOT_VIEWED
+
+const CODECS = {
+  none: { name: 'UNCOMPRESSED', pack: (page: Buffer): Buffer => page },
+  snappy: { name: 'SNAPPY', pack: writeSnappyBlock },
+  zstd: { name: 'ZSTD', pack: (page: Buffer): Buffer => compress('zstd', page) },
+} as const
+
+export interface LeafOptions {
+  readonly codec: keyof typeof CODECS
+  /** The fields of decoded values repeat and are searched, so they get a dictionary, and statistics of every type. */
+  readonly isDecoded?: boolean
+}
+
+/**
+ * A leaf of the schema, whose values go straight into its pages. The library would need an object for each value, and pass over them
+ * many times. The `repetition` of a value is 0 where it begins a row, and otherwise the depth of the list that it continues.
+ *
+ * Format: https://parquet.apache.org/docs/file-format/data-pages/
+ */
+export class LeafColumn {
+  readonly #path: string[]
+  readonly #type: ParquetType
+  readonly #valueBytes: number | undefined
+  readonly #options: LeafOptions
+  /** The definition level of a value that is present: the number of elements on its path that may be absent. */
+  readonly #present: number
+  readonly #definitions: Runs
+  readonly #repetitions: Runs
+  readonly #booleans = new Runs(1)
+  /** The values of the page in the PLAIN encoding, which is one after the other, little-endian. */
+  #values = NOTHING
+  #view = NO_VIEW
+  #length = 0
+  /** Where the last value begins. */
+  #lastAt = 0
+  /** The last values have these levels, and are not yet counted in the page. */
+  #definition = 0
+  #repetition = 0
+  #runCount = 0
+  #pages = new ByteWriter(0)
+  #page = { values: 0, rows: 0, nulls: 0 }
+  #chunk = { values: 0, bytes: 0, plainBytes: 0 }
+  #statistics = new Statistics()
+  #dictionary: Dictionary | undefined
+
+  /** @param path the elements from the column down to the leaf */
+  constructor(path: readonly SchemaElement[], options: LeafOptions) {
+    this.#path = path.map(({ name }) => name)
+    this.#type = path.at(-1)?.type ?? 'BYTE_ARRAY'
+    this.#valueBytes = path.at(-1)?.type_length ?? VALUE_BYTES[this.#type]
+    this.#options = options
+    this.#present = path.filter((each) => each.repetition_type !== 'REQUIRED').length
+    this.#definitions = new Runs(this.#present)
+    this.#repetitions = new Runs(path.filter((each) => each.repetition_type === 'REPEATED').length)
+  }
+
+  /** Adds nulls, or empty lists. @param definition how many of the elements that may be absent are there */
+  addNull(definition = 0, repetition = 0, count = 1): void {
+    this.#addLevels(definition, repetition, count)
+  }
+
+  addBoolean(value: boolean, repetition = 0): void {
+    this.#addLevels(this.#present, repetition, 1)
+    this.#booleans.add(value ? 1 : 0, 1)
+    if (this.#options.isDecoded === true) this.#statistics.addNumber(value ? 1 : 0)
+  }
+
+  addInt32(value: number, repetition = 0): void {
+    const at = this.#addValue(4, repetition)
+    this.#view.setInt32(at, value, true)
+    this.#statistics.addNumber(value)
+  }
+
+  /** A number must be a safe integer, and a bigint may be unsigned. */
+  addInt64(value: number | bigint, repetition = 0): void {
+    const at = this.#addValue(8, repetition)
+    if (typeof value === 'bigint') {
+      this.#view.setBigInt64(at, value, true)
+      this.#statistics.addBigint(value)
+    } else {
+      this.#view.setInt32(at, value, true)
+      this.#view.setInt32(at + 4, Math.floor(value / 2 ** 32), true)
+      this.#statistics.addNumber(value)
+    }
+  }
+
+  addFloat(value: number, repetition: number): void {
+    const at = this.#addValue(4, repetition)
+    this.#view.setFloat32(at, value, true)
+    this.#statistics.addNumber(value)
+  }
+
+  addDouble(value: number, repetition: number): void {
+    const at = this.#addValue(8, repetition)
+    this.#view.setFloat64(at, value, true)
+    this.#statistics.addNumber(value)
+  }
+
+  /** A decimal is the one big-endian number. */
+  addDecimal(unscaled: bigint, repetition: number): void {
+    const size = this.#valueBytes ?? 0
+    const at = this.#addValue(size, repetition)
+    const digits = BigInt.asUintN(8 * size, unscaled).toString(16)
+    this.#values.write(digits.padStart(2 * size, '0'), at, 'hex')
+    this.#statistics.addBigint(unscaled)
+  }
+
+  addText(text: string, repetition: number): void {
+    const at = this.#addByteArray(Buffer.byteLength(text), repetition)
+    this.#values.write(text, at)
+  }
+
+  /** Returns true if the bytes are null or ASCII. False proves nothing. */
+  addBytes({ source, start, length }: ByteRange, repetition = 0): boolean {
+    if (length < 0) {
+      this.addNull(this.#present - 1, repetition)
+      return true
+    }
+    const at = this.#addByteArray(length, repetition)
+    if (length <= SHORT_BYTES)
+      return (copyShort(source, start, length, this.#view, at) & 0x80808080) === 0
+    source.copy(this.#values, at, start, start + length)
+    return false
+  }
+
+  /**
+   * Adds whole rows of decoded JSON.
+   * @param levels an int32 for each value or null, with the definition level in its upper half and the repetition level below
+   * @param plain the values; a boolean takes a byte
+   */
+  addRows(levels: DataView, plain: Buffer): void {
+    for (let at = 0, end = levels.byteLength; at < end;) {
+      const start = at
+      const both = levels.getInt32(at, true)
+      do at += 4
+      while (at < end && levels.getInt32(at, true) === both)
+      this.#addLevels(both >> 16, both & 0xffff, (at - start) >> 2)
+    }
+    this.#statistics.addNumbers(this.#type, plain)
+    if (this.#type === 'BOOLEAN') for (const value of plain) this.#booleans.add(value, 1)
+    else {
+      const at = this.#reserve(plain.length)
+      this.#values.set(plain, at)
+    }
+  }
+
+  /** Adds the last value or null so many more times, to the same page. It must be a whole row. */
+  repeat(count: number): void {
+    this.#runCount += count
+    if (this.#definition < this.#present) return
+    if (this.#type === 'BOOLEAN') return this.#booleans.repeat(count)
+    const start = this.#lastAt
+    const end = this.#reserve(count * (this.#length - start))
+    for (let at = end; at < this.#length; at += at - start)
+      this.#values.copyWithin(at, start, Math.min(at, start + this.#length - at))
+  }
+
+  /** Writes the chunk of a row group, and begins again. */
+  write(file: ByteWriter): ColumnChunk {
+    this.#endPage()
+    const start = BigInt(file.offset)
+    const hasDictionary = this.#writeDictionary(file)
+    const dataStart = BigInt(file.offset)
+    file.appendBytes(this.#pages.getBytes())
+    const encodings: Encoding[] = ['PLAIN', 'RLE']
+    if (hasDictionary) encodings.push('RLE_DICTIONARY')
+    const meta_data = {
+      type: this.#type,
+      encodings,
+      path_in_schema: this.#path,
+      codec: CODECS[this.#options.codec].name,
+      num_values: BigInt(this.#chunk.values),
+      total_compressed_size: BigInt(file.offset) - start,
+      total_uncompressed_size: BigInt(this.#chunk.bytes),
+      data_page_offset: dataStart,
+      statistics: this.#statistics.of(this.#type),
+      ...(hasDictionary && { dictionary_page_offset: start }),
+    }
+    this.#beginChunk()
+    return { file_offset: start, meta_data }
+  }
+
+  #beginChunk(): void {
+    viewed = NOT_VIEWED
+    if (this.#chunk.plainBytes < LEAST_USE * this.#values.length) {
+      this.#values = NOTHING
+      this.#view = NO_VIEW
+    }
+    if (this.#pages.index < LEAST_USE * this.#pages.buffer.byteLength)
+      this.#pages = new ByteWriter(0)
+    this.#pages.index = 0
+    this.#chunk = { values: 0, bytes: 0, plainBytes: 0 }
+    this.#statistics = new Statistics()
+    this.#dictionary = undefined
+  }
+
+  #addLevels(definition: number, repetition: number, count: number): void {
+    const isSame = definition === this.#definition && repetition === this.#repetition
+    if (!isSame || this.#length >= PAGE_BYTES) this.#beginRun(definition, repetition)
+    this.#runCount += count
+  }
+
+  #beginRun(definition: number, repetition: number): void {
+    // A page begins with a row.
+    if (repetition === 0 && this.#length >= PAGE_BYTES) this.#endPage()
+    else this.#endRun()
+    this.#definition = definition
+    this.#repetition = repetition
+  }
+
+  #endRun(): void {
+    const count = this.#runCount
+    if (count === 0) return
+    this.#runCount = 0
+    this.#page.values += count
+    if (this.#repetition === 0) this.#page.rows += count
+    if (this.#definition < this.#present) this.#page.nulls += count
+    this.#definitions.add(this.#definition, count)
+    this.#repetitions.add(this.#repetition, count)
+  }
+
+  /** Returns the position for the bytes of the value. */
+  #addValue(size: number, repetition: number): number {
+    this.#addLevels(this.#present, repetition, 1)
+    return (this.#lastAt = this.#reserve(size))
+  }
+
+  #reserve(size: number): number {
+    const at = this.#length
+    if ((this.#length += size) > this.#values.length) this.#grow(at)
+    return at
+  }
+
+  #grow(usedBytes: number): void {
+    this.#values = grownBuffer(this.#values, usedBytes, this.#length)
+    this.#view = asDataView(this.#values)
+  }
+
+  #addByteArray(length: number, repetition: number): number {
+    const at = this.#addValue(4 + length, repetition)
+    this.#view.setInt32(at, length, true)
+    return at + 4
+  }
+
+  #endPage(): void {
+    this.#endRun()
+    const { values, rows, nulls } = this.#page
+    const { encoding, bytes } = this.#encodedValues()
+    const repetitions = this.#repetitions.take()
+    const definitions = this.#definitions.take()
+    this.#writePage(this.#pages, Buffer.concat([repetitions, definitions]), bytes, {
+      type: 'DATA_PAGE_V2',
+      data_page_header_v2: {
+        num_values: values,
+        num_nulls: nulls,
+        num_rows: rows,
+        encoding,
+        definition_levels_byte_length: definitions.length,
+        repetition_levels_byte_length: repetitions.length,
+        is_compressed: true,
+      },
+    })
+    this.#chunk.values += values
+    this.#chunk.plainBytes += this.#length
+    this.#statistics.nullCount += nulls
+    this.#length = 0
+    this.#page = { values: 0, rows: 0, nulls: 0 }
+  }
+
+  #encodedValues(): { readonly encoding: Encoding; readonly bytes: Buffer } {
+    if (this.#type === 'BOOLEAN')
+      return { encoding: 'RLE', bytes: withLength(this.#booleans.take()) }
+    const plain = this.#values.subarray(0, this.#length)
+    if (this.#options.isDecoded === true) {
+      const indexes = (this.#dictionary ??= new Dictionary()).encode(plain, this.#valueBytes)
+      if (indexes !== undefined) return { encoding: 'RLE_DICTIONARY', bytes: indexes }
+      if (this.#type === 'BYTE_ARRAY') this.#statistics.addByteArrays(plain)
+    }
+    return { encoding: 'PLAIN', bytes: plain }
+  }
+
+  /** Returns whether there is one. */
+  #writeDictionary(file: ByteWriter): boolean {
+    if (this.#dictionary === undefined || this.#dictionary.count === 0) return false
+    const { page, count } = this.#dictionary
+    if (this.#type === 'BYTE_ARRAY') this.#statistics.addByteArrays(page)
+    this.#writePage(file, NOTHING, page, {
+      type: 'DICTIONARY_PAGE',
+      dictionary_page_header: { num_values: count, encoding: 'PLAIN' },
+    })
+    return true
+  }
+
+  #writePage(
+    to: ByteWriter,
+    levels: Buffer,
+    values: Buffer,
+    header: Omit<PageHeader, `${string}_size`>,
+  ): void {
+    const packed = CODECS[this.#options.codec].pack(values)
+    const before = to.offset
+    writePageHeader(to, {
+      uncompressed_page_size: levels.length + values.length,
+      compressed_page_size: levels.length + packed.length,
+      ...header,
+    })
+    this.#chunk.bytes += to.offset - before + levels.length + values.length
+    to.appendBytes(levels)
+    to.appendBytes(packed)
+  }
+}
+
+/** Returns all bytes combined with OR, in any of the four bytes of the result. */
+function copyShort(
+  source: Buffer,
+  start: number,
+  length: number,
+  to: DataView,
+  at: number,
+): number {
+  let bits = 0
+  let i = 0
+  if (source.length >= VIEWED_FROM_BYTES) {
+    if (source !== viewed.source) viewed = { source, view: asDataView(source) }
+    for (const { view } = viewed; i + 4 <= length; i += 4) {
+      const word = view.getInt32(start + i, true)
+      to.setInt32(at + i, word, true)
+      bits |= word
+    }
+  }
+  for (; i < length; i++) {
+    const byte = source[start + i] ?? 0
+    to.setUint8(at + i, byte)
+    bits |= byte
+  }
+  return bits
+}
+
+function withLength(bytes: Uint8Array): Buffer {
+  const whole = Buffer.concat([Buffer.alloc(4), bytes])
+  whole.writeUInt32LE(bytes.length)
+  return whole
+}

@@ -1,0 +1,239 @@
+/**
+ * A Parquet file has its types from its beginning, but those of decoded columns follow from all records. So an export takes them from
+ * the first records, and writes the file on that guess. If a later record does not fit, the pass only learns types from there on, and
+ * one more pass writes the file again. However often the types change, only the first records are read more than twice.
+ */
+import { InvalidInputError, type KafkatsError } from '../../base/errors.ts'
+import { isDamage } from '../../sources/read/damage.ts'
+import type { PartitionColumns } from '../../sources/read/record-json.ts'
+import type { ReadEvent } from '../../sources/read/record-pass.ts'
+import { derivedSource, type RecordSource } from '../../sources/read/record-source.ts'
+import type { RecordView } from '../../sources/read/record-view.ts'
+import { type DecodedTypes, NO_TYPES, type Part, typesWith } from './decoded-types.ts'
+import type { ExportFile } from './file.ts'
+import { type ParquetOptions, parquetWriter } from './parquet.ts'
+import type { ExportWriter } from './row.ts'
+import {
+  type ExportOptions,
+  type ExportOutcome,
+  exportRecords,
+  type ExportSelection,
+} from './run.ts'
+import { partitionNameOf } from './partition-name.ts'
+import { widthNotes } from './width-notes.ts'
+
+/** The guess rests on so many records, or on fewer large ones. */
+export const SAMPLE_RECORDS = 5000
+const SAMPLE_BYTES = 8 * 1024 * 1024
+const NOTHING = Buffer.alloc(0)
+
+/** Writes the records to an empty file. Throws what {@link exportRecords} throws. */
+export async function exportParquet(
+  sources: readonly RecordSource[],
+  file: ExportFile,
+  options: ExportSelection & { readonly parquet: ParquetOptions },
+): Promise<ExportOutcome> {
+  const { parquet, isLabelled, onNote } = options
+  const writerFor = (types: DecodedTypes): Promise<ExportWriter> =>
+    parquetWriter(isLabelled, parquet, types)
+  const write = (bytes: Uint8Array): boolean => {
+    file.write(bytes)
+    return true
+  }
+  const parts = (['key', 'value'] as const).filter((part) => parquet[part] === 'decoded')
+  if (parts.length === 0)
+    return exportRecords(sources, { ...options, write, writer: await writerFor(NO_TYPES) })
+
+  const { filter, endOffset } = options.selection
+  const searched =
+    filter && endOffset !== undefined
+      ? sources.map((it) => withoutDamageAt(endOffset, it))
+      : sources
+  let pass = new TypePass(parts, NO_TYPES)
+  await pass.read(searched, { ...options, write: () => false })
+  if (pass.isSampleFull) {
+    const { types, shownBytes } = pass
+    pass = new TypePass(parts, types, await writerFor({ ...types, isGuess: true }))
+    const onProgress = (bytes: number): void => options.onProgress?.(Math.max(bytes, shownBytes))
+    await pass.read(searched, { ...options, write, onProgress })
+  }
+  for (const part of parts)
+    for (const note of widthNotes(pass.types[part], part)) onNote(note, false)
+  // Decoding comes before filters and limits, so a note may be about a record behind the last selected one, where the last pass ends.
+  if (pass.hasWritten && !(pass.hasHarmlessNotes && isNarrowed(options))) return pass.finish(onNote)
+
+  file.cut(0)
+  const told = new Set<string>()
+  const outcome = await exportRecords(
+    sources.map((source) => pass.bounded(source)),
+    {
+      ...options,
+      write,
+      writer: await writerFor(pass.types),
+      onProgress: (doneBytes) => options.onProgress?.(pass.progressWith(doneBytes)),
+      onNote: (text, isDamage) => {
+        told.add(text)
+        onNote(text, isDamage)
+      },
+    },
+  )
+  // This pass has ended at the last selected record, so only the one before knows of damage behind that.
+  pass.finish((text, isDamage) => {
+    if (isDamage && !told.has(text)) onNote(text, isDamage)
+  })
+  return outcome
+}
+
+function isNarrowed({ selection, maxRecords, maxTotal }: ExportSelection): boolean {
+  return selection.filter !== undefined || Math.min(maxRecords, maxTotal) < Infinity
+}
+
+/** Damage that begins at the end offset hides no match, and earlier releases did not fail a filtered export for it. */
+function withoutDamageAt(endOffset: bigint, source: RecordSource): RecordSource {
+  return derivedSource(source, {
+    selectsLast: source.selectsLast,
+    open: async (selection) => {
+      const pass = await source.open(selection)
+      let hasEnded = false
+      return {
+        get isDone() {
+          return hasEnded || pass.isDone
+        },
+        next: async (): Promise<ReadEvent | undefined> => {
+          const event = hasEnded ? undefined : await pass.next()
+          if (event?.kind === 'damage' || event?.kind === 'tail')
+            hasEnded = event.error.offset === endOffset
+          return hasEnded ? undefined : event
+        },
+        refresh: () => pass.refresh(),
+        close: () => pass.close(),
+      }
+    },
+  })
+}
+
+interface LastRecord {
+  readonly from: PartitionColumns | undefined
+  offset: number | bigint
+}
+
+/** One pass that learns types. It holds its notes back, because another pass may follow that has the same ones. */
+class TypePass implements ExportWriter {
+  types: DecodedTypes
+  /** The progress so far. Bytes that will be read again count half. */
+  shownBytes = 0
+  readonly #parts: readonly Part[]
+  #writer: ExportWriter | undefined
+  /** What a sample may still take. */
+  readonly #left: { records: number; bytes: number } | undefined
+  readonly #notes: [text: string, isDamage: boolean][] = []
+  /** By the name of the partition, which records lack if there is only one. */
+  readonly #lastRecords = new Map<string | undefined, LastRecord>()
+  #last: LastRecord | undefined
+  #doneBytes = 0
+  #outcome: ExportOutcome = { partitions: [], isComplete: false, uncommittedRecords: 0 }
+  #damage: KafkatsError | undefined
+
+  /** @param writer gets the records as long as they fit its types; a pass without one reads the sample */
+  constructor(parts: readonly Part[], types: DecodedTypes, writer?: ExportWriter) {
+    this.#parts = parts
+    this.types = types
+    this.#writer = writer
+    this.#left = writer ? undefined : { records: SAMPLE_RECORDS, bytes: SAMPLE_BYTES }
+  }
+
+  get isSampleFull(): boolean {
+    return this.#left !== undefined && (this.#left.records <= 0 || this.#left.bytes <= 0)
+  }
+
+  /** Whether the writer has taken all records. */
+  get hasWritten(): boolean {
+    return this.#writer !== undefined
+  }
+
+  /** Whether it has notes that are not about damage. */
+  get hasHarmlessNotes(): boolean {
+    return this.#notes.some(([, isDamage]) => !isDamage)
+  }
+
+  async read(
+    sources: readonly RecordSource[],
+    options: Omit<ExportOptions, 'writer'>,
+  ): Promise<void> {
+    try {
+      this.#outcome = await exportRecords(sources, {
+        ...options,
+        writer: this,
+        onNote: (...note) => void this.#notes.push(note),
+        onProgress: (doneBytes) => {
+          this.shownBytes += Math.floor((doneBytes - this.#doneBytes) / (this.hasWritten ? 1 : 2))
+          this.#doneBytes = doneBytes
+          options.onProgress?.(this.shownBytes)
+        },
+      })
+    } catch (error) {
+      if (!isDamage(error)) throw error
+      this.#damage = error
+    }
+  }
+
+  /** Tells the notes, and throws the damage that has ended the pass. */
+  finish(onNote: ExportSelection['onNote']): ExportOutcome {
+    for (const note of this.#notes) onNote(...note)
+    if (this.#damage !== undefined) throw this.#damage
+    return this.#outcome
+  }
+
+  /** The progress when so many bytes have been read again. */
+  progressWith(bytes: number): number {
+    return (
+      this.shownBytes + Math.round(bytes * (1 - this.shownBytes / Math.max(this.#doneBytes, 1)))
+    )
+  }
+
+  /** A source that ends where this pass did, because what is appended later may have other types. */
+  bounded(source: RecordSource): RecordSource {
+    const last = this.#lastRecords.get(source.name) ?? this.#lastRecords.get(undefined)
+    const end = BigInt(last?.offset ?? -1) + 1n
+    return derivedSource(source, {
+      selectsLast: source.selectsLast,
+      open: (selection) => {
+        const { endOffset = end } = selection
+        return source.open({ ...selection, endOffset: endOffset < end ? endOffset : end })
+      },
+    })
+  }
+
+  begin(): Uint8Array {
+    return this.#writer?.begin() ?? NOTHING
+  }
+
+  add(view: RecordView, from: PartitionColumns | undefined): ReturnType<ExportWriter['add']> {
+    if (this.#last === undefined || this.#last.from !== from) {
+      this.#last = { from, offset: -1 }
+      this.#lastRecords.set(from && partitionNameOf(from.topic, from.partition), this.#last)
+    }
+    this.#last.offset = view.offset
+    try {
+      if (this.#writer !== undefined) return this.#writer.add(view, from)
+    } catch (error) {
+      // The last pass throws it again, unless wider types take the record.
+      if (!(error instanceof InvalidInputError)) throw error
+      this.#writer = undefined
+    }
+    for (const part of this.#parts) this.types = typesWith(this.types, view, part)
+    if (this.#left === undefined) return undefined
+    this.#left.records--
+    this.#left.bytes -= view.key.length + view.value.length
+    // Nobody takes the output of a sample, so a piece ends the pass.
+    return this.isSampleFull ? [NOTHING] : undefined
+  }
+
+  flush(): Uint8Array {
+    return this.#writer?.flush() ?? NOTHING
+  }
+
+  end(): Uint8Array {
+    return this.#writer?.end() ?? NOTHING
+  }
+}

@@ -1,0 +1,102 @@
+/** The file is the only state of an incremental export: each partition continues after its last row. */
+import { groupBy } from '../../base/collections/group-by.ts'
+import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import { derivedSource, type RecordSource } from '../../sources/read/record-source.ts'
+import { type ExportedRows, UNLABELLED } from './exported-rows.ts'
+import {
+  type BegunPartition,
+  type ComparisonOptions,
+  replacedError,
+  requireSameLogs,
+} from './same-log.ts'
+
+export interface ResumeOptions extends ComparisonOptions {
+  /** An earlier run has come to its end, so it has read the partitions without rows too. */
+  readonly wasComplete: boolean
+}
+
+/**
+ * The sources, each from the first record that the file lacks. Notes the offsets that retention has deleted meanwhile.
+ *
+ * Throws InvalidArgumentError for a file of other partitions, and {@link replacedError}.
+ */
+export async function resumedSources(
+  given: readonly RecordSource[],
+  rows: ExportedRows,
+  options: ResumeOptions,
+): Promise<readonly RecordSource[]> {
+  const { path, isLabelled, wasComplete, onNote, selection } = options
+  const sources = rows.hasFirstLayout ? given.toSorted((a, b) => (a.name < b.name ? -1 : 1)) : given
+  // Several sources have one name if they are segments of a partition.
+  const byLabel = groupBy(sources, ({ name }) => (isLabelled ? name : UNLABELLED))
+  const others = [...rows.last.keys()].filter((label) => !byLabel.has(label))
+  if (others.length > 0) {
+    const text = `${path} holds records of ${namesText(others) || 'one partition'}, which ${others.length === 1 ? 'is' : 'are'} not among those to export`
+    if (others.length === rows.last.size)
+      throw new InvalidArgumentError(text, {
+        hint: 'name its topic or partition to continue it, or start again with --force instead of --resume',
+      })
+    onNote(text, false)
+  }
+
+  const starts = new Map<RecordSource, bigint | 'latest'>()
+  const begun: BegunPartition[] = []
+  const deleted: string[] = []
+  const { startAt = 'earliest', endOffset } = selection
+  const asked = startAt === 'earliest' ? 0n : startAt
+  for (const [label, parts] of byLabel) {
+    const last = rows.last.get(label)
+    const next = last === undefined ? asked : last.offset + 1n
+    if (next === 'latest' || (last === undefined && !wasComplete)) continue
+    for (const source of parts) {
+      const start = await nearestStart(source, next, options)
+      if (start < next) {
+        if (last !== undefined && source === parts.at(-1)) {
+          throw replacedError(
+            `${source.name} ends at offset ${start}, but ${path} has its offset ${last.offset}`,
+          )
+        }
+        starts.set(source, 'latest')
+        continue
+      }
+      const deletedTo = endOffset !== undefined && endOffset < start ? endOffset : start
+      if (deletedTo > next) deleted.push(`${next} to ${deletedTo - 1n} of ${source.name}`)
+      if (last !== undefined) begun.push({ source, label, last })
+      if (last !== undefined || startAt !== 'earliest') starts.set(source, start)
+      break
+    }
+  }
+  await requireSameLogs(begun, rows, options)
+  if (deleted.length > 0) {
+    onNote(
+      `the offsets ${namesText(deleted)} are not in the log, and ${path} may lack records that they had; the export continues after them. To miss none, export more often or raise the topic's retention`,
+      false,
+    )
+  }
+  return sources.map((source) => {
+    const start = starts.get(source)
+    if (start === undefined) return source
+    return derivedSource(source, { open: (own) => source.open({ ...own, startAt: start }) })
+  })
+}
+
+/** An offset, moved into log start .. log end. */
+async function nearestStart(
+  source: RecordSource,
+  offset: bigint,
+  { selection: { startAt, corrects } }: ResumeOptions,
+): Promise<bigint> {
+  try {
+    const pass = await source.open({ startAt: offset, corrects })
+    pass.close()
+    return offset
+  } catch (error) {
+    if (!(error instanceof OffsetOutOfRangeError)) throw error
+    const { nearestOffset = offset } = error
+    // Records that are only in remote storage still exist, so only `--offset` passes over them.
+    const isPassed =
+      nearestOffset >= offset && typeof startAt === 'bigint' && startAt > nearestOffset
+    return isPassed ? startAt : nearestOffset
+  }
+}

@@ -1,0 +1,81 @@
+import { TextBuffer } from '../../base/text/text-buffer.ts'
+import type { PartitionColumns } from '../../sources/read/record-json.ts'
+import type { RecordView } from '../../sources/read/record-view.ts'
+
+/** The columns of an exported table, in order; the fields of a record as JSON. docs/export.md documents their types. */
+export const COLUMNS = [
+  'topic',
+  'partition',
+  'offset',
+  'timestamp',
+  'timestampType',
+  'key',
+  'value',
+  'headers',
+  'partitionLeaderEpoch',
+  'producerId',
+  'producerEpoch',
+  'sequence',
+  'isTransactional',
+  'isControl',
+  'controlType',
+] as const
+
+/** The further columns of Parquet for what could not be decoded. */
+export const UNDECODED = { key: 'undecodedKey', value: 'undecodedValue' } as const
+
+export type Column = (typeof COLUMNS)[number]
+
+/** @param hasLabel whether records name their partition: `topic` and `partition` are present then */
+export function columnsOf(hasLabel: boolean): readonly Column[] {
+  return hasLabel ? COLUMNS : COLUMNS.slice(2)
+}
+
+/** Turns selected records into the bytes of a file. */
+export interface ExportWriter {
+  /** The beginning of the file. */
+  begin(): Uint8Array
+  /**
+   * Takes one record. Returns the pieces of what has been collected when it is enough, each valid until the next one or the next call.
+   *
+   * @param from its partition, if records name it
+   */
+  add(
+    view: RecordView,
+    from: PartitionColumns | undefined,
+  ): Iterable<string | Uint8Array> | undefined
+  /** What waits. */
+  flush(): Uint8Array
+  /** The end of the file, after what {@link flush} returned. */
+  end(): Uint8Array
+}
+
+/** Bytes that come together before they are written. */
+const CHUNK_BYTES = 256 * 1024
+const NOTHING = Buffer.alloc(0)
+
+/** The writer of a format of text, from what it writes for a record and around all of them. */
+export function textWriter(format: {
+  readonly begin: string
+  readonly write: (out: TextBuffer, view: RecordView, from: PartitionColumns | undefined) => void
+  readonly end?: string
+}): ExportWriter {
+  const out = new TextBuffer()
+  let isTaken = false
+  return {
+    begin: () => Buffer.from(format.begin),
+    add: (view, from) => {
+      if (isTaken) out.clear()
+      format.write(out, view, from)
+      // Large text is not kept: it may be in memory that the next batch uses again.
+      isTaken = out.length >= CHUNK_BYTES || out.hasLarge
+      return isTaken ? out.parts() : undefined
+    },
+    flush: () => {
+      if (isTaken) return NOTHING
+      isTaken = true
+      return out.view()
+    },
+    end: () => Buffer.from(format.end ?? ''),
+  }
+}

@@ -1,0 +1,249 @@
+import { unlessAborted } from '../../base/concurrency/unless-aborted.ts'
+import { consume } from '../../sources/read/consume.ts'
+import { type PartitionColumns, partitionColumnsOf } from '../../sources/read/record-json.ts'
+import type { SelectedBatch } from '../../sources/read/record-pass.ts'
+import { openSelected } from '../../sources/read/last-matches.ts'
+import { mergedSource, type MergeOrder } from '../../sources/read/merge.ts'
+import type { RecordSource, SourceSelection } from '../../sources/read/record-source.ts'
+import type { ExportWriter } from './row.ts'
+import type { NextView, RecordContext, RecordView } from '../../sources/read/record-view.ts'
+import type { IsCommitted, RecordWindow } from '../../sources/read/record-window.ts'
+import { viewsOf } from '../../sources/read/selected-records.ts'
+
+/** What was exported of a partition. */
+export interface ExportedPartition {
+  readonly partition: string
+  readonly firstOffset: bigint | null
+  /** Included. */
+  readonly lastOffset: bigint | null
+  readonly records: number
+}
+
+/** Which records to export, and callbacks for the course of it. */
+export interface ExportSelection {
+  readonly selection: SourceSelection
+  /** Each record names its partition, as it does unless one partition was asked for. */
+  readonly isLabelled: boolean
+  /** Puts the records of several partitions in one order; by default one partition follows the other. */
+  readonly merge?: MergeOrder | undefined
+  /** Of each partition, or of the merged ones. */
+  readonly maxRecords: number
+  /** Of all partitions together. */
+  readonly maxTotal: number
+  readonly skipDamaged: boolean
+  /** Called with what was left out, and for a log that ends inside a batch that is being written. */
+  readonly onNote: (text: string, isDamage: boolean) => void
+  /** Called with the bytes of the batches that are done. */
+  readonly onProgress?: ((doneBytes: number) => void) | undefined
+  /** Ends the export after the batches at hand, and does not wait for another. */
+  readonly signal?: AbortSignal | undefined
+  /** Handles signals and streams. */
+  readonly yieldToEventLoop: () => Promise<void> | undefined
+}
+
+export interface ExportOptions extends ExportSelection {
+  readonly writer: ExportWriter
+  /** Takes the bytes of the file; false if its reader has gone. */
+  readonly write: (bytes: Uint8Array) => boolean | Promise<boolean>
+  /** The beginning of the file has been written. */
+  readonly isContinued?: boolean | undefined
+  /** One field names a record's partition, as in the first release. */
+  readonly hasFirstLayout?: boolean | undefined
+}
+
+export interface ExportOutcome {
+  readonly partitions: readonly ExportedPartition[]
+  /** False if the signal or the reader of the output ended it. */
+  readonly isComplete: boolean
+  /** Records of transactions that were aborted or are open; null if some may be, but the source does not know. */
+  readonly uncommittedRecords: number | null
+}
+
+/** Writes the records of partitions in turn. Throws the first damage unless that is to be skipped. */
+export async function exportRecords(
+  sources: readonly RecordSource[],
+  options: ExportOptions,
+): Promise<ExportOutcome> {
+  const { writer, write, selection } = options
+  if (options.isContinued !== true) await write(writer.begin())
+  const partitions: ExportedPartition[] = []
+  const progress: Progress = { doneBytes: 0, records: 0, uncommittedRecords: 0 }
+  const { merge } = options
+  const inOrder =
+    sources.length > 1 && merge !== undefined ? [mergedSource(sources, merge)] : sources
+  for (const source of inOrder) {
+    const names = inOrder === sources ? [source.name] : sources.map(({ name }) => name)
+    const maxRecords = Math.min(options.maxRecords, options.maxTotal - progress.records)
+    const run = new PartitionExport(source, { ...options, maxRecords }, names, progress)
+    let isComplete: boolean
+    try {
+      isComplete = await run.readAll(selection)
+    } finally {
+      // What comes before damage is in the file, too.
+      await write(writer.flush())
+    }
+    partitions.push(...run.totals)
+    const { uncommittedRecords } = progress
+    if (!isComplete) return { partitions, isComplete, uncommittedRecords }
+  }
+  await write(writer.end())
+  return { partitions, isComplete: true, uncommittedRecords: progress.uncommittedRecords }
+}
+
+/** What all partitions have given so far. */
+interface Progress {
+  doneBytes: number
+  records: number
+  uncommittedRecords: number | null
+}
+
+/** What a partition has given so far. */
+interface Tally {
+  records: number
+  firstOffset: bigint | null
+  lastOffset: bigint | null
+}
+
+/** The records of a batch or a window. */
+interface Taken {
+  readonly next: NextView
+  readonly sizeInBytes: number
+  readonly isCommitted: IsCommitted | undefined
+}
+
+class PartitionExport {
+  readonly #source: RecordSource
+  readonly #options: ExportOptions
+  readonly #progress: Progress
+  readonly #tallies = new Map<string, Tally>()
+  #records = 0
+
+  /** @param names of the partitions that the source has */
+  constructor(
+    source: RecordSource,
+    options: ExportOptions,
+    names: readonly string[],
+    progress: Progress,
+  ) {
+    this.#source = source
+    this.#options = options
+    this.#progress = progress
+    for (const name of names) this.#tally(name)
+  }
+
+  #tally(name: string): Tally {
+    let tally = this.#tallies.get(name)
+    if (tally === undefined) {
+      tally = { records: 0, firstOffset: null, lastOffset: null }
+      this.#tallies.set(name, tally)
+    }
+    return tally
+  }
+
+  get totals(): ExportedPartition[] {
+    return [...this.#tallies].map(([partition, { firstOffset, lastOffset, records }]) => ({
+      partition,
+      firstOffset,
+      lastOffset,
+      records,
+    }))
+  }
+
+  /** False if the signal or the reader of the output ended it. */
+  async readAll(selection: SourceSelection): Promise<boolean> {
+    const { skipDamaged, onNote, yieldToEventLoop, maxRecords, signal } = this.#options
+    if (maxRecords === 0) return true
+    const opening = openSelected(this.#source, selection)
+    const pass = await unlessAborted(opening, signal)
+    if (pass === undefined) {
+      opening.then((late) => late.close()).catch(() => undefined)
+      return false
+    }
+    try {
+      const take = (selected: SelectedBatch): Promise<boolean> => {
+        const { batch, isCommitted, source } = selected
+        return this.#take(
+          { next: viewsOf(selected), sizeInBytes: batch.sizeInBytes, isCommitted },
+          source?.name,
+        )
+      }
+      const takeWindow = (window: RecordWindow): Promise<boolean> => this.#take(window)
+      const onPassed = (bytes: number): boolean => {
+        this.#progressBy(bytes)
+        return signal?.aborted !== true
+      }
+      const options = { skipDamaged, take, takeWindow, onPassed, onNote, signal, yieldToEventLoop }
+      const end = await consume(pass, this.#source, options)
+      return end !== 'stopped' || this.#records >= maxRecords
+    } finally {
+      pass.close()
+    }
+  }
+
+  #progressBy(bytes: number): void {
+    this.#options.onProgress?.((this.#progress.doneBytes += bytes))
+  }
+
+  #isCommitted(view: RecordView, isCommitted: IsCommitted | undefined): boolean {
+    if (isCommitted === undefined) this.#progress.uncommittedRecords = null
+    return isCommitted?.(view) === true
+  }
+
+  #columnsOf(name: string): PartitionColumns | undefined {
+    const { isLabelled, hasFirstLayout } = this.#options
+    if (hasFirstLayout === true) return { partition: name }
+    return isLabelled ? partitionColumnsOf(name) : undefined
+  }
+
+  async #take(
+    { next, sizeInBytes, isCommitted }: Taken,
+    name = this.#source.name,
+  ): Promise<boolean> {
+    const { writer, maxRecords, signal } = this.#options
+    const from = this.#columnsOf(name)
+    const tally = this.#tally(name)
+    const before = this.#records
+    let lastOffset: number | bigint | undefined
+    let context: RecordContext | undefined
+    let isUncommitted = false
+    let uncommitted = 0
+    let isRead = true
+    try {
+      while (isRead && this.#records < maxRecords) {
+        const view = next()
+        if (view === undefined) break
+        const pieces = writer.add(view, from)
+        this.#records++
+        if (view.context.isTransactional && !view.context.isControl) {
+          // A marker takes an offset, so a producer's next offset is in the same transaction.
+          const isSame = view.context === context && view.offset === Number(lastOffset) + 1
+          if (!isSame) isUncommitted = !this.#isCommitted(view, isCommitted)
+          if (isUncommitted) uncommitted++
+        }
+        context = view.context
+        lastOffset = view.offset
+        tally.firstOffset ??= BigInt(lastOffset)
+        if (pieces !== undefined) isRead = await this.#write(pieces)
+      }
+    } finally {
+      // Records before damage count, too.
+      const count = this.#records - before
+      const progress = this.#progress
+      tally.records += count
+      progress.records += count
+      if (lastOffset !== undefined) tally.lastOffset = BigInt(lastOffset)
+      if (progress.uncommittedRecords !== null) progress.uncommittedRecords += uncommitted
+    }
+    this.#progressBy(sizeInBytes)
+    return isRead && this.#records < maxRecords && signal?.aborted !== true
+  }
+
+  /** False if the reader of the output has gone. */
+  async #write(pieces: Iterable<string | Uint8Array>): Promise<boolean> {
+    for (const piece of pieces) {
+      const bytes = typeof piece === 'string' ? Buffer.from(piece) : piece
+      if (!(await this.#options.write(bytes))) return false
+    }
+    return true
+  }
+}

@@ -1,0 +1,118 @@
+/** An export has no topic id, so its records are the evidence that a partition is still the one that was exported. */
+import { mapInChunks } from '../../base/concurrency/map-in-chunks.ts'
+import { OffsetOutOfRangeError } from '../../base/errors.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import type { RecordSource, SourceSelection } from '../../sources/read/record-source.ts'
+import {
+  type ExportedRow,
+  type ExportedRows,
+  MAX_COMPARED_BYTES,
+  parseRow,
+  type RowLayout,
+} from './exported-rows.ts'
+import type { ExportWriter } from './row.ts'
+import { exportRecords, type ExportSelection } from './run.ts'
+
+export interface ComparisonOptions extends ExportSelection, RowLayout {
+  readonly path: string
+  /** Makes a writer of the file's format that notes nothing. */
+  readonly newWriter: () => ExportWriter
+}
+
+/** A partition of which the file has rows. */
+export interface BegunPartition {
+  readonly source: RecordSource
+  /** Its name in the file. */
+  readonly label: string
+  readonly last: ExportedRow
+}
+
+/**
+ * Compares the last row of each partition with the record at its offset. Where compaction has removed that record, the one before it
+ * takes its place. Throws {@link replacedError} for another record, and notes differences that other flags could explain.
+ */
+export async function requireSameLogs(
+  partitions: readonly BegunPartition[],
+  rows: ExportedRows,
+  options: ComparisonOptions,
+): Promise<void> {
+  const found = await mapInChunks(partitions, async (each) => {
+    options.signal?.throwIfAborted()
+    const record = await recordUpTo(each.source, each.last.offset, options)
+    return record === undefined ? [] : [{ ...each, record }]
+  })
+  options.signal?.throwIfAborted()
+  const compacted = found.flat().filter(({ record, last }) => record.offset !== last.offset)
+  const earlier = rows.find(new Map(compacted.map(({ label, record }) => [label, record.offset])))
+  const doubtful: string[] = []
+  for (const { source, label, last, record } of found.flat()) {
+    const row = record.offset === last.offset ? last : earlier.get(label)
+    if (row === undefined) {
+      if (record.timestamp > last.timestamp) doubtful.push(source.name)
+      continue
+    }
+    const differs = (field: keyof ExportedRow): boolean =>
+      row[field] !== undefined && record[field] !== undefined && row[field] !== record[field]
+    // A copy of the topic changes only the origin, and another encoding only the content.
+    if (differs('timestamp') || (differs('content') && differs('origin'))) {
+      throw replacedError(
+        `${source.name} has another record at offset ${row.offset} than ${options.path}`,
+      )
+    }
+    if (differs('content')) doubtful.push(source.name)
+  }
+  if (doubtful.length === 0) return
+  options.onNote(
+    `the earlier records of ${namesText(doubtful)} are not as in ${options.path}; unless it was written with other filters, encodings or decoders, the topic was replaced, and only an export to a new file has all its records`,
+    false,
+  )
+}
+
+export function replacedError(evidence: string): OffsetOutOfRangeError {
+  return new OffsetOutOfRangeError(
+    `${evidence}, so its topic was replaced or its log truncated; nothing was added`,
+    {
+      hint: 'give --output a new name, or rename the file, to keep it and export all records again',
+    },
+  )
+}
+
+/** The last record that is not after an offset; undefined if the log begins later. */
+async function recordUpTo(
+  source: RecordSource,
+  offset: bigint,
+  options: ComparisonOptions,
+): Promise<ExportedRow | undefined> {
+  const endOffset = offset + 1n
+  try {
+    return (
+      (await firstRow(source, { startAt: offset, endOffset, control: true }, options)) ??
+      (await firstRow(source, { last: 1, endOffset }, options))
+    )
+  } catch (error) {
+    if (error instanceof OffsetOutOfRangeError) return undefined
+    throw error
+  }
+}
+
+async function firstRow(
+  source: RecordSource,
+  range: SourceSelection,
+  options: ComparisonOptions,
+): Promise<ExportedRow | undefined> {
+  const { yieldToEventLoop, selection } = options
+  const pieces: Buffer[] = []
+  let size = 0
+  await exportRecords([source], {
+    selection: { ...range, maxDecompressedBytes: selection.maxDecompressedBytes },
+    ...{ isLabelled: false, isContinued: true, maxRecords: 1, maxTotal: 1, yieldToEventLoop },
+    // Damage among the records that the file has already is no reason to stop.
+    ...{ skipDamaged: true, onNote: () => undefined },
+    writer: options.newWriter(),
+    write: (bytes) => {
+      pieces.push(Buffer.from(bytes))
+      return (size += bytes.length) < MAX_COMPARED_BYTES
+    },
+  })
+  return parseRow(Buffer.concat(pieces), options)
+}

@@ -1,0 +1,135 @@
+import type { Views } from '../../base/bytes/views.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import type { Headers, InputRecord, InputTable } from '../../records/input-table.ts'
+import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
+import { decodeBytes } from './encoding.ts'
+import { atLine, NO_HEADERS } from './record.ts'
+import { LINE_FEED, lineFeedsIn, type TextReader } from './text-reader.ts'
+
+/**
+ * What kafka-console-consumer prints of a record with `print.timestamp`, `print.partition` or `print.offset`. All but the value is
+ * optional, and nothing is escaped:
+ *
+ *   CreateTime:1767225600000 ⇥ Partition:0 ⇥ Offset:5 ⇥ trace:abc,retry:1 ⇥ key ⇥ value
+ *
+ * Kafka: tools/consumer/DefaultMessageFormatter.java
+ */
+const LABELS =
+  /^(?:(?:(?:CreateTime|LogAppendTime):-?\d{1,18}|NO_TIMESTAMP|(?:Partition|Offset|Delivery|Epoch):(?:\d+|NOT_PRESENT))\t)+/
+const TIME = /^\w+Time:(-?\d+)/
+/** The tool's last line, which goes to stderr and is often saved with the rest. */
+const SUMMARY = /^Processed a total of \d+ messages\r?\n?$/
+/** Of the labels and of that line. */
+const FIRST_LETTERS = [...Buffer.from('CLNPODE')]
+/** All labels of a record have fewer bytes. */
+const LABELS_BYTES = 200
+/** So much of the input shows which fields the records have. */
+const SAMPLE_BYTES = 65_536
+
+export function isConsoleOutput(start: Buffer): boolean {
+  return LABELS.test(start.toString('latin1', 0, LABELS_BYTES))
+}
+
+/** Reads that output. A line without labels continues the value before it. */
+export class ConsoleReader implements TextReader {
+  position = 0
+  line = 1
+  readonly #encodings: Encodings
+  readonly #onNote: (text: string) => void
+  #fields: { readonly hasHeaders: boolean; readonly hasKey: boolean } | undefined
+  #lineEnd = '\n'
+  #isNullNoted = false
+
+  constructor(options: { readonly encodings: Encodings; readonly onNote: (text: string) => void }) {
+    this.#encodings = options.encodings
+    this.#onNote = options.onNote
+  }
+
+  read({ bytes }: Views, isLast: boolean, to: InputTable): void {
+    if (this.#fields === undefined && bytes.length < SAMPLE_BYTES && !isLast) return
+    const sample =
+      this.#fields === undefined ? [...recordTexts(bytes)].slice(0, isLast ? undefined : -1) : []
+    for (const text of recordTexts(bytes.subarray(this.position))) {
+      if (to.isFull || (!isLast && this.position + text.length === bytes.length)) return
+      try {
+        if (!SUMMARY.test(text)) to.add(this.#record(text, sample))
+      } catch (error) {
+        throw atLine(error, this.line)
+      }
+      this.line += lineFeedsIn(bytes.subarray(this.position, this.position + text.length))
+      this.position += text.length
+    }
+  }
+
+  #record(text: string, sample: readonly string[]): InputRecord {
+    if (this.#fields === undefined && text.endsWith('\r\n')) this.#lineEnd = '\r\n'
+    const { hasHeaders, hasKey } = (this.#fields ??= fieldsIn(sample))
+    const line = text.endsWith(this.#lineEnd) ? text.slice(0, -this.#lineEnd.length) : text
+    const count = Number(hasHeaders) + Number(hasKey)
+    const fields = line.replace(LABELS, '').split('\t', count + 1)
+    if (fields.length <= count)
+      throw new InvalidArgumentError('it has fewer fields than the lines before it')
+    const value = line.replace(LABELS, '').slice(fields.slice(0, count).join('').length + count)
+    const time = TIME.exec(line)?.[1]
+    return {
+      timestamp: time === undefined ? undefined : BigInt(time),
+      key: hasKey ? this.#bytesOf(fields[count - 1] ?? '', this.#encodings.key, 'the key') : null,
+      value: this.#bytesOf(value, this.#encodings.value, 'the value'),
+      headers: hasHeaders ? this.#headersOf(fields[0] ?? '') : NO_HEADERS,
+    }
+  }
+
+  #headersOf(text: string): Headers {
+    if (text === 'NO_HEADERS') return NO_HEADERS
+    // A comma that no key follows is part of a value.
+    return text.split(/,(?=[\w.-]+:)/).map((header) => {
+      const colon = header.indexOf(':')
+      if (colon === -1) throw new InvalidArgumentError('its headers are not key:value,key:value')
+      const value = this.#bytesOf(header.slice(colon + 1), 'utf8', 'a header')
+      return { key: Buffer.from(header.slice(0, colon), 'latin1'), value }
+    })
+  }
+
+  #bytesOf(text: string, encoding: Encoding, what: string): Uint8Array | null {
+    if (text !== 'null') return decodeBytes(Buffer.from(text, 'latin1'), encoding, what)
+    if (!this.#isNullNoted) {
+      this.#onNote('the word null becomes a null, because kafka-console-consumer prints both alike')
+    }
+    this.#isNullNoted = true
+    return null
+  }
+}
+
+/** The text of each record with its line end, one character a byte. The last one may be incomplete. */
+function* recordTexts(bytes: Buffer): Generator<string, void, void> {
+  let start = 0
+  for (let end = 0; end < bytes.length;) {
+    end = bytes.indexOf(LINE_FEED, end) + 1 || bytes.length
+    if (end < bytes.length && !FIRST_LETTERS.includes(bytes[end] ?? 0)) continue
+    const next = bytes.toString('latin1', end, end + LABELS_BYTES)
+    if (end < bytes.length && !LABELS.test(next) && !SUMMARY.test(next)) continue
+    yield bytes.toString('latin1', start, end)
+    start = end
+  }
+}
+
+/** A value may have tabs itself, so the record with the fewest fields shows what was printed. */
+function fieldsIn(sample: readonly string[]): { hasHeaders: boolean; hasKey: boolean } {
+  const records = sample
+    .filter((text) => LABELS.test(text))
+    .map((text) => text.replace(LABELS, '').split('\t', 3))
+  if (!LABELS.test(sample[0] ?? '')) {
+    throw new InvalidArgumentError(
+      'it does not begin with a timestamp such as CreateTime:1767225600000',
+      {
+        hint: 'run kafka-console-consumer with --property print.timestamp=true --property print.key=true',
+      },
+    )
+  }
+  const count = records.reduce((least, fields) => Math.min(least, fields.length), 3)
+  const firsts = records.map(([first = '']) => first)
+  const hasHeaders =
+    (count > 1 && firsts.includes('NO_HEADERS')) ||
+    (count > 2 && firsts.every((first) => first.includes(':')))
+  return { hasHeaders, hasKey: count > (hasHeaders ? 2 : 1) }
+}

@@ -1,0 +1,47 @@
+import { asBuffer } from '../../base/bytes/views.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import type { Encoding } from '../../sources/read/record-json.ts'
+
+/** A large text is decoded in pieces, because a string has at most 512 MiB. */
+const PIECE_BYTES = 64 * 1024
+const PADDING = 0x3d
+
+/** The bytes that a text stands for, which is given as bytes itself. Throws as {@link decodeText}. */
+export function decodeBytes(text: Uint8Array, encoding: Encoding, what: string): Uint8Array {
+  if (encoding === 'utf8') return text
+  const source = asBuffer(text)
+  if (source.length <= PIECE_BYTES) return decodeText(source.toString('latin1'), encoding, what)
+  if (source.subarray(0, -2).includes(PADDING))
+    throw new InvalidArgumentError(`${what} is not ${encoding}`)
+  const bytes = Buffer.allocUnsafe(Math.ceil(source.length * (encoding === 'hex' ? 0.5 : 0.75)))
+  let length = 0
+  for (let at = 0; at < source.length; at += PIECE_BYTES)
+    length += decodeText(source.toString('latin1', at, at + PIECE_BYTES), encoding, what).copy(
+      bytes,
+      length,
+    )
+  return bytes.subarray(0, length)
+}
+
+/** Bytes from text in `encoding`. Throws InvalidArgumentError, which begins with `what`. */
+export function decodeText(text: string, encoding: Encoding, what: string): Buffer {
+  const bytes = Buffer.from(text, encoding)
+  switch (encoding) {
+    case 'utf8':
+      // Half a surrogate pair has no UTF-8; Buffer.from would put U+FFFD in its place.
+      if (/[\uD800-\uDFFF]/u.test(text)) {
+        throw new InvalidArgumentError(`${what} has half a surrogate pair, which is not text`)
+      }
+      return bytes
+    case 'hex':
+      // Buffer.from stops at the first invalid digit.
+      if (bytes.length * 2 !== text.length) throw new InvalidArgumentError(`${what} is not hex`)
+      return bytes
+    case 'base64':
+      // Buffer.from skips what is not base64; only valid base64 survives the round trip.
+      if (bytes.toString('base64') !== text) {
+        throw new InvalidArgumentError(`${what} is not base64 (with its padding)`)
+      }
+      return bytes
+  }
+}

@@ -1,0 +1,281 @@
+import { asBuffer } from '../../base/bytes/views.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { type Headers, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
+import { partitionNameOf } from '../export/partition-name.ts'
+import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
+import { type ColumnChoice, type Layout, layoutOf } from './columns.ts'
+import { YearLastDates } from './dates.ts'
+import type { ImportDecisions } from './decisions.ts'
+import { decodeBytes } from './encoding.ts'
+import { exactBytesOf, parseHeaders } from './json/record-fields.ts'
+import { jsonKindOf } from './json/items.ts'
+import { type PathColumn, withPathColumns } from './path-columns.ts'
+import { listed, NO_HEADERS, quoted } from './record.ts'
+import type { Row } from './row.ts'
+import { timestampOf } from './timestamp.ts'
+
+/** How rows become records, in every format. */
+export interface TableOptions {
+  /** Undefined where only records are accepted, and no other tables. */
+  readonly columns: ColumnChoice | undefined
+  /** Of keys and values that are text, unless the table has columns that say it. */
+  readonly encodings: Encodings
+  /** It keeps the order of day and month for the whole input. */
+  readonly dates?: YearLastDates | undefined
+  /** They are added to each row, unless it has a column of that name. */
+  readonly pathColumns?: readonly PathColumn[] | undefined
+  /** Rows of text may be as large as those of an export. */
+  readonly hasLargeRows?: boolean | undefined
+  readonly onNote: (text: string) => void
+  readonly onDecided?: ((decisions: ImportDecisions) => void) | undefined
+}
+
+/** The fields that hold a name or a word are not read beyond this. */
+const MAX_WORD_BYTES = 1024
+const APOSTROPHE = 0x27
+
+/** Makes records of the rows of one table. All methods throw InvalidArgumentError. */
+export class Table {
+  readonly dates: YearLastDates
+  #layout: Layout
+  readonly #names: readonly (string | undefined)[]
+  readonly #withPathColumns: ((row: Row) => Row) | undefined
+  #isAnnounced = false
+  #hasEmptyTimestamp = false
+  readonly #options: TableOptions
+  readonly #headerEncoding: Encoding
+  /** The last text of each column that seldom changes, so that it does not become a new string for each row. */
+  readonly #words: ({ readonly bytes: Uint8Array; readonly text: string } | undefined)[] = []
+  #partition: { topic?: unknown; partition?: unknown; name?: string | undefined } = {}
+
+  /**
+   * @param names undefined for an empty column
+   * @param headerEncoding of the values of headers
+   */
+  constructor(
+    names: readonly (string | undefined)[],
+    options: TableOptions,
+    headerEncoding: Encoding = 'utf8',
+  ) {
+    const added = options.pathColumns?.filter(({ name }) => !names.includes(name)) ?? []
+    this.#names = [...names, ...added.map(({ name }) => name)]
+    this.#withPathColumns = added.length === 0 ? undefined : withPathColumns(names.length, added)
+    this.#layout = layoutOf(this.#names, options.columns)
+    this.dates = options.dates ?? new YearLastDates()
+    this.#options = options
+    this.#headerEncoding = headerEncoding
+  }
+
+  get layout(): Layout {
+    return this.#layout
+  }
+
+  hasColumn(name: string): boolean {
+    return this.#names.includes(name)
+  }
+
+  /** Tells the user what becomes of the columns, once. */
+  announce(dropped = this.#layout.dropped): void {
+    if (this.#isAnnounced) return
+    this.#isAnnounced = true
+    const { isWholeRow, hasKeysAlone, key, value, timestamp, headers } = this.#layout
+    const [keyColumn, valueColumn, timestampColumn, headersColumn] = [
+      key,
+      value,
+      timestamp,
+      headers,
+    ].map((column) => this.#names[column])
+    this.#options.onDecided?.({
+      isWholeRow,
+      keyColumn,
+      valueColumn,
+      timestampColumn,
+      headersColumn,
+    })
+    if (hasKeysAlone)
+      this.#options.onNote(
+        'a key without a column of values gets a null value, which deletes it from a compacted topic; --whole-row makes a JSON value of each row',
+      )
+    this.#noteDropped(dropped)
+  }
+
+  #noteDropped(names: readonly string[]): void {
+    if (names.length === 0) return
+    const what =
+      names.length === 1 ? `the column ${listed(names)} is` : `the columns ${listed(names)} are`
+    const flag =
+      this.#options.columns === undefined ? '"kafkats import --whole-row"' : '--whole-row'
+    this.#options.onNote(`${what} left out; ${flag} keeps all columns, as a JSON value`)
+  }
+
+  /** Adds the record of a row. */
+  add(own: Row, to: InputTable): void {
+    const row = this.#withPathColumns?.(own) ?? own
+    const layout = this.#layout
+    if (layout.isControl !== -1) this.#refuseControl(row)
+    if (layout.offset !== -1) this.#refuseOtherOffset(row)
+    const timestamp = layout.timestamp === -1 ? undefined : this.#timestampOf(row, layout.timestamp)
+    this.#place(row, layout.key, layout.keyEncoding, 'key', to)
+    if (!layout.isWholeRow) this.#place(row, layout.value, layout.valueEncoding, 'value', to)
+    else if (row.placeJson === undefined) to.setBytes(to.count, VALUE, row.json())
+    else row.placeJson(to)
+    if (layout.headers !== -1) to.setHeaders(to.count, this.#headersOf(row, layout.headers))
+    to.endRow(timestamp, layout.partition === -1 ? undefined : this.#partitionOf(row))
+  }
+
+  #place(
+    row: Row,
+    column: number,
+    encodingColumn: number,
+    name: 'key' | 'value',
+    to: InputTable,
+  ): void {
+    const field = name === 'key' ? KEY : VALUE
+    if (
+      row.placeText !== undefined &&
+      column !== -1 &&
+      row.kindOf(column) === 'text' &&
+      this.#encodingOf(row, encodingColumn, name) === 'utf8'
+    )
+      row.placeText(column, to, field)
+    else to.setBytes(to.count, field, this.#bytesOf(row, column, encodingColumn, name))
+  }
+
+  #bytesOf(
+    row: Row,
+    column: number,
+    encodingColumn: number,
+    field: 'key' | 'value',
+  ): Uint8Array | null {
+    const kind = column === -1 ? 'null' : row.kindOf(column)
+    if (kind === 'null') {
+      const undecoded = field === 'key' ? this.#layout.undecodedKey : this.#layout.undecodedValue
+      return undecoded === -1 || undecoded === column
+        ? null
+        : this.#bytesOf(row, undecoded, -1, field)
+    }
+    const bytes = row.bytesOf(column)
+    if (kind === 'text') {
+      const encoding = this.#encodingOf(row, encodingColumn, field)
+      // `export --escape-formulas` puts an apostrophe before base64 that begins with a plus.
+      const isEscaped = encoding === 'base64' && encodingColumn !== -1 && bytes[0] === APOSTROPHE
+      return decodeBytes(isEscaped ? bytes.subarray(1) : bytes, encoding, field)
+    }
+    if (kind === 'bytes') return bytes
+    const exact = this.#layout.plainJson.includes(field) ? undefined : exactBytesOf(bytes, field)
+    if (exact !== undefined) return exact
+    if (this.#layout.takesJson) return row.jsonOf?.(column) ?? bytes
+    throw notBytes(bytes, field, this.#options.columns !== undefined)
+  }
+
+  #encodingOf(row: Row, column: number, field: 'key' | 'value'): Encoding {
+    const word = this.#wordOf(row, column)
+    if (word === undefined)
+      return field === 'key' ? this.#options.encodings.key : this.#options.encodings.value
+    if (word === 'utf8' || word === 'base64' || word === 'hex') return word
+    throw new InvalidArgumentError(`${quoted(word)} is not an encoding: give utf8, base64 or hex`)
+  }
+
+  #timestampOf(row: Row, column: number): bigint | undefined {
+    try {
+      const timestamp = timestampOf(row, column, this.dates)
+      if (timestamp === undefined && !this.#hasEmptyTimestamp) this.#noteEmptyTimestamp(column)
+      return timestamp
+    } catch (error) {
+      this.#leaveOutGuessed('timestamp', error)
+      return undefined
+    }
+  }
+
+  #noteEmptyTimestamp(column: number): void {
+    this.#hasEmptyTimestamp = true
+    // `append` takes only records, and its flag --timestamp is for those that have none.
+    if (this.#options.columns === undefined) return
+    const name = quoted(this.#names[column] ?? '')
+    this.#options.onNote(`rows in which the column ${name} is empty get the time of the import`)
+  }
+
+  #headersOf(row: Row, column: number): Headers {
+    if (row.kindOf(column) === 'null') return NO_HEADERS
+    try {
+      return parseHeaders(row.bytesOf(column), this.#headerEncoding)
+    } catch (error) {
+      this.#leaveOutGuessed('headers', error)
+      return NO_HEADERS
+    }
+  }
+
+  /** Stops using a column that turns out not to be what its name suggested. For any other column it throws the error. */
+  #leaveOutGuessed(field: 'timestamp' | 'headers', error: unknown): void {
+    if (!(error instanceof InvalidArgumentError) || !this.#layout.guessed.includes(field))
+      throw error
+    const name = quoted(this.#names[this.#layout[field]] ?? '')
+    const hint = error.hint === undefined ? '' : `; ${error.hint}`
+    this.#options.onNote(
+      `${error.message}, so the column ${name} is left out from that row on${hint}`,
+    )
+    this.#options.onDecided?.({ [`${field}Column`]: undefined })
+    this.#layout = { ...this.#layout, [field]: -1 }
+  }
+
+  #refuseOtherOffset(row: Row): void {
+    const word = this.#wordOf(row, this.#layout.offset) ?? ''
+    if (/^\d*$/.test(word)) return
+    throw new InvalidArgumentError(
+      `there is no column of values, and ${quoted(word)} is not the offset of a record`,
+      {
+        hint: '--whole-row makes a JSON value of each row',
+      },
+    )
+  }
+
+  #partitionOf(row: Row): string | undefined {
+    const layout = this.#layout
+    const topic = this.#wordOf(row, layout.topic)
+    const partition = this.#wordOf(row, layout.partition) ?? null
+    if (topic === undefined && row.kindOf(layout.partition) === 'json') return undefined
+    if (topic !== this.#partition.topic || partition !== this.#partition.partition) {
+      this.#partition = { topic, partition, name: partitionNameOf(topic, partition) }
+    }
+    return this.#partition.name
+  }
+
+  /** Only a commit or an abort writes control records. */
+  #refuseControl(row: Row): void {
+    const word = this.#wordOf(row, this.#layout.isControl)
+    if (word === undefined || word === 'false' || /^(?:false|0|)$/i.test(word)) return
+    throw new InvalidArgumentError('isControl: a control record cannot be appended', {
+      hint: 'export or read the records without --control',
+    })
+  }
+
+  #wordOf(row: Row, column: number): string | undefined {
+    if (column === -1 || row.kindOf(column) === 'null') return undefined
+    const bytes = row.bytesOf(column)
+    const last = this.#words[column]
+    if (last !== undefined && isSame(last.bytes, bytes)) return last.text
+    const text = asBuffer(bytes).toString('utf8', 0, MAX_WORD_BYTES)
+    this.#words[column] = { bytes: Buffer.from(text), text }
+    return text
+  }
+}
+
+function isSame(a: Uint8Array, b: Uint8Array): boolean {
+  if (a.length !== b.length) return false
+  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false
+  return true
+}
+
+function notBytes(json: Uint8Array, field: string, hasFlags: boolean): InvalidArgumentError {
+  const start = asBuffer(json).toString('latin1', 0, MAX_WORD_BYTES)
+  const flags = `--${field}-column ${field} takes it as JSON, and --whole-row makes a JSON value of each row`
+  const hint = /^\{"type":.*"data":/.test(start)
+    ? '"kafkats read --decoder none" prints records as they are'
+    : hasFlags
+      ? flags
+      : `"kafkats import" takes it as JSON with --${field}-column ${field}`
+  return new InvalidArgumentError(
+    `${field} is ${jsonKindOf(json)}; give a string, null, or {"base64":"…"}`,
+    { hint },
+  )
+}

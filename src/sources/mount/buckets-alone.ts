@@ -1,0 +1,176 @@
+import { basename, dirname, join, resolve } from 'node:path'
+import { parseUuid } from '../../base/bytes/uuid.ts'
+import {
+  isFolder,
+  isLivePartitionFolder,
+  LEADER_EPOCH_CHECKPOINT_NAME,
+  parsePartitionFolder,
+  SNAPSHOT_SUFFIX,
+  snapshotFileName,
+} from '../../storage/index.ts'
+import { Bucket, type BucketPartition, segmentsIn, segmentsOf } from '../tiered/bucket.ts'
+import {
+  EPOCHS_SUFFIX,
+  INDEXES_SUFFIX,
+  MANIFEST_SUFFIX,
+  parseObjectName,
+  WATERMARK_NAME,
+} from '../tiered/object-names.ts'
+import { PartitionView } from '../tiered/partition-view.ts'
+import type { RemoteContext } from '../tiered/remote-segment.ts'
+import { remoteFile, segmentFileName, segmentFiles } from '../tiered/segment-files.ts'
+import type { TieredParent } from '../tiered/tiered-mount.ts'
+import type { StoreMounts } from './store-mounts.ts'
+import { isOrdinary } from './store-paths.ts'
+
+const ALONE_NOTE =
+  'a bucket alone lacks the newest records, which are only on the brokers. Deleted records may reappear, because the log start offset is unknown, and read_committed stops before transactions that are open at the end. To read the whole log, name a log directory and give the bucket to --remote'
+
+export interface AloneOptions {
+  readonly context: RemoteContext
+  /** The only topic that will be read. */
+  readonly topic: string | undefined
+  /** See `ViewOptions`. */
+  readonly mayGuess: boolean
+}
+
+/** Shows the tiered storage that paths name without a log directory. A directory of a bucket becomes one of partition directories. */
+export class BucketsAlone {
+  readonly #stores: StoreMounts
+  readonly #parents: Map<string, TieredParent>
+  readonly #options: AloneOptions
+  readonly #buckets = new Map<string, Bucket>()
+
+  /** @param parents receives what is to be shown */
+  constructor(stores: StoreMounts, parents: Map<string, TieredParent>, options: AloneOptions) {
+    this.#stores = stores
+    this.#parents = parents
+    this.#options = options
+  }
+
+  /** Does nothing for a path that is no tiered storage. @returns the path to use in its place */
+  show(path: string): string {
+    const { fs } = this.#stores
+    const absolute = resolve(path)
+    if (isOrdinary(absolute, fs)) return path
+    if (isFolder(fs, absolute))
+      return this.#showUploads(absolute) ? path : this.#showDirectory(path)
+    if (fs.exists(absolute)) return this.#showObject(path)
+    // The path goes on to a partition of a bucket, and perhaps to one of its files.
+    const partition = [absolute, dirname(absolute)].find((each) =>
+      isLivePartitionFolder(basename(each)),
+    )
+    if (partition !== undefined) this.#showPartition(dirname(partition), basename(partition))
+    return path
+  }
+
+  #showDirectory(path: string): string {
+    const bucket = this.#bucketAt(resolve(path))
+    if (bucket.isEmpty) bucket.refuseTables(path)
+    const [first] = bucket.hasLogs ? [] : this.#namesIn(bucket)
+    if (first === undefined) return path
+    this.#showBucket(resolve(path), bucket)
+    return bucket.isOnePartition ? `${path.replace(/\/+$/, '')}/${first}` : path
+  }
+
+  #showPartition(dir: string, name: string): void {
+    const { fs } = this.#stores
+    if (!isFolder(fs, dir) || isOrdinary(dir, fs)) return
+    const bucket = this.#bucketAt(dir)
+    if (!bucket.hasLogs && partitionNamed(bucket, name).length > 0) this.#showBucket(dir, bucket)
+  }
+
+  #showBucket(dir: string, bucket: Bucket): void {
+    this.#parents.set(dir, {
+      names: () => this.#namesIn(bucket),
+      open: (name) => this.#view(name, partitionNamed(bucket, name)),
+    })
+    this.#options.context.onNote(ALONE_NOTE)
+  }
+
+  /** If the wanted topic is not there, all names help to say so. */
+  #namesIn(bucket: Bucket): string[] {
+    const wanted = bucket.partitionsByName(this.#options.topic)
+    return [...(wanted.size > 0 ? wanted : bucket.partitionsByName()).keys()]
+  }
+
+  /** The partition directories of Pinterest's uploader have Kafka's names, but their segments may overlap. */
+  #showUploads(path: string): boolean {
+    const { fs } = this.#stores
+    const isUploaded = (dir: string): boolean => fs.exists(join(dir, WATERMARK_NAME))
+    const first = fs.list(path).find(isLivePartitionFolder)
+    if (!isUploaded(path) && (first === undefined || !isUploaded(join(path, first)))) return false
+    const parent = isUploaded(path) ? dirname(path) : path
+    this.#parents.set(parent, {
+      open: (name) => {
+        if (!isLivePartitionFolder(name) || !isUploaded(join(parent, name))) return undefined
+        const dir = this.#stores.locate(join(parent, name))
+        return this.#view(name, [
+          { dir, topicId: undefined, segments: () => segmentsIn(dir, this.#options.context) },
+        ])
+      },
+    })
+    return true
+  }
+
+  /** An object becomes a file of a partition directory that has only its segment, whether or not that is a part of the log. */
+  #showObject(path: string): string {
+    const name = parseObjectName(basename(path))
+    const [[partition = '', stored = []] = []] = this.#bucketAt(
+      dirname(resolve(path)),
+    ).partitionsByName()
+    const segment = segmentsOf(stored).find(({ id }) => id === name?.segmentId)
+    // A `.log` that was downloaded by itself may be a plain one.
+    if (name === undefined || segment === undefined || segment.objects.size === 1) return path
+    const snapshot = snapshotFileName(segment.facts().lastOffset + 1n)
+    const files = segmentFiles(segment)
+    for (const [file, kind] of [
+      [snapshot, 'producerSnapshot'],
+      [LEADER_EPOCH_CHECKPOINT_NAME, 'leaderEpoch'],
+    ] as const) {
+      files.set(
+        file,
+        remoteFile(() => segment.index(kind), segment, kind),
+      )
+    }
+    const parent = path.slice(0, -name.suffix.length)
+    this.#parents.set(resolve(parent), {
+      names: () => [partition],
+      open: (each) => (each === partition ? { files } : undefined),
+    })
+    const dir = `${parent}/${partition}`
+    if (name.suffix === INDEXES_SUFFIX || name.suffix === MANIFEST_SUFFIX) return dir
+    if (name.suffix === SNAPSHOT_SUFFIX) return `${dir}/${snapshot}`
+    if (name.suffix === EPOCHS_SUFFIX) return `${dir}/${LEADER_EPOCH_CHECKPOINT_NAME}`
+    return `${dir}/${segmentFileName(segment.baseOffset, name.suffix)}`
+  }
+
+  #view(
+    name: string,
+    partitions: readonly Pick<BucketPartition, 'dir' | 'topicId' | 'segments'>[],
+  ): PartitionView | undefined {
+    const [first] = partitions
+    if (first === undefined) return undefined
+    const { dir, topicId = '' } = first
+    const { context, mayGuess } = this.#options
+    const source = {
+      name,
+      bucket: dir.store.nameOf(dir.key),
+      segments: segmentsOf(partitions),
+      local: undefined,
+    }
+    return new PartitionView(source, context, { topicId: parseUuid(topicId) && topicId, mayGuess })
+  }
+
+  #bucketAt(dir: string): Bucket {
+    const bucket =
+      this.#buckets.get(dir) ?? new Bucket(this.#stores.locate(dir), this.#options.context)
+    this.#buckets.set(dir, bucket)
+    return bucket
+  }
+}
+
+function partitionNamed(bucket: Bucket, name: string): readonly BucketPartition[] {
+  const topic = isLivePartitionFolder(name) ? parsePartitionFolder(name)?.topic : undefined
+  return (topic === undefined ? undefined : bucket.partitionsByName(topic).get(name)) ?? []
+}

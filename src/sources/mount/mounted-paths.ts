@@ -1,0 +1,248 @@
+import { basename, dirname, join, resolve, sep } from 'node:path'
+import {
+  type CorruptObjectError,
+  InvalidArgumentError,
+  type KafkatsError,
+  NotAPartitionError,
+} from '../../base/errors.ts'
+import {
+  diskFileSystem,
+  type FileSystem,
+  ForwardingFileSystem,
+  isFolder,
+  isLivePartitionFolder,
+  type Mounts,
+  parsePartitionFolder,
+  type RemotePart,
+} from '../../storage/index.ts'
+import type { RunWalk } from '../objects/archive.ts'
+import { ByteCache } from '../objects/byte-cache.ts'
+import type { S3Options } from '../objects/s3-messages.ts'
+import { Bucket } from '../tiered/bucket.ts'
+import { RemoteKeys } from '../tiered/encryption.ts'
+import { PartitionView } from '../tiered/partition-view.ts'
+import type { RemoteContext } from '../tiered/remote-segment.ts'
+import { TieredMount, type TieredParent } from '../tiered/tiered-mount.ts'
+import { resolvePaths } from '../locate/clusters.ts'
+import type { ResolvedPath } from '../locate/resolve-path.ts'
+import { BucketsAlone } from './buckets-alone.ts'
+import { JoinedPartitions } from './joined-partitions.ts'
+import { StoreMounts } from './store-mounts.ts'
+import { withDiskStep } from './store-paths.ts'
+
+/** Room for the chunks and indexes that a few readers are at. */
+const DECODED_CACHE_BYTES = 32 * 1024 * 1024
+
+export interface MountOptions extends S3Options {
+  /** The bucket to join to the paths. */
+  readonly remote?: string | undefined
+  /** The files of private keys, by key id. */
+  readonly keyFiles: ReadonlyMap<string, string>
+  /** The only topic that will be read. */
+  readonly topic?: string | undefined
+  /** Only a few records will be read, through a `RecordSource`. */
+  readonly readsLittle: boolean
+  /** Takes each damage of objects once, and reading continues after it. Without it damage is thrown. */
+  readonly onDamage?: ((error: CorruptObjectError) => void) | undefined
+  readonly onNote: (text: string) => void
+  readonly runWalk: RunWalk
+}
+
+/** The paths of a command that reads, with the buckets, archives and tiered storage behind them. Close it. */
+export class MountedPaths implements Mounts {
+  /** To be used in place of those that were named. */
+  readonly paths: string[] = []
+  /** The damage that reading has met, by its message. */
+  readonly damage = new Map<string, CorruptObjectError>()
+  /** The log directories that were named as a whole and joined to {@link remote}. */
+  readonly joinedRoots: JoinedPartitions[] = []
+  remote: Bucket | undefined
+  readonly #options: MountOptions
+  readonly #context: RemoteContext
+  readonly #stores: StoreMounts
+  readonly #parents = new Map<string, TieredParent>()
+  readonly #notes = new Set<string>()
+  #tiered: TieredMount | undefined
+
+  private constructor(paths: readonly string[], options: MountOptions) {
+    const { s3Endpoint, noSignRequest, runWalk, remote } = options
+    const onNote = (text: string): void => {
+      if (!this.#notes.has(text)) options.onNote(text)
+      this.#notes.add(text)
+    }
+    const onDamage =
+      options.onDamage &&
+      ((error: CorruptObjectError): void => {
+        if (!this.damage.has(error.message)) options.onDamage?.(error)
+        this.damage.set(error.message, error)
+      })
+    const keys = new RemoteKeys(options.keyFiles)
+    const all = remote === undefined ? paths : [...paths, remote]
+    this.#options = options
+    this.#context = { keys, cache: new ByteCache(DECODED_CACHE_BYTES), onDamage, onNote }
+    this.#stores = new StoreMounts(diskFileSystem, {
+      paths: all,
+      s3Endpoint,
+      noSignRequest,
+      runWalk,
+      onDamage,
+      onNote,
+    })
+  }
+
+  /** Undefined if all paths have turned out to be those of the disk. */
+  static async open(
+    paths: readonly string[],
+    options: MountOptions,
+  ): Promise<MountedPaths | undefined> {
+    const mounted = new MountedPaths(paths, options)
+    try {
+      await mounted.#mount(paths)
+    } catch (error) {
+      const shown = mounted.shownError(error)
+      mounted.close()
+      throw shown
+    }
+    if (mounted.#stores.isEmpty && mounted.#parents.size === 0) return undefined
+
+    return mounted
+  }
+
+  /** The disk with everything that the paths lead into. */
+  fileSystem(): FileSystem {
+    return new ForwardingFileSystem(this.#tiered ?? this.#stores.fs, this)
+  }
+
+  /** The partitions of tiered storage that have been looked at, by the absolute paths of their directories. */
+  get views(): ReadonlyMap<string, PartitionView> {
+    return this.#tiered?.views ?? new Map()
+  }
+
+  /** The first read that has failed, even if its reader did without the file. */
+  get failure(): KafkatsError | undefined {
+    return this.#stores.failure
+  }
+
+  /** The symbolic links in archives that stand for a partition directory or a file below the paths, named as those are. */
+  get links(): readonly string[] {
+    return this.paths.flatMap((path) => {
+      const prefix = resolve(path) + sep
+      return this.#stores.links
+        .filter((link) => link.startsWith(prefix))
+        .map((link) => join(path, link.slice(prefix.length)))
+    })
+  }
+
+  remotePartOf(dir: string): RemotePart | undefined {
+    const directory = this.#tiered?.directoryAt(resolve(dir))
+    return directory instanceof PartitionView ? directory.remotePart : undefined
+  }
+
+  maxTimestampOf(path: string): bigint | undefined {
+    return this.#tiered?.fileAt(resolve(path))?.maxTimestamp?.()
+  }
+
+  isOverNetwork(path: string): boolean {
+    return this.#stores.isOverNetwork(path)
+  }
+
+  /** The name of the object that a file of a partition directory comes from; undefined for any other path. */
+  objectOf(path: string): string | undefined {
+    return this.#tiered?.fileAt(resolve(path))?.object
+  }
+
+  shown(text: string): string {
+    return this.#stores.withUrls(text)
+  }
+
+  /** Makes an error name the object and not the file that stands for it, and buckets by their URLs. */
+  shownError<E>(error: E): E {
+    if (!(error instanceof Error)) return error
+    const { file, hint } = error as { file?: string; hint?: string }
+    const object = file === undefined ? undefined : this.objectOf(file)
+    const shown = (text: string): string =>
+      this.shown(file && object ? text.replaceAll(file, object) : text)
+    return Object.assign(error, {
+      message: shown(error.message),
+      file: file && shown(file),
+      hint: hint && withDiskStep(shown(hint), this.shown(file ?? '')),
+    })
+  }
+
+  close(): void {
+    this.#stores.close()
+  }
+
+  async #mount(named: readonly string[]): Promise<void> {
+    const { remote } = this.#options
+    const paths: string[] = []
+    for (const path of named) paths.push(this.#stores.withInnerPath(await this.#stores.mount(path)))
+    if (remote === undefined) {
+      const { topic, readsLittle: mayGuess } = this.#options
+      const alone = new BucketsAlone(this.#stores, this.#parents, {
+        context: this.#context,
+        topic,
+        mayGuess,
+      })
+      this.paths.push(...paths.map((path) => alone.show(path)))
+    } else {
+      this.remote = this.#bucketAt(await this.#stores.mount(remote))
+      this.#join(paths, this.remote)
+      this.paths.push(...paths)
+    }
+    if (this.#parents.size > 0) this.#tiered = new TieredMount(this.#stores.fs, this.#parents)
+  }
+
+  /** A location that is no directory is a prefix of keys, which the plug-in joins to a topic's name without a separator. */
+  #bucketAt(path: string): Bucket {
+    const absolute = resolve(path)
+    const isDirectory = isFolder(this.#stores.fs, absolute)
+    const location = this.#stores.locate(isDirectory ? absolute : dirname(absolute))
+    const bucket = new Bucket(location, this.#context, isDirectory ? '' : basename(absolute))
+    if (!bucket.isEmpty) return bucket
+    bucket.refuseTables(path)
+    throw new NotAPartitionError(
+      isDirectory
+        ? `${path} holds no objects of tiered storage`
+        : `${path}: no such directory or prefix`,
+      {
+        file: path,
+        hint: "--remote takes the bucket or directory that Aiven's plug-in or Kafka's LocalTieredStorage uploads to",
+      },
+    )
+  }
+
+  #join(paths: readonly string[], bucket: Bucket): void {
+    const { fs } = this.#stores
+    const { topic, readsLittle: mayGuess } = this.#options
+    const wanted = new Map<string, Set<string> | 'all'>()
+    // A file of a remote segment is not on the disk.
+    const isRemoteFile = (path: string): boolean =>
+      !fs.exists(resolve(path)) && /^\d+(\.|$)/.test(basename(path))
+    const local = paths.map((path) => (isRemoteFile(path) ? dirname(path) : path))
+    for (const found of resolvePaths(local, fs).map((each) => this.#joinable(each))) {
+      const root = found.isRoot ? found.dir : dirname(found.dir)
+      const names = wanted.get(root) ?? new Set<string>()
+      wanted.set(root, found.isRoot || names === 'all' ? 'all' : names.add(basename(found.dir)))
+    }
+    for (const [root, names] of wanted) {
+      const joined = new JoinedPartitions(fs, root, { bucket, context: this.#context, mayGuess })
+      const isWanted = (name: string): boolean =>
+        (names === 'all' || names.has(name)) &&
+        (topic === undefined || parsePartitionFolder(name)?.topic === topic)
+      this.#parents.set(root, { open: (name) => (isWanted(name) ? joined.open(name) : undefined) })
+      if (names === 'all') this.joinedRoots.push(joined)
+    }
+  }
+
+  /** The directory that a path beside `--remote` stands for. */
+  #joinable(found: ResolvedPath): { readonly dir: string; readonly isRoot: boolean } {
+    if (found.kind === 'data-root') return { dir: found.dir, isRoot: true }
+    const { dir, shown, name } = found.kind === 'file' ? found.partition : found
+    if (isLivePartitionFolder(name)) return { dir, isRoot: false }
+    throw new InvalidArgumentError(
+      `${shown} is not named topic-partition, so its objects cannot be found`,
+      { file: shown },
+    )
+  }
+}

@@ -1,0 +1,195 @@
+import { basename, dirname, join, parse, relative, resolve, sep } from 'node:path'
+import {
+  type CorruptObjectError,
+  InvalidArgumentError,
+  type KafkatsError,
+} from '../../base/errors.ts'
+import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
+import {
+  type FileSystem,
+  isDataRoot,
+  isLivePartitionFolder,
+  LOG_SUFFIX,
+  parseFileName,
+  parsePartitionFolder,
+} from '../../storage/index.ts'
+import type { ArchiveStore } from '../objects/archive-store.ts'
+import { openArchive, type RunWalk } from '../objects/archive.ts'
+import { CachedStore, type Location } from '../objects/cached-store.ts'
+import { DirectoryStore } from '../objects/directory-store.ts'
+import type { S3Options } from '../objects/s3-messages.ts'
+import { S3Store } from '../objects/s3-store.ts'
+import { StoreMount } from '../objects/store-mount.ts'
+import { splitKey, type Store } from '../objects/store.ts'
+import { archiveCandidates, isInStore, parseS3Url } from './store-paths.ts'
+
+export interface StoreOptions extends S3Options {
+  /** Every path that will be mounted, so that a gzipped archive is read only once. */
+  readonly paths: readonly string[]
+  readonly runWalk: RunWalk
+  readonly onDamage: ((error: CorruptObjectError) => void) | undefined
+  readonly onNote: (text: string) => void
+}
+
+/**
+ * Mounts the S3 buckets and archives that paths name. An archive is mounted at its own path. A bucket is mounted where
+ * `path.resolve` takes its URL to be, below the working directory, so that every way of joining paths leads into it.
+ */
+export class StoreMounts {
+  /** The disk with all stores so far. */
+  fs: FileSystem
+  /** The absolute paths of the partition directories and files that archives hold only as symbolic links. */
+  readonly links: string[] = []
+  readonly #options: StoreOptions
+  /** The newest comes first, as an archive lies in what was mounted before it. */
+  readonly #mounts: StoreMount[] = []
+  readonly #archives = new Map<string, ArchiveStore>()
+  readonly #buckets: string[] = []
+  /** By the root of their file system. */
+  readonly #disks = new Map<string, CachedStore>()
+
+  constructor(disk: FileSystem, options: StoreOptions) {
+    this.fs = disk
+    this.#options = options
+  }
+
+  /** Mounts what a path lies in, if anything. @returns the path to use in its place */
+  async mount(named: string): Promise<string> {
+    const url = parseS3Url(named)
+    const path = url === undefined ? named : `s3://${url.bucket}/${url.key}`.replace(/\/+$/, '')
+    if (url !== undefined) await this.#mountBucket(url.bucket, named)
+    for (const archive of url !== undefined || isInStore(path) ? archiveCandidates(path) : []) {
+      await this.#mountArchive(resolve(archive), archive)
+    }
+    const mount = this.#mountAt(resolve(path))
+    mount?.name(mount.keyOf(resolve(path)) ?? '')
+    return path
+  }
+
+  /** An archive with one log directory needs no inner path, and a partition of that needs only its name. */
+  withInnerPath(path: string): string {
+    const absolute = resolve(path)
+    const root = this.#mountAt(absolute)?.root ?? ''
+    const archive = this.#archives.get(root)
+    if (archive === undefined || (absolute !== root && this.fs.exists(absolute))) return path
+    const [only, ...others] = this.#logDirectoriesIn(root, archive)
+    if (only === undefined || others.length > 0) return path
+    const inner = join(only, relative(root, absolute))
+    const named = archiveCandidates(path).find((each) => resolve(each) === root) ?? root
+    return this.fs.exists(join(root, inner)) && inner !== '.' ? `${named}/${inner}` : path
+  }
+
+  /** The store and key of any absolute path. */
+  locate(path: string): Location {
+    const mount = this.#mountAt(path)
+    if (mount !== undefined) return { store: mount.store, key: mount.keyOf(path) ?? '' }
+    const { root } = parse(path)
+    const store = this.#disks.get(root) ?? new CachedStore(new DirectoryStore(root))
+    this.#disks.set(root, store)
+    return { store, key: relative(root, path).replaceAll(sep, '/') }
+  }
+
+  isOverNetwork(path: string): boolean {
+    return this.#mountAt(resolve(path))?.store.source.isOverNetwork === true
+  }
+
+  get isEmpty(): boolean {
+    return this.#mounts.length === 0
+  }
+
+  /** The first read that has failed in any store. */
+  get failure(): KafkatsError | undefined {
+    const stores = [...this.#mounts.map(({ store }) => store), ...this.#disks.values()]
+    return stores.find(({ failure }) => failure !== undefined)?.failure
+  }
+
+  /** Gives the paths of buckets in a text the form of their URLs again. */
+  withUrls(text: string): string {
+    return this.#buckets.reduce((shown, bucket) => {
+      const url = `s3://${bucket}`
+      return shown.replaceAll(resolve(url), url).replaceAll(`s3:/${bucket}`, url)
+    }, text)
+  }
+
+  close(): void {
+    for (const { store } of this.#mounts) store.source.close()
+  }
+
+  #mountAt(path: string): StoreMount | undefined {
+    return this.#mounts.find((mount) => mount.keyOf(path) !== undefined)
+  }
+
+  #add(root: string, store: Store): void {
+    const mount = new StoreMount(this.fs, root, new CachedStore(store))
+    this.#mounts.unshift(mount)
+    this.fs = mount
+  }
+
+  async #mountBucket(bucket: string, named: string): Promise<void> {
+    if (!/^\w[\w.-]*$/.test(bucket)) {
+      throw new InvalidArgumentError(`${named} names no bucket`, {
+        hint: 'write s3://BUCKET/PREFIX',
+      })
+    }
+    if (this.#buckets.includes(bucket)) return
+    this.#add(resolve(`s3://${bucket}`), await S3Store.open(bucket, this.#options))
+    this.#buckets.push(bucket)
+  }
+
+  async #mountArchive(root: string, named: string): Promise<void> {
+    const { store, key } = this.locate(root)
+    const object = key === '' ? undefined : store.objectAt(key)
+    if (object === undefined) return
+    const { runWalk, onDamage, onNote } = this.#options
+    const archive = await openArchive(store, object, {
+      isNeeded: this.#neededOf(root),
+      runWalk,
+      onDamage,
+    })
+    this.#add(root, archive)
+    this.#archives.set(root, archive)
+    const links = archive.links
+      .map((link) => join(root, link))
+      .filter((link) => isLivePartitionFolder(basename(link)) || parseFileName(basename(link)))
+    this.links.push(...links)
+    if (links[0] !== undefined) {
+      onNote(
+        `symbolic links in ${named} are not followed, so ${basename(links[0])}${links.length > 1 ? ` and ${links.length - 1} more are` : ' is'} left out; "tar -h" stores what links lead to`,
+      )
+    }
+  }
+
+  /** If each path in an archive names a partition, the segments of other partitions are not needed. */
+  #neededOf(root: string): (key: string) => boolean {
+    const named = this.#options.paths
+      .map((path) => relative(root, resolve(path)).split(sep))
+      .filter(([first]) => first !== '..')
+      .map((parts) => parts.slice(-2).findLast((part) => parsePartitionFolder(part) !== undefined))
+    return (key) => {
+      const partition = splitKey(splitKey(key).dir).name
+      const isSegment = key.endsWith(LOG_SUFFIX) && parseFileName(splitKey(key).name) !== undefined
+      if (
+        !isSegment ||
+        named.includes(undefined) ||
+        key.split('/').some((part) => named.includes(part))
+      )
+        return true
+      // Kafka's own topics describe the named partitions, and so do the schemas of a registry.
+      return partition.startsWith('__') || partition === SCHEMAS_PARTITION
+    }
+  }
+
+  /** Those of a broker; without any, those that hold partition directories. */
+  #logDirectoriesIn(root: string, archive: ArchiveStore): readonly string[] {
+    // Both kinds are known by their files. To look at every level of a deep path would take quadratic time.
+    const directories = archive.directories.filter((key) => archive.list(key)().objects.size > 0)
+    const ofBrokers = directories.filter((key) => isDataRoot(this.fs, join(root, key)))
+    if (ofBrokers.length > 0) return ofBrokers
+    const partitions = directories.filter((key) =>
+      this.fs.list(join(root, key)).some((name) => parseFileName(name)?.kind === 'log'),
+    )
+    const [first = ''] = partitions
+    if (partitions.length === 1 && !isLivePartitionFolder(basename(first))) return partitions
+    return [...new Set(partitions.map((key) => dirname(key)))]
+  }
+}

@@ -1,0 +1,95 @@
+/** What can be told of a path without loading the code for buckets and archives, which ordinary commands do not pay for. */
+import { statSync } from 'node:fs'
+import { basename, resolve } from 'node:path'
+import { InvalidArgumentError, NotAPartitionError } from '../../base/errors.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { type FileSystem, isDataRoot, isFolder, parseFileName } from '../../storage/index.ts'
+import { parseObjectName, WATERMARK_NAME } from '../tiered/object-names.ts'
+
+const ARCHIVE_SUFFIX = /\.(?:tar|tar\.gz|tgz|zip)(?=$|[/\\])/gi
+/** Joining paths leaves one slash of the two. Hadoop's tools write `s3a`. */
+const S3_URL = /^s3[an]?:\/\/?([^/]*)\/?(.*)$/is
+const OTHER_ARCHIVE = /^.*?\.(?:tar\.(?:xz|zst|bz2|lz4)|txz|tzst|tbz2?|7z|rar)(?=$|[/\\])/is
+const OTHER_URL = /^(gs|az|abfss?|wasbs?|https?):\/\//i
+
+/** Undefined for a path that is no `s3://` URL. */
+export function parseS3Url(
+  path: string,
+): { readonly bucket: string; readonly key: string } | undefined {
+  const [, bucket, key] = S3_URL.exec(path) ?? []
+  return bucket === undefined || key === undefined ? undefined : { bucket, key }
+}
+
+/** The beginnings of a path that are named like an archive. */
+export function archiveCandidates(path: string): string[] {
+  return Array.from(path.matchAll(ARCHIVE_SUFFIX), (match) =>
+    path.slice(0, match.index + match[0].length),
+  )
+}
+
+/** Whether a path is in an S3 bucket, or is an archive on the disk or a path in one. */
+export function isInStore(path: string): boolean {
+  return parseS3Url(path) !== undefined || archiveCandidates(path).some(isFileOnDisk)
+}
+
+export function isFileOnDisk(path: string): boolean {
+  try {
+    return statSync(path).isFile()
+  } catch {
+    return false // whoever opens the path says why
+  }
+}
+
+/** Whether a path is a log directory, a partition directory or one of their files, and so surely no part of tiered storage. */
+export function isOrdinary(path: string, fs: FileSystem): boolean {
+  const absolute = resolve(path)
+  const isOrdinaryDirectory = (): boolean => {
+    if (isDataRoot(fs, absolute)) return true
+    const names = fs.list(absolute)
+    return (
+      !names.includes(WATERMARK_NAME) && names.some((name) => parseFileName(name) !== undefined)
+    )
+  }
+  const isOrdinaryFile = (): boolean =>
+    fs.exists(absolute) && parseObjectName(basename(absolute))?.segmentId === undefined
+  return (
+    ifReadable(() => (isFolder(fs, absolute) ? isOrdinaryDirectory() : isOrdinaryFile())) ?? true
+  )
+}
+
+/** Throws InvalidArgumentError for a path in a bucket or an archive that would be written to, or read as a plain file. */
+export function refuseStore(path: string): void {
+  if (!isInStore(path)) return
+  const what = parseS3Url(path) === undefined ? 'an archive' : 'an S3 bucket'
+  throw new InvalidArgumentError(`${path} is in ${what}, and a path on the disk is needed here`, {
+    file: path,
+    hint: 'kafkats never writes to buckets or archives; "kafkats copy" brings partitions from them to the disk',
+  })
+}
+
+/** Throws InvalidArgumentError for the URL of another kind of object storage. */
+export function refuseOtherUrl(path: string): void {
+  if (!OTHER_URL.test(path)) return
+  throw new InvalidArgumentError(`${path} is not a URL that kafkats reads`, {
+    file: path,
+    hint: 'name s3://BUCKET/PREFIX, with --s3-endpoint URL for any server that speaks S3, or a copy on the disk',
+  })
+}
+
+/** Throws NotAPartitionError for a path that is, or leads into, another kind of archive. */
+export function refuseOtherArchive(path: string): void {
+  const [file] = OTHER_ARCHIVE.exec(path) ?? []
+  if (file === undefined || !isFileOnDisk(file)) return
+  throw new NotAPartitionError(`${file} is a kind of archive that kafkats does not read`, {
+    file,
+    hint: 'unpack it and name its directory; .tar, .tar.gz, .tgz and .zip need no unpacking',
+  })
+}
+
+const DISK_STEP = 'unpack or download the files first, because repairs work only on a disk'
+
+/** Repairs refuse a path in an archive or a bucket, so a hint that names one says what comes first. */
+export function withDiskStep(hint: string, file: string): string {
+  const isRepair = /"kafkats (recover|reindex|truncate|restore)\b/.test(hint)
+  return isRepair && !hint.includes(DISK_STEP) && isInStore(file) ? `${hint}; ${DISK_STEP}` : hint
+}

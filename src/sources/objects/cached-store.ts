@@ -1,0 +1,110 @@
+import type { KafkatsError } from '../../base/errors.ts'
+import { LOG_SUFFIX } from '../../storage/index.ts'
+import { ByteCache } from './byte-cache.ts'
+import { ObjectReader, type ReaderContext } from './object-reader.ts'
+import {
+  EMPTY_LISTING,
+  keyIn,
+  type Listing,
+  type Pending,
+  REQUESTS_AT_ONCE,
+  splitKey,
+  type Store,
+  type StoredObject,
+} from './store.ts'
+
+/** Room for the windows of two readers that stream. */
+const CACHE_BYTES = 48 * 1024 * 1024
+
+/** An object or a directory of a store. It need not exist. */
+export interface Location {
+  readonly store: CachedStore
+  readonly key: string
+}
+
+/** A store of which each directory is listed only once, and whose objects are read through one cache. */
+export class CachedStore {
+  readonly source: Store
+  readonly #context: ReaderContext
+  readonly #listings = new Map<string, Listing>()
+  readonly #requested = new Map<string, Pending<Listing>>()
+  readonly #readers = new WeakMap<StoredObject, ObjectReader>()
+  readonly #successors = new WeakMap<StoredObject, StoredObject | undefined>()
+  /** The parent of the directory that was listed last. */
+  #lastParent: string | undefined
+
+  constructor(source: Store) {
+    this.source = source
+    this.#context = {
+      store: source,
+      cache: new ByteCache(CACHE_BYTES),
+      after: (object) => this.#after(object),
+    }
+  }
+
+  /** The first read that has failed. */
+  get failure(): KafkatsError | undefined {
+    return this.#context.failure
+  }
+
+  nameOf(key: string): string {
+    return this.source.nameOf(key)
+  }
+
+  list(dir: string): Listing {
+    let listing = this.#listings.get(dir)
+    if (listing === undefined) {
+      const pending = this.#request(dir)
+      if (this.source.isOverNetwork) this.#listSiblingsAhead(dir)
+      this.#listings.set(dir, (listing = pending()))
+    }
+    return listing
+  }
+
+  /** Undefined if there is no object of that key. */
+  objectAt(key: string): StoredObject | undefined {
+    const { dir, name } = splitKey(key)
+    return this.list(dir).objects.get(name)
+  }
+
+  open(object: StoredObject): ObjectReader {
+    let reader = this.#readers.get(object)
+    if (reader === undefined) {
+      this.#readers.set(object, (reader = new ObjectReader(this.#context, object)))
+    }
+    return reader
+  }
+
+  /** The next segment: the object that follows by name among the `.log` objects of its directory. */
+  #after(object: StoredObject): ObjectReader | undefined {
+    if (!this.#successors.has(object)) {
+      const { objects } = this.#listings.get(splitKey(object.key).dir) ?? EMPTY_LISTING
+      const logs = [...objects.values()]
+        .filter(({ key }) => key.endsWith(LOG_SUFFIX))
+        .sort((a, b) => (a.key < b.key ? -1 : 1))
+      this.#successors.set(object, undefined)
+      logs.forEach((each, i) => this.#successors.set(each, logs[i + 1]))
+    }
+    const next = this.#successors.get(object)
+    return next && this.open(next)
+  }
+
+  #request(dir: string): Pending<Listing> {
+    let pending = this.#requested.get(dir)
+    if (pending === undefined) this.#requested.set(dir, (pending = this.source.list(dir)))
+    return pending
+  }
+
+  /** Who lists two directories of one parent goes through all of them, as through the partitions of a log directory. */
+  #listSiblingsAhead(key: string): void {
+    const { dir, name } = splitKey(key)
+    const isSecond = dir === this.#lastParent
+    this.#lastParent = dir
+    if (!isSecond) return
+    const siblings = [...(this.#listings.get(dir)?.directories ?? [])]
+    const next = siblings.indexOf(name) + 1
+    for (const each of siblings.slice(next, next + REQUESTS_AT_ONCE)) {
+      this.#request(keyIn(dir, each))
+    }
+  }
+}

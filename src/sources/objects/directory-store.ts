@@ -1,0 +1,87 @@
+import { closeSync, fstatSync, openSync, readdirSync, readSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { StoreError } from '../../base/errors.ts'
+import { errorCodeOf, systemErrorReason } from '../../base/platform/system-errors.ts'
+import {
+  changedError,
+  EMPTY_LISTING,
+  keyIn,
+  type Listing,
+  type Pending,
+  type Store,
+  type StoredObject,
+} from './store.ts'
+
+/** The files below a directory of the disk, as objects. Links are followed. */
+export class DirectoryStore implements Store {
+  readonly isOverNetwork = false
+  readonly #root: string
+
+  constructor(root: string) {
+    this.#root = root
+  }
+
+  nameOf(key: string): string {
+    return join(this.#root, key)
+  }
+
+  list(dir: string): Pending<Listing> {
+    return () => {
+      const objects = new Map<string, StoredObject>()
+      const directories = new Set<string>()
+      try {
+        for (const name of readdirSync(this.nameOf(dir))) {
+          const object = this.#find(keyIn(dir, name))
+          if (object === 'directory') directories.add(name)
+          else if (object !== undefined) objects.set(name, object)
+        }
+      } catch (cause) {
+        if (['ENOENT', 'ENOTDIR'].includes(errorCodeOf(cause) ?? '')) return EMPTY_LISTING
+        throw this.#failure('list', dir, cause)
+      }
+      return { objects, directories }
+    }
+  }
+
+  /** Undefined for what is neither a file nor a directory, such as a link that leads nowhere. */
+  #find(key: string): StoredObject | 'directory' | undefined {
+    try {
+      const stats = statSync(this.nameOf(key))
+      if (stats.isDirectory()) return 'directory'
+      return stats.isFile() ? { key, size: stats.size, mtimeMs: stats.mtimeMs } : undefined
+    } catch (error) {
+      if (['ENOENT', 'ELOOP'].includes(errorCodeOf(error) ?? '')) return undefined
+      throw error
+    }
+  }
+
+  read(object: StoredObject, position: number, length: number): Pending<Buffer> {
+    return () => {
+      const path = this.nameOf(object.key)
+      let fd: number | undefined
+      try {
+        fd = openSync(path, 'r')
+        const bytes = Buffer.allocUnsafeSlow(length)
+        for (let done = 0, count = -1; done < length && count !== 0; done += count) {
+          count = readSync(fd, bytes, done, length - done, position + done)
+        }
+        const { size, mtimeMs } = fstatSync(fd)
+        if (size === object.size && mtimeMs === object.mtimeMs) return bytes
+      } catch (cause) {
+        throw this.#failure('read', object.key, cause)
+      } finally {
+        if (fd !== undefined) closeSync(fd)
+      }
+      throw changedError(path)
+    }
+  }
+
+  #failure(action: string, key: string, cause: unknown): StoreError {
+    const file = this.nameOf(key)
+    return new StoreError(`cannot ${action} ${file}: ${systemErrorReason(cause)}`, { file, cause })
+  }
+
+  close(): void {
+    // No file stays open between two calls.
+  }
+}

@@ -1,0 +1,85 @@
+import { Gunzip, InflateRaw, type ZlibOptions } from 'minizlib'
+import { crc32 } from '../../base/bytes/checksum.ts'
+import { CorruptObjectError } from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
+import { bufferOf, type Bytes } from './bytes.ts'
+
+/** Deflate shrinks at most 1,032 times, so one step makes at most 16 MiB. */
+const STEP_BYTES = 16 * 1024
+const OUTPUT_CHUNK_BYTES = 256 * 1024
+
+/** Inflates a stream synchronously from its beginning, and keeps only the output of the last step. */
+export class Inflater {
+  /** Position of the next byte that {@link next} gives. */
+  position = 0
+  /** How many bytes of the input are done. */
+  inputPosition = 0
+  readonly #input: Bytes
+  readonly #name: string
+  readonly #stream: Gunzip | InflateRaw
+  readonly #output: Buffer[] = []
+  #failure: unknown
+  #isEnded = false
+  #crc = 0
+
+  /** @param name of the file, for errors */
+  constructor(format: 'gzip' | 'deflate', input: Bytes, name: string) {
+    // minizlib passes its options on to node:zlib.
+    const options: ZlibOptions & { chunkSize: number } = { chunkSize: OUTPUT_CHUNK_BYTES }
+    this.#input = input
+    this.#name = name
+    this.#stream = format === 'gzip' ? new Gunzip(options) : new InflateRaw(options)
+    this.#stream.on('data', (piece) => this.#output.push(piece))
+    this.#stream.on('error', (error) => (this.#failure = error))
+  }
+
+  /** The CRC-32 of all bytes so far. */
+  get crc(): number {
+    return this.#crc >>> 0
+  }
+
+  /** The next bytes, at most `maxBytes` of them; undefined at the end. Throws CorruptObjectError. */
+  next(maxBytes: number): Buffer | undefined {
+    while (this.#output.length === 0 && !this.#isEnded) this.#step()
+    const [first] = this.#output
+    if (first === undefined) return undefined
+    if (first.length > maxBytes) this.#output[0] = first.subarray(maxBytes)
+    else this.#output.shift()
+    const piece = first.subarray(0, maxBytes)
+    this.position += piece.length
+    this.#crc = crc32(piece, this.#crc)
+    return piece
+  }
+
+  /** Reads from a position at or after {@link position}. The result is shorter only at the end of the stream. */
+  read(position: number, length: number): Buffer {
+    while (this.position < position && this.next(position - this.position) !== undefined);
+    const bytes = Buffer.allocUnsafeSlow(length)
+    let done = 0
+    for (let piece; done < length && (piece = this.next(length - done)) !== undefined;) {
+      done += piece.copy(bytes, done)
+    }
+    return bytes.subarray(0, done)
+  }
+
+  close(): void {
+    this.#stream.close()
+  }
+
+  #step(): void {
+    if (this.#failure !== undefined) {
+      throwIfMachineFailure(this.#failure)
+      const reason = messageOf(this.#failure).replace(/^(zlib: )+/, '')
+      throw new CorruptObjectError(`${this.#name} cannot be decompressed: ${reason}`, {
+        file: this.#name,
+        hint: 'the archive is damaged or incomplete; copy it again',
+      })
+    }
+    const length = Math.min(STEP_BYTES, this.#input.size - this.inputPosition)
+    if (length > 0) this.#stream.write(bufferOf(this.#input, this.inputPosition, length))
+    else this.#stream.end()
+    this.inputPosition += length
+    this.#isEnded = length === 0 && this.#failure === undefined
+  }
+}

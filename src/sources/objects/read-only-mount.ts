@@ -1,0 +1,198 @@
+import { resolve } from 'node:path'
+import { StorageIoError } from '../../base/errors.ts'
+import {
+  type FileStat,
+  type FolderEntries,
+  ForwardingFileSystem,
+  type OpenFile,
+  type OpenMode,
+  readWhole,
+  storageIoError,
+} from '../../storage/index.ts'
+import { bufferOf, type Bytes } from './bytes.ts'
+
+export interface MountedDirectory {
+  readonly kind: 'directory'
+  names(): Iterable<string>
+}
+
+export interface MountedFile {
+  readonly kind: 'file'
+  /** May take a request, so it is only called when the size is asked for. */
+  size(): number
+  readonly mtimeMs: number
+  open(): Bytes
+}
+
+/** What a mount has at a path. With `below` the path is not the mount's, and the file system below it answers. */
+export type Mounted = MountedDirectory | MountedFile | 'absent' | 'below'
+
+const COPIED_BYTES = 1024 * 1024
+
+const DIRECTORY_STAT: FileStat = {
+  size: 0,
+  mtimeMs: 0,
+  isDirectory: true,
+  isFile: false,
+  isSymbolicLink: false,
+}
+
+/** A file system with directories and files of its own on top of another one. Every change of them is refused. */
+export abstract class ReadOnlyMount extends ForwardingFileSystem {
+  /** @param path absolute and normalised */
+  protected abstract find(path: string): Mounted
+
+  #find(path: string): Mounted {
+    return this.find(resolve(path))
+  }
+
+  override open(path: string, mode: OpenMode): OpenFile {
+    const found = this.#find(path)
+    if (found === 'below') return this.below.open(path, mode)
+    if (mode !== 'read') throw readOnlyError(path)
+    if (found === 'absent') throw systemError('open', path, 'ENOENT')
+    if (found.kind === 'directory') throw systemError('open', path, 'EISDIR')
+    return new ReadOnlyFile(path, found.open())
+  }
+
+  override exists(path: string): boolean {
+    const found = this.#find(path)
+    return found === 'below' ? this.below.exists(path) : found !== 'absent'
+  }
+
+  override stat(path: string): FileStat | undefined {
+    const found = this.#find(path)
+    if (found === 'below') return this.below.stat(path)
+    if (found === 'absent') return undefined
+    if (found.kind === 'directory') return DIRECTORY_STAT
+    return {
+      get size() {
+        return found.size()
+      },
+      mtimeMs: found.mtimeMs,
+      isDirectory: false,
+      isFile: true,
+      isSymbolicLink: false,
+    }
+  }
+
+  override readFile(path: string, maxBytes: number): Buffer {
+    if (this.#find(path) === 'below') return this.below.readFile(path, maxBytes)
+    return readWhole(this.open(path, 'read'), path, maxBytes)
+  }
+
+  override list(dir: string, enough?: number): string[] {
+    const found = this.#find(dir)
+    if (found === 'below') return this.below.list(dir, enough)
+    if (found === 'absent') throw systemError('list', dir, 'ENOENT')
+    if (found.kind === 'file') throw systemError('list', dir, 'ENOTDIR')
+    return [...new Set(found.names())].sort()
+  }
+
+  override entries(dir: string): FolderEntries | undefined {
+    return this.#find(dir) === 'below' ? this.below.entries?.(dir) : undefined
+  }
+
+  /** A file can be copied out of the mount. */
+  override copy(from: string, to: string): void {
+    this.#refuse(to)
+    const found = this.#find(from)
+    if (found === 'below') return this.below.copy(from, to)
+    if (found === 'absent' || found.kind === 'directory') throw systemError('copy', from, 'ENOENT')
+    const file = this.below.open(to, 'create-new')
+    try {
+      const bytes = found.open()
+      for (let at = 0; at < bytes.size; at += COPIED_BYTES) {
+        file.write(bufferOf(bytes, at, Math.min(COPIED_BYTES, bytes.size - at)), at)
+      }
+    } finally {
+      file.close()
+    }
+  }
+
+  override makeDirectory(dir: string): void {
+    this.#refuse(dir)
+    this.below.makeDirectory(dir)
+  }
+
+  override rename(from: string, to: string): void {
+    this.#refuse(from, to)
+    this.below.rename(from, to)
+  }
+
+  override remove(path: string): void {
+    this.#refuse(path)
+    this.below.remove(path)
+  }
+
+  override removeDirectory(dir: string): void {
+    this.#refuse(dir)
+    this.below.removeDirectory(dir)
+  }
+
+  override link(from: string, to: string): void {
+    this.#refuse(from, to)
+    this.below.link(from, to)
+  }
+
+  override setModified(path: string, mtimeMs: number): void {
+    this.#refuse(path)
+    this.below.setModified(path, mtimeMs)
+  }
+
+  #refuse(...paths: readonly string[]): void {
+    for (const path of paths) if (this.#find(path) !== 'below') throw readOnlyError(path)
+  }
+}
+
+class ReadOnlyFile implements OpenFile {
+  readonly path: string
+  readonly fd = -1
+  readonly #bytes: Bytes
+
+  constructor(path: string, bytes: Bytes) {
+    this.path = path
+    this.#bytes = bytes
+  }
+
+  read(target: Uint8Array, targetStart: number, length: number, position: number): number {
+    const count = Math.max(0, Math.min(length, this.#bytes.size - position))
+    if (count > 0) this.#bytes.copy(target.subarray(targetStart, targetStart + count), position)
+    return count
+  }
+
+  size(): number {
+    return this.#bytes.size
+  }
+
+  write(): never {
+    throw readOnlyError(this.path)
+  }
+
+  writev(): never {
+    throw readOnlyError(this.path)
+  }
+
+  truncate(): never {
+    throw readOnlyError(this.path)
+  }
+
+  sync(): void {
+    // Nothing was written.
+  }
+
+  close(): void {
+    // The bytes belong to the cache of their store.
+  }
+}
+
+function readOnlyError(path: string): StorageIoError {
+  return new StorageIoError(`cannot change ${path}: buckets and archives are only read`, {
+    file: path,
+  })
+}
+
+/** As the disk would fail, because callers tell failures apart by their codes. */
+function systemError(action: string, path: string, code: string): StorageIoError {
+  return storageIoError(action, path, Object.assign(new Error(code), { code }))
+}

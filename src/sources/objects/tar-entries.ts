@@ -1,0 +1,205 @@
+/**
+ * A tar file is a sequence of 512-byte blocks: a header, the entry's bytes rounded up to blocks, and so on, up to a block of zeros.
+ * An entry of type L or K (GNU) or x (pax) describes the next one. `tar -S` leaves out the holes of sparse files, such as
+ * preallocated indexes, and stores a map of what remains.
+ *
+ * GNU tar's manual, "Basic Tar Format" and "Sparse Formats"
+ */
+import { Header } from 'tar/header'
+import { Pax } from 'tar/pax'
+import { CorruptObjectError } from '../../base/errors.ts'
+import { isZeroBytes } from '../../storage/index.ts'
+
+const BLOCK_BYTES = 512
+const MAX_EXTENDED_HEADER_BYTES = 1024 * 1024
+const MAX_EXTENTS = 100_000
+
+/** Where a header of type S, and each block that continues it, has its part of the map. */
+const SPARSE_HEADER = { mapPosition: 386, extentCount: 4 }
+const SPARSE_CONTINUATION = { mapPosition: 0, extentCount: 21 }
+const REAL_SIZE_POSITION = 483
+const NUMBER_BYTES = 12
+
+/** A part of a sparse file that is not a hole. */
+export interface Extent {
+  readonly position: number
+  readonly length: number
+}
+
+export interface TarEntry {
+  readonly type: Header['type']
+  readonly path: string
+  readonly linkPath: string
+  readonly mtimeMs: number
+  /** Of the file, with its holes. */
+  readonly size: number
+  /** Where its bytes are in the archive. */
+  readonly stored: Extent
+  /** Of a sparse file: where in it the stored bytes belong, one after the other. */
+  readonly extents: readonly Extent[] | undefined
+}
+
+/** Gives fewer bytes only at the end of the archive. Positions only rise. */
+export type ReadTar = (position: number, length: number) => Buffer
+
+/**
+ * The entries of an archive, from their headers alone. The caller may read an entry's bytes before it asks for the next.
+ *
+ * @param name of the archive
+ * @throws CorruptObjectError
+ */
+export function* tarEntries(read: ReadTar, name: string): Generator<TarEntry, void, void> {
+  const blocks = new Blocks(read, name)
+  let extended: { pax?: string; path?: string; linkPath?: string } = {}
+  for (let block; (block = blocks.header()) !== undefined;) {
+    const header = parseHeader(block, extended.pax)
+    if (header === undefined) throw blocks.damaged('has no valid header')
+    const { type, size = 0 } = header
+    if (type === 'ExtendedHeader') extended.pax = blocks.text(size)
+    else if (type === 'NextFileHasLongPath') extended.path = blocks.text(size)
+    else if (type === 'NextFileHasLongLinkpath') extended.linkPath = blocks.text(size)
+    else {
+      const { pax = '', path = header.path ?? '', linkPath = header.linkpath ?? '' } = extended
+      const sparse = type === 'SparseFile' ? gnuSparse(block, blocks) : undefined
+      const end = blocks.position + size
+      const file = { size, extents: undefined, path, ...(sparse ?? paxSparse(pax, blocks)) }
+      const stored = { position: blocks.position, length: end - blocks.position }
+      if (file.extents !== undefined && !fits(file.extents, file.size, stored.length)) {
+        throw blocks.damaged(`has a wrong map of the sparse file ${file.path}`)
+      }
+      // A time that no Date can hold is NaN.
+      const mtimeMs = header.mtime?.getTime() || 0
+      // A part of a string keeps the whole in memory, and here that is an extended header.
+      yield { type, linkPath, mtimeMs, stored, ...file, path: Buffer.from(file.path).toString() }
+      blocks.position = Math.ceil(end / BLOCK_BYTES) * BLOCK_BYTES
+      extended = {}
+    }
+  }
+}
+
+export function cutOffError(name: string, entry?: string): CorruptObjectError {
+  return new CorruptObjectError(
+    `${name} is truncated${entry === undefined ? '' : ` inside ${entry}`}`,
+    {
+      file: name,
+      hint: 'copy the archive again',
+    },
+  )
+}
+
+class Blocks {
+  position = 0
+  readonly #read: ReadTar
+  readonly #name: string
+
+  constructor(read: ReadTar, name: string) {
+    this.#read = read
+    this.#name = name
+  }
+
+  /** Undefined at the block of zeros that ends the archive. */
+  header(): Buffer | undefined {
+    const block = this.take()
+    return isZeroBytes(block) ? undefined : block
+  }
+
+  take(length = BLOCK_BYTES): Buffer {
+    const bytes = this.#read(this.position, length)
+    if (bytes.length < length) throw this.position === 0 ? this.#notTar() : cutOffError(this.#name)
+    this.position += Math.ceil(length / BLOCK_BYTES) * BLOCK_BYTES
+    return bytes
+  }
+
+  text(length: number): string {
+    if (length > MAX_EXTENDED_HEADER_BYTES) throw this.damaged(`has a header of ${length} bytes`)
+    return this.take(length)
+      .toString()
+      .replace(/\0[^]*/, '')
+  }
+
+  damaged(what: string): CorruptObjectError {
+    const position = this.position - BLOCK_BYTES
+    if (position === 0) return this.#notTar()
+    return new CorruptObjectError(`${this.#name} ${what}`, { file: this.#name, position })
+  }
+
+  #notTar(): CorruptObjectError {
+    return new CorruptObjectError(`${this.#name} is neither a tar file nor a zip file`, {
+      file: this.#name,
+      hint: 'only gzip is decompressed; unpack other formats first',
+    })
+  }
+}
+
+function parseHeader(block: Buffer, pax: string | undefined): Header | undefined {
+  try {
+    const extended = pax === undefined ? undefined : Pax.parse(pax)
+    const header = new Header(block, 0, extended)
+    // The library puts the header's own prefix before a path that is whole already.
+    if (extended?.path !== undefined) header.path = extended.path
+    return header.cksumValid ? header : undefined
+  } catch {
+    return undefined // a number that cannot be decoded
+  }
+}
+
+interface Sparse {
+  readonly size: number
+  readonly extents: readonly Extent[]
+  readonly path?: string
+}
+
+function gnuSparse(header: Buffer, blocks: Blocks): Sparse {
+  const octal = (block: Buffer, at: number): number =>
+    Number.parseInt(block.toString('latin1', at, at + NUMBER_BYTES), 8)
+  const numbers: number[] = []
+  for (let block = header; numbers.length <= 2 * MAX_EXTENTS; block = blocks.take()) {
+    const { mapPosition, extentCount } = block === header ? SPARSE_HEADER : SPARSE_CONTINUATION
+    const end = mapPosition + 2 * extentCount * NUMBER_BYTES
+    for (let at = mapPosition; at < end && block[at] !== 0; at += NUMBER_BYTES) {
+      numbers.push(octal(block, at))
+    }
+    if (block[end] === 0) break
+  }
+  return { size: octal(header, REAL_SIZE_POSITION), extents: extentsOf(numbers) }
+}
+
+/** Versions 0.0 and 0.1 have the map in the pax header. Version 1.0 has it before the entry's bytes, a number on each line. */
+function paxSparse(pax: string, blocks: Blocks): Sparse | undefined {
+  const all = (key: string): string[] =>
+    Array.from(
+      pax.matchAll(new RegExp(`^\\d+ GNU\\.sparse\\.(?:${key})=(.*)$`, 'gm')),
+      ([, value = '']) => value,
+    )
+  const [size] = all('realsize|size')
+  if (size === undefined) return undefined
+  let numbers = all('map|offset|numbytes').flatMap((value) => value.split(','))
+  if (all('major').includes('1')) {
+    const lines = blocks.take().toString('latin1').split('\n')
+    const count = 2 * Math.min(Number(lines[0]), MAX_EXTENTS)
+    for (let taken = 1; lines.length < count + 2 && taken <= count; taken++) {
+      lines.push(...`${lines.pop()}${blocks.take().toString('latin1')}`.split('\n'))
+    }
+    numbers = lines.slice(1, count + 1)
+  }
+  const [path] = all('name')
+  return { size: Number(size), extents: extentsOf(numbers.map(Number)), ...(path && { path }) }
+}
+
+function extentsOf(numbers: readonly number[]): Extent[] {
+  return Array.from({ length: numbers.length >> 1 }, (_, i) => ({
+    position: numbers[2 * i] ?? 0,
+    length: numbers[2 * i + 1] ?? 0,
+  }))
+}
+
+function fits(extents: readonly Extent[], size: number, storedBytes: number): boolean {
+  const isCount = (value: number): boolean => Number.isSafeInteger(value) && value >= 0
+  return (
+    isCount(size) &&
+    extents.every(
+      ({ position, length }) => isCount(position) && isCount(length) && position + length <= size,
+    ) &&
+    extents.reduce((sum, { length }) => sum + length, 0) === storedBytes
+  )
+}

@@ -1,0 +1,98 @@
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
+import { StoreError } from '../../base/errors.ts'
+import { type ArchiveStore, keyOfEntry, type ReadEntry } from './archive-store.ts'
+import { bufferOf, type Bytes } from './bytes.ts'
+import { Inflater } from './inflater.ts'
+import { cutOffError, tarEntries, type TarEntry } from './tar-entries.ts'
+import { TemporaryFile } from './temporary-file.ts'
+
+const FILE_TYPES: readonly TarEntry['type'][] = ['File', 'OldFile', 'ContiguousFile', 'SparseFile']
+const EXTENT_HEAP_BYTES = 56
+
+/**
+ * Adds the entries of a tar file, which are ranges of it. Yields how many of its bytes are done.
+ *
+ * @param read reads the archive past the cache, because the entries have a cache of their own
+ */
+export function* addTar(
+  store: ArchiveStore,
+  archive: Bytes,
+  read: ReadEntry,
+): Generator<number, void, void> {
+  const name = store.nameOf('')
+  const readHeader = (position: number, length: number): Buffer =>
+    bufferOf(archive, position, Math.max(0, Math.min(length, archive.size - position)))
+  for (const entry of tarEntries(readHeader, name)) {
+    const end = entry.stored.position + entry.stored.length
+    if (end > archive.size) throw cutOffError(name, entry.path)
+    add(store, entry, read)
+    yield end
+  }
+}
+
+/**
+ * Adds the entries of a gzipped tar file. It can only be read from its beginning, so they are copied to a temporary file, each to the
+ * position that it has in the tar file. Yields how many bytes of the archive are done.
+ *
+ * @param isNeeded by key; a file that is not needed is listed, and cannot be read
+ */
+export function* addGzippedTar(
+  store: ArchiveStore,
+  archive: Bytes,
+  isNeeded: (key: string) => boolean,
+): Generator<number, void, void> {
+  const name = store.nameOf('')
+  const copy = new TemporaryFile(name)
+  store.onClose(() => copy.close())
+  const inflater = new Inflater('gzip', archive, name)
+  store.onClose(() => inflater.close())
+  for (const entry of tarEntries((position, length) => inflater.read(position, length), name)) {
+    const key = keyOfEntry(entry.path)
+    const isKept = key !== undefined && entry.size <= MAX_INT32 && isNeeded(key)
+    const end = entry.stored.position + entry.stored.length
+    const { path } = entry
+    // The function stays in memory for each file, so it holds neither the entry nor the key.
+    add(store, entry, (position, length) => () => {
+      if (inflater.position < end) throw cutOffError(name, path)
+      if (isKept) return copy.read(position, length)
+      const file = store.nameOf(keyOfEntry(path) ?? '')
+      throw new StoreError(`${file} was not decompressed: no path names it`, { file })
+    })
+    while (inflater.position < end) {
+      const piece = inflater.next(end - inflater.position)
+      if (piece === undefined) throw cutOffError(name, path)
+      if (isKept) copy.write(piece, inflater.position - piece.length)
+      yield inflater.inputPosition
+    }
+  }
+  // The checksum of gzip comes last.
+  while (inflater.next(Infinity) !== undefined) yield inflater.inputPosition
+}
+
+function add(store: ArchiveStore, entry: TarEntry, read: ReadEntry): void {
+  const { type, path, extents = [] } = entry
+  store.reserve(EXTENT_HEAP_BYTES * extents.length)
+  if (type === 'Directory' || type === 'GNUDumpDir') store.addDirectory(path)
+  else if (type === 'Link') store.addHardLink(path, entry.linkPath)
+  else if (type === 'SymbolicLink') store.addSymbolicLink(path)
+  else if (FILE_TYPES.includes(type)) store.addFile(path, entry, readerOf(entry, read))
+}
+
+function readerOf({ stored, extents }: TarEntry, read: ReadEntry): ReadEntry {
+  if (extents === undefined) return (position, length) => read(stored.position + position, length)
+  return (position, length) => {
+    let storedAt = stored.position
+    const parts = extents.flatMap((extent) => {
+      const from = Math.max(position, extent.position)
+      const to = Math.min(position + length, extent.position + extent.length)
+      const at = storedAt + from - extent.position
+      storedAt += extent.length
+      return from < to ? [{ from, pending: read(at, to - from) }] : []
+    })
+    return () => {
+      const bytes = Buffer.alloc(length)
+      for (const { from, pending } of parts) pending().copy(bytes, from - position)
+      return bytes
+    }
+  }
+}

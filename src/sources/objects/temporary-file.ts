@@ -1,0 +1,64 @@
+import { randomUUID } from 'node:crypto'
+import { closeSync, openSync, readSync, statfsSync, unlinkSync, writeSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { StoreError } from '../../base/errors.ts'
+import { systemErrorReason } from '../../base/platform/system-errors.ts'
+import { isZeroBytes } from '../../storage/index.ts'
+
+const OWNER_ONLY = 0o600
+const HINT = 'name one partition in the archive, or set TMPDIR to a directory with more room'
+
+/**
+ * Holds what is inflated of a compressed archive. The file is unlinked at once, so it goes with the process however that ends. It
+ * takes at most half of the free space, because a broker may be using the same disk. Zeros are not written.
+ */
+export class TemporaryFile {
+  readonly #archive: string
+  readonly #fd: number
+  #roomBytes: number
+
+  /** @param archive its name, for errors */
+  constructor(archive: string) {
+    this.#archive = archive
+    const path = join(tmpdir(), `kafkats-${randomUUID()}`)
+    this.#fd = this.#attempt(() => openSync(path, 'wx+', OWNER_ONLY))
+    unlinkSync(path)
+    const { bavail, bsize } = statfsSync(tmpdir())
+    this.#roomBytes = (bavail * bsize) / 2
+  }
+
+  write(bytes: Buffer, position: number): void {
+    if (isZeroBytes(bytes)) return
+    this.#roomBytes -= bytes.length
+    if (this.#roomBytes < 0) throw this.#failure('it would take more than half of the free space')
+    for (let done = 0; done < bytes.length;) {
+      done += this.#attempt(() => writeSync(this.#fd, bytes, done, undefined, position + done))
+    }
+  }
+
+  read(position: number, length: number): Buffer {
+    const bytes = Buffer.alloc(length)
+    for (let done = 0, count = -1; done < length && count !== 0; done += count) {
+      count = this.#attempt(() => readSync(this.#fd, bytes, done, length - done, position + done))
+    }
+    return bytes
+  }
+
+  close(): void {
+    closeSync(this.#fd)
+  }
+
+  #attempt<T>(operation: () => T): T {
+    try {
+      return operation()
+    } catch (cause) {
+      throw this.#failure(systemErrorReason(cause))
+    }
+  }
+
+  #failure(reason: string): StoreError {
+    const message = `cannot decompress ${this.#archive} into a temporary file in ${tmpdir()}: ${reason}`
+    return new StoreError(message, { file: this.#archive, hint: HINT })
+  }
+}

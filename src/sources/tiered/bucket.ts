@@ -1,0 +1,295 @@
+import { groupBy } from '../../base/collections/group-by.ts'
+import { parseUuid } from '../../base/bytes/uuid.ts'
+import { CorruptObjectError, NotAPartitionError, StoreError } from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import {
+  isValidTopicName,
+  META_PROPERTIES_NAME,
+  parseFileName,
+  parsePartitionFolder,
+  partitionFolderName,
+} from '../../storage/index.ts'
+import type { Location } from '../objects/cached-store.ts'
+import {
+  AccessDeniedError,
+  EMPTY_LISTING,
+  keyIn,
+  type Listing,
+  splitKey,
+} from '../objects/store.ts'
+import { AivenSegment } from './aiven-segment.ts'
+import { CopiedSegment } from './copied-segment.ts'
+import {
+  INDEXES_SUFFIX,
+  MANIFEST_SUFFIX,
+  parseObjectName,
+  parseTopicDirectory,
+} from './object-names.ts'
+import { orDamage, type RemoteContext, type RemoteSegment } from './remote-segment.ts'
+
+/** How far the directories of topics are searched for below a location, so that a path such as `/` is not searched to its end. */
+const MAX_DEPTH = 6
+const MAX_SEARCHED_DIRECTORIES = 500
+
+/** The objects of one partition of one topic id. */
+export interface BucketPartition {
+  /** Undefined where the directory does not tell. */
+  readonly topicId: string | undefined
+  readonly partition: number
+  /** The name of the topic, perhaps after a prefix. */
+  readonly label: string
+  readonly dir: Location
+  /** By base offset, incomplete ones too. */
+  segments(): readonly RemoteSegment[]
+}
+
+type PartitionsByName = ReadonlyMap<string, readonly BucketPartition[]>
+
+/** A directory whose name ends with a topic id. It holds a topic's partitions, or one partition. */
+interface TopicDirectory {
+  readonly label: string
+  readonly topicId: string | undefined
+  partitions(): readonly BucketPartition[]
+}
+
+/** The tiered storage below a location, in any of the layouts of `object-names.ts`. A directory is listed when it is needed. */
+export class Bucket {
+  readonly location: Location
+  /** The search has met a log directory or a partition directory. */
+  hasLogs = false
+  /** The location is the directory of one partition. */
+  readonly isOnePartition: boolean
+  #hasTables = false
+  readonly #context: RemoteContext
+  readonly #directories: TopicDirectory[] = []
+  readonly #byName = new Map<string | undefined, PartitionsByName>()
+
+  /** @param prefix only what begins with it counts in the directory of `location` */
+  constructor(location: Location, context: RemoteContext, prefix = '') {
+    this.location = location
+    this.#context = context
+    const { key } = location
+    this.isOnePartition = prefix === '' && holdsSegments(this.#listIfAllowed(key) ?? EMPTY_LISTING)
+    if (this.isOnePartition) this.#addOwnPartition()
+    else if (prefix !== '' || !this.#addIfTopic(key)) this.#search(prefix)
+  }
+
+  get name(): string {
+    return this.location.store.nameOf(this.location.key)
+  }
+
+  get isEmpty(): boolean {
+    return this.#directories.length === 0
+  }
+
+  /** All topic ids that have a directory. */
+  get topicIds(): readonly string[] {
+    return [...new Set(this.#directories.flatMap(({ topicId }) => topicId ?? []))]
+  }
+
+  /** There may be several for one partition, if the prefix of the keys was changed. */
+  partitionsOfId(topicId: string): readonly BucketPartition[] {
+    return this.#directories
+      .filter((each) => each.topicId === topicId)
+      .flatMap((each) => each.partitions())
+  }
+
+  /**
+   * The partitions of each topic, by the names of their directories. Of a topic that was created again, the id with the newest upload
+   * counts, and a note names the others.
+   *
+   * @param only the one topic that is wanted
+   */
+  partitionsByName(only?: string): PartitionsByName {
+    const found = this.#byName.get(only) ?? this.#findPartitions(only)
+    this.#byName.set(only, found)
+    return found
+  }
+
+  #findPartitions(only: string | undefined): PartitionsByName {
+    const all = this.#directories
+      .filter(({ label }) => label.includes(only ?? ''))
+      .flatMap((each) => each.partitions())
+    const topics = groupBy(groupBy(all, ({ topicId }) => topicId).values(), topicOf)
+    const found = new Map<string, readonly BucketPartition[]>()
+    for (const [topic, ids] of topics) {
+      if (topic === undefined || (only !== undefined && topic !== only)) continue
+      const [newest = [], ...older] =
+        ids.length === 1 ? ids : ids.sort((a, b) => lastUpload(b) - lastUpload(a))
+      if (older.length > 0) {
+        const others = older.map(([first]) => first?.topicId).join(', ')
+        this.#context.onNote(
+          `the topic ${topic} was created more than once; the id ${newest[0]?.topicId} has the newest upload and is read, and ${others} can be read by naming its directory`,
+        )
+      }
+      for (const [number, partitions] of groupBy(newest, ({ partition }) => partition)) {
+        found.set(partitionFolderName(topic, number), partitions)
+      }
+    }
+    return found
+  }
+
+  /** Throws NotAPartitionError if the search has met the tables of Apache Iceberg. @param path as the user named it */
+  refuseTables(path: string): void {
+    if (!this.#hasTables) return
+    throw new NotAPartitionError(`${path} holds Iceberg tables and no segments`, {
+      file: path,
+      hint: 'with segment.format=iceberg the plug-in writes Parquet files, which a query engine reads',
+    })
+  }
+
+  #search(prefix: string): void {
+    const queue = [{ key: this.location.key, depth: 0 }]
+    for (const { key, depth } of queue) {
+      const listing = this.#listIfAllowed(key)
+      if (listing === undefined) continue
+      const files = [...listing.objects.keys()]
+      this.#hasTables ||=
+        splitKey(key).name === 'metadata' && files.some((name) => name.endsWith('.metadata.json'))
+      if (
+        files.some((name) => name === META_PROPERTIES_NAME || parseFileName(name) !== undefined)
+      ) {
+        this.hasLogs = true
+        if (depth > 0) continue
+      }
+      for (const name of listing.directories) {
+        if (depth === 0 && !name.startsWith(prefix)) continue
+        const below = keyIn(key, name)
+        if (this.#addIfTopic(below)) continue
+        if (depth < MAX_DEPTH && queue.length < MAX_SEARCHED_DIRECTORIES)
+          queue.push({ key: below, depth: depth + 1 })
+      }
+    }
+  }
+
+  /** Below the location there may be directories that this user may not read. */
+  #listIfAllowed(key: string): Listing | undefined {
+    const { store } = this.location
+    try {
+      return store.list(key)
+    } catch (error) {
+      throwIfMachineFailure(error)
+      const isDenied =
+        error instanceof (store.source.isOverNetwork ? AccessDeniedError : StoreError)
+      if (isDenied) return undefined
+      throw error
+    }
+  }
+
+  #addIfTopic(key: string): boolean {
+    const name = parseTopicDirectory(splitKey(key).name)
+    if (name === undefined) return false
+    let partitions: readonly BucketPartition[] | undefined
+    const directory = { ...name, partitions: () => (partitions ??= this.#partitionsIn(key, name)) }
+    // An ordinary name may end like an id by chance, but hardly like a random one. So thousands of topics need not be listed.
+    const isTopic =
+      isRandomUuid(name.topicId) ||
+      (this.#listIfAllowed(key) !== undefined &&
+        directory.partitions().some((each) => each.segments().length > 0))
+    if (isTopic) this.#directories.push(directory)
+    return isTopic
+  }
+
+  #partitionsIn(
+    key: string,
+    { label, topicId }: Omit<TopicDirectory, 'partitions'>,
+  ): BucketPartition[] {
+    const listing = this.location.store.list(key)
+    const folder = parsePartitionFolder(label)
+    if (folder !== undefined && holdsSegments(listing)) {
+      return [this.#partition(key, { label: folder.topic, topicId, partition: folder.partition })]
+    }
+    return [...listing.directories]
+      .filter((name) => /^\d{1,9}$/.test(name))
+      .map((name) => this.#partition(keyIn(key, name), { label, topicId, partition: Number(name) }))
+  }
+
+  /** The location is the directory of one partition, which may have been copied to a directory of any name. */
+  #addOwnPartition(): void {
+    const { key } = this.location
+    const { dir, name } = splitKey(key)
+    const own = parseTopicDirectory(name)
+    const parent = /^\d{1,9}$/.test(name) ? parseTopicDirectory(splitKey(dir).name) : undefined
+    const folder = parsePartitionFolder(own?.label ?? name)
+    let identity = parent
+      ? { ...parent, partition: Number(name) }
+      : { label: folder?.topic ?? name, topicId: own?.topicId, partition: folder?.partition ?? 0 }
+    const segments = segmentsIn(this.location, this.#context)
+    const manifest = parent === undefined ? manifestAmong(segments) : undefined
+    if (manifest !== undefined)
+      identity = { label: manifest.topic, topicId: manifest.topicId, partition: manifest.partition }
+    this.#directories.push({
+      ...identity,
+      partitions: () => [{ ...identity, dir: this.location, segments: () => segments }],
+    })
+  }
+
+  #partition(key: string, identity: Omit<BucketPartition, 'dir' | 'segments'>): BucketPartition {
+    const dir = { store: this.location.store, key }
+    let segments: readonly RemoteSegment[] | undefined
+    return { ...identity, dir, segments: () => (segments ??= segmentsIn(dir, this.#context)) }
+  }
+}
+
+/** By base offset. */
+export function segmentsOf(
+  partitions: readonly Pick<BucketPartition, 'segments'>[],
+): RemoteSegment[] {
+  return partitions
+    .flatMap((each) => each.segments())
+    .sort((a, b) => Number(a.baseOffset - b.baseOffset))
+}
+
+/** The segments whose objects are in a directory, by base offset. */
+export function segmentsIn(dir: Location, context: RemoteContext): RemoteSegment[] {
+  const objects = [...dir.store.list(dir.key).objects].flatMap(([name, object]) => {
+    const parsed = parseObjectName(name)
+    return parsed === undefined ? [] : [{ ...parsed, object }]
+  })
+  const isAiven = objects.some(
+    ({ suffix }) => suffix === MANIFEST_SUFFIX || suffix === INDEXES_SUFFIX,
+  )
+  const segments = new Map<string, RemoteSegment>()
+  for (const name of objects.sort((a, b) => (a.stem < b.stem ? -1 : 1))) {
+    const segment =
+      segments.get(name.stem) ?? new (isAiven ? AivenSegment : CopiedSegment)(dir, name, context)
+    segments.set(name.stem, segment)
+    segment.objects.set(name.suffix, name.object)
+  }
+  return [...segments.values()]
+}
+
+function holdsSegments({ objects }: Listing): boolean {
+  return [...objects.keys()].some((name) => parseObjectName(name)?.segmentId !== undefined)
+}
+
+/** Kafka draws topic ids as UUIDs of version 4. */
+function isRandomUuid(text: string): boolean {
+  const id = parseUuid(text)
+  return id !== undefined && id.readUInt8(6) >> 4 === 4 && id.readUInt8(8) >> 6 === 2
+}
+
+/** That of the last segment which has a readable one. */
+function manifestAmong(segments: readonly RemoteSegment[]): AivenSegment['manifest'] | undefined {
+  for (const segment of segments.toReversed()) {
+    const manifest = segment instanceof AivenSegment ? orDamage(() => segment.manifest) : undefined
+    if (!(manifest instanceof CorruptObjectError)) return manifest
+  }
+  return undefined
+}
+
+/** A prefix is joined to the name of a topic without a separator, so only a manifest has the name. Undefined if nothing is uploaded. */
+function topicOf(partitions: readonly BucketPartition[]): string | undefined {
+  const uploaded = partitions.find((each) => each.segments().some(({ isComplete }) => isComplete))
+  const topic = uploaded && (manifestAmong(uploaded.segments())?.topic ?? uploaded.label)
+  return topic !== undefined && isValidTopicName(topic) ? topic : undefined
+}
+
+function lastUpload(partitions: readonly BucketPartition[]): number {
+  const times = partitions.map((each) => {
+    const last = each.segments().findLast(({ isComplete }) => isComplete)
+    const time = orDamage(() => last?.uploadedMs() ?? 0)
+    return time instanceof CorruptObjectError ? (last?.modifiedMs ?? 0) : time
+  })
+  return Math.max(...times)
+}

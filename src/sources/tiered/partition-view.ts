@@ -1,0 +1,238 @@
+import { CorruptObjectError } from '../../base/errors.ts'
+import {
+  encodeCheckpoint,
+  encodePartitionMetadata,
+  LEADER_EPOCH_CHECKPOINT_NAME,
+  logFileName,
+  PARTITION_METADATA_NAME,
+  type RemotePart,
+  SegmentsChanged,
+  snapshotFileName,
+} from '../../storage/index.ts'
+import { type Bytes, bytesOf, NO_BYTES } from '../objects/bytes.ts'
+import type { ChainBounds, Link } from './chain.ts'
+import { type CutSegment, cutSegment } from './cut-segment.ts'
+import {
+  gapError,
+  type GuessedLog,
+  guessRemoteLog,
+  isConfirmed,
+  lastValidOffset,
+  type PlacedSegment,
+  type RemoteLog,
+  remoteLogOf,
+  type RemoteLogSource,
+} from './remote-log.ts'
+import {
+  orDamage,
+  orZeros,
+  type RemoteContext,
+  type RemoteSegment,
+  truncatedError,
+} from './remote-segment.ts'
+import {
+  EMPTY_FILE,
+  INDEX_SUFFIXES,
+  type RemoteFile,
+  remoteFile,
+  segmentFileName,
+} from './segment-files.ts'
+
+/** A gap is shown as a segment that fails when it is read. It has room for the header of a batch, so that readers try. */
+const GAP_BYTES = 64
+
+type NamedFile = readonly [name: string, file: RemoteFile]
+
+interface Shown {
+  readonly bounds: ChainBounds
+  readonly files: ReadonlyMap<string, RemoteFile>
+}
+
+export interface ViewOptions {
+  /** For the `partition.metadata` of a bucket that is read alone. */
+  readonly topicId?: string | undefined
+  /** The reader wants few records, and begins again when it gets a SegmentsChanged. */
+  readonly mayGuess?: boolean | undefined
+}
+
+/**
+ * The remote segments of a partition as the files of an ordinary partition directory. Where the bucket is read alone, an empty segment
+ * follows them, as on a broker whose records are all remote.
+ */
+export class PartitionView {
+  readonly source: RemoteLogSource
+  readonly #context: RemoteContext
+  readonly #options: ViewOptions
+  #log: RemoteLog | undefined
+  #shown: Shown | undefined
+
+  constructor(source: RemoteLogSource, context: RemoteContext, options: ViewOptions = {}) {
+    this.source = source
+    this.#context = context
+    this.#options = options
+  }
+
+  get log(): RemoteLog {
+    return (this.#log ??= remoteLogOf(this.source))
+  }
+
+  /** By name. They take the place of local files of the same name. */
+  get files(): ReadonlyMap<string, RemoteFile> {
+    return this.#show().files
+  }
+
+  get remotePart(): RemotePart {
+    const { logStartOffset, endOffset } = this.#show().bounds
+    return {
+      logStartOffset,
+      localLogStartOffset: logStartOffset > endOffset ? logStartOffset : endOffset,
+      lastRemoteOffset: () => lastValidOffset(this.log),
+    }
+  }
+
+  #show(): Shown {
+    if (this.#shown !== undefined) return this.#shown
+    const mayGuess = this.#options.mayGuess === true && this.#log === undefined
+    const guess = mayGuess ? guessRemoteLog(this.source) : undefined
+    const bounds = guess ?? this.log
+    const linked = guess
+      ? guess.links.flatMap((link) => this.#guessedFiles(link, guess))
+      : this.log.links.flatMap((link) => this.#linkFiles(link))
+    const own = this.source.local === undefined ? this.#ownFiles(bounds) : []
+    return (this.#shown = {
+      bounds,
+      files: new Map([...linked.map((file) => this.#orEmpty(file)), ...own]),
+    })
+  }
+
+  #linkFiles(link: Link<PlacedSegment>): NamedFile[] {
+    const { segment, endOffset } = link
+    if (segment === undefined) return [[logFileName(link.baseOffset), this.#gapFile(link)]]
+    const { remote, facts } = segment
+    if (segment.lastOffset >= endOffset) {
+      let cut: CutSegment | undefined
+      const open = (): CutSegment => (cut ??= cutSegment(remote, endOffset))
+      const log = {
+        ...remoteFile(() => open().log, remote),
+        maxTimestamp: () => open().maxTimestamp,
+      }
+      return [
+        [logFileName(remote.baseOffset), log],
+        ...indexFiles(remote, facts.hasTxnIndex, (kind) => open()[kind]),
+      ]
+    }
+    const log = {
+      ...remoteFile(() => this.#lazyLog(segment), remote),
+      maxTimestamp: () => facts.maxTimestamp,
+    }
+    return [
+      [logFileName(remote.baseOffset), log],
+      ...indexFiles(remote, facts.hasTxnIndex, (kind) => remote.index(kind)),
+      ...snapshotAfter(remote, endOffset, () => remote.index('producerSnapshot')),
+    ]
+  }
+
+  /** Can be opened without a request, as a broker opens all segments at its start. */
+  #lazyLog({ remote, facts }: PlacedSegment): Bytes {
+    return {
+      size: facts.sizeInBytes,
+      copy: (target, position) => {
+        orZeros(this.#context, target, () => {
+          const log = remote.log()
+          if (position + target.length > log.size)
+            throw truncatedError(remote.name, log.size, facts.sizeInBytes)
+          log.copy(target, position)
+        })
+      },
+    }
+  }
+
+  #gapFile(gap: Link<PlacedSegment>): RemoteFile {
+    const fail = (): never => {
+      throw gapError(this.source, gap, this.log)
+    }
+    return remoteFile(
+      this.#context.onDamage === undefined ? () => ({ size: GAP_BYTES, copy: fail }) : fail,
+    )
+  }
+
+  /** Where reading continues after damage, a file that cannot be opened is empty. */
+  #orEmpty([name, file]: NamedFile): NamedFile {
+    const { onDamage } = this.#context
+    if (onDamage === undefined) return [name, file]
+    const open = (): Bytes => {
+      const bytes = orDamage(() => file.open())
+      if (!(bytes instanceof CorruptObjectError)) return bytes
+      onDamage(bytes)
+      return NO_BYTES
+    }
+    const size = (): number => {
+      const known = orDamage(() => file.size())
+      return known instanceof CorruptObjectError ? 0 : known
+    }
+    return [name, { ...file, open, size }]
+  }
+
+  #guessedFiles({ segment, endOffset }: Link<RemoteSegment>, guess: GuessedLog): NamedFile[] {
+    if (segment === undefined) return []
+    const confirmed = (): RemoteSegment => {
+      if (isConfirmed(segment, endOffset, guess)) return segment
+      this.#log ??= remoteLogOf(this.source)
+      this.#shown = undefined
+      throw new SegmentsChanged()
+    }
+    // Sizes are asked of all segments to show progress, for which that of the objects will do.
+    const log = { ...remoteFile(() => confirmed().log(), segment), size: () => segment.storedBytes }
+    return [
+      [logFileName(segment.baseOffset), log],
+      ...indexFiles(segment, true, (kind) => confirmed().index(kind)),
+      ...snapshotAfter(segment, endOffset, () => confirmed().index('producerSnapshot')),
+    ]
+  }
+
+  /** What a broker's own directory would have. */
+  #ownFiles({ endOffset, history }: ChainBounds): NamedFile[] {
+    const { topicId } = this.#options
+    const text = (name: string, bytes: Buffer): NamedFile => [
+      name,
+      remoteFile(() => bytesOf(bytes)),
+    ]
+    const epochs = encodeCheckpoint(history.map(({ epoch, startOffset }) => [epoch, startOffset]))
+    return [
+      [logFileName(endOffset), EMPTY_FILE],
+      [segmentFileName(endOffset, INDEX_SUFFIXES.offset), EMPTY_FILE],
+      [segmentFileName(endOffset, INDEX_SUFFIXES.timestamp), EMPTY_FILE],
+      ...(history.length === 0 ? [] : [text(LEADER_EPOCH_CHECKPOINT_NAME, epochs)]),
+      ...(topicId === undefined
+        ? []
+        : [
+            text(
+              PARTITION_METADATA_NAME,
+              encodePartitionMetadata(PARTITION_METADATA_NAME, { version: 0, topicId }),
+            ),
+          ]),
+    ]
+  }
+}
+
+function indexFiles(
+  remote: RemoteSegment,
+  hasTxnIndex: boolean,
+  open: (kind: keyof typeof INDEX_SUFFIXES) => Bytes,
+): NamedFile[] {
+  const kinds = ['offset', 'timestamp', ...(hasTxnIndex ? (['transaction'] as const) : [])] as const
+  return kinds.map((kind) => [
+    segmentFileName(remote.baseOffset, INDEX_SUFFIXES[kind]),
+    remoteFile(() => open(kind), remote, kind),
+  ])
+}
+
+/**
+ * The snapshot of a segment has the state after its last offset. It also replaces a local one, because a follower of Kafka 4.1.0 that
+ * begins from the bucket leaves an empty one there.
+ */
+function snapshotAfter(remote: RemoteSegment, endOffset: bigint, open: () => Bytes): NamedFile[] {
+  return remote.id === undefined
+    ? []
+    : [[snapshotFileName(endOffset), remoteFile(open, remote, 'producerSnapshot')]]
+}

@@ -1,0 +1,152 @@
+/**
+ * What `__remote_log_metadata` in a log directory knows of remote segments. In a larger cluster a broker usually lacks the partition
+ * that is needed, so everything works without it, only with more requests.
+ *
+ * Kafka: RemoteLogMetadataCache, RemoteLogSegmentState, RemoteLogMetadataTopicPartitioner
+ */
+import { join } from 'node:path'
+import { parseUuid } from '../../base/bytes/uuid.ts'
+import { StoreError } from '../../base/errors.ts'
+import { isDataError } from '../../base/machine-failure.ts'
+import type { RemoteLogRecord } from '../../protocol/messages/remote-log-records.ts'
+import { readFramedRecord, REMOTE_LOG_CODECS } from '../../protocol/metadata-record.ts'
+import { partitionForKey } from '../../records/murmur2.ts'
+import {
+  type FileSystem,
+  Log,
+  parsePartitionFolder,
+  partitionFolderName,
+} from '../../storage/index.ts'
+import type { SegmentFacts } from './remote-segment.ts'
+
+const TOPIC = '__remote_log_metadata'
+const DEFAULT_PARTITION_COUNT = 50
+
+const STATES = [
+  'COPY_SEGMENT_STARTED',
+  'COPY_SEGMENT_FINISHED',
+  'DELETE_SEGMENT_STARTED',
+  'DELETE_SEGMENT_FINISHED',
+] as const
+
+export type SegmentState = (typeof STATES)[number]
+
+const MAY_FOLLOW: Readonly<Record<SegmentState, readonly SegmentState[]>> = {
+  COPY_SEGMENT_STARTED: [],
+  COPY_SEGMENT_FINISHED: ['COPY_SEGMENT_STARTED'],
+  DELETE_SEGMENT_STARTED: ['COPY_SEGMENT_STARTED', 'COPY_SEGMENT_FINISHED'],
+  DELETE_SEGMENT_FINISHED: ['DELETE_SEGMENT_STARTED'],
+}
+
+export interface SegmentMetadata extends SegmentFacts {
+  readonly baseOffset: bigint
+  state: SegmentState
+}
+
+/** The segments of one partition, by their ids. */
+export type PartitionMetadata = ReadonlyMap<string, SegmentMetadata>
+
+type Segments = Map<string, Map<string, SegmentMetadata>>
+
+export class RemoteLogMetadata {
+  readonly #fs: FileSystem
+  readonly #root: string
+  /** The partitions of the topic that the log directory has. */
+  readonly #present: readonly number[]
+  /** By the number of the metadata's partition, and then by topic id and partition. */
+  readonly #loaded = new Map<number, Segments>()
+
+  constructor(fs: FileSystem, root: string) {
+    this.#fs = fs
+    this.#root = root
+    this.#present = fs.list(root).flatMap((name) => {
+      const folder = parsePartitionFolder(name)
+      return folder?.topic === TOPIC && folder.suffix === undefined ? [folder.partition] : []
+    })
+  }
+
+  /** Undefined if the log directory has no record of the partition. */
+  of(topicId: string, partition: number): PartitionMetadata | undefined {
+    // The topic has the default number of partitions, or all of them are here. Another guess only finds nothing.
+    for (const count of [Math.max(0, ...this.#present) + 1, DEFAULT_PARTITION_COUNT]) {
+      const number = partitionForKey(keyOf(topicId, partition), count)
+      const found = this.#present.includes(number)
+        ? this.#load(number).get(`${topicId}:${partition}`)
+        : undefined
+      if (found !== undefined) return found
+    }
+    return undefined
+  }
+
+  #load(number: number): Segments {
+    let segments = this.#loaded.get(number)
+    if (segments === undefined) this.#loaded.set(number, (segments = this.#read(number)))
+    return segments
+  }
+
+  #read(number: number): Segments {
+    const segments: Segments = new Map()
+    let log: Log | undefined
+    try {
+      log = Log.open(join(this.#root, partitionFolderName(TOPIC, number)), {
+        fs: this.#fs,
+        readOnly: true,
+      })
+      for (const batch of log.batches()) {
+        if (batch.computeCrc() !== batch.crc) return new Map()
+        for (const { value } of batch.isControl ? [] : batch.records()) {
+          const record = value === null ? undefined : readFramedRecord(REMOTE_LOG_CODECS, value)
+          if (record !== undefined)
+            apply(segments, { type: record.message.name, value: record.value } as RemoteLogRecord)
+        }
+      }
+      return segments
+    } catch (error) {
+      if (!isDataError(error) || error instanceof StoreError) throw error
+      return new Map() // damaged, so the manifests decide
+    } finally {
+      log?.close()
+    }
+  }
+}
+
+function apply(segments: Segments, { type, value }: RemoteLogRecord): void {
+  if (type !== 'RemoteLogSegmentMetadataRecord' && type !== 'RemoteLogSegmentMetadataUpdateRecord')
+    return
+  const { id, topicIdPartition } = value.remoteLogSegmentId
+  const key = `${topicIdPartition.id}:${topicIdPartition.partition}`
+  const ofPartition = segments.get(key) ?? new Map<string, SegmentMetadata>()
+  segments.set(key, ofPartition)
+  const known = ofPartition.get(id)
+  const state = STATES[value.remoteLogSegmentState]
+  if (state === undefined) return
+  if (known !== undefined) {
+    if (MAY_FOLLOW[state].includes(known.state)) known.state = state
+  } else if (type === 'RemoteLogSegmentMetadataRecord') {
+    ofPartition.set(id, {
+      state,
+      baseOffset: value.startOffset,
+      lastOffset: value.endOffset,
+      maxTimestamp: value.maxTimestampMs,
+      epochs: value.segmentLeaderEpochs
+        .map(({ leaderEpoch, offset }) => ({ epoch: leaderEpoch, startOffset: offset }))
+        .sort((a, b) => a.epoch - b.epoch),
+      sizeInBytes: value.segmentSizeInBytes,
+      hasTxnIndex: !value.txnIndexEmpty,
+    })
+  }
+}
+
+/** The four bytes of Java's `Objects.hash(leastSignificantBits, mostSignificantBits, partition)`. */
+function keyOf(topicId: string, partition: number): Buffer {
+  const id = parseUuid(topicId) ?? Buffer.alloc(16)
+  const hashOfLong = (at: number): number => id.readInt32BE(at) ^ id.readInt32BE(at + 4)
+  const key = Buffer.alloc(4)
+  key.writeInt32BE(
+    [hashOfLong(8), hashOfLong(0), partition].reduce(
+      (hash, each) => (Math.imul(hash, 31) + each) | 0,
+      1,
+    ),
+  )
+  return key
+}

@@ -1,0 +1,98 @@
+import { basename, dirname, resolve } from 'node:path'
+import { CorruptCheckpointError, CorruptObjectError } from '../../base/errors.ts'
+import {
+  diskFileSystem,
+  type FileSystem,
+  LeaderEpochs,
+  LOG_SUFFIX,
+  logFileName,
+  LogSegment,
+  OFFSET_INDEX_SUFFIX,
+  parseLogConfig,
+  TIME_INDEX_SUFFIX,
+  TXN_INDEX_SUFFIX,
+  type EpochEntry,
+} from '../../storage/index.ts'
+import { bufferOf, type Bytes, NO_BYTES } from '../objects/bytes.ts'
+import { type Mounted, type MountedFile, ReadOnlyMount } from '../objects/read-only-mount.ts'
+import type { IndexKind, RemoteSegment } from './remote-segment.ts'
+
+/** A file of a partition directory that a bucket provides. */
+export interface RemoteFile extends MountedFile {
+  /** The name of the object that it comes from. */
+  readonly object?: string | undefined
+  /** Of a `.log` file. */
+  maxTimestamp?(): bigint
+}
+
+/** The indexes that a partition directory has under the name of their segment. */
+export const INDEX_SUFFIXES = {
+  offset: OFFSET_INDEX_SUFFIX,
+  timestamp: TIME_INDEX_SUFFIX,
+  transaction: TXN_INDEX_SUFFIX,
+} as const
+
+/** Where the engine's readers find a remote segment that is looked at by itself. It exists only for them. */
+const SCRATCH_DIR = resolve('/remote-segment')
+
+export function remoteFile(
+  open: () => Bytes,
+  segment?: RemoteSegment,
+  kind?: IndexKind,
+): RemoteFile {
+  const object = kind === undefined ? segment?.name : segment?.nameOfIndex(kind)
+  return { kind: 'file', size: () => open().size, mtimeMs: segment?.modifiedMs ?? 0, open, object }
+}
+
+export const EMPTY_FILE: RemoteFile = remoteFile(() => NO_BYTES)
+
+export function segmentFileName(baseOffset: bigint, suffix: string): string {
+  return logFileName(baseOffset).slice(0, -LOG_SUFFIX.length) + suffix
+}
+
+/** A whole segment and its indexes, under the names that Kafka gives them on the disk. */
+export function segmentFiles(segment: RemoteSegment): Map<string, RemoteFile> {
+  const { baseOffset } = segment
+  const files = new Map([[logFileName(baseOffset), remoteFile(() => segment.log(), segment)]])
+  for (const [kind, suffix] of Object.entries(INDEX_SUFFIXES) as [IndexKind, string][]) {
+    const file = remoteFile(() => segment.index(kind), segment, kind)
+    if (kind !== 'transaction' || file.size() > 0)
+      files.set(segmentFileName(baseOffset, suffix), file)
+  }
+  return files
+}
+
+/** A file system with one more directory, which holds `files`. */
+export function withDirectory(dir: string, files: ReadonlyMap<string, MountedFile>): FileSystem {
+  return new (class extends ReadOnlyMount {
+    protected find(path: string): Mounted {
+      if (path === dir) return { kind: 'directory', names: () => files.keys() }
+      return dirname(path) === dir ? (files.get(basename(path)) ?? 'absent') : 'below'
+    }
+  })(diskFileSystem)
+}
+
+/** Opens a remote segment with the engine. Its files need no closing. */
+export function openSegment(segment: RemoteSegment): LogSegment {
+  const context = {
+    fs: withDirectory(SCRATCH_DIR, segmentFiles(segment)),
+    dir: SCRATCH_DIR,
+    config: parseLogConfig(),
+    now: () => 0n,
+    random: () => 0,
+    readOnly: true,
+  }
+  return LogSegment.open(context, segment.baseOffset)
+}
+
+/** The leader epochs of the partition up to the end of a segment. Throws CorruptObjectError. */
+export function historyOf(segment: RemoteSegment): readonly EpochEntry[] {
+  const bytes = bufferOf(segment.index('leaderEpoch'))
+  const file = segment.nameOfIndex('leaderEpoch')
+  try {
+    return bytes.length === 0 ? [] : LeaderEpochs.parse(bytes, file).entries
+  } catch (cause) {
+    if (!(cause instanceof CorruptCheckpointError)) throw cause
+    throw new CorruptObjectError(`the leader epochs in ${file} are damaged`, { file, cause })
+  }
+}

@@ -1,0 +1,69 @@
+import { basename, dirname } from 'node:path'
+import type { FileSystem } from '../../storage/index.ts'
+import { type Mounted, ReadOnlyMount } from '../objects/read-only-mount.ts'
+import { PartitionView } from './partition-view.ts'
+import type { RemoteFile } from './segment-files.ts'
+
+/** A partition directory with files from a bucket: a partition's log, or one segment by itself. */
+export type TieredDirectory = PartitionView | { readonly files: ReadonlyMap<string, RemoteFile> }
+
+/** A directory of which some or all partition directories come from a bucket. */
+export interface TieredParent {
+  /** Takes the place of what the directory really holds; absent if that stays. */
+  readonly names?: () => Iterable<string>
+  /** Called once for each name. Undefined leaves it as it is. */
+  readonly open: (name: string) => TieredDirectory | undefined
+}
+
+/** Shows partitions of tiered storage as ordinary partition directories. */
+export class TieredMount extends ReadOnlyMount {
+  /** By absolute path. */
+  readonly #parents: ReadonlyMap<string, TieredParent>
+  readonly #opened = new Map<string, TieredDirectory | undefined>()
+
+  constructor(below: FileSystem, parents: ReadonlyMap<string, TieredParent>) {
+    super(below)
+    this.#parents = parents
+  }
+
+  /** The partitions that have been looked at, by the absolute paths of their directories. */
+  get views(): ReadonlyMap<string, PartitionView> {
+    return new Map(
+      [...this.#opened].filter(
+        (entry): entry is [string, PartitionView] => entry[1] instanceof PartitionView,
+      ),
+    )
+  }
+
+  /** @param dir absolute */
+  directoryAt(dir: string): TieredDirectory | undefined {
+    const parent = this.#parents.get(dirname(dir))
+    if (parent !== undefined && !this.#opened.has(dir))
+      this.#opened.set(dir, parent.open(basename(dir)))
+    return this.#opened.get(dir)
+  }
+
+  /** The file at an absolute path, if it comes from a bucket and its directory has been looked at. */
+  fileAt(path: string): RemoteFile | undefined {
+    return this.#opened.get(dirname(path))?.files.get(basename(path))
+  }
+
+  protected find(path: string): Mounted {
+    const names = this.#parents.get(path)?.names
+    if (names !== undefined) return { kind: 'directory', names }
+    const own = this.directoryAt(path)
+    if (own !== undefined) {
+      return {
+        kind: 'directory',
+        names: () => [...own.files.keys(), ...(isJoined(own) ? this.below.list(path) : [])],
+      }
+    }
+    const around = this.directoryAt(dirname(path))
+    if (around === undefined) return 'below'
+    return around.files.get(basename(path)) ?? (isJoined(around) ? 'below' : 'absent')
+  }
+}
+
+function isJoined(directory: TieredDirectory): boolean {
+  return directory instanceof PartitionView && directory.source.local !== undefined
+}

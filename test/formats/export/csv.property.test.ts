@@ -1,0 +1,95 @@
+import { stringify } from 'csv-stringify/sync'
+import fc from 'fast-check'
+import { isUtf8 } from 'node:buffer'
+import { expect, test } from 'vitest'
+import { csvWriter } from '../../../src/formats/export/csv.ts'
+import { encodeBytes } from '../../../src/sources/read/record-json.ts'
+import { RecordView, type RecordContext } from '../../../src/sources/read/record-view.ts'
+
+const CONTEXT: RecordContext = {
+  timestampType: 'CreateTime',
+  partitionLeaderEpoch: 2,
+  producerId: -1n,
+  producerEpoch: -1,
+  isTransactional: false,
+  isControl: false,
+}
+
+function exported(
+  cells: { readonly key: Buffer | null; readonly value: Buffer | null },
+  {
+    delimiter = ',',
+    escapeFormulas = false,
+  }: { delimiter?: ',' | '\t'; escapeFormulas?: boolean } = {},
+) {
+  const notes: string[] = []
+  const writer = csvWriter(delimiter, {
+    encodings: { key: 'utf8', value: 'utf8' },
+    isLabelled: false,
+    escapeFormulas,
+    onNote: (note) => notes.push(note),
+  })
+  const headers = cells.key === null ? [] : [{ key: cells.key, value: cells.value }]
+  const view = RecordView.of(
+    { offset: 7n, timestamp: -1n, sequence: -1, headers, ...cells },
+    CONTEXT,
+  )
+  const pieces = Array.from(writer.add(view, undefined) ?? [], (piece) => Buffer.from(piece))
+  return { row: Buffer.concat([...pieces, writer.flush(), writer.end()]).toString(), notes }
+}
+
+const text = (maxLength: number) =>
+  fc.string({ unit: fc.constantFrom(...'abc=-1,;"\'\\ \t\r\nü😀'), maxLength, size: 'max' })
+const bytes = fc.option(
+  fc
+    .oneof(
+      text(8),
+      text(8).map((end) => 'x'.repeat(300) + end),
+      fc.uint8Array(),
+    )
+    .map((each) => Buffer.from(each)),
+)
+
+test('a row is what a CSV library writes for the same cells', () => {
+  const delimiters = fc.constantFrom<',' | '\t'>(',', '\t')
+  fc.assert(
+    fc.property(bytes, bytes, delimiters, (key, value, delimiter) => {
+      const encodingOf = (cell: Buffer | null) =>
+        cell === null || isUtf8(cell) ? 'utf8' : 'base64'
+      const headers = key === null ? [] : [[encodeBytes(key, 'utf8'), encodeBytes(value, 'utf8')]]
+      const cells = [
+        ...['7', '-1', 'CreateTime'],
+        ...[key, value].map((cell) => cell?.toString(encodingOf(cell)) ?? null),
+        ...[JSON.stringify(headers), '2', null, null, null, null, 'false', null],
+        ...[key, value].map(encodingOf),
+      ]
+      expect(exported({ key, value }, { delimiter }).row).toBe(
+        stringify([cells], { delimiter, quoted_match: /^$|\r/ }),
+      )
+    }),
+    { numRuns: 300 },
+  )
+})
+
+test.each([
+  ['=1+1', "'=1+1"],
+  ['@SUM(1,2)', `"'@SUM(1,2)"`],
+  ['+1+cmd', "'+1+cmd"],
+  ['-A1', "'-A1"],
+  ['\t=1', "'\t=1"],
+  [`=${'1'.repeat(70_000)}`, `"'=${'1'.repeat(70_000)}"`],
+])('%#: a formula stays exact with a note, or gets an apostrophe', (formula, escaped) => {
+  const cells = { key: null, value: Buffer.from(formula) }
+  const exact = exported(cells)
+  expect(exact.row).toContain(`,,${escaped.replace("'", '')},`)
+  expect(exact.notes).toEqual([expect.stringMatching(/ 1 cell for a formula.*--escape-formulas/)])
+  expect(exported(cells, { escapeFormulas: true })).toEqual({
+    row: expect.stringContaining(`,,${escaped},`) as string,
+    notes: [],
+  })
+})
+
+test.each(['-5', '+1.5e3', 'a=1', '-', '\r', ''])('%j is no formula', (value) => {
+  const cells = { key: null, value: Buffer.from(value) }
+  expect(exported(cells, { escapeFormulas: true })).toEqual(exported(cells))
+})

@@ -1,0 +1,209 @@
+import { describe, expect, test } from 'vitest'
+import { Views } from '../../../src/base/bytes/views.ts'
+import { YearLastDates } from '../../../src/formats/input/dates.ts'
+import { JsonReader } from '../../../src/formats/input/json/reader.ts'
+import { InputTable } from '../../../src/records/input-table.ts'
+import { readText } from '../../support/input.ts'
+
+async function valuesOf(...input: Parameters<typeof readText>): Promise<(string | null)[]> {
+  return (await readText(...input)).records.map(({ value }) => value && value.toString())
+}
+
+describe('line 1 is the header', () => {
+  test.each([
+    ['csv', 'team,2025\nred,Ada\n,\ngreen,Ed\ngold,Gus\n', '{"2025":"Ada","team":"red"}'],
+    ['csv', 'team,2025\n\nred,Ada\ngreen,Ed\n', '{"2025":"Ada","team":"red"}'],
+    ['csv', 'word,next\nlock,door\nkey,value\na,b\n', '{"word":"lock","next":"door"}'],
+    ['csv', 'Word,Next\nLock,Door\nKey,Value\nCat,Dog\n', '{"Word":"Lock","Next":"Door"}'],
+    ['csv', 'type,a,b\nmap,key,value\nlist,head,tail\n', '{"type":"map","a":"key","b":"value"}'],
+    ['csv', 'a,b,c\n,key,value\n,,5\n', '{"a":null,"b":"key","c":"value"}'],
+    ['tsv', 'city\nAustin, TX\nDenver, CO\n', '{"city":"Austin, TX"}'],
+    ['tsv', 'price\n1,50\n2,75\n', '{"price":"1,50"}'],
+    ['csv', 'tags\na|b\nc|d\n', '{"tags":"a|b"}'],
+  ] as const)('of the %s %j', async (format, text, first) => {
+    expect((await valuesOf(text, format))[0]).toBe(first)
+  })
+
+  test.each([
+    ['name;city;price\nAda;Bonn;1,50\nBob;Ulm;2,75\nSum;4,25\n', 4],
+    ['name,city,note\nAda,Bonn\nBob,Ulm\nCy,Kiel\n', 2],
+  ])('although %j has short rows', async (text, line) => {
+    await expect(readText(text, 'csv')).rejects.toThrow(`line ${line}: it has 2 fields`)
+  })
+
+  test.each([
+    'People\nname;age\nAda;36\n',
+    'People\n\nname;city\nAda;Bonn\n',
+    'People\nname;city\nAda;Bonn\n',
+    'Account,12345678\n\nname,city\nAda,Bonn\n',
+    'Report,Staff,2026-01-02\nname,age\nAda,36\n',
+    'People;\nname;city\nAda;Bonn\n',
+  ])('unless it is evidently a title, as in %j', async (text) => {
+    expect(await valuesOf(text, 'csv')).toEqual([expect.stringContaining('"name":"Ada"')])
+  })
+})
+
+test.each([
+  ['Sales 2026\nteam;town\nred;Bonn\n', '{"team":"red","town":"Bonn"}'],
+  ['Prices\nitem;cost\npen;$5\nink;n/a\npad;$7\n', '{"item":"pen","cost":"$5"}'],
+  ['Created,2026-01-02\nkey,value\na,x\n', 'x'],
+  ['Report,Staff\nkey,value\na,x\n', 'x'],
+  ['report;staff\r\nValue;Key\r\nx;a\r\n', 'x'],
+  ['Report,Staff\n\nkey,value\na,x\n', 'x'],
+  ['Report,Staff\nAuthor,Ada\nkey,value\na,x\n', 'x'],
+  ['report,staff\nauthor,ada\nkey,value\na,1\n', '1'],
+  ['Report,Staff,Bonn\nkey,value,note\na,1,new\n', '1'],
+])('the title of %j is skipped', async (text, first) => {
+  expect((await valuesOf(text, 'csv'))[0]).toBe(first)
+})
+
+test('a later row that may be the header gets a note', async () => {
+  const text = 'report,staff\nauthor,ada\nkey,value\na,x\n'
+  expect((await readText(text, 'csv')).notes.join()).toContain('--skip-lines 2')
+  expect(await valuesOf(text, 'csv', { csv: { skipLines: 2 } })).toEqual(['x'])
+})
+
+test.each([
+  ['csv', 'id,at\na,5\nb,\nc,NaT\n'],
+  ['ndjson', '{"id":"a","at":5}\n{"id":"b","at":null}\n{"id":"c","at":""}\n'],
+] as const)('empty timestamps in %s get one note', async (format, text) => {
+  const { records, notes } = await readText(text, format, { columns: { timestamp: 'at' } })
+  expect(records.map(({ timestamp }) => timestamp)).toEqual([5n, undefined, undefined])
+  expect(notes).toEqual(['rows in which the column "at" is empty get the time of the import'])
+})
+
+describe('a tombstone', () => {
+  test.each(['"topic":"t"', '"offset":1', '"partition":0'])(
+    'comes from a record with %s whose null was left out',
+    async (field) => {
+      const lines = [`{"key":"a","value":"1",${field}}`, `{"key":"b",${field}}`]
+      expect(await valuesOf(lines.join('\n'), 'ndjson')).toEqual(['1', null])
+      expect(await valuesOf(lines.reverse().join('\n'), 'ndjson', { chunkBytes: 9 })).toEqual([
+        null,
+        '1',
+      ])
+    },
+  )
+
+  test('does not hold up the records of a pipe', () => {
+    const reader = new JsonReader({
+      columns: {},
+      encodings: { key: 'utf8', value: 'utf8' },
+      onNote: () => undefined,
+    })
+    const table = new InputTable()
+    reader.read(new Views(Buffer.from('{"key":"a","value":"1"}\n{"key":"b"}\n')), false, table)
+    expect(table.count).toBe(2)
+  })
+
+  test.each(['offset', 'sequence', 'topic', 'partition', 'producerId'])(
+    'does not come from the columns key and %s',
+    async (name) => {
+      expect(await valuesOf(`key,${name}\na,1\n`, 'csv')).toEqual([`{"key":"a","${name}":"1"}`])
+    },
+  )
+
+  test('does not come from the offset of a time zone', async () => {
+    await expect(readText('key,timestamp,offset\na,5,+01:00\n', 'csv')).rejects.toThrow(
+      'not the offset of a record',
+    )
+  })
+
+  test.each([
+    ['csv', 'key,partition,offset\na,0,5\n', [null], 1],
+    ['ndjson', '{"key":"a"}\n{"key":"b","value":"x","by":"me"}\n{"key":"c"}', [null, 'x', null], 2],
+    ['csv', 'key,timestamp\na,5\n', [null], 1],
+    ['ndjson', '{"key":"a"}\n{"key":"b","value":"x"}\n{"key":"c"}', [null, 'x', null], 1],
+    ['ndjson', '{"topic":"t","key":"a","timestamp":5,"partition":0,"offset":0}', [null], 0],
+  ] as const)(
+    'comes from keys and their record fields: %s %j',
+    async (format, text, values, notes) => {
+      expect(await valuesOf(text, format)).toEqual(values)
+      expect((await readText(text, format)).notes).toHaveLength(notes)
+    },
+  )
+
+  test.each([
+    [['{"key":"a","owner":"x"}', '{"key":"b"}', '{"key":"c","value":"1"}']],
+    [['{"key":"a"}', '{"key":"b","values":[1]}']],
+    [[...Array<string>(500).fill('{"key":"b"}'), '{"key":"a","owner":"x"}']],
+  ])('does not come from an object that lacks an optional field (%#)', async (lines) => {
+    expect(await valuesOf(lines.join('\n'), 'ndjson', { chunkBytes: 100 })).toEqual(lines)
+    expect(await valuesOf(`[${lines.join()}]`, 'json')).toEqual(lines)
+  })
+
+  test('is not appended before an object that does not fit the records', async () => {
+    const text = '{"key":"a","value":"1"}\n{"key":"b"}\n{"key":"c","owner":"x"}'
+    await expect(readText(text, 'ndjson')).rejects.toThrow('line 2: it has no "value" field')
+  })
+})
+
+test('{"base64"} is bytes in the column of values, whether it is named or not', async () => {
+  const text = '{"value":{"base64":"aGk="},"body":{"base64":"aGk="}}'
+  expect(await valuesOf(text, 'ndjson', { columns: { value: 'value' } })).toEqual(['hi'])
+  expect(await valuesOf(text, 'ndjson', { columns: { value: 'body' } })).toEqual([
+    '{"base64":"aGk="}',
+  ])
+})
+
+test.each(['Timestamp', 'Headers'])(
+  'a column %s that holds something else is left out',
+  async (name) => {
+    const { records, notes } = await readText(`${name},body\nsoon,a\nlate,b\n`, 'csv', {
+      columns: { value: 'body' },
+    })
+    expect(records).toHaveLength(2)
+    expect(notes).toEqual([expect.stringContaining(`the column "${name}" is left out`)])
+  },
+)
+
+describe('dates with the year last', () => {
+  async function timesOf(texts: readonly string[], dates?: YearLastDates): Promise<string[]> {
+    const table = `value,timestamp\n${texts.map((text) => `x,"${text}"\n`).join('')}`
+    const { records } = await readText(table, 'csv', { dates })
+    return records.map(({ timestamp }) => new Date(Number(timestamp)).toISOString().slice(0, 16))
+  }
+
+  test.each([
+    ['31.12.2026', '2026-12-31T00:00'],
+    ['12/31/2026, 12:05:00 AM', '2026-12-31T00:05'],
+    ['12/31/2026 1:05 pm', '2026-12-31T13:05'],
+    ['31-1-2026 13:05 +01:00', '2026-01-31T12:05'],
+    ['2/2/2026', '2026-02-02T00:00'],
+  ])('%s', async (text, time) => {
+    expect(await timesOf([text])).toEqual([time])
+  })
+
+  test('take their order from the flag or from another row, and are refused otherwise', async () => {
+    expect(await timesOf(['01/02/2026'], new YearLastDates('mdy'))).toEqual(['2026-01-02T00:00'])
+    expect((await timesOf(['01/02/2026', '13/02/2026']))[0]).toBe('2026-02-01T00:00')
+    await expect(timesOf(['01/02/2026'])).rejects.toThrow(
+      'line 2: timestamp "01/02/2026" is ambiguous',
+    )
+    await expect(timesOf(['13/02/2026', '02/13/2026'])).rejects.toThrow(
+      'not a date with the day first',
+    )
+  })
+})
+
+describe('Windows-1252 that happens to be valid UTF-8', () => {
+  const table = (lines: readonly string[]): Buffer =>
+    Buffer.from(`value\n${lines.join('\n').replace('…', '\x85')}`, 'latin1')
+
+  test.each([[['Grüße', 'Spaß…']], [['Spaß…', 'Grüße']], [['CAFÉ®', 'thé']]])(
+    'is no mixture: %j',
+    async (lines) => {
+      expect(await valuesOf(table(lines), 'csv')).toEqual(lines)
+    },
+  )
+
+  test('gets a note if nothing else shows the charset', async () => {
+    expect((await readText(table(['Spaß…']), 'csv')).notes.join()).toContain('may be Windows-1252')
+  })
+})
+
+test('the day numbers of a spreadsheet get a note', async () => {
+  expect((await readText('value,timestamp\nx,46053\n', 'csv')).notes.join()).toContain(
+    'day numbers',
+  )
+})

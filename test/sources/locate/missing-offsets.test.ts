@@ -1,0 +1,244 @@
+import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import Compact from '../../../src/commands/compact.ts'
+import Erase from '../../../src/commands/erase.ts'
+import Export from '../../../src/commands/export.ts'
+import Read from '../../../src/commands/read.ts'
+import Recover from '../../../src/commands/recover.ts'
+import Reindex from '../../../src/commands/reindex.ts'
+import Verify from '../../../src/commands/verify.ts'
+import { readRecords, recover } from '../../../src/operations/index.ts'
+import { MissingOffsets } from '../../../src/sources/locate/missing-offsets.ts'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import {
+  CLEAN_SHUTDOWN_NAME,
+  diskFileSystem,
+  Log,
+  logFileName,
+} from '../../../src/storage/index.ts'
+import { copyFixture, PARTITIONS } from '../../support/fixtures.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { threeNodes } from '../../support/folders/three-nodes.ts'
+import { runCommand } from '../../support/run-command.ts'
+
+/** Its segments begin at 0, 450, 900, 1350 and 1800, and it ends at 2000. */
+const inBroker = (name = 'orders-none-0'): string => join(copyFixture('broker-4.1.0'), name)
+const alone = (): string => copyFixture('broker-4.1.0/orders-none-0')
+
+function without(dir: string, base: bigint, suffix = ''): string {
+  for (const name of readdirSync(dir))
+    if (name.startsWith(logFileName(base).slice(0, 20)) && name.endsWith(suffix))
+      rmSync(join(dir, name))
+  return dir
+}
+
+const verdictsOn = (dir: string): string[] =>
+  new MissingOffsets({ fs: diskFileSystem, dir })
+    .within()
+    .map(({ fate, from, to }) => `${fate} ${from}-${to}`)
+
+describe('the verdict', () => {
+  it('finds nothing in what Kafka wrote, in a log directory or alone', () => {
+    const disks = threeNodes()
+    const replicas = ['node-1', 'node-2', 'node-3'].flatMap((node) =>
+      readdirSync(join(disks, node))
+        .filter((name) => /-\d+$/.test(name))
+        .map((name) => join(disks, node, name)),
+    )
+    for (const dir of [...PARTITIONS.map(({ folder }) => folder), ...replicas])
+      expect([...verdictsOn(dir), ...verdictsOn(copyFixture(dir))], dir).toEqual([])
+  })
+
+  it.each([
+    [0n, '.log', 'lost 0-450'],
+    [0n, '', 'unknown 0-450'],
+    [900n, '.log', 'lost 900-1350'],
+    [900n, '', 'unknown 900-1350'],
+    [1800n, '.log', 'lost 1800-2000'],
+  ])('outside a log directory, without %s%s, is %s', (base, suffix, verdict) => {
+    expect(verdictsOn(without(alone(), base, suffix))).toEqual([verdict])
+  })
+
+  it('leaves a start open with which the log has been loaded since', () => {
+    const dir = without(inBroker(), 0n)
+    expect(verdictsOn(dir)).toEqual(['lost 0-450'])
+    Log.open(dir).close()
+    expect(verdictsOn(dir)).toEqual(['unknown 0-450'])
+  })
+
+  it('takes no end of an in-sync replica for a truncation inside a batch', () => {
+    expect(verdictsOn(without(inBroker('payments-0'), 2640n))).toEqual(['lost 2640-2642'])
+  })
+
+  it.each([
+    ['read', 'lost'],
+    ['unread', 'unknown'],
+  ])('on a gap in a mirror whose configs are %s is %s', (configs, fate) => {
+    const dir = without(inBroker(), 900n)
+    const times = { lastCompleteTimestamp: 0, lastGapTimestamp: null, startTimestamp: 0 }
+    const topic = { topic: 'orders-none', records: 'complete', configs, mayLackTombstones: false }
+    const state = { ...times, isComplete: true, unreadGroups: [], topics: [{ ...topic, ...times }] }
+    writeFileSync(join(dir, '../kafkats-mirror.json'), '{}')
+    writeFileSync(join(dir, '../kafkats-mirror-state.json'), JSON.stringify(state))
+    expect(verdictsOn(dir)).toEqual([`${fate} 900-1350`])
+  })
+
+  it('needs an index for a loss among compacted segments', () => {
+    const dir = join(threeNodes(), 'node-1/profiles-0')
+    expect(verdictsOn(without(dir, 0n, '.log')).join()).toMatch(/^lost 0-\d+$/)
+    expect(verdictsOn(without(inBroker('compacted-0'), 288n))).toEqual([])
+  })
+
+  it('leaves open what a leader may have compacted while its follower was stopped', () => {
+    const continued = (dir: string): string => {
+      const log = Log.open(dir, { now: () => 0n, config: { 'segment.ms': '1' } })
+      const batch = new BatchBuilder({ baseOffset: 70_000n, partitionLeaderEpoch: 9 })
+      batch.append(2n ** 42n, { key: Buffer.from('k'), value: Buffer.from('v') })
+      log.appendAsFollower(batch.build() ?? Buffer.alloc(0))
+      log.close()
+      return dir
+    }
+    const follower = continued(join(threeNodes(), 'node-1/profiles-0'))
+    expect(verdictsOn(follower)).toEqual(['unknown 505-70000'])
+    const withoutDirty = without(without(follower, 435n, '.log'), 435n, 'index')
+    expect(verdictsOn(withoutDirty)).toEqual(['lost 435-70000'])
+    expect(verdictsOn(continued(inBroker('compacted-0'))).join()).toMatch(/^lost \d+-70000$/)
+  })
+
+  it('calls a torn tail a loss only if another file contradicts it', async () => {
+    const dir = alone()
+    truncateSync(join(dir, logFileName(1800n)), 10_000)
+    const run = await runCommand(Verify, [dir])
+    expect(run.stdout).toContain('offsets 1850 to 1999 are lost')
+    expect(run.exitStatus).toBe(3)
+    expect((await runCommand(Verify, [without(dir, 2000n)])).exitStatus).toBe(0)
+  })
+
+  it('leaves open what only the high watermark names', async () => {
+    const dir = inBroker()
+    const checkpoint = join(dirname(dir), 'replication-offset-checkpoint')
+    writeFileSync(
+      checkpoint,
+      readFileSync(checkpoint, 'utf8').replace('none 0 2000', 'none 0 2050'),
+    )
+    expect(verdictsOn(dir)).toEqual([])
+    rmSync(join(dirname(dir), CLEAN_SHUTDOWN_NAME))
+    const read = await runCommand(Read, [dir, '--count'])
+    expect(read).toMatchObject({ exitStatus: 0, stdout: '2000\n' })
+    expect(read.stderr).toContain('offsets 2000 to 2049 are possibly lost')
+    expect((await runCommand(Verify, [dir])).stdout).toContain('warning P8-committed-beyond-end')
+  })
+
+  it('does not take an end that a writer has passed since for a loss', () => {
+    const missing = new MissingOffsets({ fs: diskFileSystem, dir: inBroker() })
+    expect([missing.atEnd(1350n), missing.atEnd(1850n)]).toEqual([undefined, undefined])
+  })
+})
+
+describe('a reader', () => {
+  const dir = [0n, 900n, 1800n].reduce((each, base) => without(each, base), inBroker())
+  const lossesIn = (text: string): string =>
+    Array.from(text.matchAll(/offsets (\d+) to (\d+) are lost/g), ([, a, b]) => `${a}-${b}`).join(
+      ' ',
+    )
+
+  it.each([
+    ['--offset earliest', 900, '0-449 900-1349 1800-1999'],
+    ['--offset 450 --until-offset 900', 450, ''],
+    ['--offset 1350 --until-offset 1800', 450, ''],
+    ['--offset 500 --max-records 5', 5, ''],
+    ['--offset latest', 0, ''],
+    ['--offset 400 --until-offset 1000', 450, '400-449 900-999'],
+    ['--offset 1000 --until-offset 1100', 0, '1000-1099'],
+    ['--offset 1900', 0, '1900-1999'],
+    ['--last 5', 5, '1800-1999'],
+    ['--last 500', 500, '900-1349 1800-1999'],
+    ['--last 1 --key nobody', 0, '0-449 900-1349 1800-1999'],
+    ['--skip-damaged --isolation read_committed', 900, '0-449 900-1349 1800-1999'],
+  ])('with %s reports the losses in its range', async (flags, count, losses) => {
+    const { stdout, stderr, exitStatus } = await runCommand(Read, [
+      dir,
+      '--count',
+      ...flags.split(' '),
+    ])
+    expect([Number(stdout), lossesIn(stderr), exitStatus]).toEqual([
+      count,
+      losses,
+      losses === '' ? 0 : 3,
+    ])
+  })
+
+  it('reports a loss in which the time that it seeks may lie', async () => {
+    const { stdout } = await runCommand(Read, [alone(), '--offset=1000', '-n1', '--template=%T'])
+    const { stderr } = await runCommand(Read, [dir, '--timestamp', stdout, '-n1'])
+    expect(lossesIn(stderr)).toBe('900-1349')
+  })
+
+  it('of a cluster takes an intact replica, and suspects no erasure', async () => {
+    const disks = threeNodes()
+    without(join(disks, 'node-1/quiet-0'), 80n)
+    const run = await runCommand(Read, [disks, '--topic=quiet', '--count'])
+    expect(run).toMatchObject({ exitStatus: 0, stdout: '300\n' })
+    expect(run.stderr).not.toContain('erased')
+  })
+
+  it('finishes an export', async () => {
+    const file = join(temporaryFolder(), 'out.ndjson')
+    expect((await runCommand(Export, [dir, '-o', file])).exitStatus).toBe(3)
+    expect(readFileSync(file, 'utf8').match(/\n/g)).toHaveLength(900)
+  })
+
+  it('of the library gets all records before it is rejected, or notes with skipDamaged', async () => {
+    const [offsets, notes]: [bigint[], string[]] = [[], []]
+    const read = async (skipDamaged: boolean): Promise<void> => {
+      const options = { skipDamaged, onNote: (text: string) => notes.push(text) }
+      for await (const { offset } of readRecords(dir, options)) offsets.push(offset)
+    }
+    await expect(read(false)).rejects.toThrow('offsets 0 to 449 are lost')
+    expect(offsets).toHaveLength(900)
+    await read(true)
+    expect(lossesIn(notes.join())).toBe('0-449 900-1349 1800-1999')
+  })
+
+  it('of the plan of a recovery learns what that cannot bring back', async () => {
+    const harmed = without(inBroker(), 900n)
+    expect((await runCommand(Recover, [harmed])).exitStatus).toBe(0)
+    const run = await runCommand(Recover, [harmed, '--dry-run'])
+    expect(run.stdout.replace(/\s+/g, ' ')).toContain('offsets 900 to 1349 are lost')
+    expect(run.exitStatus).toBe(3)
+  })
+})
+
+describe('a repair', () => {
+  it('names a loss before it removes the evidence', async () => {
+    const harmed = (): string => without(alone(), 900n, '.log')
+    for (const run of [
+      await runCommand(Compact, [harmed(), '--config=cleanup.policy=compact']),
+      await runCommand(Erase, [harmed(), '--offset=5']),
+      await runCommand(Reindex, [harmed()]),
+    ]) {
+      expect(run.stderr).toContain('offsets 900 to 1349 are lost')
+      expect(run.exitStatus).toBe(0)
+    }
+  })
+
+  it('of a log directory names a lost partition directory, and its plan fails', async () => {
+    const root = join(threeNodes(), 'node-1')
+    rmSync(join(root, 'orders-0'), { recursive: true })
+    const plan = await runCommand(Recover, [root, '--topic=orders', '--dry-run'])
+    const done = await runCommand(Recover, [root, '--topic=orders'])
+    const other = await runCommand(Recover, [root, '--topic=quiet', '--dry-run'])
+    const notes: string[] = []
+    await recover(root, { topic: 'orders', onNote: (text) => notes.push(text) })
+    for (const text of [plan.stderr, done.stderr, notes.join()])
+      expect(text).toContain('offsets 0 to 499 are lost')
+    expect([plan, done, other].map(({ exitStatus }) => exitStatus)).toEqual([3, 0, 0])
+  })
+
+  it('warns that recovery can change the outcomes beside a lost segment', async () => {
+    const dir = without(copyFixture('broker-4.1.0/payments-0'), 174n, '.log')
+    const { stdout } = await runCommand(Recover, [dir, '--dry-run'])
+    expect(stdout.replace(/\s+/g, ' ')).toContain('can change the outcome of a transaction')
+  })
+})
