@@ -53,7 +53,7 @@ const ORDERS: Readonly<Record<string, readonly string[]>> = {
   ],
   formats: ['decode', 'export', 'input'],
   operations: [
-    ...['verify', 'dump', 'repair', 'summary', 'append', 'stream', 'groups', 'copy'],
+    ...['verify', 'dump', 'repair', 'summary', 'diff', 'append', 'stream', 'groups', 'copy'],
     ...['report', 'bench', 'assign', 'library', 'cluster', 'index.ts'],
   ],
   server: ['controller', 'cluster-broker', 'test-cluster', 'index.ts'],

@@ -1,4 +1,4 @@
-import type { Alone, PartitionDiff, ReplicaDiff } from '../../operations/summary/replica-diff.ts'
+import type { Alone, PartitionDiff, ReplicaDiff } from '../../operations/diff/replica-diff.ts'
 import { formatBytes, formatCount, formatOffsets, plural, renderTable } from '../table.ts'
 import { wrap } from '../wrap.ts'
 

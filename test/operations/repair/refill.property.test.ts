@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { refillPartition } from '../../../src/operations/repair/refill/refill.ts'
 import { Replica } from '../../../src/operations/repair/refill/replica.ts'
-import { restoreBackup } from '../../../src/operations/repair/restore.ts'
+import { restoreBackup } from '../../../src/operations/repair/undo.ts'
 import { type FileSystem, replaceFile } from '../../../src/storage/index.ts'
 import { FaultFileSystem, seededRandom } from '../../support/fault-file-system.ts'
 import {

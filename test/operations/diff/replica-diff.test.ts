@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { compactPartition } from '../../../src/operations/repair/compact.ts'
 import { resolvePath, type PartitionPath } from '../../../src/sources/locate/resolve-path.ts'
-import { diffReplicas, type ReplicaDiff } from '../../../src/operations/summary/replica-diff.ts'
+import { diffReplicas, type ReplicaDiff } from '../../../src/operations/diff/replica-diff.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import { copyFixture } from '../../support/fixtures.ts'

@@ -8,7 +8,7 @@ import {
 } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { countedAfter, type OperationOptions, walkToEnd } from '../../sources/operation.ts'
-import { logBytesIn } from './log-bytes.ts'
+import { logBytesIn } from '../summary/log-bytes.ts'
 import { diffReplicas, type PartitionDiff, type ReplicaDiff } from './replica-diff.ts'
 
 /** The replicas of a partition in two log directories. */
