@@ -6,11 +6,11 @@ import { join, sep } from 'node:path'
  * and without their extension.
  */
 export const MODULES_WITH_PACKAGES = [
+  'base/platform/proxy-agents',
   'client/key-stores',
   'formats/decode/avro',
   'formats/decode/protobuf',
   'formats/decode/protobuf-imports',
-  'base/platform/proxy-agents',
   'sources/objects/inflater',
   'sources/objects/s3-client',
   'sources/objects/s3-listing',
