@@ -7,7 +7,7 @@ import { EVERYDAY_FLAGS, everydayFlags } from '../../src/cli/flags/everyday.ts'
 import { COMMAND_GROUPS, FLAG_GROUPS } from '../../src/cli/help-groups.ts'
 import { KafkatsHelp } from '../../src/cli/help.ts'
 import { loadOptions } from '../../src/cli/run-cli.ts'
-import { runBin } from '../support/run-command.ts'
+import { runBin } from '../support/run-bin.ts'
 
 const COMMANDS = fileURLToPath(new URL('../../src/commands', import.meta.url))
 

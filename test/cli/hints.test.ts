@@ -18,7 +18,8 @@ import Truncate from '../../src/commands/truncate.ts'
 import Verify from '../../src/commands/verify.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { runBin, runCommand } from '../support/run-command.ts'
+import { runBin } from '../support/run-bin.ts'
+import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
 const DAMAGED = join(FIXTURES, 'damaged/flip-mid-segment/before/ledger-0')

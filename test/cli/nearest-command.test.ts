@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { nearestCommand, nearestFlag } from '../../src/cli/nearest-command.ts'
-import { runBin } from '../support/run-command.ts'
+import { runBin } from '../support/run-bin.ts'
 
 const IDS = [
   'append',

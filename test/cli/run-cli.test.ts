@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { checksumImplementation } from '../../src/base/bytes/checksum.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { runBin } from '../support/run-command.ts'
+import { BIN, runBin } from '../support/run-bin.ts'
 import { needLinux } from '../support/linux.ts'
 
 const pjson = JSON.parse(
@@ -48,10 +48,9 @@ test.each([
 
 test('a reader that goes away is not a failure', () => {
   needLinux()
-  const dev = join(import.meta.dirname, '../../bin/dev.js')
   const { stdout, stderr } = spawnSync(
     'bash',
-    ['-c', `"$0" "$1" --help | true; echo "\${PIPESTATUS[0]}"`, process.execPath, dev],
+    ['-c', `"$0" "$1" --help | true; echo "\${PIPESTATUS[0]}"`, process.execPath, BIN],
     { encoding: 'utf8' },
   )
   expect({ stdout, stderr }).toEqual({ stdout: '0\n', stderr: '' })

@@ -26,7 +26,8 @@ import { diskFileSystem } from '../../src/storage/files/disk.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { readOffsetCheckpoint } from '../../src/storage/checkpoints/offset-checkpoint.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { runBin, runCommand, type CommandRun } from '../support/run-command.ts'
+import { BIN, runBin } from '../support/run-bin.ts'
+import { runCommand, type CommandRun } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { needLinux } from '../support/linux.ts'
@@ -179,7 +180,7 @@ describe('batches', () => {
 
   test('go out while the input pauses', async () => {
     const dir = newDir()
-    const child = spawn(process.execPath, ['bin/dev.js', 'append', dir], {
+    const child = spawn(process.execPath, [BIN, 'append', dir], {
       env: { ...process.env, NODE_ENV: 'production' },
     })
     const ended = once(child, 'close')
@@ -767,7 +768,7 @@ test('a disk that is full', async () => {
   const dir = newDir()
   mkdirSync(dir, { recursive: true })
   // A limit on file sizes is what a full disk looks like to a writer, and needs no mount.
-  const script = `trap '' XFSZ; ulimit -f 64; head -c 300000 /dev/zero | tr '\\0' x | fold -w 99 | node bin/dev.js append ${shellQuoted(dir)} --config segment.index.bytes=1024 --json; echo "status \${PIPESTATUS[3]}" >&2`
+  const script = `trap '' XFSZ; ulimit -f 64; head -c 300000 /dev/zero | tr '\\0' x | fold -w 99 | node ${shellQuoted(BIN)} append ${shellQuoted(dir)} --config segment.index.bytes=1024 --json; echo "status \${PIPESTATUS[3]}" >&2`
   const child = spawn('bash', ['-c', script], { env: { ...process.env, NODE_ENV: 'production' } })
   const out: Buffer[] = []
   const err: Buffer[] = []

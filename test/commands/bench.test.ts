@@ -2,7 +2,6 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import Bench from '../../src/commands/bench/index.ts'
 import BenchOpen from '../../src/commands/bench/open.ts'
@@ -12,11 +11,11 @@ import BenchWrite from '../../src/commands/bench/write.ts'
 import type { BenchResult } from '../../src/operations/bench/run.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { part } from '../support/part.ts'
+import { BIN } from '../support/run-bin.ts'
 import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 
-const DEV = fileURLToPath(new URL('../../bin/dev.js', import.meta.url))
 const SMALL = ['--size', '256KiB']
 const FIELDS = [
   'bench',
@@ -273,7 +272,7 @@ describe('wrong usage', () => {
 describe('the temporary directory', () => {
   /** A process with its own TMPDIR, stopped by `signal` as soon as something is in it. */
   async function runIn(tmp: string, argv: string[], signal?: NodeJS.Signals): Promise<unknown[]> {
-    const child = spawn(process.execPath, [DEV, 'bench', ...argv], {
+    const child = spawn(process.execPath, [BIN, 'bench', ...argv], {
       env: { ...process.env, TMPDIR: tmp },
       stdio: 'ignore',
     })

@@ -2,12 +2,12 @@ import { parquetReadObjects } from 'hyparquet'
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
 import { SAMPLE_RECORDS } from '../../src/formats/export/parquet-passes.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { BIN } from '../support/run-bin.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const FIRST = '{"a":1}\n'.repeat(SAMPLE_RECORDS + 10)
@@ -95,7 +95,7 @@ test('TypeScript searches and exports where there is no WebAssembly', async () =
   const path = join(temporaryFolder(), 'out.parquet')
   execFileSync(process.execPath, [
     ...['--import', 'data:text/javascript,WebAssembly.Instance = undefined'],
-    fileURLToPath(new URL('../../bin/dev.js', import.meta.url)),
+    BIN,
     ...['export', await partitionOf('{"a":1}\n{"a":2}'), '--where', 'a = 2'],
     ...['--value-as', 'decoded', '-o', path],
   ])

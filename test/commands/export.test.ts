@@ -22,7 +22,8 @@ import { compress } from '../../src/records/compression.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { isTaken } from '../support/part.ts'
-import { runBin, runCommand } from '../support/run-command.ts'
+import { runBin } from '../support/run-bin.ts'
+import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { MAX_ROW_BYTES } from '../../src/formats/input/limits.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { readText } from '../support/input.ts'
-import { runBin } from '../support/run-command.ts'
+import { runBin } from '../support/run-bin.ts'
 
 const FILES = {
   'integer-names.json': () => `{"a":[${'{"999":0},'.repeat(50_000)}0]}`,

@@ -2,14 +2,13 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import type { CompressionType } from '../../src/records/compression.ts'
 import { part } from '../support/part.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { BIN } from '../support/run-bin.ts'
 
-const DEV = fileURLToPath(new URL('../../bin/dev.js', import.meta.url))
 const VALUE_BYTES = 64 * 1024 * 1024
 const MAX_KIB = 256 * 1024
 
@@ -64,7 +63,7 @@ it.each(part(COMMANDS, 8))(
     const usage = join(folder, 'usage')
     const hook = join(folder, 'hook.cjs')
     writeFileSync(hook, `${mostKib};process.on('exit', () => mostKib(${JSON.stringify(usage)}))`)
-    const child = spawn(process.execPath, ['--require', hook, DEV, name, dir, ...flags], {
+    const child = spawn(process.execPath, ['--require', hook, BIN, name, dir, ...flags], {
       cwd: folder,
       stdio: 'ignore',
     })

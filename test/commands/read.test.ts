@@ -17,7 +17,8 @@ import Read from '../../src/commands/read.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { copyFixture, DAMAGES, FIXTURES, partitionFixture } from '../support/fixtures.ts'
-import { runBin, runCommand, type CommandRun, shellWords } from '../support/run-command.ts'
+import { BIN, runBin } from '../support/run-bin.ts'
+import { runCommand, type CommandRun, shellWords } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { needLinux } from '../support/linux.ts'
@@ -596,7 +597,7 @@ describe('-f', () => {
 
   test('ends at an interrupt, status 0', async () => {
     needLinux()
-    const child = spawn(process.execPath, ['bin/dev.js', 'read', abc(), '-f'], {
+    const child = spawn(process.execPath, [BIN, 'read', abc(), '-f'], {
       env: { ...process.env, NODE_ENV: 'production' },
     })
     await once(child.stdout, 'data')
@@ -608,7 +609,7 @@ describe('-f', () => {
 test('a closed pipe ends it quietly', async () => {
   needLinux()
   const { folder } = partitionFixture('broker-4.1.0/orders-none-0')
-  const script = `node bin/dev.js read ${shellQuoted(folder)} | head -n 1; echo "status \${PIPESTATUS[0]}" >&2`
+  const script = `node ${shellQuoted(BIN)} read ${shellQuoted(folder)} | head -n 1; echo "status \${PIPESTATUS[0]}" >&2`
   const child = spawn('bash', ['-c', script], { env: { ...process.env, NODE_ENV: 'production' } })
   const err: Buffer[] = []
   const out: Buffer[] = []
@@ -621,7 +622,7 @@ test('a closed pipe ends it quietly', async () => {
 
 test('a closed pipe ends --follow, which has nothing to write', async () => {
   needLinux()
-  const script = `node bin/dev.js read ${shellQuoted(abc())} -f | head -n 1; echo "status \${PIPESTATUS[0]}" >&2`
+  const script = `node ${shellQuoted(BIN)} read ${shellQuoted(abc())} -f | head -n 1; echo "status \${PIPESTATUS[0]}" >&2`
   const child = spawn('bash', ['-c', script], { env: { ...process.env, NODE_ENV: 'production' } })
   const err: Buffer[] = []
   child.stderr.on('data', (chunk: Buffer) => err.push(chunk))

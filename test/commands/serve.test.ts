@@ -3,7 +3,6 @@ import { once } from 'node:events'
 import { chmodSync, existsSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { describe, expect, it, vi } from 'vitest'
 import Serve from '../../src/commands/serve.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
@@ -13,12 +12,12 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { Log } from '../../src/storage/index.ts'
 import { RawClient } from '../support/server/raw-client.ts'
+import { BIN } from '../support/run-bin.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 
 const METADATA = { request: METADATA_REQUEST, response: METADATA_RESPONSE }
-const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
 /** Runs the command in this process; calls `work` with the port when it is ready, then stops it. */
 async function served(
@@ -311,11 +310,10 @@ it('ends with status 0 at a signal, and at once at the second one', async () => 
     readonly dir: string
   }> => {
     const dir = temporaryFolder()
-    const child = spawn(
-      process.execPath,
-      [`${ROOT}bin/dev.js`, 'serve', dir, '--listen', '127.0.0.1:0'],
-      { stdio: ['ignore', 'pipe', 'inherit'], env: { ...process.env, NODE_ENV: 'production' } },
-    )
+    const child = spawn(process.execPath, [BIN, 'serve', dir, '--listen', '127.0.0.1:0'], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+      env: { ...process.env, NODE_ENV: 'production' },
+    })
     const [line] = (await once(child.stdout, 'data')) as [Buffer]
     return { child, dir, port: Number(line.toString().trim().split(':').at(-1)) }
   }

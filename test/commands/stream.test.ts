@@ -10,7 +10,6 @@ import {
 } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, test } from 'vitest'
 import Stream from '../../src/commands/stream.ts'
 import type { StreamResult } from '../../src/operations/stream/send.ts'
@@ -19,10 +18,10 @@ import { batchesIn } from '../../src/records/batches.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { canSendfile } from '../../src/storage/transfer/transfer.ts'
 import { copyFixture, FIXTURES, partitionFixture } from '../support/fixtures.ts'
-import { runBin, runCommand } from '../support/run-command.ts'
+import { BIN, runBin } from '../support/run-bin.ts'
+import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
-const DEV = fileURLToPath(new URL('../../bin/dev.js', import.meta.url))
 const { folder: ORDERS } = partitionFixture('broker-4.1.0/orders-none-0')
 const { folder: TRIMMED } = partitionFixture('broker-4.1.0/trimmed-0')
 
@@ -280,7 +279,7 @@ test('as a process: to a pipe, and one that is closed early', async () => {
   expect(run.stdoutBytes.equals(logBytes(ORDERS))).toBe(true)
   expect(run.exitStatus).toBe(0)
 
-  const child = spawn(process.execPath, [DEV, 'stream', largePartition(4), '--to', '-'])
+  const child = spawn(process.execPath, [BIN, 'stream', largePartition(4), '--to', '-'])
   const talk: Buffer[] = []
   child.stderr.on('data', (chunk: Buffer) => talk.push(chunk))
   child.stdout.once('data', () => child.stdout.destroy())

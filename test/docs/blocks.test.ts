@@ -9,6 +9,7 @@ import { describe, expect, it, test, vi } from 'vitest'
 import { parserWords } from '../../src/cli/flags/typed-words.ts'
 import { blocksOf, exampleFolder, ROOT, shownCommands } from '../support/shown-commands.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { BIN } from '../support/run-bin.ts'
 
 /** Blocks of docs that `pages.test.ts` does not run: they are run here, or at least read as the command line reads them. */
 
@@ -96,7 +97,7 @@ describe('docs/serve.md', () => {
   /** Starts the command in place of the page's directory, and returns what it says up to where it listens. */
   async function served(command: string, root: string): Promise<string> {
     const [, , , ...flags] = command.replace(/:\d+/, ':0').split(' ')
-    const argv = [join(ROOT, 'bin/dev.js'), 'serve', root, ...flags]
+    const argv = [BIN, 'serve', root, ...flags]
     const child = spawn(process.execPath, argv, { stdio: ['ignore', 'pipe', 'pipe'] })
     let said = ''
     child.stderr.on('data', (text) => (said += String(text)))

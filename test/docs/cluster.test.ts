@@ -1,10 +1,10 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
-import { ROOT, shownCommands } from '../support/shown-commands.ts'
+import { shownCommands } from '../support/shown-commands.ts'
+import { BIN } from '../support/run-bin.ts'
 
 const PAGE = 'docs/cluster.md'
 
@@ -18,7 +18,7 @@ test('a broker joins a cluster as the page shows, and leaves it', async () => {
     .replace('127.0.0.1:9093', `${host}:${port}`)
     .split(' ')
     .map((word) => word.replace('/srv', temporaryFolder()))
-  const child = spawn(process.execPath, [join(ROOT, 'bin/dev.js'), ...argv])
+  const child = spawn(process.execPath, [BIN, ...argv])
   let said = ''
   child.stderr.on('data', (text) => (said += String(text)))
   const [listening] = (await once(child.stdout, 'data')) as [Buffer]

@@ -8,7 +8,8 @@ import { adminOf, numbered } from '../support/follower.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { killedAfter } from '../support/killed-after.ts'
 import { clusterAt, offsetsIn, recordsIn } from '../support/restore.ts'
-import { runBin, runCommand } from '../support/run-command.ts'
+import { runBin } from '../support/run-bin.ts'
+import { runCommand } from '../support/run-command.ts'
 
 const WAIT = { timeout: 90_000, interval: 500 }
 const PRODUCE = 0

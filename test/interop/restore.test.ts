@@ -10,7 +10,8 @@ import { put } from '../support/follower.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
 import { killedAfter } from '../support/killed-after.ts'
 import { clusterAt } from '../support/restore.ts'
-import { runBin, runCommand } from '../support/run-command.ts'
+import { runBin } from '../support/run-bin.ts'
+import { runCommand } from '../support/run-command.ts'
 import { pythonPath } from './clients/python-path.ts'
 
 const CLIENT = fileURLToPath(new URL('clients/backup_client.py', import.meta.url))

@@ -1,12 +1,10 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { fileURLToPath } from 'node:url'
 import { Kafka, logLevel } from 'kafkajs'
 import { onTestFinished } from 'vitest'
 import { appendToTopic } from '../../src/operations/cluster/append.ts'
 import { rowOf } from './input.ts'
-
-const BIN = fileURLToPath(new URL('../../bin/dev.js', import.meta.url))
+import { BIN } from './run-bin.ts'
 
 /** Runs `read --follow` of the topic `t` in a process of its own, which prints a value on each line. */
 export function follow(bootstrap: string, ...argv: string[]) {

@@ -1,11 +1,6 @@
 import { Config, settings, type Command } from '@oclif/core'
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { Readable } from 'node:stream'
-import { fileURLToPath } from 'node:url'
 import { loadOptions } from '../../src/cli/run-cli.ts'
-
-const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The result of a command. */
 export interface CommandRun {
@@ -33,7 +28,7 @@ function config(): Promise<Config> {
 }
 
 /** So many columns that no line breaks. At 80 columns the breaks depend on the lengths of paths. */
-const UNWRAPPED_COLUMNS = 10_000
+export const UNWRAPPED_COLUMNS = 10_000
 
 /**
  * Runs a command class in this process, and catches stdout, stderr and the exit status. Lines do not break unless
@@ -140,46 +135,6 @@ export function replaceProperty(object: object, name: string, value: unknown): (
   return () => {
     if (own === undefined) Reflect.deleteProperty(object, name)
     else Object.defineProperty(object, name, own)
-  }
-}
-
-/** Runs the whole command line in its own process. Only for what needs a process. */
-export async function runBin(
-  argv: readonly string[],
-  options: {
-    readonly input?: string | Uint8Array
-    readonly env?: Readonly<Record<string, string>>
-    readonly cwd?: string
-    /** Width to lay out for; lines do not break unless it is given. */
-    readonly columns?: number
-  } = {},
-): Promise<CommandRun> {
-  const child = spawn(process.execPath, [`${ROOT}bin/dev.js`, ...argv], {
-    cwd: options.cwd ?? ROOT,
-    env: {
-      ...process.env,
-      NODE_ENV: 'production',
-      NO_COLOR: '1',
-      OCLIF_COLUMNS: String(options.columns ?? UNWRAPPED_COLUMNS),
-      ...options.env,
-    },
-  })
-  const out: Buffer[] = []
-  const err: Buffer[] = []
-  const both: Buffer[] = []
-  child.stdout.on('data', (chunk: Buffer) => void [out, both].map((list) => list.push(chunk)))
-  child.stderr.on('data', (chunk: Buffer) => void [err, both].map((list) => list.push(chunk)))
-  // A command that takes no input may end before the input is written.
-  child.stdin.on('error', () => undefined)
-  child.stdin.end(options.input ?? '')
-  const [status] = (await once(child, 'close')) as [number | null]
-  const stdoutBytes = Buffer.concat(out)
-  return {
-    stdout: stdoutBytes.toString(),
-    stderr: Buffer.concat(err).toString(),
-    output: Buffer.concat(both).toString(),
-    stdoutBytes,
-    exitStatus: status ?? -1,
   }
 }
 

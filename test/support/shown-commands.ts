@@ -10,6 +10,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { BIN } from './run-bin.ts'
 import { runCommand, shellWords } from './run-command.ts'
 import { EXAMPLE_DIRECTORIES, writeExampleDirectory } from './folders/example-data.ts'
 import { temporaryFolder } from './folders/temporary.ts'
@@ -70,7 +71,7 @@ export class PageFolder {
     symlinkSync(join(ROOT, 'fixtures'), join(this.folder, 'fixtures'))
     const bin = join(this.folder, '.bin')
     mkdirSync(bin)
-    const script = `#!/bin/sh\nexec '${process.execPath}' '${join(ROOT, 'bin/dev.js')}' "$@"\n`
+    const script = `#!/bin/sh\nexec '${process.execPath}' '${BIN}' "$@"\n`
     writeFileSync(join(bin, 'kafkats'), script, { mode: 0o755 })
   }
 

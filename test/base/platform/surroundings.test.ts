@@ -14,6 +14,7 @@ import { SendfileThread } from '../../../src/storage/transfer/sendfile-thread.ts
 import { unmountProc } from '../../support/folders/other-systems.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { needLinux } from '../../support/linux.ts'
+import { BIN } from '../../support/run-bin.ts'
 import { replaceProperty } from '../../support/run-command.ts'
 
 /** Runs a command without HOME, SHELL and NODE_ENV, after a script has changed Node's modules. Returns its output. */
@@ -22,7 +23,7 @@ function outputAfter(script: string, argv: readonly string[]): string {
   writeFileSync(preload, `${script}\nrequire('node:module').syncBuiltinESMExports()`)
   const { stdout, stderr, status } = spawnSync(
     process.execPath,
-    ['--require', preload, join(import.meta.dirname, '../../../bin/dev.js'), ...argv],
+    ['--require', preload, BIN, ...argv],
     {
       encoding: 'utf8',
       env: { ...process.env, HOME: undefined, SHELL: undefined, NODE_ENV: undefined },

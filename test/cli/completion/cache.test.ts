@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
-import { runBin } from '../../support/run-command.ts'
+import { runBin } from '../../support/run-bin.ts'
 
 test('the line that autocomplete prints loads the completions', async () => {
   const env = { KAFKATS_CACHE_DIR: temporaryFolder() }

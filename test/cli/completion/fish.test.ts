@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { fishCompletion } from '../../../src/cli/completion/fish.ts'
-import { runBin } from '../../support/run-command.ts'
+import { runBin } from '../../support/run-bin.ts'
 
 const option = { type: 'option', summary: 'What.' }
 

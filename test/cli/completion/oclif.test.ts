@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { runBin } from '../../support/run-command.ts'
+import { runBin } from '../../support/run-bin.ts'
 
 test.each([
   ['zsh', /^#compdef kafkats\n/, (name: string) => `"${name}[`],

@@ -8,8 +8,9 @@ import Read from '../../../src/commands/read.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
+import { copyFixture } from '../../support/fixtures.ts'
 import { folderState } from '../../support/folders/state.ts'
+import { BIN } from '../../support/run-bin.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
 import { needLinux } from '../../support/linux.ts'
@@ -21,7 +22,7 @@ it.each(['SIGINT', 'SIGTERM'] as const)(
     const root = copyFixture('broker-4.1.0')
     const dir = join(root, 'keyed-0')
     const argv = ['append', dir, '--transactional', '--producer-id=77', '--commit']
-    const child = spawn(process.execPath, [join(FIXTURES, '../bin/dev.js'), ...argv])
+    const child = spawn(process.execPath, [BIN, ...argv])
     atEndOfTest(() => void child.kill('SIGKILL'))
     const stdout = child.stdout.toArray()
     const last = async () =>

@@ -6,7 +6,8 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import Read from '../../../src/commands/read.ts'
 import { StoreMount } from '../../../src/sources/objects/store-mount.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
-import { runBin, runCommand } from '../../support/run-command.ts'
+import { runBin } from '../../support/run-bin.ts'
+import { runCommand } from '../../support/run-command.ts'
 
 function entry(type: 'File' | 'ExtendedHeader', path: string, text = ''): Buffer {
   const blocks = Buffer.alloc(512 + 512 * Math.ceil(text.length / 512))

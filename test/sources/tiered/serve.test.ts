@@ -12,7 +12,8 @@ import { FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { startS3Server } from '../../support/remote/s3-server.ts'
 import { ISOLATIONS, TieredSet } from '../../support/remote/tiered-fixtures.ts'
-import { type CommandRun, runBin, runCommand } from '../../support/run-command.ts'
+import { runBin } from '../../support/run-bin.ts'
+import { type CommandRun, runCommand } from '../../support/run-command.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 
 const ARCHIVE = join(FIXTURES, 'tiered/aiven-plain.tar.gz')
