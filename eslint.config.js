@@ -1,7 +1,16 @@
 import tseslint from 'typescript-eslint'
 
 export default tseslint.config(
-  { ignores: ['dist', 'node_modules', 'fixtures', 'tmp', 'test/interop/clients/platformatic'] },
+  {
+    ignores: [
+      '.compiled',
+      'dist',
+      'node_modules',
+      'fixtures',
+      'tmp',
+      'test/interop/clients/platformatic',
+    ],
+  },
   {
     files: ['src/**/*.ts', 'test/**/*.ts', 'benchmarks/**/*.ts', 'scripts/**/*.ts', '*.ts'],
     extends: [...tseslint.configs.recommendedTypeChecked],

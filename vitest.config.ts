@@ -17,7 +17,7 @@ export default defineConfig(({ mode }) => ({
     ],
     // Many tests damage a log on purpose.
     execArgv: ['--disable-warning=KAFKATS_RECORDS_LOST'],
-    globalSetup: ['test/support/before-all.ts', 'scripts/dev-bundle.js'],
+    globalSetup: ['test/support/before-all.ts', 'test/support/bundle-ahead.ts'],
     setupFiles: ['test/support/setup.ts', 'test/support/bundled-workers.ts'],
     // Tests end in seconds. The limits only end what hangs, on a machine with other work too.
     testTimeout: process.env['EXHAUSTIVE'] === '1' ? 1_200_000 : 180_000,

@@ -15,7 +15,8 @@ import {
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-const DAY_MS = 86_400_000
+/** Some earlier bundles stay, because a running broker or test may still load files from one. */
+const EARLIER_BUNDLES = 4
 const root = fileURLToPath(new URL('..', import.meta.url))
 // Below node_modules, so that packages are found there.
 const cache = join(root, 'node_modules/.cache/kafkats')
@@ -39,9 +40,7 @@ function build(folder) {
   mkdirSync(join(own, 'bin'), { recursive: true })
   cpSync(join(root, 'bin/run.js'), join(own, 'bin/run.js'))
   cpSync(join(root, 'package.json'), join(own, 'package.json'))
-  // The compiled modules of the tests also have this folder as their root, and give oclif paths in src and test.
-  for (const name of ['packages', 'src', 'test'])
-    symlinkSync(join(root, name), join(own, name), 'junction')
+  symlinkSync(join(root, 'packages'), join(own, 'packages'), 'junction')
   const argv = ['--import', 'tsx', 'scripts/bundle.ts', own]
   const { status } = spawnSync(process.execPath, argv, {
     cwd: root,
@@ -56,10 +55,16 @@ function build(folder) {
   } catch {
     rmSync(own, { recursive: true })
   }
-  for (const name of readdirSync(cache)) {
-    const path = join(cache, name)
-    if (Date.now() - statSync(path).mtimeMs > DAY_MS) rmSync(path, { recursive: true })
-  }
+  removeOldBundles(folder)
+}
+
+function removeOldBundles(current) {
+  const timeOf = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0
+  const earlier = readdirSync(cache)
+    .map((name) => join(cache, name))
+    .filter((path) => !path.startsWith(current))
+    .sort((a, b) => timeOf(b) - timeOf(a))
+  for (const path of earlier.slice(EARLIER_BUNDLES)) rmSync(path, { recursive: true, force: true })
 }
 
 /** The folder that holds the bundle. */
@@ -67,13 +72,4 @@ export function devBundle() {
   const folder = join(cache, fingerprint())
   if (!existsSync(folder)) build(folder)
   return folder
-}
-
-/** For Vitest, before the tests: the processes that they start then need not look for changes, each for itself. */
-export function setup(project) {
-  const tell = () => {
-    process.env.KAFKATS_DEV_BUNDLE = devBundle()
-  }
-  tell()
-  project.onTestsRerun(tell)
 }

@@ -1,71 +1,84 @@
-import { build, type Plugin as BuildPlugin } from 'esbuild'
-import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs'
+import { transform, type TransformOptions, version } from 'esbuild'
+import { createHash } from 'node:crypto'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { fileURLToPath } from 'node:url'
 import type { Plugin } from 'vitest/config'
-import { devBundle } from '../../scripts/dev-bundle.js'
 
 const SRC = fileURLToPath(new URL('../../src', import.meta.url))
+/** It lies beside `src`, so that the modules find the other files of the project by the same relative paths. */
+const COMPILED = join(SRC, '../.compiled')
 
 /**
- * Lets Node load `src` as plain modules, which esbuild compiles once. Vitest's own runner is much slower, because it
- * transforms them one by one. Watch mode keeps that runner, to see changes.
+ * Lets Node load `src` as plain modules, which esbuild compiles when they change. Vitest's own runner is much slower, because it
+ * transforms them in every run. Watch mode keeps that runner, to see changes.
  */
 export function compiledSources(): Plugin {
-  let compiled: string | undefined
+  let isCompiled = false
   return {
     name: 'compiled-sources',
     enforce: 'pre',
+    config: () => ({ test: { server: { deps: { external: [/\/\.compiled\//] } } } }),
     async configResolved({ test }) {
-      if (test?.watch === false || process.argv.includes('run')) compiled = await compile()
+      isCompiled = test?.watch === false || process.argv.includes('run')
+      if (isCompiled) await compileChanges(SRC, COMPILED)
     },
     resolveId(specifier, importer) {
-      if (compiled === undefined || importer === undefined || !specifier.endsWith('.ts'))
-        return undefined
+      if (!isCompiled || importer === undefined || !specifier.endsWith('.ts')) return undefined
       const path = specifier.startsWith('file:')
         ? fileURLToPath(specifier)
         : resolve(dirname(importer), specifier)
       const source = [path, join(SRC, '..', specifier)].find((each) => each.startsWith(SRC + sep))
-      return source && join(compiled, relative(SRC, source).replace(/\.ts$/, '.js'))
+      return source && join(COMPILED, relative(SRC, source).replace(/\.ts$/, '.js'))
     },
   }
 }
 
-/** Beside the bundle of the same sources. Vitest leaves all that is below `node_modules` to Node. */
-async function compile(): Promise<string> {
-  const dir = join(devBundle(), 'modules')
-  if (existsSync(dir)) return dir
-  const outdir = `${dir}.${process.pid}`
-  const names = readdirSync(SRC, { recursive: true, encoding: 'utf8' })
-  await build({
-    entryPoints: names.filter((name) => name.endsWith('.ts')).map((name) => join(SRC, name)),
-    outdir,
-    bundle: true,
-    format: 'esm',
-    platform: 'node',
-    target: 'node20.19',
-    sourcemap: 'inline',
-    sourcesContent: false,
-    plugins: [oneFileEach],
-  })
-  try {
-    renameSync(outdir, dir)
-  } catch {
-    // Another run was first.
-    rmSync(outdir, { recursive: true })
+/** Afterwards `outdir` has a current module for each source, and no other. */
+export async function compileChanges(src: string, outdir: string): Promise<void> {
+  mkdirSync(outdir, { recursive: true })
+  const names = new Set(modulesIn(src, '.ts'))
+  for (const name of modulesIn(outdir, '.js')) {
+    if (!names.has(name)) rmSync(join(outdir, `${name}.js`), { force: true })
   }
-  return dir
+  await Promise.all(
+    [...names].map((name) => compile(join(src, `${name}.ts`), join(outdir, `${name}.js`))),
+  )
 }
 
-const oneFileEach: BuildPlugin = {
-  name: 'one-file-each',
-  setup(run) {
-    run.onResolve({ filter: /./ }, ({ path, kind, resolveDir }) => {
-      if (kind === 'entry-point') return undefined
-      const isOwn = path.endsWith('.ts')
-      if (isOwn || !path.startsWith('.'))
-        return { path: path.replace(/\.ts$/, '.js'), external: true }
-      return { path: pathToFileURL(resolve(resolveDir, path)).href, external: true }
-    })
-  },
+function modulesIn(dir: string, extension: string): string[] {
+  return readdirSync(dir, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith(extension))
+    .map((name) => name.slice(0, -extension.length))
+}
+
+async function compile(source: string, target: string): Promise<void> {
+  const text = readFileSync(source, 'utf8').replace(/('\.\.?\/[^'\n]+)\.ts'/g, "$1.js'")
+  const options: TransformOptions = {
+    loader: 'ts',
+    target: 'node20.19',
+    tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
+    sourcefile: relative(dirname(target), source),
+    sourcemap: 'inline',
+    sourcesContent: false,
+  }
+  // The first line of a module tells what it was compiled from.
+  const hash = createHash('sha256')
+    .update(JSON.stringify([version, options]))
+    .update(text)
+  const banner = `// ${hash.digest('hex')}`
+  if (existsSync(target) && readFileSync(target, 'latin1').startsWith(banner)) return
+  const { code } = await transform(text, { ...options, banner })
+  mkdirSync(dirname(target), { recursive: true })
+  // Another run may be loading the module.
+  writeFileSync(`${target}.${process.pid}`, code)
+  renameSync(`${target}.${process.pid}`, target)
 }

@@ -2,9 +2,13 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { devBundle } from '../../scripts/dev-bundle.js'
 import { type CommandRun, UNWRAPPED_COLUMNS } from './run-command.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
+
+// The bundle is made before the first test of a file, because a test may start a process under limits that bundling exceeds.
+process.env['KAFKATS_DEV_BUNDLE'] ??= devBundle()
 
 /** The command line, for Node to run. */
 export const BIN = join(ROOT, 'bin/dev.js')
