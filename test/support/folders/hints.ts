@@ -1,4 +1,4 @@
-import { cpSync, rmSync, statSync } from 'node:fs'
+import { cpSync, existsSync, rmSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import Adopt from '../../../src/commands/adopt.ts'
 import Copy from '../../../src/commands/copy.ts'
@@ -46,8 +46,10 @@ export async function followHints(
       tried.add(line)
       const run = await trial.follow(command, argv)
       if (run.exitStatus === 0) continue
-      const left = await findingsIn(copy)
-      if (!left.some(({ code, file }) => code === finding.code && file === finding.file)) continue
+      const mended = command === Adopt && existsSync(trial.adopted) ? trial.adopted : copy
+      const place = finding.file.replace(copy, mended)
+      const left = await findingsIn(mended)
+      if (!left.some(({ code, file }) => code === finding.code && file === place)) continue
       failed.push(`${finding.code}: ${line}: ${run.stderr.trim()}`.replaceAll(copy, ''))
     }
   }
@@ -90,6 +92,8 @@ class Trial {
   readonly #folder: string
   readonly #parent = temporaryFolder()
   readonly copy = join(this.#parent, 'copy')
+  /** `adopt` leaves the copy as it is, and makes this directory. */
+  readonly adopted = join(this.#parent, 'NEW')
 
   constructor(folder: string) {
     this.#folder = folder
