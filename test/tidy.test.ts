@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import ts from 'typescript'
@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest'
 
 /**
  * The rules of the source tree as data: who may import whom, and what no file may hold. A rule that is broken is reported
- * with file and line. docs/ARCHITECTURE.md explains why the layers are as they are.
+ * with file and line. docs/ARCHITECTURE.md has a picture of the layers.
  */
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
@@ -234,7 +234,7 @@ describe('the rules themselves', () => {
   const check = (file: string, text: string): (string | undefined)[] =>
     importsOf(file, text).map(problemOf)
 
-  it('refuse imports that point down or bypass a door, and terminals in the engine', () => {
+  it('refuse imports that point up or bypass a door, and terminals in the engine', () => {
     expect(check('base/a.ts', "import { x } from '../storage/log.ts'")).toEqual([
       'base may not import storage',
     ])
@@ -258,7 +258,7 @@ describe('the rules themselves', () => {
     ])
   })
 
-  it('allow imports that point up, siblings and doors', () => {
+  it('allow imports that point down, siblings and doors', () => {
     const text = "import { Log } from '../storage/index.ts'\nimport { x } from './b.ts'"
     expect(check('server/a.ts', text)).toEqual([undefined, undefined])
     expect(check('commands/bench/a.ts', "import { X } from '../../storage/index.ts'")).toEqual([
@@ -279,6 +279,31 @@ describe('the rules themselves', () => {
     ])
     expect(cyclesOf(graph)).toEqual(['b -> c -> b'])
   })
+})
+
+it('test has the directories of src, and those of the tests that span them', () => {
+  const topsOf = (paths: string[]) =>
+    new Set(paths.filter((path) => path.includes('/')).map(layerOf))
+  const others = [
+    'benchmarks',
+    'compatibility',
+    'docs',
+    'interop',
+    'jest',
+    'scripts',
+    'support',
+    'versions',
+  ]
+  expect(topsOf(sourceFiles(join(ROOT, 'test')))).toEqual(new Set([...topsOf(files), ...others]))
+})
+
+it.each(['docs/ARCHITECTURE.md', 'CONTRIBUTING.md'])('%s names only paths that exist', (page) => {
+  const text = readFileSync(join(ROOT, page), 'utf8')
+  const paths = text.match(/(?<=`)(?!kafkats\/)[a-z-]+(\/[a-z\d.-]+)+(?=`)/g) ?? []
+  expect(paths.length).toBeGreaterThan(10)
+  expect(paths.filter((path) => ![ROOT, SRC].some((dir) => existsSync(join(dir, path))))).toEqual(
+    [],
+  )
 })
 
 it('no helper of tests has hooks of its own', () => {
