@@ -10,7 +10,6 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { wantsColor } from '../src/cli/output.ts'
 import { paint } from '../src/render/color.ts'
 import type { runCli as run } from '../src/cli/run-cli.ts'
-import { devBundle } from './dev-bundle.js'
 
 interface Step {
   /** What the reader sees. */
@@ -26,6 +25,9 @@ interface Step {
 }
 
 /** Bundled, the commands load in a moment. */
+const { devBundle } = (await import(new URL('dev-bundle.js', import.meta.url).href)) as {
+  readonly devBundle: () => string
+}
 const { runCli } = (await import(
   pathToFileURL(join(devBundle(), 'dist/bundle/run-cli.js')).href
 )) as { runCli: typeof run }

@@ -12,9 +12,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { runCli as run } from '../src/cli/run-cli.ts'
-import { devBundle } from './dev-bundle.js'
 
 /** Bundled, the commands load in a moment. */
+const { devBundle } = (await import(new URL('dev-bundle.js', import.meta.url).href)) as {
+  readonly devBundle: () => string
+}
 const { runCli } = (await import(
   pathToFileURL(join(devBundle(), 'dist/bundle/run-cli.js')).href
 )) as { runCli: typeof run }
