@@ -1,5 +1,5 @@
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
-import { ensureSendable, type FetchData, type Isolation } from '../../storage/index.ts'
+import { ensureSendable, type FetchData, hasDiverged, type Isolation } from '../../storage/index.ts'
 import type { Partition } from './partition.ts'
 
 /** A read of one partition. */
@@ -57,9 +57,7 @@ export function readLog(request: ReadRequest): ReadResult {
     if (end === undefined || fetchOffset < logStartOffset) {
       return failedRead('OFFSET_OUT_OF_RANGE')
     }
-    if (end.epoch < request.lastFetchedEpoch || end.endOffset < fetchOffset) {
-      return result({ divergingEpoch: end })
-    }
+    if (hasDiverged(request, end)) return result({ divergingEpoch: end })
   }
   const { maxBytes, minOneMessage } = request
   const data = log.read(fetchOffset, { maxBytes, minOneMessage, isolation, unpacks: false })

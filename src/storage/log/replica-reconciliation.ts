@@ -39,19 +39,14 @@ export function followerTruncation(
 }
 
 /**
- * Where the leader's log diverged from that of a replica which fetches from `fetchOffset` and whose last record is of
- * `lastFetchedEpoch`; undefined if they agree so far.
- * @param log the leader's
+ * Whether a replica that fetches from `fetchOffset`, and whose last record is of `lastFetchedEpoch`, has records that the leader lacks.
+ * @param end where that epoch, or the latest one before it, ends on the leader
  */
-export function divergingEpoch(
-  log: Pick<Log, 'endOffsetForEpoch'>,
+export function hasDiverged(
   fetch: { readonly lastFetchedEpoch: number; readonly fetchOffset: bigint },
-): EpochEndOffset | undefined {
-  const found = log.endOffsetForEpoch(fetch.lastFetchedEpoch)
-  if (found === undefined) return { epoch: -1, endOffset: -1n }
-  return found.epoch < fetch.lastFetchedEpoch || found.endOffset < fetch.fetchOffset
-    ? found
-    : undefined
+  end: EpochEndOffset,
+): boolean {
+  return end.epoch < fetch.lastFetchedEpoch || end.endOffset < fetch.fetchOffset
 }
 
 function min(...offsets: readonly bigint[]): bigint {

@@ -3,11 +3,9 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
-import {
-  divergingEpoch,
-  followerTruncation,
-} from '../../../src/storage/log/replica-reconciliation.ts'
+import { followerTruncation } from '../../../src/storage/log/replica-reconciliation.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { divergingEpoch } from './diverging-epoch.ts'
 
 const NOW = 1767225600000n
 
