@@ -5,9 +5,8 @@ import { enlargePipe } from '../base/platform/linux.ts'
 import { systemErrorReason } from '../base/platform/system-errors.ts'
 import { EXIT, isClosedPipe } from './errors.ts'
 import { escapeData, escapeLines } from '../base/text/escape.ts'
-import { printText } from './terminal.ts'
+import { printText, STDOUT } from './terminal.ts'
 
-const STDOUT = 1
 const BATCH_BYTES = 64 * 1024
 /** Space for a batch and what makes it overflow. */
 const BLOCK_BYTES = 2 * BATCH_BYTES

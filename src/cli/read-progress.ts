@@ -9,8 +9,7 @@ import {
   startProgress,
   yieldToEventLoop,
 } from './progress.ts'
-
-const STDOUT = 1
+import { STDOUT } from './terminal.ts'
 
 /** The reader of a pipe may print on the same terminal, where the line of progress would be in its way. */
 export function isStdoutPiped(): boolean {
