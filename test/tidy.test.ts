@@ -45,7 +45,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
 const ORDERS: Readonly<Record<string, readonly string[]>> = {
   base: [
     ...['platform', 'collections', 'concurrency'],
-    ...['error-codes.ts', 'errors.ts', 'bytes', 'machine-failure.ts', 'text'],
+    ...['error-codes.ts', 'errors.ts', 'lock-errors.ts', 'bytes', 'machine-failure.ts', 'text'],
   ],
   sources: [
     ...['objects', 'tiered'],

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { MissingPathError } from '../sources/locate/resolve-path.ts'
 import { isFileOnDisk } from '../sources/mount/store-paths.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { errorToJson } from './errors.ts'
@@ -18,7 +19,6 @@ export function argumentHint(
     readonly isOfCluster: boolean
   },
 ): string | undefined {
-  const { message } = errorToJson(error)
   const { words, args } = line
   const [first = '', second = ''] = args
   const isWriter = id === 'append' || id === 'import'
@@ -32,8 +32,9 @@ export function argumentHint(
     return `the directory comes first: "kafkats ${id} ${shellQuoted(second)} ${shellQuoted(first)}"`
   if (isWriter && line.isOfCluster && isFileOnDisk(first) && isFileOnDisk(second))
     return `${id} takes one file; run it once for each`
-  const missing = args.find((arg) => message === `${arg}: no such file or directory`)
-  if (missing === undefined) return undefined
+  const { code, file: missing } = errorToJson(error)
+  const isMissing = error instanceof MissingPathError || code === 'ENOENT'
+  if (!isMissing || missing === undefined || !args.includes(missing)) return undefined
   const quoted = shellQuoted(missing)
   if (id === 'append')
     return `this argument names a file of records; --value ${quoted} appends the text itself`

@@ -6,6 +6,7 @@ import {
   systemErrorReason,
 } from '../base/platform/system-errors.ts'
 import { formatHostPort, type HostPort } from '../base/text/host-port.ts'
+import { BrokerMayRunError, WriterMayRunError } from '../base/lock-errors.ts'
 
 const LISTEN_CALLS = ['listen', 'bind', 'getaddrinfo']
 
@@ -18,8 +19,8 @@ export function startError(error: unknown, address: HostPort, flag = '--listen')
     })
   }
   // A lock that may be a dead one's keeps the advice to remove it.
-  if (error instanceof PartitionLockedError && error.hint?.includes('remove') !== true) {
-    const mayBeDead = error.hint?.includes('--broker-is-stopped') === true
+  if (error instanceof PartitionLockedError && !(error instanceof WriterMayRunError)) {
+    const mayBeDead = error instanceof BrokerMayRunError
     return new PartitionLockedError(error.message, {
       file: error.file,
       hint: mayBeDead

@@ -9,10 +9,11 @@ import { nowOf, sizeFlag } from '../cli/flags/common.ts'
 import { rangeFlags } from '../cli/flags/range.ts'
 import { parseConfig } from '../cli/flags/parse.ts'
 import { yieldToEventLoop, withProgress } from '../cli/progress.ts'
-import { InvalidArgumentError, NotAPartitionError } from '../base/errors.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
 import { recordsOf } from '../operations/copy/feed.ts'
 import { copyPartition, type CopiedPartition } from '../operations/copy/partition.ts'
+import { MissingPathError } from '../sources/locate/resolve-path.ts'
 import { sizeOfSources } from '../sources/read/record-source.ts'
 import { COMPRESSION_TYPES } from '../records/compression.ts'
 import { copyText } from '../render/copy-text.ts'
@@ -100,8 +101,7 @@ and group offsets.`
   protected override catch(error: Error): Promise<void> {
     const hint =
       'with --bootstrap-server, copy writes to the cluster; "kafkats mirror" copies from one'
-    const isMissing =
-      error instanceof NotAPartitionError && error.message.endsWith('no such file or directory')
+    const isMissing = error instanceof MissingPathError
     return super.catch(this.#hasCluster && isMissing ? Object.assign(error, { hint }) : error)
   }
 

@@ -1,4 +1,5 @@
 import { basename, dirname } from 'node:path'
+import { CorruptBatchError, type KafkatsError } from '../base/errors.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { diskFileSystem, isFolder, parsePartitionFolder } from '../storage/index.ts'
 import { ifReadable } from '../internal-topics/placement/directories.ts'
@@ -19,6 +20,22 @@ export const FROM_REPLICA_HINT = `${REFILL_HINT}; without one, copy all that can
 /** Kafka's first retention check comes after `log.initial.task.delay.ms`, 30 seconds by default. */
 export const EXPIRY_HINT =
   'to keep them, start the broker with log.initial.task.delay.ms=86400000, and raise retention.ms of the topics within that day'
+
+/** Damage whose hint is to repair it with {@link FROM_ANY_REPLICA}. */
+export class RefillableError extends CorruptBatchError {
+  override readonly name = 'CorruptBatchError'
+}
+
+/** The errors whose hints name the other replicas already. An error can be shown more than once. */
+const namingReplicas = new WeakSet<KafkatsError>()
+
+/** Adds the hint that names the other replicas, once. It replaces a hint that knows of none. */
+export function withReplicaHint(error: KafkatsError, hint: string | undefined): KafkatsError {
+  if (hint === undefined || namingReplicas.has(error)) return error
+  namingReplicas.add(error)
+  const kept = error instanceof RefillableError ? undefined : error.hint
+  return Object.assign(error, { hint: kept === undefined ? hint : `${kept}; ${hint}` })
+}
 
 /** Commands of a hint that name no directory; of a cluster it is not known. */
 const BARE = /"kafkats (recover|reindex|verify)((?: --[^"]*)?)"(?! on the directory of)/g

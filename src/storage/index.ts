@@ -194,6 +194,7 @@ export {
   readProducerSnapshot,
   readSnapshotFile,
   SNAPSHOT_ENTRY_BYTES,
+  SnapshotCrcError,
 } from './producers/snapshot.ts'
 export type { ProducerStateEntry } from './producers/state-entry.ts'
 export type { VerificationGuard } from './producers/verification.ts'

@@ -166,3 +166,29 @@ it('a flag of other commands is not taken for the beginning of a longer one', as
   const { stderr } = await runBin(['dump', DAMAGED, '--key', 'a'])
   expect(stderr).toContain('Hint: --key is a flag of append, erase, export, read; dump takes --')
 })
+
+it.each([
+  ['a,b', true],
+  ['{"key":"k","value":"a","valueEncoding":"not JSON"}', false],
+])('import suggests another format only for input that is not JSON: %s', async (line, isHinted) => {
+  const dir = temporaryFolder()
+  const input = join(dir, 'input')
+  writeFileSync(input, `${line}\n`)
+  const { stderr, exitStatus } = await runCommand(Import, [
+    join(dir, 'orders-0'),
+    input,
+    '--format',
+    'ndjson',
+  ])
+  expect(stderr).toContain('line 1: ')
+  expect(stderr.includes('--format csv reads a table')).toBe(isHinted)
+  expect(exitStatus).toBe(1)
+})
+
+it('copy to a cluster names mirror for a path that is not there', async () => {
+  await using broker = await startBroker({ dir: temporaryFolder() })
+  const missing = join(temporaryFolder(), 'orders-0')
+  const target = ['--bootstrap-server', broker.bootstrapServers.join(), '--topic', 'orders']
+  const { stderr } = await runCommand(Copy, [missing, ...target])
+  expect(stderr).toContain('"kafkats mirror" copies from one')
+})

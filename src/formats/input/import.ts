@@ -9,6 +9,7 @@ import { filesOf, type ImportFile } from './files.ts'
 import { formatOfName } from './format-names.ts'
 import { FORMAT_BYTES } from './formats.ts'
 import { Input } from './input.ts'
+import { NotJsonError } from './json/items.ts'
 import { lookAhead } from './look-ahead.ts'
 import { type PartitionChoice, PartitionFilter, severalPartitions, topicOf } from './partitions.ts'
 import { InvalidLineError, type RecordGroup, type RecordGroups, takenRows } from './record.ts'
@@ -102,7 +103,7 @@ function once(onNote: (text: string) => void): (text: string) => void {
 
 /** JSON is the format of input that has no name. */
 function withFormatHint(error: unknown): unknown {
-  if (!(error instanceof InvalidLineError) || !error.message.includes('not JSON')) return error
+  if (!(error instanceof InvalidLineError) || !(error.cause instanceof NotJsonError)) return error
   return Object.assign(error, {
     hint:
       error.hint ?? '--format csv reads a table, and "kafkats append" makes a record of each line',

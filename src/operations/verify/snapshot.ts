@@ -4,6 +4,7 @@ import {
   type ProducerSnapshotEntry,
   readProducerSnapshot,
   SNAPSHOT_ENTRY_BYTES,
+  SnapshotCrcError,
 } from '../../storage/index.ts'
 import type { FindingCode, FindingReporter } from '../../sources/finding.ts'
 
@@ -34,7 +35,7 @@ export function verifySnapshot(
     entries = readProducerSnapshot(fileSystem.readFile(path, MAX_SNAPSHOT_BYTES), path)
   } catch (error) {
     if (!(error instanceof CorruptSnapshotError)) throw error
-    const isCrc = error.message.startsWith('crc')
+    const isCrc = error instanceof SnapshotCrcError
     say(isCrc ? 'S1-snapshot-crc' : 'S1-snapshot-format', error.message, error.position)
     return undefined
   }

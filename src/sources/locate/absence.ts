@@ -1,7 +1,7 @@
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
 import { offsetsAre } from '../finding.ts'
-import { hintFor, REFILL_HINT } from '../hints.ts'
+import { hintFor, REFILL_HINT, RefillableError } from '../hints.ts'
 
 /** Offsets that no segment of a log has, as `MissingOffsets` judges them. */
 export interface Absence {
@@ -60,10 +60,9 @@ interface Shown {
 }
 
 export function lossError({ shown, fs }: Shown, absence: Absence): KafkatsError {
-  const hint = fs.mounts === undefined ? hintFor(shown, REFILL_HINT) : undefined
-  return new CorruptBatchError(absenceText(absence, shown), {
-    file: shown,
-    hint,
-    kafkaError: undefined,
-  })
+  const message = absenceText(absence, shown)
+  const options = { file: shown, kafkaError: undefined }
+  return fs.mounts === undefined
+    ? new RefillableError(message, { ...options, hint: hintFor(shown, REFILL_HINT) })
+    : new CorruptBatchError(message, options)
 }

@@ -28,6 +28,11 @@ import {
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { refuseRedpanda, refuseVolume } from './below.ts'
 
+/** Nothing exists at the path in `file`. */
+export class MissingPathError extends NotAPartitionError {
+  override readonly name = 'NotAPartitionError'
+}
+
 /** A partition directory. */
 export interface PartitionPath {
   readonly kind: 'partition'
@@ -214,7 +219,8 @@ export function follow(fs: FileSystem, typed: string): Found {
   if (stat === undefined) {
     const log = namedLog(fs, path)
     if (log !== undefined) return { absolute: resolve(log), shown: shownOn(fs, log), isFile: true }
-    throw missing(path, 'no such file or directory', topicHint(fs, path))
+    const hint = topicHint(fs, path) ?? HINT
+    throw new MissingPathError(`${path}: no such file or directory`, { file: path, hint })
   }
   if (stat.isSymbolicLink) return followLink(fs, path, absolute)
   if (stat.isFile || stat.isDirectory) return { absolute, shown: path, isFile: stat.isFile }
@@ -247,8 +253,8 @@ function followLink(fs: FileSystem, path: string, link: string): Found {
     : { absolute: real, shown: real, isFile: false }
 }
 
-function missing(path: string, what: string, hint = HINT): NotAPartitionError {
-  return new NotAPartitionError(`${path}: ${what}`, { file: path, hint })
+function missing(path: string, what: string): NotAPartitionError {
+  return new NotAPartitionError(`${path}: ${what}`, { file: path, hint: HINT })
 }
 
 /** A topic has no directory of its own. */

@@ -1,6 +1,6 @@
 import { CorruptBatchError, InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
 import { diskFileSystem, inStoredCase } from '../../storage/index.ts'
-import { FROM_ANY_REPLICA } from '../hints.ts'
+import { withReplicaHint } from '../hints.ts'
 import { Source, type SourceOptions } from '../locate/source.ts'
 import type { MountedPaths, MountOptions } from './mounted-paths.ts'
 import { isInStore, isOrdinary, refuseOtherArchive, refuseOtherUrl } from './store-paths.ts'
@@ -41,16 +41,7 @@ export class OpenedSource extends Source {
 
   /** Makes an error name the object and not the file that stands for it, and buckets by their URLs. Damage names the other replicas. */
   shownError<E>(error: E): E {
-    if (error instanceof CorruptBatchError) {
-      const hint = this.replicaHint(error)
-      if (hint !== undefined && error.hint?.includes(hint) !== true)
-        Object.assign(error, {
-          hint:
-            error.hint === undefined || error.hint.includes(FROM_ANY_REPLICA)
-              ? hint
-              : `${error.hint}; ${hint}`,
-        })
-    }
+    if (error instanceof CorruptBatchError) withReplicaHint(error, this.replicaHint(error))
     return this.mounted?.shownError(error) ?? error
   }
 

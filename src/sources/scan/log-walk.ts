@@ -21,7 +21,7 @@ import {
   searchBudget,
   type SearchBudget,
 } from '../../storage/index.ts'
-import { FROM_REPLICA_HINT } from '../hints.ts'
+import { FROM_REPLICA_HINT, RefillableError } from '../hints.ts'
 
 /** Of a key and a value that are both null. */
 const LEGACY_LENGTHS_BYTES = 8
@@ -279,11 +279,7 @@ export class LogWalk {
     const { end } = this
     if (isZero(this.#file, position, end)) {
       this.#scanner.seek(end)
-      const error = this.#error(
-        position,
-        `the last ${end - position} bytes are zeros`,
-        this.#endHint,
-      )
+      const error = this.#endError(position, `the last ${end - position} bytes are zeros`)
       const kind = problem?.kind ?? 'incomplete'
       return {
         kind: 'lost',
@@ -336,11 +332,13 @@ export class LogWalk {
     }
     if (next === 'unknown') return { kind: 'given-up', error: this.#tooMuch(position) }
     const message = `the last ${bytes} bytes are an incomplete batch`
-    return { kind: 'incomplete', error: this.#error(position, message, this.#endHint) }
+    return { kind: 'incomplete', error: this.#endError(position, message) }
   }
 
-  get #endHint(): string {
-    return this.#options.isFollowed?.() === true ? FROM_REPLICA_HINT : CRASH_HINT
+  #endError(position: number, message: string): CorruptBatchError {
+    return this.#options.isFollowed?.() === true
+      ? this.#error(position, message, FROM_REPLICA_HINT, RefillableError)
+      : this.#error(position, message, CRASH_HINT)
   }
 
   #tooMuch(position: number): CorruptBatchError {
@@ -365,9 +363,14 @@ export class LogWalk {
     }
   }
 
-  #error(position: number, message: string, hint?: string): CorruptBatchError {
+  #error(
+    position: number,
+    message: string,
+    hint?: string,
+    ErrorClass: typeof CorruptBatchError = CorruptBatchError,
+  ): CorruptBatchError {
     const { first } = this.#options.bounds()
-    return new CorruptBatchError(message, {
+    return new ErrorClass(message, {
       file: this.#name,
       position,
       ...(first > 0n && { offset: first }),

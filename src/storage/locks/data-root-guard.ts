@@ -1,6 +1,7 @@
 import { closeSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { PartitionLockedError } from '../../base/errors.ts'
+import { BrokerMayRunError } from '../../base/lock-errors.ts'
 import { readProc } from '../../base/platform/system.ts'
 import { CLEAN_SHUTDOWN_NAME, ROOT_LOCK_NAME } from './data-root.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
@@ -87,7 +88,7 @@ export function ensureNoBroker(
           if (options.brokerIsStopped === true) return
         }
       }
-      throw new PartitionLockedError(
+      throw new BrokerMayRunError(
         `${file} exists and ${CLEAN_SHUTDOWN_NAME} does not, so a broker may be running on ${root}`,
         {
           file,

@@ -2,6 +2,7 @@ import { closeSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { PartitionLockedError } from '../../base/errors.ts'
+import { WriterMayRunError } from '../../base/lock-errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { lacksHardLinks, readProc } from '../../base/platform/system.ts'
 import { osErrorCode } from '../files/io-errors.ts'
@@ -191,22 +192,21 @@ function ensureDead(
 ): void {
   const holder = ownerIn(lock)
   const alive = holder === undefined ? false : isAlive(holder)
-  if (holder !== undefined && alive !== false) {
-    const isCertain = holder.startTime !== '' || holder.hasOsLock === true
-    const ifReused = isCertain ? '' : `; if another program has that number now, remove ${path}`
-    throw new PartitionLockedError(
-      alive === 'unknown'
-        ? `${dir} is locked by process ${holder.pid} on ${holder.host}`
-        : `${dir} is being written by process ${holder.pid}`,
-      {
-        file: path,
-        hint:
-          alive === 'unknown'
-            ? `when that process no longer runs, remove ${path}`
-            : `wait until it is done, or stop it${ifReused}`,
-      },
-    )
+  if (holder === undefined || alive === false) return
+  if (alive === 'unknown') {
+    throw new WriterMayRunError(`${dir} is locked by process ${holder.pid} on ${holder.host}`, {
+      file: path,
+      hint: `when that process no longer runs, remove ${path}`,
+    })
   }
+  const message = `${dir} is being written by process ${holder.pid}`
+  const hint = 'wait until it is done, or stop it'
+  const isCertain = holder.startTime !== '' || holder.hasOsLock === true
+  if (isCertain) throw new PartitionLockedError(message, { file: path, hint })
+  throw new WriterMayRunError(message, {
+    file: path,
+    hint: `${hint}; if another program has that number now, remove ${path}`,
+  })
 }
 
 function justLocked(dir: string, file: string): PartitionLockedError {

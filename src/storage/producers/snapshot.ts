@@ -54,6 +54,11 @@ export function readProducerSnapshot(bytes: Buffer, file?: string): ProducerSnap
   return [...entriesIn(bytes, file)]
 }
 
+/** A snapshot has its format, but not the checksum that it stores. */
+export class SnapshotCrcError extends CorruptSnapshotError {
+  override readonly name = 'CorruptSnapshotError'
+}
+
 /**
  * Checks the whole before it gives the first.
  * @param crc of the file, if it is known
@@ -80,7 +85,7 @@ function* entriesIn(
   }
   const computed = crc ?? crc32c(bytes.subarray(ENTRIES_POSITION))
   if (stored !== computed) {
-    throw new CorruptSnapshotError(
+    throw new SnapshotCrcError(
       `crc differs: stored 0x${stored.toString(16)}, computed 0x${computed.toString(16)}`,
       { file, position: CRC_POSITION },
     )

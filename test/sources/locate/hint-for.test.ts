@@ -1,5 +1,11 @@
 import { expect, it } from 'vitest'
-import { hintFor } from '../../../src/sources/hints.ts'
+import { CorruptBatchError } from '../../../src/base/errors.ts'
+import {
+  hintFor,
+  REFILL_HINT,
+  RefillableError,
+  withReplicaHint,
+} from '../../../src/sources/hints.ts'
 
 it.each([
   ['/data/a-0/0.log', '"kafkats recover" cuts it', '"kafkats recover /data/a-0" cuts it'],
@@ -18,3 +24,13 @@ it.each(['"kafkats recover /b-0" repairs it', '"kafkats verify" on the directory
   'others stay: %s',
   (hint) => expect(hintFor('/data/a-0', hint)).toBe(hint),
 )
+
+it.each([
+  [CorruptBatchError, undefined, 'take b'],
+  [RefillableError, REFILL_HINT, 'take b'],
+  [CorruptBatchError, 'move /a --from REPLICA away', 'move /a --from REPLICA away; take b'],
+])('the other replicas are named once: %o %s', (ErrorClass, hint, expected) => {
+  const error = new ErrorClass('damaged', { hint })
+  withReplicaHint(withReplicaHint(error, 'take b'), 'take b')
+  expect(error).toMatchObject({ name: 'CorruptBatchError', hint: expected })
+})

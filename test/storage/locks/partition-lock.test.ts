@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { describe, expect, test } from 'vitest'
 import { PartitionLockedError, StorageIoError } from '../../../src/base/errors.ts'
+import { startError } from '../../../src/cli/start-error.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import {
   isOwnerAlive,
@@ -157,3 +158,23 @@ test('a process that is dead but not yet reaped holds nothing', async () => {
     shell.kill('SIGKILL')
   }
 })
+
+test.each([
+  ['unknown', '1', 'when that process no longer runs, remove '],
+  [true, '', 'if another program has that number now, remove '],
+  [true, '1', 'stop the other broker first'],
+] as const)(
+  'serve says to remove a lock only if its owner may be dead: %s %j',
+  (alive, startTime, hint) => {
+    const fs = folder()
+    PartitionLock.acquire(fs, DIR, { owner: { ...owner(1), startTime } })
+    let shown: unknown
+    try {
+      PartitionLock.acquire(fs, DIR, { owner: owner(2), isAlive: () => alive })
+    } catch (error) {
+      shown = startError(error, { host: 'localhost', port: 9092 })
+    }
+    expect(shown).toHaveProperty('name', 'PartitionLockedError')
+    expect(shown).toHaveProperty('hint', expect.stringContaining(hint))
+  },
+)

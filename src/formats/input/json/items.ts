@@ -195,7 +195,7 @@ export class JsonItems {
       if (byte > QUOTE && byte !== BACKSLASH) continue
       if (byte === QUOTE) return at + 1
       if (byte < BLANK)
-        throw notJson(
+        throw new NotJsonError(
           byte === LINE_FEED || byte === 0x0d
             ? 'a string has no closing quote'
             : 'a string has a control character',
@@ -205,7 +205,7 @@ export class JsonItems {
       if (UNESCAPED[bytes[at] ?? 0] !== 0) continue
       if (at + 5 > length) break
       if (bytes[at] !== LETTER_U || unitAt(bytes, at - 1) < 0)
-        throw notJson('a backslash begins no escape')
+        throw new NotJsonError('a backslash begins no escape')
     }
     return length
   }
@@ -252,7 +252,7 @@ export class JsonItems {
   #checked(start: number, end: number): number {
     const { bytes } = this.#views
     if (afterValue(bytes, start, end) === end) return end
-    throw notJson(
+    throw new NotJsonError(
       `the value that begins with ${bytes.toString('utf8', start, Math.min(end, start + 20))} is invalid`,
     )
   }
@@ -264,13 +264,18 @@ export class JsonItems {
   }
 }
 
-export function notJson(reason: string): InvalidArgumentError {
-  return new InvalidArgumentError(`this is not JSON: ${reason}`)
+/** The input breaks the syntax of JSON, and not one of our limits. */
+export class NotJsonError extends InvalidArgumentError {
+  override readonly name = 'InvalidArgumentError'
+
+  constructor(reason: string) {
+    super(`this is not JSON: ${reason}`)
+  }
 }
 
 export function unexpectedAt(bytes: Buffer, at: number): InvalidArgumentError {
   const [character] = bytes.toString('utf8', at, at + 4)
-  return notJson(`${JSON.stringify(character)} is not expected here`)
+  return new NotJsonError(`${JSON.stringify(character)} is not expected here`)
 }
 
 function isWord(bytes: Buffer, start: number, end: number): boolean {

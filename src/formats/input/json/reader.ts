@@ -8,7 +8,7 @@ import type { Table, TableOptions } from '../table.ts'
 import { LINE_FEED, type TextReader } from '../text-reader.ts'
 import { asBuffer, Views } from '../../../base/bytes/views.ts'
 import { CLOSE_LIST, COMMA, OPEN_LIST, OPEN_OBJECT } from '../../../base/text/json-scan.ts'
-import { INCOMPLETE, isBlank, JsonItems, notJson, unexpectedAt } from './items.ts'
+import { INCOMPLETE, isBlank, JsonItems, NotJsonError, unexpectedAt } from './items.ts'
 import { normalJson } from './normal.ts'
 import { JsonTables } from './tables.ts'
 
@@ -50,7 +50,7 @@ export class JsonReader implements TextReader, Row {
       while (this.#findObject(bytes)) {
         this.#end = this.#items.scan(this.#views, this.position)
         if (this.#end === INCOMPLETE && isLast)
-          throw notJson('the input ends before the object does')
+          throw new NotJsonError('the input ends before the object does')
         if (this.#end === INCOMPLETE && this.#isAtExport(bytes))
           this.maxRowBytes = MAX_LARGE_ROW_BYTES
         if (this.#end === INCOMPLETE || !this.#isLineComplete(bytes, isLast)) return
@@ -62,7 +62,7 @@ export class JsonReader implements TextReader, Row {
         this.line += this.#items.lineFeeds
         if (to.isFull) return
       }
-      if (isLast && this.#isList) throw notJson('the input ends before the list does')
+      if (isLast && this.#isList) throw new NotJsonError('the input ends before the list does')
     } catch (error) {
       throw atLine(error, this.line)
     }

@@ -6,7 +6,7 @@ import { NO_HEADERS, quoted } from '../record.ts'
 import { RowBuffer } from '../row-buffer.ts'
 import { asBuffer, Views } from '../../../base/bytes/views.ts'
 import { afterBlanks, CLOSE_LIST, OPEN_LIST, OPEN_OBJECT } from '../../../base/text/json-scan.ts'
-import { INCOMPLETE, JsonItems, jsonKindOf } from './items.ts'
+import { INCOMPLETE, JsonItems, jsonKindOf, NotJsonError } from './items.ts'
 
 /** The parts of a record that are JSON inside a cell. They are read as bytes, because kcat prints headers that are not UTF-8. */
 
@@ -75,9 +75,7 @@ function scanWhole(bytes: Buffer): boolean {
   try {
     end = list.scan(new Views(bytes), start)
   } catch (error) {
-    throw error instanceof InvalidArgumentError && error.message.includes('not JSON')
-      ? fail(error)
-      : error
+    throw error instanceof NotJsonError ? fail(error) : error
   }
   if (end === INCOMPLETE || afterBlanks(bytes, end, bytes.length) < bytes.length) throw fail()
   return bytes[start] === OPEN_OBJECT
