@@ -35,6 +35,7 @@ export {
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   writeOffsetCheckpoint,
 } from './checkpoints/offset-checkpoint.ts'
+export type { OffsetLookup } from './checkpoints/checkpoint-contents.ts'
 export { rereadOffsetCheckpoint, setCheckpointedOffsets } from './checkpoints/parsed-checkpoints.ts'
 export {
   encodePartitionMetadata,

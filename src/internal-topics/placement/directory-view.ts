@@ -7,6 +7,7 @@ import {
   type FileSystem,
   isDataRoot,
   LOG_START_OFFSET_CHECKPOINT_NAME,
+  type OffsetLookup,
   rereadOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
@@ -14,10 +15,7 @@ import {
 } from '../../storage/index.ts'
 import { ifReadable } from './directories.ts'
 
-/** By `topic-partition`. */
-type Offsets = ReadonlyMap<string, bigint>
-
-const NO_OFFSETS: Offsets = new Map()
+const NO_OFFSETS: OffsetLookup = new Map<string, bigint>()
 
 /**
  * The files of a log directory that all its partitions share. A checkpoint has a line for each partition, so a view reads it once,
@@ -26,9 +24,9 @@ const NO_OFFSETS: Offsets = new Map()
 export class DirectoryView {
   readonly #fs: FileSystem
   readonly #root: string
-  readonly #checkpoints = new Map<string, Offsets>()
+  readonly #checkpoints = new Map<string, OffsetLookup>()
   /** Shared with the later views of the directory. */
-  #parsed = new Map<string, { readonly stat: FileStat; readonly offsets: Offsets }>()
+  #parsed = new Map<string, { readonly stat: FileStat; readonly offsets: OffsetLookup }>()
   #isDataRoot: boolean | undefined
   #wasClosed: boolean | undefined
 
@@ -62,14 +60,14 @@ export class DirectoryView {
     }
   }
 
-  checkpoint(name: string): Offsets {
+  checkpoint(name: string): OffsetLookup {
     const offsets = this.#checkpoints.get(name) ?? this.#read(join(this.#root, name))
     if (offsets !== undefined) this.#checkpoints.set(name, offsets)
     return offsets ?? NO_OFFSETS
   }
 
   /** Undefined if the disk has refused the read, which it may not do the next time. */
-  #read(path: string): Offsets | undefined {
+  #read(path: string): OffsetLookup | undefined {
     const stat = this.#fs.stat(path)
     if (stat === undefined) return NO_OFFSETS
     const known = this.#parsed.get(path)
@@ -86,7 +84,7 @@ export class DirectoryView {
   }
 }
 
-function offsetsIn(fs: FileSystem, path: string): Offsets {
+function offsetsIn(fs: FileSystem, path: string): OffsetLookup {
   try {
     return rereadOffsetCheckpoint(fs, path)
   } catch (error) {

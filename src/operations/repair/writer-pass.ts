@@ -13,7 +13,6 @@ import {
   readRootState,
   rereadOffsetCheckpoint,
   setCheckpointedOffsets,
-  writeOffsetCheckpoint,
 } from '../../storage/index.ts'
 import type { RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
@@ -115,13 +114,9 @@ export function updateCheckpoint(
   name: string,
   next: (before: bigint | undefined) => bigint | undefined,
 ): void {
-  const offsets = fs.exists(path) ? rereadOffsetCheckpoint(fs, path) : new Map<string, bigint>()
-  const before = offsets.get(name)
+  const before = fs.exists(path) ? rereadOffsetCheckpoint(fs, path).get(name) : undefined
   const after = next(before)
-  if (after === before) return
-  if (after === undefined)
-    writeOffsetCheckpoint(fs, path, new Map([...offsets].filter(([each]) => each !== name)))
-  else setCheckpointedOffsets(fs, path, new Map([[name, after]]))
+  if (after !== before) setCheckpointedOffsets(fs, path, new Map([[name, after]]))
 }
 
 /** The cleaner never works on the active segment, so its checkpoint must not lie inside it. */

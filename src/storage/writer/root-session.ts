@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import type { OffsetLookup } from '../checkpoints/checkpoint-contents.ts'
 import {
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
@@ -40,7 +41,7 @@ export class RootSession {
   /** Partitions that are open, or were not closed as they should. */
   #unclean = 0
   /** The checkpoints that were read under the lock, by path. They are never written back. */
-  readonly #checkpoints = new Map<string, ReadonlyMap<string, bigint>>()
+  readonly #checkpoints = new Map<string, OffsetLookup>()
   /** The offsets that {@link checkpointOnce} has yet to write, by path. */
   #pending: Map<string, Map<string, bigint>> | undefined
 
@@ -138,7 +139,7 @@ export class RootSession {
     return readRootState(this.#fs, partitionDir, (_, path) => this.#offsetsIn(path))
   }
 
-  #offsetsIn(path: string): ReadonlyMap<string, bigint> {
+  #offsetsIn(path: string): OffsetLookup {
     const offsets = this.#checkpoints.get(path) ?? rereadOffsetCheckpoint(this.#fs, path)
     if (this.#lock !== undefined) this.#checkpoints.set(path, offsets)
     return offsets
