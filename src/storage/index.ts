@@ -143,6 +143,7 @@ export {
 } from './locks/data-root.ts'
 export {
   isOwnerAlive,
+  lockLeftoversIn,
   type LockOwner,
   PARTITION_LOCK_NAME,
   PartitionLock,

@@ -4,6 +4,7 @@ import {
   type ConfigProperties,
   type FileSystem,
   isCheckpointedFolder,
+  lockLeftoversIn,
   parsePartitionFolder,
   partitionFolderName,
   pathIn,
@@ -133,6 +134,14 @@ export class NodeLayout {
   /** The names of the partition directories in a log directory. Throws StorageIoError. */
   readonly foldersIn = memoized((root: string): readonly string[] =>
     partitionFoldersIn(this.fs, root),
+  )
+
+  /**
+   * What dead writers have left of their locks in a log directory; undefined if it cannot be listed.
+   * @internal
+   */
+  readonly lockLeftoversIn = memoized((root: string): readonly string[] | undefined =>
+    ifReadable(() => lockLeftoversIn(this.fs, root)),
   )
 
   readonly sideFilesOf = memoized((partitionDir: string) => readSideFiles(this.fs, partitionDir))

@@ -1,4 +1,4 @@
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import {
   BACKUP_FOLDER_PREFIX,
@@ -47,14 +47,12 @@ export function leftovers(fs: FileSystem, { dir, shown }: RepairTarget): string[
 /** Backups of earlier commands, and directories of the same partition that a broker has set aside or is moving. */
 export function oldCopies(fs: FileSystem, { dir, shown, node }: RepairTarget): string[] {
   const backups = fs.list(dir).filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
-  const beside = node === undefined ? [] : fs.list(join(dir, '..'))
+  const beside = node?.foldersIn(dirname(dir)) ?? []
+  const prefix = `${basename(dir)}.`
   const paths = [
     ...backups.map((name) => join(shown, name)),
     ...beside
-      .filter(
-        (name) =>
-          name.startsWith(`${basename(dir)}.`) && parsePartitionFolder(name)?.suffix !== undefined,
-      )
+      .filter((name) => name.startsWith(prefix) && parsePartitionFolder(name)?.suffix !== undefined)
       .map((name) => join(shown, '..', name)),
   ]
   if (paths.length === 0) return []

@@ -1,4 +1,4 @@
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import {
   checkpointedName,
   CLEANER_OFFSET_CHECKPOINT_NAME,
@@ -42,6 +42,7 @@ export function withWriter<T>(
     highWatermark: 'manual',
     brokerIsStopped: options.brokerIsStopped,
     lockProbe: options.lockProbe,
+    lockLeftovers: target.node?.lockLeftoversIn(dirname(target.dir)),
     ...own,
   })
   let result: T
@@ -58,12 +59,13 @@ export function withWriter<T>(
 /** Keeps brokers and other writers out while whole files are replaced one by one, which leaves nothing half done for the next opening. */
 export function withLocks(
   fs: FileSystem,
-  { dir }: RepairTarget,
+  { dir, node }: RepairTarget,
   options: RepairOptions,
   work: () => void,
 ): void {
   const root = dataRootOf(fs, dir)
-  const rootLock = root === undefined ? undefined : lockDataRoot(fs, root, options)
+  const locking = { ...options, lockLeftovers: node?.lockLeftoversIn(dirname(dir)) }
+  const rootLock = root === undefined ? undefined : lockDataRoot(fs, root, locking)
   let lock: PartitionLock | undefined
   try {
     lock = PartitionLock.acquire(fs, dir)

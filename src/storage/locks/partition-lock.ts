@@ -1,6 +1,6 @@
 import { closeSync } from 'node:fs'
 import { hostname } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { PartitionLockedError } from '../../base/errors.ts'
 import { WriterMayRunError } from '../../base/lock-errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
@@ -42,6 +42,12 @@ export type HeldFile = Pick<OpenFile, 'inode' | 'close'>
 interface AcquireOptions extends LockOptions {
   /** Keeps others from a dead writer's file while it is replaced, or throws. */
   readonly holdDead?: () => HeldFile
+  /**
+   * What {@link lockLeftoversIn} has found earlier, which saves listing the directory unless a dead writer's lock is there. It is only
+   * for a log directory, where the clean marker and not `tookOver` tells whether the logs were closed.
+   * @internal
+   */
+  readonly leftovers?: readonly string[] | undefined
 }
 
 interface WrittenLock {
@@ -90,7 +96,9 @@ export class PartitionLock {
     // Before anything is written: a directory that is refused stays as it is.
     const existing = lockAt(fs, path)
     if (existing !== undefined) ensureDead(dir, path, existing, isAlive)
-    let written = writeLock(fs, path, owner)
+    const staged = stagedPath(path)
+    let written = writeLock(fs, path, owner, staged)
+    const known = written === undefined ? undefined : options.leftovers
     if (written === undefined) {
       const judged = readLock(fs, path)
       ensureDead(dir, path, judged, isAlive)
@@ -108,7 +116,7 @@ export class PartitionLock {
     if (written === undefined) throw justLocked(dir, path)
     stuckPaths.delete(path)
     try {
-      const names = fs.list(dir)
+      const names = known === undefined ? lockLeftoversIn(fs, dir) : [...known, basename(staged)]
       const aside = names.filter((name) => ASIDE_NAME.test(name))
       fs.syncDirectory(dir) // nothing may be changed before the lock is sure to outlive a power loss
       for (const name of [...aside, ...names.filter((name) => NEW_NAME.test(name))]) {
@@ -172,6 +180,15 @@ export class PartitionLock {
   #isOurs(): boolean {
     return this.#fs.exists(this.#path) && readLock(this.#fs, this.#path).equals(this.#text)
   }
+}
+
+/** The names of the files that taking a lock has left in a directory. The next owner of the lock removes them. */
+export function lockLeftoversIn(fs: FileSystem, dir: string): readonly string[] {
+  return fs.list(dir).filter((name) => ASIDE_NAME.test(name) || NEW_NAME.test(name))
+}
+
+function stagedPath(lockPath: string): string {
+  return `${lockPath}.${uniqueNumber()}.new`
 }
 
 /** The processes of several containers may have the same number. */
@@ -243,9 +260,13 @@ function takeOver(
 }
 
 /** Writes it under a separate name, which is then linked: no process ever sees half a lock. Undefined if there is one already. */
-function writeLock(fs: FileSystem, path: string, owner: LockOwner): WrittenLock | undefined {
+function writeLock(
+  fs: FileSystem,
+  path: string,
+  owner: LockOwner,
+  staged: string = stagedPath(path),
+): WrittenLock | undefined {
   const isThisProcess = isSameProcess(owner, thisProcess())
-  const staged = `${path}.${uniqueNumber()}.new`
   const file = fs.open(staged, 'create-new')
   const fd = file.fd >= 0 && isThisProcess ? lockOnLocalDisk(staged) : undefined
   const text = lockText({ ...owner, ...(fd !== undefined && { hasOsLock: true }) })

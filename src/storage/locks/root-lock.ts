@@ -25,9 +25,14 @@ export class RootLock {
     this.#file = file
   }
 
-  static acquire(fs: FileSystem, root: string, probe: LockProbe | undefined): RootLock {
+  static acquire(
+    fs: FileSystem,
+    root: string,
+    probe: LockProbe | undefined,
+    leftovers?: readonly string[],
+  ): RootLock {
     try {
-      return RootLock.#acquire(fs, root, probe)
+      return RootLock.#acquire(fs, root, probe, leftovers)
     } catch (error) {
       const file = isOutOfSpace(error) ? holdEmptyRootLock(fs, root, probe) : undefined
       if (file === undefined) throw error
@@ -39,10 +44,15 @@ export class RootLock {
     }
   }
 
-  static #acquire(fs: FileSystem, root: string, probe: LockProbe | undefined): RootLock {
+  static #acquire(
+    fs: FileSystem,
+    root: string,
+    probe: LockProbe | undefined,
+    leftovers: readonly string[] | undefined,
+  ): RootLock {
     // A dead one's file is put aside by its name: first the OS lock on it, so that no broker has it meanwhile.
     const hold = (): HeldFile => holdRootLock(fs, root, probe)
-    const lock = PartitionLock.acquire(fs, root, { holdDead: hold })
+    const lock = PartitionLock.acquire(fs, root, { holdDead: hold, leftovers })
     try {
       return new RootLock(() => lock.release(), lock.hasOsLock ? undefined : hold())
     } catch (error) {
@@ -67,11 +77,16 @@ export function lockDataRoot(
   root: string,
   options: {
     readonly lockProbe?: LockProbe | undefined
+    /**
+     * What `lockLeftoversIn` has found in the log directory, from a caller that locks it many times.
+     * @internal
+     */
+    readonly lockLeftovers?: readonly string[] | undefined
     /** The caller has seen to it. */
     readonly brokerIsStopped?: boolean | undefined
   },
 ): RootLock {
   const { lockProbe: probe, brokerIsStopped = false } = options
   ensureNoBroker(fs, root, { brokerIsStopped, ...(probe !== undefined && { probe }) })
-  return RootLock.acquire(fs, root, probe)
+  return RootLock.acquire(fs, root, probe, options.lockLeftovers)
 }

@@ -18,6 +18,11 @@ export interface PartitionWriterOptions extends LogOptions {
   readonly brokerIsStopped?: boolean | undefined
   readonly lockProbe?: LockProbe | undefined
   /**
+   * What `lockLeftoversIn` has found in the log directory, from a caller that locks it many times.
+   * @internal
+   */
+  readonly lockLeftovers?: readonly string[] | undefined
+  /**
    * The command on whose behalf: the log is opened in memory first, so that a directory which is refused keeps every byte, and
    * what the opening must cut is kept, see {@link PartitionWriter.cut}.
    */

@@ -20,6 +20,11 @@ const MAX_MARKER_BYTES = 65_536
 export interface RootSessionOptions {
   readonly brokerIsStopped?: boolean | undefined
   readonly lockProbe?: LockProbe | undefined
+  /**
+   * What `lockLeftoversIn` has found in the log directory, from a caller that locks it many times.
+   * @internal
+   */
+  readonly lockLeftovers?: readonly string[] | undefined
 }
 
 /**
@@ -80,7 +85,8 @@ export class RootSession {
   /** Keeps others out. Throws PartitionLockedError if another writer has the log directory. */
   lock(): void {
     if (this.#lock !== undefined) return
-    const lock = RootLock.acquire(this.#fs, this.dir, this.#options.lockProbe)
+    const { lockProbe, lockLeftovers } = this.#options
+    const lock = RootLock.acquire(this.#fs, this.dir, lockProbe, lockLeftovers)
     try {
       this.#marker = this.#readMarker()
     } catch (error) {

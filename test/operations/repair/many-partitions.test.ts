@@ -1,6 +1,14 @@
-import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { basename, join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { StorageIoError } from '../../../src/base/errors.ts'
 import { defaultPartitioner } from '../../../src/operations/append/partitioner.ts'
 import { appendToRoot } from '../../../src/operations/append/root.ts'
@@ -8,6 +16,9 @@ import { damageNotes } from '../../../src/sources/locate/damage-notes.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
 import { resultOf } from '../../../src/sources/operation.ts'
 import { repairEach } from '../../../src/operations/repair/each.ts'
+import { erasePartition } from '../../../src/operations/repair/erase.ts'
+import { OffsetSet } from '../../../src/operations/repair/offset-set.ts'
+import { CheckpointContents } from '../../../src/storage/checkpoints/checkpoint-contents.ts'
 import { recoverPartition } from '../../../src/operations/repair/recover.ts'
 import { reindexPartition } from '../../../src/operations/repair/reindex.ts'
 import { verify } from '../../../src/operations/verify/run.ts'
@@ -174,6 +185,81 @@ describe('a log directory of many partitions', () => {
     session.writeRecoveryPoint('t-0', 3n)
     expect(point()).toBe(3n)
     session.end()
+  })
+})
+
+describe('a repair that writes to many partitions', () => {
+  const erase: typeof reindexPartition = (target, options) => {
+    const offsets = OffsetSet.of([{ firstOffset: 3n, lastOffset: 3n }])
+    return erasePartition(
+      target,
+      { offsets, damage: [], isUnparsed: false, revivedKeys: [] },
+      options,
+    )
+  }
+
+  it.each<[string, typeof reindexPartition]>([
+    ['recover', recoverPartition],
+    ['reindex', reindexPartition],
+    ['erase', erase],
+  ])('lists and parses as much at two sizes in %s', async (command, repair) => {
+    const costOf = async (count: number) => {
+      const [root, { fs, calls }] = [broker(count), new CountingFileSystem()]
+      // Each partition adds a line, to contents that no other test has parsed.
+      writeFileSync(join(root, POINTS), `0\n1\n${command} ${count} 0\n`)
+      const indexes = namesOf(count).map((name) => join(root, name, `${'0'.repeat(20)}.index`))
+      for (const path of indexes) rmSync(path)
+      const parse = vi.spyOn(CheckpointContents, 'parse')
+      await repairEach(new Source(fs, [root]), repairOptions(fs), repair, {})
+      const parsedBytes = parse.mock.calls.flatMap(([bytes, path]) =>
+        path.endsWith(POINTS) ? bytes.length : [],
+      )
+      parse.mockRestore()
+      expect(indexes.filter((path) => existsSync(path))).toEqual(indexes)
+      const listings = calls.filter(
+        ({ name, path }) => path === root && ['list', 'entries'].includes(name),
+      )
+      return { parsedBytes, listings: listings.length }
+    }
+    expect(await costOf(6)).toEqual(await costOf(2))
+  })
+
+  const recover = (root: string, afterFirst: () => void) =>
+    repairEach(
+      new Source(diskFileSystem, [root]),
+      repairOptions(diskFileSystem),
+      recoverPartition,
+      {
+        between: (_, done) => Promise.resolve().then(done === 1 ? afterFirst : undefined),
+      },
+    )
+
+  it('keeps what was written to a checkpoint between two of them', async () => {
+    const root = broker(2)
+    await recover(root, () => writeFileSync(join(root, POINTS), '0\n2\nt 0 7\nt 1 2\n'))
+    expect(readFileSync(join(root, POINTS), 'utf8')).toBe('0\n2\nt 0 7\nt 1 10\n')
+  })
+
+  it('refuses the next one if another writer has taken the log directory', async () => {
+    const root = broker(2)
+    const other = RootSession.prepare(diskFileSystem, root, {})
+    const results = await recover(root, () => other.lock())
+    other.end()
+    expect(results).toMatchObject([
+      { logEndOffset: 10n },
+      { error: { code: 'KAFKATS_PARTITION_LOCKED' } },
+    ])
+  })
+
+  it('removes the locks of writers that died before it or in between', async () => {
+    const root = broker(3)
+    const locks = () => readdirSync(root).filter((name) => name.startsWith('.lock'))
+    for (const name of ['.lock.1.new', '.lock.2.tmp']) writeFileSync(join(root, name), '')
+    await recover(root, () => {
+      expect(locks()).toEqual([])
+      for (const name of ['.lock', '.lock.3.new']) writeFileSync(join(root, name), '')
+    })
+    expect(locks()).toEqual([])
   })
 })
 
