@@ -1,0 +1,127 @@
+import { join } from 'node:path'
+import { expect, test, vi } from 'vitest'
+import { StorageIoError } from '../../../src/base/errors.ts'
+import type { TopicState } from '../../../src/internal-topics/metadata/state.ts'
+import { NodeLayout } from '../../../src/internal-topics/placement/node-layout.ts'
+import { appendToRoot } from '../../../src/operations/append/root.ts'
+import {
+  CLEAN_SHUTDOWN_NAME,
+  diskFileSystem,
+  Log,
+  readRootState,
+  replaceFile,
+} from '../../../src/storage/index.ts'
+import { FaultFileSystem } from '../../support/fault-file-system.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { INDEX_CONFIG, NOW } from '../../support/folders/written-replicas.ts'
+import { rowOf } from '../../support/input.ts'
+
+/** The append leaves out the first partition, continues the second and creates the third. */
+const NAMES = ['t-0', 't-1', 't-2']
+const ENDS_BEFORE = [1n, 1n, 0n]
+const ENDS_AFTER = [1n, 2n, 1n]
+const OPTIONS = { config: INDEX_CONFIG, now: () => NOW }
+
+/** Appends a record to each partition, and tells whether that has succeeded. */
+async function append(fs: FaultFileSystem, root: string, names = NAMES.slice(1)): Promise<boolean> {
+  // Only a single replica gets its high watermark checkpointed.
+  const partitions = new Map(NAMES.map((_, n) => [n, { replicas: [1] }]))
+  const topic = vi
+    .spyOn(NodeLayout.prototype, 'topic')
+    .mockReturnValue({ partitions } as unknown as TopicState)
+  try {
+    const { failure } = await appendToRoot(
+      root,
+      'as-exported',
+      {
+        ...OPTIONS,
+        fs,
+        command: 'append',
+        brokerIsStopped: true,
+        compressionType: 'none',
+        fsync: 'never',
+        onNote: () => undefined,
+      },
+      async (sink) => {
+        for (const partition of names)
+          sink.add(rowOf({ partition, timestamp: NOW, key: null, value: Buffer.alloc(100, 'v') }))
+        await sink.flush()
+      },
+    )
+    return failure === undefined
+  } catch (error) {
+    if (error instanceof StorageIoError) return false
+    throw error
+  } finally {
+    topic.mockRestore()
+  }
+}
+
+/** An append recognizes a log directory on the real disk, and writes to the one in memory. */
+async function closedRoot(): Promise<[FaultFileSystem, string]> {
+  const [fs, root] = [new FaultFileSystem(), temporaryFolder()]
+  fs.makeDirectory(root)
+  for (const name of NAMES) diskFileSystem.makeDirectory(join(root, name))
+  for (const each of [fs, diskFileSystem])
+    replaceFile(each, join(root, CLEAN_SHUTDOWN_NAME), Buffer.alloc(0))
+  expect(await append(fs, root, NAMES.slice(0, 2))).toBe(true)
+  return [fs.processDeath(), root]
+}
+
+/** Opens the logs as a broker does, checks that the log directory claims no more than they have, and returns their ends. */
+function started(fs: FaultFileSystem, root: string, when: string): bigint[] {
+  return NAMES.map((name, n) => {
+    const dir = join(root, name)
+    const {
+      recoveryPoint = 0n,
+      highWatermark = 0n,
+      cleanShutdown = false,
+    } = readRootState(fs, dir) ?? {}
+    const lock = { isAlive: () => false }
+    const log = Log.open(dir, { ...OPTIONS, fs, recoveryPoint, cleanShutdown, lock })
+    let end = 0n
+    for (const batch of log.batches({ isolation: 'log_end' })) {
+      batch.ensureValid()
+      expect(batch.baseOffset, when).toBe(end++)
+    }
+    log.close()
+    for (const offset of [recoveryPoint, highWatermark]) {
+      expect(cleanShutdown ? [end] : [ENDS_BEFORE[n], end], `${name}, ${when}`).toContain(offset)
+    }
+    expect([ENDS_BEFORE[n], ENDS_AFTER[n]], `${name}, ${when}`).toContain(end)
+    return end
+  })
+}
+
+test('no power loss leaves a checkpoint or a clean marker that the logs contradict', async () => {
+  const [fs, root] = await closedRoot()
+  const crashes: [FaultFileSystem, string][] = []
+  fs.onOperation = (operation, seed, path) => {
+    for (const loss of [
+      { data: 'none', names: 'all' },
+      { data: 'all', names: 'none' },
+      { data: 'none', names: 'removals' },
+      { data: 'subset', names: 'prefix' },
+    ] as const)
+      crashes.push([fs.powerLoss({ ...loss, seed }), `${operation} of ${path}, ${loss.names}`])
+  }
+  expect(await append(fs, root)).toBe(true)
+  for (const [after, when] of crashes) started(after, root, when)
+  const durable = fs.powerLoss({ data: 'none', names: 'removals', seed: 0 })
+  expect(durable.exists(join(root, CLEAN_SHUTDOWN_NAME))).toBe(true)
+  expect(started(durable, root, 'the end')).toEqual(ENDS_AFTER)
+})
+
+test('a power loss after any failed operation keeps what was reported as appended', async () => {
+  const [closed, root] = await closedRoot()
+  const counted = closed.processDeath()
+  await append(counted, root)
+  for (let failing = 1; failing <= counted.operations; failing++) {
+    const fs = closed.processDeath()
+    fs.failWhen((_, n) => n === failing)
+    const isDone = await append(fs, root)
+    const when = `operation ${failing}`
+    const ends = started(fs.powerLoss({ data: 'none', names: 'all', seed: 0 }), root, when)
+    if (isDone) expect(ends, when).toEqual(ENDS_AFTER)
+  }
+})
