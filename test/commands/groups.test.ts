@@ -1,10 +1,9 @@
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Groups from '../../src/commands/groups.ts'
-import { Source } from '../../src/sources/locate/source.ts'
-import { type GroupSummary, listGroups } from '../../src/operations/summary/groups.ts'
+import type { GroupSummary } from '../../src/operations/summary/groups.ts'
 import { writeGroupRecord } from '../../src/protocol/coordinator-record.ts'
 import type { GroupRecord } from '../../src/protocol/messages/group-records.ts'
 import { SHARE_SNAPSHOT_KEY } from '../../src/protocol/messages/share-snapshot-key.ts'
@@ -16,7 +15,6 @@ import {
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
 import { parseJsonExact } from '../../src/render/json.ts'
 import { groupsText } from '../../src/render/summary/groups.ts'
-import { CountingFileSystem } from '../support/counting-file-system.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
@@ -272,16 +270,19 @@ it('an unknown group and a partition directory are wrong usage', async () => {
   expect((await runCommand(Groups, [join(ROOT, 'keyed-0')])).exitStatus).toBe(2)
 })
 
-it('opens only the logs of a chosen group or topic', async () => {
-  const opened = async (choice: Parameters<typeof listGroups>[2]): Promise<Set<string>> => {
-    const { fs, calls } = new CountingFileSystem()
-    await listGroups(new Source(fs, [ROOT]), {}, choice)
-    const logs = calls.filter(({ path }) => path.endsWith('.log'))
-    return new Set(
-      logs.map(({ path }) => basename(dirname(path))).filter((name) => !name.startsWith('__')),
-    )
-  }
-  expect((await opened({})).size).toBeGreaterThan(1)
-  expect(await opened({ groupIds: ['txgroup'] })).toEqual(new Set(['payments-0']))
-  expect(await opened({ topics: [{ topic: 'payments' }] })).toEqual(new Set(['payments-0']))
+it.each([
+  ['--group', 'txgroup'],
+  ['--topic', 'payments'],
+])('%s fails for a damaged end of another log, but not for its lost offsets', async (...flag) => {
+  const root = join(temporaryFolder(), 'root')
+  cpSync(ROOT, root, { recursive: true })
+  const run = () => runCommand(Groups, [root, ...flag, ...NOW])
+  const { stdout } = await run()
+  const dir = join(root, 'keyed-0')
+  const log = join(dir, readdirSync(dir).findLast((name) => name.endsWith('.log')) ?? '')
+  writeFileSync(log, readFileSync(log).fill(0xff))
+  expect(await run()).toMatchObject({ stdout, exitStatus: 3 })
+  writeFileSync(log, '')
+  expect(await run()).toMatchObject({ stdout, exitStatus: 0 })
+  expect((await runCommand(Groups, [root, '--topic', 'keyed'])).exitStatus).toBe(3)
 })

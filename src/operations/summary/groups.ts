@@ -96,7 +96,7 @@ export interface ListGroupsOptions extends SummaryOptions {
   readonly now?: bigint | undefined
 }
 
-/** What a caller will show. Other offsets are left out, so that their logs are not opened. */
+/** What a caller will show. Lost offsets count only there, but a damaged log end counts wherever a group reads. */
 interface OffsetChoice {
   readonly groupIds?: readonly string[] | undefined
   readonly topics?: readonly TopicChoice[]
@@ -106,11 +106,10 @@ interface OffsetChoice {
 export async function listGroups(
   source: Source,
   options: ListGroupsOptions,
-  { groupIds, topics = [source] }: OffsetChoice = {},
+  { groupIds, topics = [] }: OffsetChoice = {},
 ): Promise<readonly GroupSummary[]> {
   const { now = BigInt(Date.now()), onNote } = options
-  const node = source.notedNode((each) => keepsGroups(each) || isAmong(topics, each))
-  const found = await walkToEnd(groupsOf(node, now, { groupIds, topics }), options)
+  const found = await walkToEnd(groupsOf(source.notedNode(), now), options)
   for (const text of found.notes) onNote?.(source.shown(text))
   const { unreadable } = found
   if (unreadable > 0) {
@@ -119,7 +118,8 @@ export async function listGroups(
   }
   passErrors(found.errors, options)
   const groups = groupsReading(found.groups, [source])
-  checkLosses(source, { ...found, groups })
+  const named = groups.filter(({ groupId }) => groupIds?.includes(groupId) ?? true)
+  checkLosses(source, { ...found, groups: groupsReading(named, topics) })
   return groups
 }
 
@@ -163,10 +163,9 @@ export function* groupsOf(
   named: NodePaths,
   now: bigint,
   {
-    groupIds,
     topics = [],
     offsetsAt = inspectOffsets,
-  }: OffsetChoice & { readonly offsetsAt?: OffsetsLookup } = {},
+  }: { readonly topics?: readonly TopicChoice[]; readonly offsetsAt?: OffsetsLookup } = {},
 ): Generator<number, GroupsOfRoot, void> {
   const partitions = livePartitions(named)
   const errors: KafkatsError[] = []
@@ -176,7 +175,6 @@ export function* groupsOf(
   const chosen = partitions.filter((each) => isAmong(topics, each))
   const ends = new LogEnds(chosen, errors, offsetsAt)
   const groups = replay.groups().map((group) => {
-    if (groupIds?.includes(group.groupId) === false) return summaryOf(group, [], found?.image)
     const offsets: GroupOffset[] = []
     const committed = replay.offsets.ofGroup(group.groupId)
     for (const [topic, partitions] of committed) {

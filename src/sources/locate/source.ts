@@ -14,7 +14,7 @@ import {
   mirrorNotes,
   replacedTopicNotes,
 } from '../../internal-topics/placement/mirror-directory.ts'
-import { findGonePartition, lostPartitions, type PartitionFilter } from './lost-partitions.ts'
+import { findGonePartition, lostPartitions } from './lost-partitions.ts'
 import { groupByNode, needDataRoot, nodeOf, type NodePaths } from './nodes.ts'
 import {
   currentPartitions,
@@ -293,10 +293,10 @@ export class Source implements TopicChoice {
   }
 
   /** {@link node}, after a note on each of its files that is damaged and done without. */
-  notedNode(isWanted?: PartitionFilter): NodePaths {
+  notedNode(): NodePaths {
     const found = this.node()
     this.#noteAll(found.roots.flatMap(({ dir }) => metadataFileNotes(dir, this.fs)))
-    this.noteDamage(isWanted)
+    this.noteDamage()
     return found
   }
 
@@ -315,11 +315,11 @@ export class Source implements TopicChoice {
   }
 
   /** Notes which files beside the logs are damaged, for those who do without them. */
-  noteDamage(isWanted: PartitionFilter = () => true): void {
+  noteDamage(): void {
     const all = this.named.flatMap((found) =>
       found.kind === 'data-root' ? found.partitions : partitionsAt(found),
     )
-    this.#noteAll(damageNotes(all.filter((each) => isChosen(this, each) && isWanted(each))))
+    this.#noteAll(damageNotes(all.filter((each) => isChosen(this, each))))
   }
 
   /** Notes which partitions the metadata log has and the named log directories lack, and what a mirror has set aside. */
