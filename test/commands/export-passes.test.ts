@@ -1,6 +1,6 @@
 import { parquetReadObjects } from 'hyparquet'
 import { execFileSync } from 'node:child_process'
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { appendFileSync, cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
@@ -89,6 +89,39 @@ test.each([
   const until = (end: number) => exported(dir, '--where', 'a = 1', '--until-offset', String(end))
   expect(await until(matches + 1)).toMatchObject({ exitStatus: 0, stderr: '' })
   expect(await until(matches + 2)).toMatchObject({ exitStatus: 3, files: [] })
+})
+
+test('a torn tail fails only right behind the last selected record', async () => {
+  const dir = await partitionOf('{"a":1}', '{"a":2}')
+  const log = join(dir, '00000000000000000000.log')
+  const other = join(dirname(dir), 'orders-1')
+  cpSync(dir, other, { recursive: true })
+  appendFileSync(log, Buffer.alloc(5))
+  for (const flags of [[], ['--skip-damaged'], ['--merge', 'time']]) {
+    const run = await exported(dir, other, '--where', 'a = 1', ...flags)
+    expect(run.exitStatus).toBe(0)
+    expect(run.stderr.match(/torn tail/g)).toHaveLength(1)
+    expect(await run.rows()).toHaveLength(2)
+  }
+  expect((await exported(dir, '--until-timestamp', '1')).exitStatus).toBe(0)
+  expect(await exported(dir, '--where', 'a > 0')).toMatchObject({ exitStatus: 3, files: [] })
+  const skipping = await exported(dir, '--skip-damaged')
+  expect(skipping).toMatchObject({ exitStatus: 3, files: ['out.parquet'] })
+  expect(skipping.stderr).not.toContain('behind the selected')
+})
+
+test('a right guess does not change what a torn tail means', async () => {
+  const dir = await partitionOf(`${FIRST}{"a":2}`)
+  appendFileSync(join(dir, '00000000000000000000.log'), Buffer.alloc(5))
+  expect((await exported(dir, '--where', 'a = 1')).exitStatus).toBe(0)
+  expect(await exported(dir)).toMatchObject({ exitStatus: 3, files: [] })
+})
+
+test('damage without an offset hides nothing at the end offset', async () => {
+  const dir = await partitionOf('{"a":1}', '{"a":2}')
+  appendFileSync(join(dir, '00000000000000000000.log'), Buffer.alloc(100, 0xff))
+  expect((await exported(dir, '--where', 'a = 1', '--until-offset', '2')).exitStatus).toBe(0)
+  expect((await exported(dir, '--where', 'a = 1')).exitStatus).toBe(3)
 })
 
 test('TypeScript searches and exports where there is no WebAssembly', async () => {

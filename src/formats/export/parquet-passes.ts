@@ -6,7 +6,6 @@
 import { InvalidInputError, type KafkatsError } from '../../base/errors.ts'
 import { isDamage } from '../../sources/read/damage.ts'
 import type { PartitionColumns } from '../../sources/read/record-json.ts'
-import type { ReadEvent } from '../../sources/read/record-pass.ts'
 import { derivedSource, type RecordSource } from '../../sources/read/record-source.ts'
 import type { RecordView } from '../../sources/read/record-view.ts'
 import { type DecodedTypes, NO_TYPES, type Part, typesWith } from './decoded-types.ts'
@@ -20,6 +19,7 @@ import {
   type ExportSelection,
 } from './run.ts'
 import { partitionNameOf } from './partition-name.ts'
+import { SelectionEnds } from './selection-ends.ts'
 import { widthNotes } from './width-notes.ts'
 
 /** The guess rests on so many records, or on fewer large ones. */
@@ -44,11 +44,8 @@ export async function exportParquet(
   if (parts.length === 0)
     return exportRecords(sources, { ...options, write, writer: await writerFor(NO_TYPES) })
 
-  const { filter, endOffset } = options.selection
-  const searched =
-    filter && endOffset !== undefined
-      ? sources.map((it) => withoutDamageAt(endOffset, it))
-      : sources
+  const ends = new SelectionEnds(options.selection.endOffset)
+  const searched = sources.map((source) => ends.forTypes(source))
   let pass = new TypePass(parts, NO_TYPES)
   await pass.read(searched, { ...options, write: () => false })
   if (pass.isSampleFull) {
@@ -60,12 +57,13 @@ export async function exportParquet(
   for (const part of parts)
     for (const note of widthNotes(pass.types[part], part)) onNote(note, false)
   // Decoding comes before filters and limits, so a note may be about a record behind the last selected one, where the last pass ends.
-  if (pass.hasWritten && !(pass.hasHarmlessNotes && isNarrowed(options))) return pass.finish(onNote)
+  const mayHaveSeenMore = ends.hasFault || (pass.hasHarmlessNotes && isNarrowed(options))
+  if (pass.hasWritten && !mayHaveSeenMore) return pass.finish(onNote)
 
   file.cut(0)
   const told = new Set<string>()
   const outcome = await exportRecords(
-    sources.map((source) => pass.bounded(source)),
+    sources.map((source) => pass.bounded(ends.forLastPass(source))),
     {
       ...options,
       write,
@@ -81,35 +79,12 @@ export async function exportParquet(
   pass.finish((text, isDamage) => {
     if (isDamage && !told.has(text)) onNote(text, isDamage)
   })
+  for (const note of ends.notes) onNote(note, false)
   return outcome
 }
 
 function isNarrowed({ selection, maxRecords, maxTotal }: ExportSelection): boolean {
   return selection.filter !== undefined || Math.min(maxRecords, maxTotal) < Infinity
-}
-
-/** Damage that begins at the end offset hides no match, and earlier releases did not fail a filtered export for it. */
-function withoutDamageAt(endOffset: bigint, source: RecordSource): RecordSource {
-  return derivedSource(source, {
-    selectsLast: source.selectsLast,
-    open: async (selection) => {
-      const pass = await source.open(selection)
-      let hasEnded = false
-      return {
-        get isDone() {
-          return hasEnded || pass.isDone
-        },
-        next: async (): Promise<ReadEvent | undefined> => {
-          const event = hasEnded ? undefined : await pass.next()
-          if (event?.kind === 'damage' || event?.kind === 'tail')
-            hasEnded = event.error.offset === endOffset
-          return hasEnded ? undefined : event
-        },
-        refresh: () => pass.refresh(),
-        close: () => pass.close(),
-      }
-    },
-  })
 }
 
 interface LastRecord {

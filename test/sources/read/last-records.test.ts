@@ -74,6 +74,15 @@ describe('the end of a log', () => {
     ])
   })
 
+  it('is found although an early batch claims an offset beyond it', async () => {
+    const dir = sizedLog({ batches: 250 })
+    const log = join(dir, `${FIRST}.log`)
+    const batches = readFileSync(log)
+    batches.writeBigInt64BE(65_536n, 12 + batches.readInt32BE(8))
+    writeFileSync(log, batches)
+    expect((await read(dir, { last: 1 })).offsets).toEqual([1249n])
+  })
+
   it('is found with a wrong index, with none, and after a false offset', async () => {
     const dir = sizedLog({ batches: 1000 })
     const [log, index] = [join(dir, `${FIRST}.log`), join(dir, `${FIRST}.index`)]

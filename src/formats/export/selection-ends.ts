@@ -1,0 +1,68 @@
+import type { KafkatsError } from '../../base/errors.ts'
+import type { ReadEvent } from '../../sources/read/record-pass.ts'
+import { derivedSource, type RecordSource } from '../../sources/read/record-source.ts'
+import { watchedSource } from '../../sources/read/watched-source.ts'
+
+/**
+ * The faults that hide no selected batch: a torn tail, and damage that begins at the end offset. A pass that learns types ends there
+ * without an error. The export fails for one only if its last pass, which ends at the last selected record, meets it too.
+ */
+export class SelectionEnds {
+  hasFault = false
+  readonly #endOffset: bigint | undefined
+  /** The torn tails that only the passes for types have met, by file. */
+  readonly #tails = new Map<string | undefined, KafkatsError>()
+
+  constructor(endOffset: bigint | undefined) {
+    this.#endOffset = endOffset
+  }
+
+  get notes(): string[] {
+    return [...this.#tails.values()].map(
+      ({ file = '', position = 0 }) =>
+        `the log has a torn tail behind the selected records: ${file}, byte ${position}`,
+    )
+  }
+
+  forTypes(source: RecordSource): RecordSource {
+    return derivedSource(source, {
+      selectsLast: source.selectsLast,
+      open: async (selection) => {
+        const pass = await source.open(selection)
+        let hasEnded = false
+        let isAtEndOffset = false
+        const judged = (event: ReadEvent | undefined): ReadEvent | undefined => {
+          const end = this.#endOffset
+          if (event?.kind === 'tail') {
+            this.#tails.set(event.error.file, event.error)
+            hasEnded = true
+          } else if (end !== undefined) {
+            // Damage may have no offset or a false one, so the batch before it counts too.
+            if (event?.kind === 'batch') isAtEndOffset = event.batch.lastOffset + 1n >= end
+            hasEnded = event?.kind === 'damage' && (isAtEndOffset || event.error.offset === end)
+          }
+          this.hasFault ||= hasEnded
+          return hasEnded ? undefined : event
+        }
+        return {
+          get isDone() {
+            return hasEnded || pass.isDone
+          },
+          next: () => {
+            if (hasEnded) return undefined
+            const event = pass.next()
+            return event instanceof Promise ? event.then(judged) : judged(event)
+          },
+          refresh: () => pass.refresh(),
+          close: () => pass.close(),
+        }
+      },
+    })
+  }
+
+  forLastPass(source: RecordSource): RecordSource {
+    return watchedSource(source, (event) => {
+      if (event.kind === 'tail') this.#tails.delete(event.error.file)
+    })
+  }
+}
