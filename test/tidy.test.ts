@@ -79,7 +79,7 @@ const TERMINAL_STATE = /\bprocess\.(stdout|stderr|stdin|env|argv)\b/
 const FORBIDDEN: readonly (readonly [what: string, pattern: RegExp])[] = [
   ['a leftover mark', /\b(TODO|FIXME|XXX)\b/],
   ['a cast to any', /\bas any\b/],
-  // What releases do differently is in the tables of storage/config/kafka-version.ts and cluster/metadata/releases.ts.
+  // What releases do differently is in the tables of storage/config/kafka-version.ts and internal-topics/metadata/releases.ts.
   [
     'a branch on a release of Kafka',
     /([=!]==|\bcase|startsWith\(|includes\(|isSince\() *['"`][0-4]\.\d/,

@@ -10,7 +10,7 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** What the library does not load. */
-const NOT_OF_THE_LIBRARY = /^(cli|commands|operations|render)\//
+const NOT_OF_THE_LIBRARY = /^(cli|commands|formats|operations|render|sources)\//
 
 /** As `tsc` does, an import of a TypeScript file becomes that of what was made of it. */
 const IMPORTED_TS = /(["'])(\.{1,2}\/[^"'\n]*)\.ts\1/g
