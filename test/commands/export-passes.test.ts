@@ -1,6 +1,7 @@
 import { parquetReadObjects } from 'hyparquet'
 import { execFileSync } from 'node:child_process'
 import { appendFileSync, cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
@@ -108,6 +109,18 @@ test('a torn tail fails only right behind the last selected record', async () =>
   const skipping = await exported(dir, '--skip-damaged')
   expect(skipping).toMatchObject({ exitStatus: 3, files: ['out.parquet'] })
   expect(skipping.stderr).not.toContain('behind the selected')
+})
+
+test('a batch that is being written is no torn tail', async () => {
+  const dir = await partitionOf('{"a":1}', '{"a":2}')
+  const log = join(dir, '00000000000000000000.log')
+  appendFileSync(log, readFileSync(log).subarray(0, 30))
+  const owner = { pid: process.pid, host: hostname(), startTime: '' }
+  writeFileSync(join(dir, '.lock'), JSON.stringify(owner))
+  const run = await exported(dir, '--where', 'a = 1')
+  expect(run.exitStatus).toBe(0)
+  expect(run.stderr).not.toContain('torn tail')
+  expect(await run.rows()).toHaveLength(1)
 })
 
 test('a right guess does not change what a torn tail means', async () => {

@@ -33,7 +33,7 @@ export class SelectionEnds {
         let isAtEndOffset = false
         const judged = (event: ReadEvent | undefined): ReadEvent | undefined => {
           const end = this.#endOffset
-          if (event?.kind === 'tail') {
+          if (event?.kind === 'tail' && !source.isBeingWritten()) {
             this.#tails.set(event.error.file, event.error)
             hasEnded = true
           } else if (end !== undefined) {
