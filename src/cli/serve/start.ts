@@ -61,7 +61,9 @@ export async function startServed(
           onFatal()
         },
       }
-      return await (await import('../../server/cluster-broker/start.ts')).startClusterBroker(cluster)
+      return await (
+        await import('../../server/cluster-broker/start.ts')
+      ).startClusterBroker(cluster)
     }
     const topics = (flags.topic ?? []).map(parseFirstTopic)
     const { Broker } = await import('../../server/index.ts')

@@ -6,12 +6,8 @@ import {
 import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
 import { ELR_FEATURE } from '../../internal-topics/metadata/releases.ts'
 import type { MetadataState, TopicState } from '../../internal-topics/metadata/state.ts'
-import type {
-  PartitionData as IsrRequest,
-} from '../../protocol/messages/alter-partition-request.ts'
-import type {
-  PartitionData as IsrResponse,
-} from '../../protocol/messages/alter-partition-response.ts'
+import type { PartitionData as IsrRequest } from '../../protocol/messages/alter-partition-request.ts'
+import type { PartitionData as IsrResponse } from '../../protocol/messages/alter-partition-response.ts'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { apiError, type ApiError, DEFAULT_MESSAGES, NO_ERROR } from '../replicas/api-error.ts'
