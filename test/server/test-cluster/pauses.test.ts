@@ -36,7 +36,10 @@ test('a killed follower leaves the ISR by its lag, and the wait for its fencing 
   await send('one')
   expect(cluster.isrOf('orders', 0)).toEqual([1, 2])
   await expect(cluster.settled({ timeoutMs: 10 })).rejects.toThrow('after 10 ms, broker')
-  await expect(clusterOf({ topics, timeoutMs: 0 })).rejects.toThrow('after 0 ms, broker')
+  // With a short session, the wait for a broker's start could end first on a busy machine.
+  await expect(clusterOf({ topics, brokerConfig, timeoutMs: 0 })).rejects.toThrow(
+    'after 0 ms, broker',
+  )
 })
 
 test.each(['kill', 'isolate'] as const)('a queued heartbeat does not undo %s', async (end) => {
