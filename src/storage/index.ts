@@ -219,6 +219,7 @@ export {
   type OffsetPosition,
 } from './segments/offset-index.ts'
 export { deletableByLogStart, deletableBySize, deletableByTime } from './segments/retention.ts'
+export { readingContext } from './segments/context.ts'
 export { LogSegment, type LogSlice, type SegmentContext } from './segments/segment.ts'
 export { type VerifiedHeaders, VerifiedLogs } from './segments/verified-logs.ts'
 export { TIME_INDEX_ENTRY_BYTES, TimeIndex, type TimestampOffset } from './segments/time-index.ts'

@@ -72,6 +72,19 @@ const DAMAGES: Readonly<Record<string, readonly ['first' | 'last', Harm, string]
     ),
     END_READERS,
   ],
+  'an unknown magic in the last indexed batch': [
+    'last',
+    (bytes, starts) => flipped(MAGIC_POSITION)(bytes, starts.slice(-1)),
+    END_READERS,
+  ],
+  'a last indexed batch whose size is too small': [
+    'last',
+    withSize(
+      (starts) => starts.at(-1),
+      () => 3,
+    ),
+    END_READERS,
+  ],
   'an unknown magic': ['first', flipped(MAGIC_POSITION), WALKERS],
   'a changed record': ['first', flipped(RECORD_BATCH_OVERHEAD + 8), CHECKERS],
   'a zeroed header': [
@@ -187,6 +200,18 @@ async function changed(change: (dir: string) => unknown): Promise<string> {
   await change(join(root, `${TOPIC}-0`))
   return root
 }
+
+it('a last indexed batch that is cut short ends the log before it', async () => {
+  const dir = join(
+    harmed('last', (bytes) => bytes.subarray(0, -10)),
+    `${TOPIC}-0`,
+  )
+  const offsets = await runLine(`offsets ${shellQuoted(dir)} --json`)
+  expect(JSON.parse(offsets.stdout)).toMatchObject({ logEndOffset: 1975 })
+  expect(offsets.stderr).not.toContain('begins with damage')
+  const read = await runLine(`read ${shellQuoted(dir)} --count`)
+  expect([read.stdout, read.exitStatus]).toEqual(['1975\n', 3])
+})
 
 const GAP_READERS = `${WALKERS.replace(' redact', '')} adopt stream`
 const EDGE_READERS = `${GAP_READERS} epochs offsets producers`

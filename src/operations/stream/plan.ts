@@ -11,7 +11,8 @@ import type { NamedLog, Source } from '../../sources/locate/source.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import { rootStateOf, type PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
-import { type EarlyEnd, earlyEndOf } from '../../sources/scan/segment-walk.ts'
+import type { EarlyEnd } from '../../sources/scan/segment-walk.ts'
+import { findSegmentEnd } from '../../sources/scan/segment-end.ts'
 
 /** A byte range of a file. */
 export interface StreamRange {
@@ -210,7 +211,7 @@ function validEnd(
   const segment = LogSegment.open(context, base)
   const { path } = segment.file
   try {
-    const end = earlyEndOf(segment, isLast)
+    const end = findSegmentEnd(segment, { read: 'headers', isLast }).early
     if (end === undefined) return { path, position: segment.size }
     return { path, position: end.error.position ?? 0, end }
   } finally {

@@ -4,24 +4,15 @@ import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import {
-  BatchScanner,
   LogSegment,
-  parseLogConfig,
   pathIn,
+  readingContext,
   readSnapshotFile,
   snapshotFileName,
 } from '../../storage/index.ts'
 import { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
-import { headerProblem } from '../../sources/scan/log-walk.ts'
-
-const READ_ONLY = {
-  config: parseLogConfig(),
-  now: () => 0n,
-  random: () => 0,
-  readOnly: true,
-  usesUntrimmedIndexes: true,
-}
+import { findSegmentEnd } from '../../sources/scan/segment-end.ts'
 
 /** A log that is all on this disk, and whose last batches are whole and agree with its offset index. */
 export interface SoundLog extends SoundEnd {
@@ -58,7 +49,7 @@ export function openSoundLog(partition: PartitionPath): SoundLog | undefined {
   if (firstBase < 0n || new Set(bases).size < bases.length) return undefined
   if (remoteOffsetsOf(node, dir, firstBase) !== undefined) return undefined
   const logStartOffset = highest(firstBase, state && (keptStartOffset ?? state.logStartOffset))
-  const context = { fs, dir, ...READ_ONLY }
+  const context = { ...readingContext(fs, dir), usesUntrimmedIndexes: true }
   const segments: LogSegment[] = []
   const close = (): void => {
     for (const segment of segments) segment.closeHandles()
@@ -99,28 +90,27 @@ export function openSoundLog(partition: PartitionPath): SoundLog | undefined {
   }
 }
 
-/** Undefined unless batches without a gap lead from the last index entry to the end of the file. */
+/** Undefined unless batches without a gap lead past the last index entry to the end of the file. */
 function soundEndOf(segment: LogSegment): SoundEnd | undefined {
-  const { baseOffset, file, size, offsetIndex, untrimmedEnd } = segment
-  const { offset, position } = untrimmedEnd ?? offsetIndex.lookup(offsetIndex.lastOffset, true)
-  if (offset < offsetIndex.lastOffset || position < 0) return undefined
-  if (size === 0) return { logEndOffset: baseOffset, lastPlainOffset: undefined }
-  const scanner = new BatchScanner(file, { start: position, end: size, read: 'headers' })
-  let next = position === 0 ? baseOffset : undefined
+  const { baseOffset, size, offsetIndex } = segment
+  let expected: bigint | undefined
+  let isDense = true as boolean
   let lastPlainOffset: bigint | undefined
-  try {
-    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
-      if (batch.magic !== MAGIC_VALUE_V2 || headerProblem(batch) !== undefined) return undefined
-      const { baseOffset: first, lastOffset } = batch
-      const fits = next === undefined ? first >= baseOffset && lastOffset <= offset : first === next
-      if (!fits || lastOffset < first || lastOffset === MAX_INT64) return undefined
+  const { nextOffset, early } = findSegmentEnd(segment, {
+    read: 'headers',
+    visit: (batch, position) => {
+      const { lastOffset } = batch
+      const first = batch.magic === MAGIC_VALUE_V2 ? batch.baseOffset : -1n
+      expected ??= position === 0 ? baseOffset : first
+      isDense &&=
+        first === expected && first >= baseOffset && lastOffset >= first && lastOffset < MAX_INT64
       if (!batch.isControl && !batch.isTransactional && batch.count !== 0)
         lastPlainOffset = lastOffset
-      next = lastOffset + 1n
-    }
-  } finally {
-    scanner.close()
-  }
-  if (scanner.position !== size || next === undefined || next <= offset) return undefined
-  return { logEndOffset: next, lastPlainOffset }
+      expected = lastOffset + 1n
+    },
+  })
+  const isPastIndex = offsetIndex.lastOffset < nextOffset + (size === 0 ? 1n : 0n)
+  return early === undefined && isDense && isPastIndex
+    ? { logEndOffset: nextOffset, lastPlainOffset }
+    : undefined
 }

@@ -1,13 +1,13 @@
 import { join } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import { isDataError } from '../../base/machine-failure.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
-import { NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
-import { logFileName, LogSegment, segmentBases, type SegmentContext } from '../../storage/index.ts'
-import { HeaderCheck, knownEpochs } from '../scan/header-check.ts'
-import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
+import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
+import { logFileName, segmentBases, type SegmentContext } from '../../storage/index.ts'
+import { claimOf, HeaderCheck, knownEpochs } from '../scan/header-check.ts'
+import { readOnlyContext } from '../scan/partition-walk.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import { type PartitionPath, rootStateOf } from './resolve-path.ts'
+import { endOfSegmentAt } from '../scan/segment-end.ts'
 
 /** How far the log of a replica reaches. */
 export interface ReplicaExtent {
@@ -102,51 +102,43 @@ function withoutFalseGap({ last, end }: Tail, knownEnd: bigint): Tail {
 function tailOf(context: SegmentContext, bases: readonly bigint[]): Tail {
   let end: Tail['end'] = 'clean'
   for (const base of bases.toReversed()) {
-    const indexed = ifReadable(() => offsetNearEnd(context, base)) ?? base
-    let tail = walkFrom(context, base, indexed)
-    // The index may be wrong.
-    if (indexed > base && (tail.last === undefined || tail.end === 'damaged'))
-      tail = walkFrom(context, base, base)
+    const tail = tailOfSegment(context, base, base === bases.at(-1))
     if (end === 'clean') ({ end } = tail)
     if (tail.last !== undefined) return { last: tail.last, end }
   }
   return { last: undefined, end }
 }
 
-/** The last index entry but one, because the header of the last batch is judged by the batch before it. */
-function offsetNearEnd(context: SegmentContext, base: bigint): bigint {
-  const segment = LogSegment.open(context, base)
-  try {
-    const { offsetIndex } = segment
-    return offsetIndex.lookup(highest(base, offsetIndex.lastOffset - 1n)).offset
-  } finally {
-    segment.closeHandles()
-  }
-}
-
-function walkFrom(context: SegmentContext, segment: bigint, startOffset: bigint): Tail {
-  const range = { startOffset, fromSegment: segment, toSegment: segment + 1n }
+/** A batch with false offsets does not count, and a false leader epoch is corrected. */
+function tailOfSegment(context: SegmentContext, segment: bigint, isLast: boolean): Tail {
   const headers = HeaderCheck.ofPartition(context.fs, context.dir)
   let last: Tail['last']
-  let end: Tail['end'] = 'clean'
-  try {
-    for (const event of new PartitionWalk(context, { read: 'whole', ...range })) {
-      if (event.kind === 'damage') end = 'damaged'
-      if (event.kind === 'tail' && end === 'clean') end = 'torn'
-      if (event.kind !== 'batch') continue
-      const { batch, claim, position } = event
-      const corrected = headers.correctEpoch(batch, { segment, end: position + batch.sizeInBytes })
-      if (corrected !== undefined) end = 'damaged'
-      const gap = claim.baseOffset - (last?.nextOffset ?? startOffset)
-      last = {
-        epoch: corrected ?? claim.epoch ?? NO_PARTITION_LEADER_EPOCH,
-        nextOffset: claim.lastOffset + 1n,
-        timestamp: batch.maxTimestamp,
-        gap: claim.epoch !== undefined && end !== 'damaged' && gap > 0n ? gap : 0n,
-      }
+  let lastEnd = 0
+  let hasFalseHeader = false as boolean
+  const visit = (batch: Batch, position: number): void => {
+    const claim = claimOf(batch)
+    const place = { segment, end: position + batch.sizeInBytes }
+    const before = { nextOffset: last?.nextOffset ?? segment, isAdjacent: position === lastEnd }
+    if (headers.offsetProblem(claim, place, before) !== undefined) {
+      hasFalseHeader = true
+      return
     }
+    const corrected = headers.correctEpoch(batch, place)
+    hasFalseHeader ||= corrected !== undefined
+    const isGapKnown = claim.epoch !== undefined && before.isAdjacent && !hasFalseHeader
+    lastEnd = place.end
+    last = {
+      epoch: corrected ?? claim.epoch ?? NO_PARTITION_LEADER_EPOCH,
+      nextOffset: claim.lastOffset + 1n,
+      timestamp: batch.maxTimestamp,
+      gap: isGapKnown ? claim.baseOffset - before.nextOffset : 0n,
+    }
+  }
+  try {
+    const { early } = endOfSegmentAt(context, segment, { read: 'checked', isLast, visit })
+    if (hasFalseHeader || early?.kind === 'damage') return { last, end: 'damaged' }
+    return { last, end: early === undefined ? 'clean' : 'torn' }
   } finally {
     headers.close()
   }
-  return { last, end }
 }

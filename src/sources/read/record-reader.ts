@@ -5,7 +5,6 @@ import {
   CorruptSnapshotError,
   OffsetOutOfRangeError,
 } from '../../base/errors.ts'
-import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import {
   type FileSystem,
   findOffsetByTimestamp,
@@ -35,6 +34,7 @@ import { startOfLastRecords } from './last-records.ts'
 import { RecordPass, type Selection } from './record-pass.ts'
 import type { LogSearch, SearchThreads } from './search-threads.ts'
 import { TransactionView } from './transaction-view.ts'
+import { endOfSegmentAt } from '../scan/segment-end.ts'
 
 const NO_NAMES: FalseNames = new Map()
 
@@ -121,22 +121,22 @@ export class RecordReader {
     })
   }
 
-  /** The offset after the last batch before a torn or damaged end. */
+  /** The offset after the last intact batch. */
   get logEndOffset(): bigint {
-    if (this.#logEndOffset !== undefined) return this.#logEndOffset
+    return (this.#logEndOffset ??= this.#readEnd())
+  }
+
+  /** The highest offset counts, because a false one in the last batch would end reading before it. */
+  #readEnd(): bigint {
     const last = this.#bases.at(-1) ?? 0n
-    const behind = last + BigInt(MAX_OFFSET_DELTA)
-    const walker = this.#walker({ read: 'headers', startOffset: behind, fromSegment: last })
-    try {
-      for (let event = walker.next(); event !== undefined; event = walker.next()) {
-        if (event.kind === 'tail') break
-      }
-      const end = walker.nextOffset
-      this.#logEndOffset = end > this.logStartOffset ? end : this.logStartOffset
-    } finally {
-      walker.close()
-    }
-    return this.#logEndOffset
+    let end = highest(last, this.logStartOffset)
+    endOfSegmentAt(this.#context, last, {
+      read: 'headers',
+      visit: ({ lastOffset }) => {
+        if (lastOffset >= end) end = lastOffset + 1n
+      },
+    })
+    return end
   }
 
   /** An offset, moved into log start .. log end. */

@@ -15,10 +15,10 @@ import {
   logFileName,
   LogSegment,
   type OffsetBounds,
-  parseLogConfig,
+  readingContext,
+  segmentBases,
   type SegmentContext,
   SwapView,
-  segmentBases,
 } from '../../storage/index.ts'
 import type { BatchClaim } from './false-offsets.ts'
 import { type BatchPlace, claimOf, HeaderCheck } from './header-check.ts'
@@ -107,14 +107,7 @@ const SIZE_BYTES = 4
 
 /** What segments that are only read need of a partition directory. */
 export function readOnlyContext(fs: FileSystem, dir: string): SegmentContext {
-  return {
-    fs: SwapView.over(fs, dir),
-    dir,
-    config: parseLogConfig(),
-    now: () => BigInt(Date.now()),
-    random: Math.random,
-    readOnly: true,
-  }
+  return readingContext(SwapView.over(fs, dir), dir)
 }
 
 /**

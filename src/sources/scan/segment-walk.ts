@@ -1,5 +1,5 @@
 import { basename, dirname } from 'node:path'
-import { CorruptBatchError, CorruptIndexError, type KafkatsError } from '../../base/errors.ts'
+import type { KafkatsError } from '../../base/errors.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import { batchAt, offsetAfter } from '../../records/batches.ts'
 import { MAGIC_VALUE_V2, MAX_OFFSET_DELTA, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
@@ -12,7 +12,7 @@ import {
   type OpenFile,
 } from '../../storage/index.ts'
 import { resultOf } from '../operation.ts'
-import { LogWalk, type LogWalkOptions } from './log-walk.ts'
+import { type DamagedBatch, LogWalk, type LogWalkOptions, type LostRange } from './log-walk.ts'
 
 const YIELD_EVERY_BYTES = 8 * 1024 * 1024
 
@@ -23,6 +23,22 @@ export interface EarlyEnd {
   readonly error: KafkatsError
 }
 
+type WalkRange = Pick<LogWalkOptions, 'read' | 'start' | 'end' | 'isFollowed'>
+
+/** A walk over one `.log` file by itself. Close it. */
+export function openWalk(file: OpenFile, options: WalkRange): LogWalk {
+  const walk: LogWalk = new LogWalk(file, {
+    ...options,
+    bounds: () => boundsAfter(file, walk.batchPosition),
+  })
+  return walk
+}
+
+export function earlyEndAt(fault: DamagedBatch | LostRange): EarlyEnd {
+  const kind = fault.kind === 'lost' && fault.isTail ? 'tail' : 'damage'
+  return { kind, error: fault.problem.error }
+}
+
 /**
  * Visits the batches of a `.log` file up to the first that is not intact, and yields the bytes that are done. A KafkatsError of
  * `visit` counts as damage.
@@ -31,13 +47,10 @@ export interface EarlyEnd {
  */
 export function* walkSegment(
   file: OpenFile,
-  options: Pick<LogWalkOptions, 'read' | 'start' | 'end'> & { readonly isFollowed: () => boolean },
+  options: WalkRange,
   visit: (at: Pick<LogWalk, 'batch' | 'whole'>) => void,
 ): Generator<number, EarlyEnd | undefined, void> {
-  const walk: LogWalk = new LogWalk(file, {
-    ...options,
-    bounds: () => boundsAfter(file, walk.batchPosition),
-  })
+  const walk = openWalk(file, options)
   try {
     let yieldAt = YIELD_EVERY_BYTES
     while (walk.advance()) {
@@ -46,12 +59,7 @@ export function* walkSegment(
       yield walk.position
       yieldAt = walk.position + YIELD_EVERY_BYTES
     }
-    const { fault } = walk
-    if (fault === undefined) return undefined
-    return {
-      kind: fault.kind === 'lost' && fault.isTail ? 'tail' : 'damage',
-      error: fault.problem.error,
-    }
+    return walk.fault && earlyEndAt(walk.fault)
   } catch (error) {
     if (!isDataError(error)) throw error
     return { kind: 'damage', error }
@@ -75,29 +83,6 @@ export function* walkSegmentAt(
     return { size, damage: end?.kind === 'damage' ? end.error : undefined }
   } finally {
     file.close()
-  }
-}
-
-/** What the last batches of a segment are followed by. It reads only the headers after the last entry of the offset index. */
-export function earlyEndOf(segment: LogSegment, isLast: boolean): EarlyEnd | undefined {
-  const options = { read: 'headers', end: segment.size, isFollowed: () => !isLast } as const
-  const from = (start: number): EarlyEnd | undefined =>
-    resultOf(walkSegment(segment.file, { ...options, start }, () => undefined))
-  const indexed = lastIndexedPosition(segment)
-  const end = from(indexed)
-  // The index may be wrong.
-  return end?.kind === 'damage' && indexed > 0 ? from(0) : end
-}
-
-export function lastIndexedPosition(segment: LogSegment): number {
-  try {
-    return (
-      (segment.untrimmedEnd ?? segment.translateOffset(segment.offsetIndex.lastOffset))?.position ??
-      0
-    )
-  } catch (error) {
-    if (error instanceof CorruptBatchError || error instanceof CorruptIndexError) return 0
-    throw error
   }
 }
 

@@ -2,16 +2,16 @@ import { basename, dirname, resolve } from 'node:path'
 import { CorruptCheckpointError, CorruptObjectError } from '../../base/errors.ts'
 import {
   diskFileSystem,
+  type EpochEntry,
   type FileSystem,
   LeaderEpochs,
   LOG_SUFFIX,
   logFileName,
   LogSegment,
   OFFSET_INDEX_SUFFIX,
-  parseLogConfig,
+  readingContext,
   TIME_INDEX_SUFFIX,
   TXN_INDEX_SUFFIX,
-  type EpochEntry,
 } from '../../storage/index.ts'
 import { bufferOf, type Bytes, NO_BYTES } from '../objects/bytes.ts'
 import { type Mounted, type MountedFile, ReadOnlyMount } from '../objects/read-only-mount.ts'
@@ -74,15 +74,8 @@ export function withDirectory(dir: string, files: ReadonlyMap<string, MountedFil
 
 /** Opens a remote segment with the engine. Its files need no closing. */
 export function openSegment(segment: RemoteSegment): LogSegment {
-  const context = {
-    fs: withDirectory(SCRATCH_DIR, segmentFiles(segment)),
-    dir: SCRATCH_DIR,
-    config: parseLogConfig(),
-    now: () => 0n,
-    random: () => 0,
-    readOnly: true,
-  }
-  return LogSegment.open(context, segment.baseOffset)
+  const fs = withDirectory(SCRATCH_DIR, segmentFiles(segment))
+  return LogSegment.open(readingContext(fs, SCRATCH_DIR), segment.baseOffset)
 }
 
 /** The leader epochs of the partition up to the end of a segment. Throws CorruptObjectError. */

@@ -1,9 +1,9 @@
 import { basename, dirname, resolve } from 'node:path'
-import { parseLogConfig } from '../config/log-config.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { RenamingFileSystem } from '../files/forwarding.ts'
 import { LOG_SUFFIX, offsetOfFileName, SWAP_SUFFIX } from '../files/names.ts'
 import { finishedSwaps, offsetsOfSwaps } from './swap-files.ts'
+import { readingContext } from '../segments/context.ts'
 
 /**
  * A partition directory that is only read, with its segments as the next start makes them. A crash in the middle of a compaction
@@ -32,8 +32,7 @@ export class SwapView extends RenamingFileSystem {
     const isNeeded = (name: string): boolean =>
       name.endsWith(LOG_SUFFIX + SWAP_SUFFIX) && !names.includes(plainName(name))
     if (!finished.some(isNeeded)) return fs
-    const only = { config: parseLogConfig(), now: () => 0n, random: () => 0, readOnly: true }
-    const range = offsetsOfSwaps({ fs, dir, ...only }, finished)
+    const range = offsetsOfSwaps(readingContext(fs, dir), finished)
     const replaced = names.filter((name) => {
       const offset = name.endsWith(LOG_SUFFIX) ? offsetOfFileName(name) : undefined
       return (

@@ -1,7 +1,7 @@
 import type { EngineRules } from '../config/kafka-version.ts'
 import type { FormerLogOptions } from '../former-names.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import type { LogConfig } from '../config/log-config.ts'
+import { type LogConfig, parseLogConfig } from '../config/log-config.ts'
 import type { VerifiedLogs } from './verified-logs.ts'
 import type { ClockSkew } from '../config/clock-skew.ts'
 
@@ -31,4 +31,11 @@ export interface SegmentContext extends FormerLogOptions {
   readonly beforeTruncation?: ((offset: bigint) => void) | undefined
   /** Which checksums are right: recovery looks it up here, and adds what it finds. */
   readonly verifiedLogs?: VerifiedLogs | undefined
+}
+
+const DEFAULT_CONFIG = parseLogConfig()
+
+/** For segments that are opened by themselves and only read. No config, clock or chance decides anything there. */
+export function readingContext(fs: FileSystem, dir: string): SegmentContext {
+  return { fs, dir, config: DEFAULT_CONFIG, now: () => 0n, random: () => 0, readOnly: true }
 }

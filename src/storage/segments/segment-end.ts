@@ -49,8 +49,9 @@ export function* readNextOffset(segment: WalkedSegment): Steps<bigint> {
   let count = 0
   try {
     const first = segment.translateOffsetAsKafka(lastIndexedOffset(segment))
-    if (first === undefined) return next
-    scanner = segment.scanner({ start: first.position, read: 'headers' })
+    if (first === undefined && !segment.isReadOnly) return next
+    // Read-only, the batches before an index entry still count if its own batch is cut short.
+    scanner = segment.scanner({ start: first?.position ?? 0, read: 'headers' })
     for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       next = offsetAfter(batch)
       if (++count % HEADERS_PER_STEP === 0) yield

@@ -376,7 +376,7 @@ export class LogSegment {
 
   /**
    * The offset after the last batch. The base offset if the segment is empty, and if no batch ends at or above the last
-   * offset of the index: then the two do not belong together, and Kafka does not look further.
+   * offset of the index: then the two do not belong together, and Kafka does not look further. A read-only segment does.
    */
   readNextOffset(): bigint {
     return runToCompletion(readNextOffset(this))

@@ -1,0 +1,87 @@
+import type { Batch } from '../../records/batch.ts'
+import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
+import { LogSegment, type OffsetPosition, type SegmentContext } from '../../storage/index.ts'
+import type { LogWalk, LogWalkOptions } from './log-walk.ts'
+import { earlyEndAt, type EarlyEnd, openWalk } from './segment-walk.ts'
+
+/** The batch of the last index entry may be torn, and a walk with checksums begins at the one before. */
+const TRIED_ENTRIES = 3
+
+export interface SegmentEnd {
+  /** The offset after the last intact batch, even if that follows damage; the base offset without one. */
+  readonly nextOffset: bigint
+  /** The first fault after the index entry at which the walk began. Undefined if the segment ends with a whole batch. */
+  readonly early: EarlyEnd | undefined
+}
+
+export interface SegmentEndOptions {
+  /** With `checked` the walk begins one index entry earlier, so that the last batch has a predecessor to be judged by. */
+  readonly read: LogWalkOptions['read']
+  /** False if another segment follows, so that a torn end is damage. */
+  readonly isLast?: boolean
+  /** Is shown each intact batch of the walk, and its byte position. */
+  readonly visit?: (batch: Batch, position: number) => void
+}
+
+/**
+ * The one function that finds where a segment ends, and whether that end is clean, torn or damaged. It begins at an index entry
+ * that the log confirms, or else at byte 0. The engine has Kafka's own rule, `readNextOffset`.
+ */
+export function findSegmentEnd(
+  segment: LogSegment,
+  { read, isLast = true, visit }: SegmentEndOptions,
+): SegmentEnd {
+  const walk = openWalk(segment.file, { read, end: segment.size, isFollowed: () => !isLast })
+  try {
+    const entries = lastEntriesOf(segment).slice(read === 'checked' ? 1 : 0)
+    walk.seek(entries.find((entry) => isConfirmed(walk, entry))?.position ?? 0)
+    let nextOffset = segment.baseOffset
+    let early: EarlyEnd | undefined
+    for (let event = walk.next(); event !== undefined; event = walk.next()) {
+      if (event.kind === 'batch') {
+        nextOffset = event.batch.lastOffset + 1n
+        visit?.(event.batch, event.position)
+      } else early ??= earlyEndAt(event)
+    }
+    return { nextOffset, early }
+  } finally {
+    walk.close()
+  }
+}
+
+/** {@link findSegmentEnd} of a segment that is not open. Only a walk with checksums reads an unclosed segment whole. */
+export function endOfSegmentAt(
+  context: SegmentContext,
+  base: bigint,
+  options: SegmentEndOptions,
+): SegmentEnd {
+  const usesUntrimmedIndexes = options.read === 'headers'
+  const segment = LogSegment.open({ ...context, usesUntrimmedIndexes }, base)
+  try {
+    return findSegmentEnd(segment, options)
+  } finally {
+    segment.closeHandles()
+  }
+}
+
+/** From the last one backwards. */
+function lastEntriesOf(segment: LogSegment): readonly OffsetPosition[] {
+  if (segment.untrimmedEnd !== undefined) return [segment.untrimmedEnd]
+  const index = segment.offsetIndex
+  const length = Math.min(TRIED_ENTRIES, index.entries)
+  return Array.from({ length }, (_, back) => index.entry(index.entries - 1 - back))
+}
+
+/** Brokers up to 4.0 named the last offset of all batches of an append, and those up to 1.1 the first. */
+function isConfirmed(walk: LogWalk, { offset, position }: OffsetPosition): boolean {
+  if (position <= 0 || position >= walk.end) return false
+  walk.seek(position)
+  while (walk.advance()) {
+    const { batch } = walk
+    if (batch.lastOffset < offset) continue
+    return (
+      batch.lastOffset === offset || (batch.magic === MAGIC_VALUE_V2 && batch.baseOffset === offset)
+    )
+  }
+  return false
+}
