@@ -168,9 +168,9 @@ and group offsets.`
       copyEach(
         sources,
         { path: destination ?? '' },
-        this.interruption.hold(),
-        async (source, to) => {
-          const copied = await copyPartition(source, to, {
+        { signal: this.interruption.hold(), onNote: (text) => this.note(text) },
+        async (source, listed, to) => {
+          const copied = await copyPartition(source.onListing?.(listed) ?? source, to, {
             ...reading,
             config: parseConfig(flags.config ?? []),
             compressionType: flags.compression,

@@ -2,8 +2,13 @@ import { Args, Flags } from '@oclif/core'
 import { EXIT } from '../cli/base/base-command.ts'
 import { DumpCommand } from '../cli/base/dump-command.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
-import type { DumpPiece } from '../operations/dump/file.ts'
-import { type DumpFailure, dumpIndexes, type IndexDump } from '../operations/dump/source.ts'
+import type { Dumped } from '../operations/dump/changing-files.ts'
+import {
+  dumpIndexes,
+  type IndexDump,
+  type IndexDumpOptions,
+} from '../operations/dump/source-indexes.ts'
+import type { Source } from '../sources/locate/source.ts'
 import { INDEX_TYPES } from '../sources/locate/segment-index.ts'
 import { kafkaFormat } from '../render/dump/kafka.ts'
 import { indexNdjson } from '../render/dump/index-ndjson.ts'
@@ -58,40 +63,34 @@ are ignored.`
     const source = await this.open(argv, flags)
     const { format, check } = flags
     const types = flags.type === undefined ? INDEX_TYPES : [flags.type]
-    await this.printPieces(
-      this.#pieces(dumpIndexes(source, { types, check }), format, check),
-      format,
-    )
+    await this.printPieces(this.#pieces(source, { types, check }, format), format)
   }
 
   *#pieces(
-    dumps: Iterable<IndexDump | DumpFailure>,
+    source: Source,
+    options: IndexDumpOptions,
     format: Format,
-    isChecked: boolean,
-  ): Generator<DumpPiece | DumpFailure, void, void> {
+  ): Generator<Dumped, void, void> {
     const total = { segments: 0, damaged: 0, entries: 0, problems: 0, failures: 0 }
-    for (const dump of dumps) {
-      try {
-        if (dump.kind === 'problem') throw dump.error
-        const { checkedEntries = 0, problemCount = 0 } = dump.check ?? {}
-        if (total.segments++ > 0 && format === 'text') yield { kind: 'text', text: '\n' }
-        total.entries += checkedEntries
-        total.problems += problemCount
-        if (problemCount > 0) {
-          total.damaged++
-          this.setExitStatus(EXIT.corrupt)
-        }
-        if (format === 'kafka') yield* dump.asKafka(kafkaFormat)
-        else {
-          const texts = format === 'text' ? indexText(dump, { width: 80 }) : indexNdjson(dump)
-          for (const text of texts) yield { kind: 'text', text }
-        }
-      } catch (error) {
-        total.failures++
-        yield { kind: 'problem', error }
+    const setDamaged = (): void => this.setExitStatus(EXIT.corrupt)
+    function* render(dump: IndexDump): Generator<Dumped, void, void> {
+      const { checkedEntries = 0, problemCount = 0 } = dump.check ?? {}
+      if (total.segments++ > 0 && format === 'text') yield { kind: 'text', text: '\n' }
+      total.entries += checkedEntries
+      total.problems += problemCount
+      if (problemCount > 0) {
+        total.damaged++
+        setDamaged()
       }
+      if (format === 'kafka') return yield* dump.asKafka(kafkaFormat)
+      const texts = format === 'text' ? indexText(dump, { width: 80 }) : indexNdjson(dump)
+      for (const text of texts) yield { kind: 'text', text }
     }
-    if (isChecked && format === 'text' && total.segments + total.failures > 1)
+    for (const piece of dumpIndexes(source, options, render)) {
+      if (piece.kind === 'problem') total.failures++
+      yield piece
+    }
+    if (options.check && format === 'text' && total.segments + total.failures > 1)
       yield { kind: 'text', text: checkTotalText(total) }
   }
 }

@@ -31,7 +31,7 @@ list with one {partition, epochs} for each partition.`
   override async run(): Promise<Result | readonly (NamedEpochs | RowError)[]> {
     const { argv, flags } = await this.parse(Epochs)
     const source = await this.open(argv, flags)
-    const outcomes = await this.outcomes(source, inspectEpochs)
+    const outcomes = await this.outcomes(source, { inspect: inspectEpochs })
     this.printEach(outcomes, (epochs) => epochsText(epochs, this.color))
     return this.resultOf(source, outcomes, (name, epochs) => ({ ...name, epochs }))
   }

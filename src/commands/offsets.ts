@@ -7,8 +7,8 @@ import { KafkatsError } from '../base/errors.ts'
 import type { Source } from '../sources/locate/source.ts'
 import type { Absence } from '../sources/locate/absence.ts'
 import type { MissingOffsets } from '../sources/locate/missing-offsets.ts'
-import type { Inspected } from '../operations/summary/inspect.ts'
 import {
+  type InspectedOffsets,
   inspectOffsets,
   NAMED_TIMES,
   type PartitionOffsets,
@@ -79,15 +79,13 @@ prints a list of objects, each with "partition".`
     const connection = connectionInsteadOf(argv, flags)
     const outcomes =
       connection === undefined
-        ? await this.outcomes(
-            source,
-            (partition, label) => {
-              const found = inspectOffsets(partition, { timestamp: flags.timestamp })
-              if (found.isUnread) unread.add(label)
-              return found
+        ? await this.outcomes(source, {
+            inspect: (partition) => inspectOffsets(partition, { timestamp: flags.timestamp }),
+            absences: absencesFor,
+            onFound: ({ isUnread }, { label }) => {
+              if (isUnread) unread.add(label)
             },
-            absencesFor,
-          )
+          })
         : await this.#ofCluster(connection, source, flags.timestamp)
     for (const name of unread) {
       this.note(
@@ -129,11 +127,12 @@ prints a list of objects, each with "partition".`
 /** The first record of a time may have been in a gap right before the one that was found. */
 function absencesFor(
   missing: MissingOffsets,
-  { result: { found }, sound }: Inspected<PartitionOffsets>,
+  { result: { found }, gaps = [], sound }: InspectedOffsets,
 ): (Absence | undefined)[] {
   const before = found && missing.before(found.offset)
   return [
     missing.atStart(),
+    ...gaps.filter(({ to }) => to !== before?.to).map((gap) => missing.between(gap)),
     before?.where === 'between' ? before : undefined,
     missing.atEnd(sound?.logEndOffset),
   ]

@@ -35,9 +35,9 @@ With --json, the result is a list of producers. For a log directory or several p
   override async run(): Promise<Result | readonly (NamedProducers | RowError)[]> {
     const { argv, flags } = await this.parse(Producers)
     const source = await this.open(argv, flags)
-    const outcomes = await this.outcomes(source, (partition) =>
-      inspectToEnd(partition, producersOf),
-    )
+    const outcomes = await this.outcomes(source, {
+      inspect: (partition) => inspectToEnd(partition, producersOf),
+    })
     const { width, color } = this
     const found = labelled(outcomes).filter((outcome) => 'result' in outcome)
     const [only] = found

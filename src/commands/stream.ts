@@ -83,7 +83,12 @@ An incomplete last batch counts as damage unless it is being written.`
     const { partition, segment } = streamTargetOf(source)
     source.noteDamage()
     source.noteLeftOut()
-    const plan = planStream(partition, { offset, maxBytes, segment })
+    const plan = planStream(partition, {
+      offset,
+      maxBytes,
+      segment,
+      onNote: (text) => this.note(text),
+    })
     if (segment === undefined && offset !== 'latest') {
       const range = { from: typeof offset === 'bigint' ? offset : undefined, to: plan.lastSegment }
       source.losses.check(partition, (missing) => missing.within(range))

@@ -1,13 +1,12 @@
 import { Flags } from '@oclif/core'
-import { PartitionsCommand } from '../cli/base/partitions-command.ts'
+import { atBothEnds, PartitionsCommand } from '../cli/base/partitions-command.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { withOperationProgress } from '../cli/progress.ts'
-import type { PartitionPath } from '../sources/locate/resolve-path.ts'
+import { logBytesOf, type PartitionPath } from '../sources/locate/resolve-path.ts'
 import type { Source } from '../sources/locate/source.ts'
 import { walkToEnd } from '../sources/operation.ts'
 import { doubtText } from '../sources/outcomes/lost-marker.ts'
 import type { CompletedTransaction } from '../sources/scan/open-transactions.ts'
-import { logBytesIn } from '../operations/summary/log-bytes.ts'
 import {
   transactionalIdsOf,
   TRANSACTIONS_TOPIC,
@@ -78,27 +77,33 @@ paths print a list of results, each with "partition".`
     const keep = this.jsonEnabled() || flags.all ? Infinity : SHOWN
 
     let [shown, without] = [0, 0]
-    const outcomes = await this.outcomes(source, async (partition, label, count) => {
-      const named = count > 1
-      const found = await this.#read(partition, keep)
-      if (named && found.open.length + found.completedCount === 0) without++
-      else {
-        const title = named ? `==> ${escapeLine(label)} <==\n` : ''
-        const text = transactionsText(found, { dir: partition.shown, color: this.color })
-        this.print(`${shown === 0 ? '' : '\n'}${title}${text}`)
-        shown++
-      }
-      if (found.tornTail !== undefined) {
-        const { message, file = '', position = 0 } = found.tornTail
-        this.note(`the log ends before its file does: ${message} (${file}, byte ${position})`)
-      }
-      for (const doubt of found.doubts) this.note(doubtText(doubt, partition.shown))
-      if (found.gaps.length > 0)
-        source.losses.check(partition, (missing) => found.gaps.map((gap) => missing.between(gap)))
-      const { lastStableOffset, open, completed } = found
-      const isCoordinator = partition.topic === TRANSACTIONS_TOPIC
-      const ids = isCoordinator ? { transactionalIds: transactionalIdsOf(partition) } : {}
-      return { result: { lastStableOffset, open, completed, ...ids } }
+    const outcomes = await this.outcomes(source, {
+      inspect: async (partition) => {
+        const found = await this.#read(partition, keep)
+        const { lastStableOffset, open, completed } = found
+        const isCoordinator = partition.topic === TRANSACTIONS_TOPIC
+        const ids = isCoordinator ? { transactionalIds: transactionalIdsOf(partition) } : {}
+        return { found, result: { lastStableOffset, open, completed, ...ids } }
+      },
+      absences: (missing, { found }) => [
+        ...found.gaps.map((gap) => missing.between(gap)),
+        ...atBothEnds(missing),
+      ],
+      onFound: ({ found }, { partition, label, count }) => {
+        const named = count > 1
+        if (named && found.open.length + found.completedCount === 0) without++
+        else {
+          const title = named ? `==> ${escapeLine(label)} <==\n` : ''
+          const text = transactionsText(found, { dir: partition.shown, color: this.color })
+          this.print(`${shown === 0 ? '' : '\n'}${title}${text}`)
+          shown++
+        }
+        if (found.tornTail !== undefined) {
+          const { message, file = '', position = 0 } = found.tornTail
+          this.note(`the log ends before its file does: ${message} (${file}, byte ${position})`)
+        }
+        for (const doubt of found.doubts) this.note(doubtText(doubt, partition.shown))
+      },
     })
     if (without > 0) {
       const partitions = plural(without, 'partition has', 'partitions have')
@@ -114,12 +119,20 @@ paths print a list of results, each with "partition".`
     const lesser = new Set(
       source.replicas().flatMap(({ replicas }) => replicas.slice(1).map(({ path }) => path.dir)),
     )
-    await this.outcomes(source, (partition, label) => {
-      const { result, damage } = transactionState(partition)
-      states.push({ partition: label, result })
-      if (partition.topic === TRANSACTIONS_TOPIC && !lesser.has(partition.dir))
-        ids = [...ids, ...transactionalIdsOf(partition)]
-      return { result: { ...result, completed: [] }, damage }
+    await this.outcomes(source, {
+      inspect: (partition) => {
+        const { result, damage } = transactionState(partition)
+        const hasIds = partition.topic === TRANSACTIONS_TOPIC && !lesser.has(partition.dir)
+        return {
+          result: { ...result, completed: [] },
+          damage,
+          ids: hasIds ? transactionalIdsOf(partition) : [],
+        }
+      },
+      onFound: (found, { label }) => {
+        states.push({ partition: label, result: found.result })
+        ids = [...ids, ...found.ids]
+      },
     })
     const { width, color } = this
     this.print(transactionsOverview(states, ids, { width, color }))
@@ -127,7 +140,7 @@ paths print a list of results, each with "partition".`
   }
 
   #read(partition: PartitionPath, keep: number): Promise<LastTransactions> {
-    const totalBytes = logBytesIn(partition.dir, partition.fs)
+    const totalBytes = logBytesOf(partition)
     return withOperationProgress(`Reading ${partition.name}`, (progress) =>
       walkToEnd(lastTransactions(partition, keep), { ...progress, totalBytes }),
     )

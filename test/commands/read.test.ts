@@ -10,7 +10,7 @@ import {
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { hostname } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import Dump from '../../src/commands/dump.ts'
 import Read from '../../src/commands/read.ts'
@@ -500,7 +500,7 @@ describe('-f', () => {
       },
     })
     expect(found).toEqual([0n, 1n, 2n, 3n, 4n, 3n])
-    expect(run.stderr).toBe('Note: the log was truncated; reading continues at offset 3\n')
+    expect(run.stderr).toBe(`Note: ${basename(dir)} was truncated; reading continues at offset 3\n`)
   })
 
   test('waits for a directory that was deleted', async () => {

@@ -1,5 +1,4 @@
-import type { DumpPiece } from '../../operations/dump/file.ts'
-import type { DumpFailure } from '../../operations/dump/source.ts'
+import type { Dumped } from '../../operations/dump/changing-files.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
 import { Output } from '../output.ts'
 import { ReadingCommand } from './reading-command.ts'
@@ -7,10 +6,7 @@ import { ReadingCommand } from './reading-command.ts'
 /** A command that prints files while it reads them. */
 export abstract class DumpCommand extends ReadingCommand {
   /** Prints the pieces until the reader has gone. A problem is reported after what was printed before it. */
-  protected async printPieces(
-    pieces: Iterable<DumpPiece | DumpFailure>,
-    format: string,
-  ): Promise<void> {
+  protected async printPieces(pieces: Iterable<Dumped>, format: string): Promise<void> {
     const output = new Output(format === 'text' ? 'text' : 'data')
     for (const piece of pieces) {
       if (piece.kind === 'text') await output.write(piece.text)

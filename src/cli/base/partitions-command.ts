@@ -1,6 +1,6 @@
 import { Args, type Interfaces } from '@oclif/core'
 import type { Absence } from '../../sources/locate/absence.ts'
-import type { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
+import { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import type { Inspected } from '../../operations/summary/inspect.ts'
@@ -9,9 +9,28 @@ import { ReadingCommand } from './reading-command.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 import type { ErrorJson, PartitionError } from '../../sources/error-json.ts'
 import { labelled, type RowName, rowNamer } from '../../operations/summary/row-names.ts'
+import { PartitionDeletedError, waitOnListing } from '../../sources/locate/live-partition.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
 
 /** The result of one partition, or why it has none. */
 export type PartitionOutcome<R> = RowName & ({ readonly result: R } | { readonly error: ErrorJson })
+
+/** What a command does with each partition. */
+interface Inspection<F> {
+  /** It is repeated if a broker changes the partition meanwhile, so it must print nothing. */
+  readonly inspect: (partition: PartitionPath) => F | Promise<F>
+  /** The missing offsets that bear on a result; by default those at the two ends of the log. */
+  readonly absences?: (missing: MissingOffsets, found: F) => readonly (Absence | undefined)[]
+  /** @param row.count of all partitions */
+  readonly onFound?: (
+    found: F,
+    row: { readonly partition: PartitionPath; readonly label: string; readonly count: number },
+  ) => void
+}
+
+export function atBothEnds(missing: MissingOffsets): readonly (Absence | undefined)[] {
+  return [missing.atStart(), missing.atEnd()]
+}
 
 /** What a command over partitions takes. */
 export const partitionArgs = {
@@ -36,20 +55,10 @@ export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
 
   protected override readonly showsAllReplicas = true
 
-  /**
-   * Asks each partition in turn. In a list, a failing partition does not stop the others.
-   * @param absences the missing offsets that bear on a result; by default those at the two ends of the log
-   */
-  protected async outcomes(
+  /** Asks each partition in turn. In a list, a failing partition does not stop the others. */
+  protected async outcomes<F extends Inspected<R>>(
     source: Source,
-    ask: (
-      partition: PartitionPath,
-      label: string,
-      count: number,
-    ) => Inspected<R> | Promise<Inspected<R>>,
-    absences: (missing: MissingOffsets, found: Inspected<R>) => readonly (Absence | undefined)[] = (
-      missing,
-    ) => [missing.atStart(), missing.atEnd()],
+    { inspect, absences = atBothEnds, onFound }: Inspection<F>,
   ): Promise<readonly PartitionOutcome<R>[]> {
     const outcomes: PartitionOutcome<R>[] = []
     source.noteDamage()
@@ -64,13 +73,25 @@ export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
     for (const { path: partition, ...row } of labelled(rows)) {
       const name = { ...row, partition: partition.name }
       try {
-        const found = await ask(partition, row.partition, all.length)
+        const { found, absent } = await waitOnListing(
+          partition,
+          async (listed) => {
+            const found = await inspect(listed)
+            const absent = ifReadable(() =>
+              absences(found.sound?.missing ?? new MissingOffsets(listed), found),
+            )
+            return { found, absent }
+          },
+          ({ found }) => found.damage?.message,
+        )
         const { result, damage } = found
+        onFound?.(found, { partition, label: row.partition, count: all.length })
         outcomes.push({ ...name, result })
         if (damage !== undefined) this.reportError(damage)
-        source.losses.check(partition, (missing) => absences(missing, found), found.sound?.missing)
+        source.losses.add(partition, absent ?? [])
       } catch (error) {
-        outcomes.push({ ...name, ...this.failed(partition.name, error, source.isList) })
+        if (error instanceof PartitionDeletedError && source.isList) this.note(error.message)
+        else outcomes.push({ ...name, ...this.failed(partition.name, error, source.isList) })
       }
     }
     return outcomes

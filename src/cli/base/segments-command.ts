@@ -1,5 +1,5 @@
 import { Args } from '@oclif/core'
-import type { SegmentSummaries } from '../../operations/summary/segment-list.ts'
+import type { SegmentSummaries } from '../../operations/summary/named-segments.ts'
 import { topicFlags } from '../flags/topic.ts'
 import { ReadingCommand } from './reading-command.ts'
 import { labelled, type RowName } from '../../operations/summary/row-names.ts'

@@ -153,7 +153,7 @@ class PartitionExport {
   async readAll(selection: SourceSelection): Promise<boolean> {
     const { skipDamaged, onNote, yieldToEventLoop, maxRecords, signal } = this.#options
     if (maxRecords === 0) return true
-    const opening = openSelected(this.#source, selection)
+    const opening = openSelected(this.#source, { ...selection, asksCommitted: true })
     const pass = await unlessAborted(opening, signal)
     if (pass === undefined) {
       opening.then((late) => late.close()).catch(() => undefined)

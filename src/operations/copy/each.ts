@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import { pendingSignals } from '../../base/concurrency/yield-every.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
@@ -17,6 +18,11 @@ import type { Source } from '../../sources/locate/source.ts'
 import type { PartitionName } from '../../sources/read/record-pass.ts'
 import { type RecordSource, sourcesOf } from '../../sources/read/record-source.ts'
 import type { AppendedTotals, AppendOutcome } from '../append/sink.ts'
+import {
+  type ListedPartition,
+  PartitionDeletedError,
+  waitOnListing,
+} from '../../sources/locate/live-partition.ts'
 
 /** Where a copy is written, and the name that it gets. */
 export interface CopyPlace {
@@ -25,11 +31,11 @@ export interface CopyPlace {
 }
 
 /** Makes a new partition of each source. After a failure or a signal none of them is left, so the same command can run again. */
-export async function copyEach<S extends PartitionName, T>(
+export async function copyEach<S extends PartitionName & Pick<RecordSource, 'folder'>, T>(
   sources: readonly S[],
   destination: { readonly path: string; readonly flag?: string },
-  signal: AbortSignal,
-  copy: (source: S, to: CopyPlace) => Promise<T>,
+  { signal, onNote }: { readonly signal: AbortSignal; readonly onNote: (text: string) => void },
+  copy: (source: S, listed: ListedPartition, to: CopyPlace) => Promise<T>,
 ): Promise<readonly T[]> {
   const dirs = copyFolders(sources, destination.path)
   const created = new NewPartitions(diskFileSystem, dirs, destination.flag)
@@ -37,7 +43,19 @@ export async function copyEach<S extends PartitionName, T>(
     const copies: T[] = []
     for (const [i, source] of sources.entries()) {
       const shown = dirs[i] ?? ''
-      copies.push(await copy(source, { dir: created.begin(shown), shown }))
+      assert(source.folder !== undefined, `${source.name} is no directory`)
+      try {
+        // A copy that continued after deleted segments would have a gap, so it begins again.
+        copies.push(
+          await waitOnListing(source.folder, (listed) =>
+            copy(source, listed, { dir: created.begin(shown), shown }),
+          ),
+        )
+      } catch (error) {
+        if (!(error instanceof PartitionDeletedError)) throw error
+        created.drop(shown)
+        onNote(`${error.message}, so it is not copied`)
+      }
       await pendingSignals()
       signal.throwIfAborted()
     }

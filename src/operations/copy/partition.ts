@@ -14,7 +14,7 @@ import {
   PARTITION_METADATA_NAME,
   segmentBases,
 } from '../../storage/index.ts'
-import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { type PartitionPath, rootStateOf } from '../../sources/locate/resolve-path.ts'
 import { appendMarker, doubtText, type LostMarker } from '../../sources/outcomes/lost-marker.ts'
 import { TransactionOutcomes } from '../../sources/outcomes/transaction-outcomes.ts'
 import { consume } from '../../sources/read/consume.ts'
@@ -25,6 +25,7 @@ import { knownEpochs } from '../../sources/scan/header-check.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import type { CopyPlace } from './each.ts'
 import { PARTITION_LEADER_EPOCH_POSITION } from '../../records/layout.ts'
+import { PartitionListing } from '../../sources/scan/partition-listing.ts'
 
 export interface CopyOptions {
   /** Topic settings of the copy; without a setting of segments it has those of the source. */
@@ -66,8 +67,11 @@ export async function copyPartition(
   const { config, compressionType, now, signal } = options
   const { folder } = source
   assert(folder !== undefined, `${source.name} is no directory`)
-  const pass = await source.open({ control: true, corrects: options.skipDamaged })
+  // The log start only rises, so the pass cannot begin below it.
   const { first, end, next } = boundsOf(folder, source)
+  const pass = await source.open({ control: true, corrects: options.skipDamaged })
+  /** The caller then copies the partition again. */
+  const isOutdated = (): boolean => folder.fs instanceof PartitionListing && folder.fs.isOutdated
   const keepsSegments = !Object.keys(config).some((name) => name.includes('segment'))
   const log = Log.open(dir, {
     config: parseLogConfig(keepsSegments ? { ...config, 'segment.ms': String(MAX_INT64) } : config),
@@ -91,6 +95,7 @@ export async function copyPartition(
     }
   }
   const onNote = (text: string, isDamage: boolean): void => {
+    if (isOutdated()) return
     if (isDamage) outcomes.damaged()
     options.onNote(text, isDamage)
   }
@@ -98,6 +103,7 @@ export async function copyPartition(
   let bytesBefore = 0
   let batches = 0
   const take = ({ batch: whole, segment: name }: SelectedBatch): boolean => {
+    if (isOutdated()) return false
     const batch = batches === 0 && whole.baseOffset < first ? batchFrom(whole, first) : whole
     const bytes = Buffer.from(recompressed(batch, compressionType))
     replaceMarkers(outcomes.lostBefore(batch))
@@ -147,14 +153,17 @@ export async function copyPartition(
 
 /** The log start offset, and the base offset of an empty last segment, which may lie beyond the last batch. */
 function boundsOf(
-  { fs, dir }: PartitionPath,
-  { segment, logStartOffset = 0n }: RecordSource,
+  partition: PartitionPath,
+  { segment }: RecordSource,
 ): {
   first: bigint
   end: bigint
   /** The base offset of the first segment that is not copied. */
   next: bigint
 } {
+  const { fs, dir } = partition
+  const logStartOffset =
+    rootStateOf(partition)?.logStartOffset ?? fs.mounts?.remotePartOf(dir)?.logStartOffset ?? 0n
   const all = segmentBases(fs, dir)
   const bases = segment === undefined ? all : [segment]
   const [base = 0n] = bases

@@ -54,8 +54,10 @@ export function redactSource(
   for (const partition of partitions) source.losses.check(partition)
   // A redacted copy is meant to have the damage of its source.
   source.losses.tolerate()
-  return copyEach(partitions, { path, flag: '--output' }, signal, (partition, to) =>
-    walkToEnd(redactPartition(partition, to, redaction), { signal }),
+  const named = partitions.map((folder) => ({ ...folder, folder }))
+  const onNote = (text: string): void => source.note(text)
+  return copyEach(named, { path, flag: '--output' }, { signal, onNote }, (_, listed, to) =>
+    walkToEnd(redactPartition(listed, to, redaction), { signal }),
   )
 }
 

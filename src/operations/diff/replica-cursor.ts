@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import type { CorruptBatchError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
-import { batchFrom, type FileSystem, hasLiveWriter } from '../../storage/index.ts'
+import { batchFrom, hasLiveWriter } from '../../storage/index.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import { rootStateOf, type PartitionPath } from '../../sources/locate/resolve-path.ts'
 
@@ -25,7 +25,6 @@ export class ReplicaCursor {
   /** As the log directory has checkpointed it, or 0. */
   readonly logStartOffset: bigint
   readonly #walker: PartitionWalk
-  readonly #fs: FileSystem
   readonly #partition: PartitionPath
   readonly #onDamage: OnDamage
   /** Undefined at the end. It is valid until the cursor advances. */
@@ -33,12 +32,11 @@ export class ReplicaCursor {
   place: BatchPlace | undefined
   bytesPassed = 0
 
-  constructor(fs: FileSystem, partition: PartitionPath, onDamage: OnDamage) {
-    this.#fs = fs
+  constructor(partition: PartitionPath, onDamage: OnDamage) {
     this.#partition = partition
     this.#onDamage = onDamage
     this.logStartOffset = rootStateOf(partition)?.logStartOffset ?? 0n
-    this.#walker = new PartitionWalk(readOnlyContext(fs, partition.dir), {
+    this.#walker = new PartitionWalk(readOnlyContext(partition.fs, partition.dir), {
       read: 'whole',
       startOffset: this.logStartOffset,
     })
@@ -76,9 +74,9 @@ export class ReplicaCursor {
 
   /** An incomplete end of a log that is being written is not damage. */
   #tail({ file = '', position = 0, message }: CorruptBatchError): void {
-    const { dir, root } = this.#partition
-    if (hasLiveWriter(this.#fs, dir, root)) return
-    const bytes = (this.#fs.stat(file)?.size ?? position) - position
+    const { fs, dir, root } = this.#partition
+    if (hasLiveWriter(fs, dir, root)) return
+    const bytes = (fs.stat(file)?.size ?? position) - position
     this.#onDamage({ file: basename(file), position, bytes, message })
   }
 

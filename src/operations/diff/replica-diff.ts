@@ -1,5 +1,4 @@
 import type { Batch } from '../../records/batch.ts'
-import type { FileSystem } from '../../storage/index.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { type BatchPlace, type OnDamage, ReplicaCursor } from './replica-cursor.ts'
 
@@ -72,13 +71,12 @@ export const MAX_DAMAGE = 1000
  * passed.
  */
 export function* diffReplicas(
-  fs: FileSystem,
   replicaA: PartitionPath,
   replicaB: PartitionPath,
 ): Generator<number, ReplicaDiff, void> {
   const damage = new DamageList()
-  const a = new ReplicaCursor(fs, replicaA, damage.of('a'))
-  const b = new ReplicaCursor(fs, replicaB, damage.of('b'))
+  const a = new ReplicaCursor(replicaA, damage.of('a'))
+  const b = new ReplicaCursor(replicaB, damage.of('b'))
   const comparison = new Comparison(a, b)
   yield* walkReplicas([a, b], (lastOffset) => comparison.step(lastOffset))
   const compared = comparison.result()

@@ -1,6 +1,5 @@
 import { highest } from '../../base/collections/highest.ts'
-import type { Batch } from '../../records/batch.ts'
-import { NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
+import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { type EpochEntry, offsetOfFileName, segmentBases, SwapView } from '../../storage/index.ts'
 import { type Absence as MissingRange, reasonOf } from '../../sources/locate/absence.ts'
@@ -56,7 +55,7 @@ export class ReplicaLog extends ReplicaCursor {
 
   constructor({ path: partition, lastEpoch }: Replica) {
     const passed: { damage?: DamagedBytes | undefined } = {}
-    super(partition.fs, partition, (damage) => (passed.damage ??= damage))
+    super(partition, (damage) => (passed.damage ??= damage))
     const { dir } = partition
     const fs = SwapView.over(partition.fs, dir)
     const bases = segmentBases(fs, dir)

@@ -2,14 +2,19 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   currentPartitions,
   type DataRootPath,
+  logBytesOf,
   needLog,
   type PartitionPath,
   type ResolvedPath,
 } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { countedAfter, type OperationOptions, walkToEnd } from '../../sources/operation.ts'
-import { logBytesIn } from '../summary/log-bytes.ts'
 import { diffReplicas, type PartitionDiff, type ReplicaDiff } from './replica-diff.ts'
+import {
+  type ListedPartition,
+  PartitionDeletedError,
+  walkOnListings,
+} from '../../sources/locate/live-partition.ts'
 
 /** The replicas of a partition in two log directories. */
 interface ReplicaPair {
@@ -48,14 +53,19 @@ export async function diffOf(
       continue
     }
     try {
-      const walk = countedAfter(done, diffReplicas(source.fs, pair.a, pair.b))
-      const diff = await walkToEnd(walk, { ...options, totalBytes })
+      const walk = walkOnListings(
+        [pair.a, pair.b],
+        (listed) => diffReplicas(...(listed as [ListedPartition, ListedPartition])),
+        ({ damage }) => damage[0]?.message,
+      )
+      const diff = await walkToEnd(countedAfter(done, walk), { ...options, totalBytes })
       for (const each of [pair.a, pair.b]) source.losses.check(each)
       if (!areRoots) return diff
       partitions.push({ partition, ...diff })
     } catch (error) {
       if (!areRoots) throw error
-      failures.push({ partition, error })
+      if (error instanceof PartitionDeletedError) source.note(error.message)
+      else failures.push({ partition, error })
     }
     done += bytesOf(pair)
   }
@@ -63,10 +73,7 @@ export async function diffOf(
 }
 
 function bytesOf({ a, b }: Pick<ReplicaPair, 'a' | 'b'>): number {
-  return [a, b].reduce(
-    (sum, each) => sum + (each === undefined ? 0 : logBytesIn(each.dir, each.fs)),
-    0,
-  )
+  return [a, b].reduce((sum, each) => sum + (each === undefined ? 0 : logBytesOf(each)), 0)
 }
 
 function replicaAt(found: ResolvedPath): PartitionPath {

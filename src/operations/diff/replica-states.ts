@@ -10,6 +10,7 @@ import { isChosen, requireChosen, Source, type TopicChoice } from '../../sources
 import { countedAfter, type OperationOptions, walkToEnd } from '../../sources/operation.ts'
 import { type Loss, replicaLosses, type ReplicaVerdict } from './replica-losses.ts'
 import type { RootDiff } from './replica-pairs.ts'
+import { PartitionDeletedError, walkOnListings } from '../../sources/locate/live-partition.ts'
 
 export interface ReplicaState extends Omit<ReplicaVerdict, 'state'> {
   /** Null if the `meta.properties` of its log directory cannot be read. */
@@ -72,7 +73,8 @@ export async function clusterDiffOf(
       const states = await walkToEnd(walk, { ...options, totalBytes })
       if (states.replicas.length > 0) partitions.push(states)
     } catch (error) {
-      failures.push({ partition: each.name, error })
+      if (error instanceof PartitionDeletedError) source.note(error.message)
+      else failures.push({ partition: each.name, error })
     }
     done += bytesOf(each)
   }
@@ -184,7 +186,12 @@ function* statesOf(
 ): Generator<number, PartitionStates, void> {
   const { best } = found
   const compared = found.replicas.filter(isCompared)
-  const losses = yield* replicaLosses(compared)
+  const losses = yield* walkOnListings(
+    compared.map(({ path }) => path),
+    (listed) =>
+      replicaLosses(compared.map((each, at) => ({ ...each, path: listed[at] ?? each.path }))),
+    ({ verdicts }) => verdicts.flatMap(({ damage }) => damage)[0]?.message,
+  )
   const { assigned, missing, unnamed } = placementOf(found, cluster)
   const present = found.replicas.map((replica): ReplicaState => {
     const {

@@ -16,6 +16,7 @@ import { segmentIndexes } from './index-entries.ts'
 import { dumpLog } from './log.ts'
 import { segmentFiles } from '../../sources/locate/segment-files.ts'
 import type { DumpKind, DumpTarget } from '../../sources/locate/file-target.ts'
+import type { Batch } from '../../records/batch.ts'
 
 /** The topic whose records a file holds: snapshots of KRaft hold metadata, for others the directory decides. */
 export function topicOf(target: DumpTarget): string {
@@ -29,6 +30,10 @@ export interface FileDumpOptions extends DumpFormatOptions {
   readonly asKafka: boolean
   readonly skipDamaged: boolean
   readonly maxBytes?: number | undefined
+  /** See `LogDumpOptions`. */
+  readonly fromOffset?: bigint | undefined
+  /** Is called after each intact batch that was printed. */
+  readonly onBatch?: ((batch: Batch) => void) | undefined
   /** Another process is appending to the log: an incomplete last batch is not damage. */
   readonly isBeingWritten: boolean
   /** Compare the entries of an index with the log beside it, if there is one, as Kafka's tool does. */
@@ -94,6 +99,7 @@ function* dumpBatches(
     unproven: deep && skipDamaged && !asKafka,
     isBeingWritten,
     maxBytes,
+    fromOffset: options.fromOffset,
   })
   let count = 0
   for (const item of items) {
@@ -109,6 +115,7 @@ function* dumpBatches(
     count++
     try {
       for (const piece of format.batch(item, target, options)) yield text(piece)
+      if (item.valid) options.onBatch?.(item.batch)
     } catch (error) {
       if (!isDataError(error)) throw error
       if (skipDamaged && !asKafka) {

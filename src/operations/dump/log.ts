@@ -22,6 +22,8 @@ import { unprovenBatches } from '../../sources/scan/unproven-batches.ts'
 export interface LogDumpOptions {
   /** Batches that lie within the first `maxBytes` bytes; all by default. */
   readonly maxBytes?: number | undefined
+  /** Intact batches that end below it are left out. */
+  readonly fromOffset?: bigint | undefined
   /** Batches come with all their bytes, so that their records can be read. */
   readonly whole: boolean
   /** Continue after damage, at the next batch whose checksum is right. */
@@ -120,6 +122,7 @@ export function* dumpLog(
         continue
       }
       const { batch } = event
+      if (kind === 'batch' && batch.lastOffset < (options.fromOffset ?? batch.lastOffset)) continue
       const codec = codecProblem(batch)
       if (codec === undefined && (kind === 'batch' || showInvalid)) {
         const needsAll = options.whole || (batch instanceof LegacyBatch && batch.isCompressed)

@@ -1,16 +1,14 @@
 import { resolve } from 'node:path'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { KafkatsError, NotAPartitionError } from '../../base/errors.ts'
-import { needLog, type PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { logBytesOf, needLog, type PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { byTopicAndNumber, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import type { OpenedSource } from '../../sources/mount/open-source.ts'
 import { type OperationOptions, walkToEnd } from '../../sources/operation.ts'
-import { logBytesIn } from '../summary/log-bytes.ts'
 import { groupsOf, type GroupsOfRoot, groupsReading } from '../summary/groups.ts'
 import { infoOf, type PathInfo } from '../summary/info.ts'
 import { inspectOffsets, type OffsetsLookup } from '../summary/offsets.ts'
 import {
-  addRate,
   mergeRate,
   newRate,
   type RateStats,
@@ -25,6 +23,7 @@ import { partitionPicture, type PartitionPicture } from './partition.ts'
 import { lastSamples } from './samples.ts'
 import { WatchedLog } from './watched-log.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { PartitionDeletedError, walkOnListing } from '../../sources/locate/live-partition.ts'
 
 /** Of a log directory this many partitions are drawn: first those with something wrong, then the largest. */
 const MAX_PICTURES = 30
@@ -94,12 +93,8 @@ export async function collectReport(source: OpenedSource, options: ReportOptions
     const walk = topicsOf(source.chosenNode(), {
       count: true,
       internal: true,
-      onRecords: (topic, timestamp, records) => addRate(rateOf(topic), timestamp, records),
-      knownCount: ({ dir, topic }, logStartOffset) => {
-        const count = watched.get(dir)?.countFrom(logStartOffset)
-        if (count !== undefined) mergeRate(rateOf(topic), count.rate)
-        return count
-      },
+      onRate: (topic, rate) => mergeRate(rateOf(topic), rate),
+      knownCount: ({ dir }, logStartOffset) => watched.get(dir)?.countFrom(logStartOffset),
     })
     const counted = await run('Counting', (progress) =>
       walkToEnd(walk, { ...progress, totalBytes: verified.bytes }),
@@ -117,9 +112,15 @@ export async function collectReport(source: OpenedSource, options: ReportOptions
   }
   const chosen = toDraw(all, found)
   const partitions: PartitionPicture[] = []
-  for (const partition of chosen)
-    partitions.push(await draw(partition, watched.get(partition.dir), found, options))
-  const partitionsLeftOut = all.length - chosen.length
+  for (const partition of chosen) {
+    try {
+      partitions.push(await draw(partition, watched.get(partition.dir), found, options))
+    } catch (error) {
+      if (!(error instanceof PartitionDeletedError && source.isList)) throw error
+      source.note(error.message)
+    }
+  }
+  const partitionsLeftOut = all.length - partitions.length
   for (const error of [...errors, ...partitions.flatMap((each) => each.errors)])
     source.shownError(error)
   const madeAt = now
@@ -149,11 +150,21 @@ async function draw(
   found: FindingList,
   { samples, run }: ReportOptions,
 ): Promise<PartitionPicture> {
-  const walk = partitionPicture(partition.fs, partition, {
-    findings: found.findings,
-    watched: watched?.picture,
-    plainEnd: watched?.plainEnd,
-  })
+  let known = watched
+  const walk = walkOnListing(
+    partition,
+    (listed) => {
+      const options = {
+        findings: found.findings,
+        watched: known?.picture,
+        plainEnd: known?.plainEnd,
+      }
+      // What `verify` has seen is outdated if the walk is repeated.
+      known = undefined
+      return partitionPicture(listed.fs, listed, options)
+    },
+    ({ errors }) => errors[0]?.message,
+  )
   const picture = await run(`Drawing ${partition.name}`, (progress) => walkToEnd(walk, progress))
   const counts = found.of(partition.name)
   try {
@@ -173,7 +184,7 @@ function toDraw(partitions: readonly PartitionPath[], found: FindingList): Parti
     .map((partition) => {
       const { fatal, error, warning } = found.of(partition.name)
       const isWrong = fatal + error + warning > 0
-      const bytes = logBytesIn(partition.dir, partition.fs)
+      const bytes = logBytesOf(partition)
       return {
         partition,
         rank: isWrong ? 2 : isKafkasOwn(partition.topic) ? 0 : 1,

@@ -4,7 +4,7 @@ import type { Batch } from '../../records/batch.ts'
 import { type PartitionPath, rootStateOf } from '../../sources/locate/resolve-path.ts'
 import type { LogWalk } from '../../sources/scan/log-walk.ts'
 import { RecordCount, TimeSpan } from '../summary/record-count.ts'
-import { addRate, newRate, type RateSums } from '../summary/stats-rate.ts'
+import { addRate, newRate } from '../summary/stats-rate.ts'
 import type { KnownCount } from '../summary/topics.ts'
 import type { PartitionWatcher } from '../verify/watcher.ts'
 import { PictureSums } from './picture-sums.ts'
@@ -62,7 +62,7 @@ export class WatchedLog implements PartitionWatcher {
   }
 
   /** Undefined if records below `logStartOffset` were counted. */
-  countFrom(logStartOffset: bigint): (KnownCount & { readonly rate: RateSums }) | undefined {
+  countFrom(logStartOffset: bigint): KnownCount | undefined {
     if (this.#state !== 'complete' || logStartOffset > this.#logStartOffset) return undefined
     return { records: this.#count?.records ?? 0, span: this.#span, rate: this.#rate }
   }

@@ -13,12 +13,22 @@ import { rootStateOf, type PartitionPath } from '../../sources/locate/resolve-pa
 import { RecordReader } from '../../sources/read/record-reader.ts'
 import type { EarlyEnd } from '../../sources/scan/segment-walk.ts'
 import { findSegmentEnd } from '../../sources/scan/segment-end.ts'
+import {
+  type ListedPartition,
+  onListing,
+  PartitionDeletedError,
+  requireSegment,
+} from '../../sources/locate/live-partition.ts'
+import { deletedNote, removedNote } from '../../sources/read/change-notes.ts'
+import { highest } from '../../base/collections/highest.ts'
 
 /** A byte range of a file. */
 export interface StreamRange {
   readonly path: string
   readonly position: number
   readonly length: number
+  /** Its first batch holds this offset, or follows it. */
+  readonly offset: bigint
 }
 
 /** The bytes to stream of a partition, decided before the first of them is sent. */
@@ -37,6 +47,8 @@ export interface StreamPlan {
   readonly bytes: number
   /** What ends the stream: damage, or an incomplete last batch, which is not damage while a process writes. */
   readonly end?: EarlyEnd
+  /** Plans what is left from a range on, if a broker has changed its file; undefined if an error has another cause. */
+  readonly replan?: (range: StreamRange, sentBytes: number) => StreamPlan | undefined
 }
 
 export interface StreamSelection {
@@ -45,6 +57,8 @@ export interface StreamSelection {
   readonly maxBytes?: number | undefined
   /** Base offset of the one segment to send. */
   readonly segment?: bigint | undefined
+  /** Takes what a broker has removed before it was sent. */
+  readonly onNote?: ((text: string) => void) | undefined
 }
 
 /**
@@ -54,15 +68,54 @@ export interface StreamSelection {
  * Throws NotAPartitionError for a directory without segments, OffsetOutOfRangeError for a start outside log start .. log end.
  */
 export function planStream(partition: PartitionPath, selection: StreamSelection = {}): StreamPlan {
-  const { segment, maxBytes } = selection
+  return planOnListing(partition, selection, (reader) => startOffset(reader, selection.offset))
+}
+
+function planOnListing(
+  partition: PartitionPath,
+  selection: StreamSelection,
+  startIn: (reader: RecordReader) => bigint,
+): StreamPlan {
+  const { maxBytes, onNote } = selection
+  const planned = (listed: ListedPartition): StreamPlan => ({
+    ...planOnce(listed, selection, startIn),
+    replan: ({ offset: from }, sentBytes) => {
+      if (!listed.fs.isOutdated) return undefined
+      const rest = { ...selection, maxBytes: maxBytes && maxBytes - sentBytes }
+      const plan = planOnListing({ ...listed, fs: listed.fs.current }, rest, (reader) =>
+        reader.nearest(from),
+      )
+      const note =
+        plan.offset > from
+          ? deletedNote(listed, { from, to: plan.offset })
+          : removedNote(listed, from)
+      onNote?.(note.text)
+      return plan.offset < from ? { ...plan, ranges: [], bytes: 0 } : plan
+    },
+  })
+  try {
+    return onListing(partition, planned, ({ end }) => end?.error.message)
+  } catch (error) {
+    if (!(error instanceof PartitionDeletedError)) throw error
+    onNote?.(error.message)
+    return { fs: partition.fs, offset: 0n, firstOffset: 0n, logEndOffset: 0n, ranges: [], bytes: 0 }
+  }
+}
+
+function planOnce(
+  partition: ListedPartition,
+  { segment, maxBytes }: StreamSelection,
+  startIn: (reader: RecordReader) => bigint,
+): StreamPlan {
   const { fs, dir } = partition
+  requireSegment(partition, segment)
   const reader = new RecordReader(dir, {
     fs,
     logStartOffset: rootStateOf(partition)?.logStartOffset,
     segment,
   })
   const { logEndOffset } = reader
-  const offset = startOffset(reader, selection.offset)
+  const offset = startIn(reader)
   const context = readOnlyContext(fs, dir)
   const nothing = { fs, offset, firstOffset: offset, logEndOffset, ranges: [], bytes: 0 }
   const start = firstBatch(context, offset, segment)
@@ -85,7 +138,8 @@ export function planStream(partition: PartitionPath, selection: StreamSelection 
     const position = base === start.segment ? start.position : 0
     const valid = validEnd(context, base, base === bases.at(-1))
     const length = Math.max(Math.min(valid.position - position, limit - bytes), 0)
-    if (length > 0) ranges.push({ path: valid.path, position, length })
+    if (length > 0)
+      ranges.push({ path: valid.path, position, length, offset: highest(base, offset) })
     bytes += length
     // Nothing after the limit belongs to the stream.
     if (bytes >= limit) {

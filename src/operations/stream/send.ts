@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ConnectionLostError, InvalidArgumentError } from '../../base/errors.ts'
 import {
   canSendfile,
-  type FileSystem,
+  type OpenFile,
   SENDFILE_FROM_BYTES,
   transfer,
   type TransferMethod,
@@ -90,7 +90,7 @@ export async function sendTo(
 }
 
 /**
- * Sends what was planned, one file open at a time. Rejects as `transfer` does, and with StorageIoError if a segment is gone.
+ * Sends what was planned, one file open at a time. Rejects as `transfer` does, also if a segment is truncated while it is sent.
  * The target stays open.
  */
 export async function sendPlan(
@@ -106,8 +106,10 @@ export async function sendPlan(
   const startedAt = performance.now()
   let bytes = 0
   const pace = { pieceBytes: FIRST_PIECE_BYTES }
-  for (const range of plan.ranges) {
-    for (const sent of sendRange(plan.fs, range, to, method, pace)) {
+  let segments = 0
+  for (const range of openRanges(plan)) {
+    segments++
+    for (const sent of sendRange(range, to, method, pace)) {
       const before = performance.now()
       bytes += await sent
       adapt(pace, performance.now() - before)
@@ -122,7 +124,7 @@ export async function sendPlan(
     method: method === 'sendfile' ? 'sendfile' : 'copy',
     firstOffset: plan.firstOffset,
     logEndOffset: plan.logEndOffset,
-    segments: plan.ranges.length,
+    segments,
   }
 }
 
@@ -152,27 +154,49 @@ function adapt(pace: { pieceBytes: number }, tookMs: number): void {
   else if (tookMs > LONG_MS) pace.pieceBytes = Math.max(pace.pieceBytes / 2, MIN_PIECE_BYTES)
 }
 
+type OpenRange = StreamRange & { readonly file: OpenFile }
+
+/** Each file is open until the next one is asked for. The rest is planned again if a broker has changed one. */
+function* openRanges(first: StreamPlan): Generator<OpenRange, void, void> {
+  let plan = first
+  let sentBytes = 0
+  for (let at = 0, range = plan.ranges[0]; range !== undefined; range = plan.ranges[at]) {
+    let file: OpenFile
+    try {
+      file = plan.fs.open(range.path, 'read')
+    } catch (error) {
+      const rest = plan.replan?.(range, sentBytes)
+      if (rest === undefined) throw error
+      ;[plan, at, sentBytes] = [rest, 0, 0]
+      continue
+    }
+    try {
+      yield { ...range, file }
+      // A listed file throws here if it was truncated while it was sent.
+      file.size()
+    } finally {
+      file.close()
+    }
+    sentBytes += range.length
+    at++
+  }
+}
+
 /** The pieces of a range; each begins when the one before it is done. */
 function* sendRange(
-  fs: FileSystem,
-  { path, position, length }: StreamRange,
+  { file, position, length }: OpenRange,
   to: Writable,
   method: TransferMethod,
   pace: { readonly pieceBytes: number },
 ): Generator<Promise<number>, void, void> {
-  const file = fs.open(path, 'read')
-  try {
-    for (let done = 0; done < length;) {
-      const part = {
-        file,
-        position: position + done,
-        length: Math.min(pace.pieceBytes, length - done),
-      }
-      done += part.length
-      yield transfer({ to, parts: [part], method }).then(({ bytesSent }) => bytesSent)
+  for (let done = 0; done < length;) {
+    const part = {
+      file,
+      position: position + done,
+      length: Math.min(pace.pieceBytes, length - done),
     }
-  } finally {
-    file.close()
+    done += part.length
+    yield transfer({ to, parts: [part], method }).then(({ bytesSent }) => bytesSent)
   }
 }
 

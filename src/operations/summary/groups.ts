@@ -25,6 +25,11 @@ import { withoutRecords, type WithoutRecords } from './unread.ts'
 import { livePartitions, type NodePaths } from '../../sources/locate/nodes.ts'
 import { absenceNotes } from '../../internal-topics/placement/notes.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
+import {
+  type FaultOf,
+  onListing,
+  PartitionDeletedError,
+} from '../../sources/locate/live-partition.ts'
 
 const SHARE_STATE_TOPIC = '__share_group_state'
 /** Kafka's default of `offsets.retention.minutes`. */
@@ -225,13 +230,23 @@ export function* replayGroupTopics(
   const doubts: string[] = []
   let doneBytes = 0
   for (const each of partitions.filter(keepsGroups)) {
-    attempt(errors, () => {
-      for (const batch of decidedBatches(each, errors, (text) => doubts.push(text))) {
-        if (each.topic === OFFSETS_TOPIC) replay.add(each.partition, batch)
-        else shareState.add(batch)
-        doneBytes += batch.sizeInBytes
-      }
-    })
+    // Replaying a partition again leaves the last value of each key, as the first time would have.
+    const replayOnce = (listed: PartitionPath): { errors: KafkatsError[]; doubts: string[] } => {
+      const found = { errors: [] as KafkatsError[], doubts: [] as string[] }
+      attempt(found.errors, () => {
+        for (const batch of decidedBatches(listed, found.errors, (text) =>
+          found.doubts.push(text),
+        )) {
+          if (each.topic === OFFSETS_TOPIC) replay.add(each.partition, batch)
+          else shareState.add(batch)
+          doneBytes += batch.sizeInBytes
+        }
+      })
+      return found
+    }
+    const found = attempt(errors, () => onListing(each, replayOnce, (it) => it.errors[0]?.message))
+    for (const error of found?.errors ?? []) errors.push(error)
+    for (const text of found?.doubts ?? []) doubts.push(text)
     yield doneBytes
   }
   return { replay, shareState, doubts }
@@ -248,11 +263,20 @@ class LogEnds {
   readonly #errors: KafkatsError[]
   readonly #offsetsAt: OffsetsLookup
   readonly #endOf = memoized((path: PartitionPath) => {
-    const { result, damage, sound } = attempt(this.#errors, () => this.#offsetsAt(path)) ?? {}
+    const { result, damage, sound, absence } =
+      this.#ask(
+        path,
+        (listed) => {
+          const found = this.#offsetsAt(listed)
+          const { missing, logEndOffset } = found.sound ?? {}
+          return {
+            ...found,
+            absence: ifReadable(() => (missing ?? new MissingOffsets(listed)).atEnd(logEndOffset)),
+          }
+        },
+        (found) => found.damage?.message,
+      ) ?? {}
     if (damage !== undefined) this.#errors.push(damage)
-    const absence = ifReadable(() =>
-      (sound?.missing ?? new MissingOffsets(path)).atEnd(sound?.logEndOffset),
-    )
     return { offsets: result, absence, lastPlainOffset: sound?.lastPlainOffset }
   })
 
@@ -287,7 +311,19 @@ class LogEnds {
     if (plain !== undefined && from <= plain && plain < to) return null
     if (from < (remoteOffsetsOf(path.node, path.dir)?.localLogStartOffset ?? from)) return null
     const range = { startOffset: from, endOffset: to }
-    return attempt(this.#errors, () => withoutRecords(path, range)) ?? null
+    return this.#ask(path, (listed) => withoutRecords(listed, range)) ?? null
+  }
+
+  /** Undefined after an error, and for a partition that was deleted meanwhile, whose lag is simply unknown. */
+  #ask<T>(
+    path: PartitionPath,
+    work: (listed: PartitionPath) => T,
+    faultOf?: FaultOf<T>,
+  ): T | undefined {
+    const errors: KafkatsError[] = []
+    const result = attempt(errors, () => onListing(path, work, faultOf))
+    this.#errors.push(...errors.filter((error) => !(error instanceof PartitionDeletedError)))
+    return result
   }
 }
 

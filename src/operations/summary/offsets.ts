@@ -7,6 +7,8 @@ import {
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { type Inspected, inspectToEnd } from './inspect.ts'
 import { openSoundLog } from './sound-log.ts'
+import { searchTime, type TimeSearch } from '../../sources/scan/time-search.ts'
+import { readOnlyContext } from '../../sources/scan/partition-walk.ts'
 
 /** The record that a time leads to. */
 export interface FoundOffset {
@@ -42,6 +44,8 @@ export type OffsetsLookup = (partition: PartitionPath) => InspectedOffsets
 export interface InspectedOffsets extends Inspected<PartitionOffsets> {
   /** See {@link hasUnreadStart}. */
   readonly isUnread: boolean
+  /** See `TimeSearch`. */
+  readonly gaps?: TimeSearch['gaps'] | undefined
 }
 
 /**
@@ -62,11 +66,38 @@ export function inspectOffsets(
     const result = { logStartOffset, highWatermark, lastStableOffset: highWatermark, logEndOffset }
     return { result, isUnread: false, sound }
   }
-  const { result, damage } = inspectToEnd(partition, (log) => ({
-    isUnread: hasUnreadStart(log),
-    result: offsetsOf(log, timestamp),
-  }))
-  return { ...result, damage, sound }
+  const { result, damage } = inspectToEnd(partition, (log) => {
+    const offsets = offsetsOf(log, timestamp)
+    return { isUnread: hasUnreadStart(log), ...checkedByLog(log, offsets, timestamp) }
+  })
+  return { ...result, damage: result.damage ?? damage, sound }
+}
+
+/** The engine believes indexes and headers, as Kafka does. A search that checks them finds damage, and corrects what a wrong index did. */
+export function checkedByLog(
+  log: Log,
+  result: PartitionOffsets,
+  timestamp: bigint | undefined,
+): Pick<InspectedOffsets, 'result' | 'damage' | 'gaps'> {
+  const { fs, dir, logStartOffset: startOffset, segments } = log
+  const search = (time: bigint): TimeSearch =>
+    searchTime(readOnlyContext(fs, dir), time, { startOffset })
+  if (result.found === undefined || timestamp === undefined) return { result }
+  if (timestamp === MAX_TIMESTAMP)
+    return { result, damage: search(result.found?.timestamp ?? 0n).damage?.error }
+  if (timestamp < 0n) return { result }
+  const { found, gaps, damage } = search(timestamp)
+  // Kafka looks only in the first segment that reaches the time. Those records may lie below the log start, or have no time.
+  const first = segments.find(({ largestTimestamp }) => largestTimestamp >= timestamp)
+  const isKafkasEnd =
+    result.found === null &&
+    first !== undefined &&
+    (first.baseOffset < startOffset || first.maxTimestamp < 0n)
+  const answer =
+    found === undefined || isKafkasEnd
+      ? null
+      : { timestamp: found.timestamp, offset: found.offset, leaderEpoch: found.leaderEpoch }
+  return { result: { ...result, found: answer }, damage: damage?.error, gaps }
 }
 
 /** The offsets of a log, and the one for a time: milliseconds, or one of {@link NAMED_TIMES}. */

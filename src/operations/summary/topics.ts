@@ -8,7 +8,7 @@ import { type PartitionPath, sideFilesOf } from '../../sources/locate/resolve-pa
 import { livePartitions, type NodePaths } from '../../sources/locate/nodes.ts'
 import { placementNotes } from '../../internal-topics/placement/notes.ts'
 import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
-import type { MissingOffsets, SegmentEnds } from '../../sources/locate/missing-offsets.ts'
+import { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
 import type { LossReport } from '../../sources/locate/loss-report.ts'
 import { isChosen, type Source } from '../../sources/locate/source.ts'
 import {
@@ -20,6 +20,10 @@ import {
 import { walkSegment } from '../../sources/scan/segment-walk.ts'
 import { RecordCount, TimeSpan } from './record-count.ts'
 import { openSoundLog } from './sound-log.ts'
+import { unlessDeleted, walkOnListing } from '../../sources/locate/live-partition.ts'
+import type { Absence } from '../../sources/locate/absence.ts'
+import { addRate, newRate, type RateSums } from './stats-rate.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
 
 export interface TopicSummary {
   readonly topic: string
@@ -100,37 +104,36 @@ export async function listTopics(
 export interface KnownCount {
   readonly records: number
   readonly span: TimeSpan
+  /** By the greatest time of each batch. */
+  readonly rate: RateSums | undefined
 }
 
-interface Totals {
-  records: bigint
-  bytes: number
-  segments: number
-  readonly span: TimeSpan
-  leaderEpoch: number
-  /** The base offset of the first segment, by partition directory. */
-  readonly firstBases: Map<string, bigint | undefined>
+/** What one partition adds to the row of its topic. */
+interface PartitionSums extends KnownCount, Pick<PartitionPath, 'node' | 'dir'> {
+  readonly bytes: number
+  readonly segments: number
+  readonly leaderEpoch: number
+  readonly firstBase: bigint | undefined
+  readonly errors: readonly KafkatsError[]
+  readonly absences: readonly Absence[]
 }
 
-/**
- * A row for each topic with partitions in the log directories of a node, by name. Yields how many bytes of logs it has passed.
- * @param options.count reads the headers of all batches to count records; otherwise logs are only opened
- * @param options.internal lists the topics that Kafka keeps for itself too
- * @param options.onRecords is called with the greatest time of each batch that is counted, and how many records count
- * @param options.knownCount is asked once for each partition, which is not walked if there is one
- */
+interface CountOptions {
+  /** Reads the headers of all batches to count records; otherwise logs are only opened. */
+  readonly count: boolean
+  /** Lists the topics that Kafka keeps for itself too. */
+  readonly internal: boolean
+  readonly losses?: LossReport
+  /** A partition is not walked if there is one. */
+  readonly knownCount?: (partition: PartitionPath, logStartOffset: bigint) => KnownCount | undefined
+  /** Takes the records over time of each partition that is counted. */
+  readonly onRate?: (topic: string, rate: RateSums) => void
+}
+
+/** A row for each topic with partitions in the log directories of a node, by name. Yields how many bytes of logs it has passed. */
 export function* topicsOf(
   named: NodePaths,
-  options: {
-    readonly count: boolean
-    readonly internal: boolean
-    readonly losses?: LossReport
-    readonly knownCount?: (
-      partition: PartitionPath,
-      logStartOffset: bigint,
-    ) => KnownCount | undefined
-    readonly onRecords?: (topic: string, timestamp: bigint, records: number) => void
-  },
+  options: CountOptions,
 ): Generator<number, TopicsOfRoot, void> {
   const { found, error } = named.node.metadata
   const errors = error === undefined ? [] : [error]
@@ -147,44 +150,37 @@ export function* topicsOf(
   }
   const topics: TopicSummary[] = []
   let done = 0
-  const { count, onRecords } = options
+  const notes = [...placementNotes(named.node)]
   for (const [topic, partitions] of byTopic) {
-    const onBatch = (timestamp: bigint, records: number): void => {
-      onRecords?.(topic, timestamp, records)
-    }
-    const totals: Totals = {
-      records: 0n,
-      bytes: 0,
-      segments: 0,
-      span: new TimeSpan(),
-      leaderEpoch: -1,
-      firstBases: new Map(),
-    }
+    const all: PartitionSums[] = []
+    const left: PartitionPath[] = []
     for (const partition of partitions) {
       try {
-        const log = openToCount(partition)
-        totals.firstBases.set(partition.dir, log.segments[0]?.baseOffset)
-        try {
-          const known = options.knownCount?.(partition, log.logStartOffset)
-          if (known !== undefined) addKnownCount(totals, known)
-          const ends = yield* countedAfter(
-            done,
-            addPartition(totals, log, { count: count && known === undefined, onBatch, errors }),
-          )
-          if (count)
-            options.losses?.check(partition, (missing) => missing.within({}, ends), log.missing)
-          done += bytesOf(log)
-        } finally {
-          log.close()
-        }
+        const walk = walkOnListing(
+          partition,
+          (listed) => sumsOf(listed, options),
+          (sums) => sums.errors[0]?.message,
+        )
+        const sums = yield* countedAfter(
+          done,
+          unlessDeleted(walk, (text) => notes.push(text)),
+        )
+        if (sums === undefined) continue
+        all.push(sums)
+        errors.push(...sums.errors)
+        options.losses?.add(partition, sums.absences)
+        if (sums.rate !== undefined) options.onRate?.(topic, sums.rate)
+        done += sums.bytes
       } catch (problem) {
         if (!(problem instanceof KafkatsError)) throw problem
         errors.push(problem)
       }
+      left.push(partition)
     }
-    topics.push(summaryOf(topic, partitions, totals, { image: found?.image, ...options }))
+    if (left.length > 0)
+      topics.push(summaryOf(topic, left, all, { image: found?.image, ...options }))
   }
-  return { topics, errors, leftOut: leftOut.size, notes: placementNotes(named.node) }
+  return { topics, errors, leftOut: leftOut.size, notes }
 }
 
 interface CountedLog extends Pick<Log, 'segments' | 'logStartOffset' | 'close'> {
@@ -199,59 +195,59 @@ function openToCount(partition: PartitionPath): CountedLog {
   return log === undefined ? openToInspect(partition) : { ...log, leaderEpochs: { latestEpoch } }
 }
 
-function bytesOf({ segments }: CountedLog): number {
-  return segments.reduce((sum, { size }) => sum + size, 0)
-}
-
-type OnBatch = (timestamp: bigint, records: number) => void
-
-function* addPartition(
-  totals: Totals,
-  log: CountedLog,
-  {
-    count,
-    onBatch,
-    errors,
-  }: { readonly count: boolean; readonly onBatch: OnBatch; readonly errors: KafkatsError[] },
-): Generator<number, SegmentEnds, void> {
-  const ends = new Map<bigint, bigint>()
-  totals.bytes += bytesOf(log)
-  totals.segments += log.segments.length
-  totals.leaderEpoch = Math.max(totals.leaderEpoch, log.leaderEpochs.latestEpoch ?? -1)
-  if (!count) return ends
-  const counted = new RecordCount(log.logStartOffset, totals.span)
-  const { segments } = log
-  let bytes = 0
-  for (const segment of segments) {
-    const isFollowed = (): boolean => segment !== segments.at(-1)
-    let lastOffset = segment.baseOffset - 1n
-    const walk = walkSegment(
-      segment.file,
-      { read: 'headers', end: segment.size, isFollowed },
-      (at) => {
-        lastOffset = at.batch.lastOffset
-        const records = counted.add(at.batch, at)
-        if (records > 0) onBatch(at.batch.maxTimestamp, records)
-      },
-    )
-    const end = yield* countedAfter(bytes, walk)
-    if (end?.kind === 'damage') errors.push(end.error)
-    else ends.set(segment.baseOffset, lastOffset + 1n)
-    yield (bytes += segment.size)
+function* sumsOf(
+  partition: PartitionPath,
+  options: CountOptions,
+): Generator<number, PartitionSums, void> {
+  const log = openToCount(partition)
+  try {
+    const { segments, logStartOffset } = log
+    const known = options.knownCount?.(partition, logStartOffset)
+    const span = new TimeSpan()
+    const rate = options.onRate && newRate()
+    const counted = new RecordCount(logStartOffset, span)
+    const errors: KafkatsError[] = []
+    const ends = new Map<bigint, bigint>()
+    let bytes = 0
+    for (const segment of options.count && known === undefined ? segments : []) {
+      const isFollowed = (): boolean => segment !== segments.at(-1)
+      let lastOffset = segment.baseOffset - 1n
+      const walk = walkSegment(
+        segment.file,
+        { read: 'headers', end: segment.size, isFollowed },
+        (at) => {
+          lastOffset = at.batch.lastOffset
+          const records = counted.add(at.batch, at)
+          if (rate !== undefined && records > 0) addRate(rate, at.batch.maxTimestamp, records)
+        },
+      )
+      const end = yield* countedAfter(bytes, walk)
+      if (end?.kind === 'damage') errors.push(end.error)
+      else ends.set(segment.baseOffset, lastOffset + 1n)
+      yield (bytes += segment.size)
+    }
+    const isJudged = options.count && options.losses !== undefined
+    const judge = (): Absence[] => (log.missing ?? new MissingOffsets(partition)).within({}, ends)
+    return {
+      ...(known ?? { records: counted.records, span, rate }),
+      dir: partition.dir,
+      node: partition.node,
+      bytes: segments.reduce((sum, { size }) => sum + size, 0),
+      segments: segments.length,
+      leaderEpoch: log.leaderEpochs.latestEpoch ?? -1,
+      firstBase: segments[0]?.baseOffset,
+      errors,
+      absences: (isJudged ? ifReadable(judge) : undefined) ?? [],
+    }
+  } finally {
+    log.close()
   }
-  totals.records += BigInt(counted.records)
-  return ends
-}
-
-function addKnownCount(totals: Totals, { records, span }: KnownCount): void {
-  totals.records += BigInt(records)
-  for (const timestamp of [span.first, span.last]) totals.span.add(timestamp ?? -1n)
 }
 
 function summaryOf(
   topic: string,
   partitions: readonly PartitionPath[],
-  totals: Totals,
+  all: readonly PartitionSums[],
   context: {
     readonly image: MetadataImage | undefined
     readonly count: boolean
@@ -259,9 +255,14 @@ function summaryOf(
 ): TopicSummary {
   const { image, count } = context
   const known = image?.topics.get(topic)
-  const remote = partitions.flatMap(
-    ({ node, dir }) => remoteOffsetsOf(node, dir, totals.firstBases.get(dir)) ?? [],
+  const remote = all.flatMap(
+    ({ node, dir, firstBase }) => remoteOffsetsOf(node, dir, firstBase) ?? [],
   )
+  const total = (name: 'records' | 'bytes' | 'segments'): number =>
+    all.reduce((sum, each) => sum + each[name], 0)
+  const span = new TimeSpan()
+  for (const each of all)
+    for (const time of [each.span.first, each.span.last]) span.add(time ?? -1n)
   const remoteOffsets = remote.reduce(
     (sum, it) => sum + it.localLogStartOffset - it.logStartOffset,
     0n,
@@ -272,12 +273,12 @@ function summaryOf(
     internal: isKafkasOwn(topic),
     partitions: partitions.length,
     partitionsOfCluster: known?.partitions.length ?? null,
-    records: count ? totals.records : null,
-    bytes: totals.bytes,
-    segments: totals.segments,
-    firstTimestamp: totals.span.first,
-    lastTimestamp: totals.span.last,
-    leaderEpoch: totals.leaderEpoch,
+    records: count ? BigInt(total('records')) : null,
+    bytes: total('bytes'),
+    segments: total('segments'),
+    firstTimestamp: span.first,
+    lastTimestamp: span.last,
+    leaderEpoch: all.reduce((most, each) => Math.max(most, each.leaderEpoch), -1),
     ...((remote.length > 0 || isTiered(image?.topicConfigs.get(topic))) && { remoteOffsets }),
     settings: image === undefined ? null : differingSettings(image.topicConfigs.get(topic)),
   }

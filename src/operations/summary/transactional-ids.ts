@@ -5,6 +5,7 @@ import type { KafkatsError } from '../../base/errors.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { intactBatches } from '../../sources/locate/intact-batches.ts'
+import { onListing } from '../../sources/locate/live-partition.ts'
 
 export const TRANSACTIONS_TOPIC = '__transaction_state'
 
@@ -28,6 +29,10 @@ export interface TransactionalId {
  * coordinator does.
  */
 export function transactionalIdsOf(partition: PartitionPath): readonly TransactionalId[] {
+  return onListing(partition, readIds)
+}
+
+function readIds(partition: PartitionPath): readonly TransactionalId[] {
   const found = new Map<string, TransactionLogValue>()
   const errors: KafkatsError[] = []
   for (const batch of intactBatches(partition, errors)) {

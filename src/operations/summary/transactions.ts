@@ -23,6 +23,7 @@ import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { join } from 'node:path'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { unlisted } from '../../sources/scan/partition-listing.ts'
 
 export interface OpenTransaction {
   readonly producerId: bigint
@@ -144,7 +145,7 @@ export class TransactionSums {
   overview(): Omit<TransactionOverview, 'tornTail' | 'gaps'> {
     const [partition, state] = [this.#partition, this.#state]
     const { lastStableOffset, holder = heldBy(this.#unreplicated) } = state
-    const views = coordinatorViews(this.#fs, partition, state.open)
+    const views = coordinatorViews(unlisted(this.#fs), partition, state.open)
     const markers =
       state.open.length === 0 ? undefined : inspectLog(partition, (log) => markersOf(log, state))
     const open = state.open.map((each) => {

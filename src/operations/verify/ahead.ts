@@ -1,4 +1,4 @@
-import type { UnprovenFinding } from '../../sources/finding.ts'
+import { isAtLeast, type UnprovenFinding } from '../../sources/finding.ts'
 import type { ChunkPlan } from '../../sources/parallel/chunks.ts'
 import type { PartitionReport, PartitionTask, SegmentsAhead } from './partition.ts'
 
@@ -6,6 +6,16 @@ import type { PartitionReport, PartitionTask, SegmentsAhead } from './partition.
 export interface PartitionOutcome {
   readonly report: PartitionReport
   readonly findings: readonly UnprovenFinding[]
+}
+
+/** Where a walk has found something wrong; undefined if nowhere. */
+export function faultOf({ findings }: PartitionOutcome): string | undefined {
+  const wrong = findings
+    .map(({ finding }) => finding)
+    .filter(({ severity }) => isAtLeast(severity, 'warning'))
+  return wrong.length === 0
+    ? undefined
+    : wrong.map(({ code, file, position }) => `${code} ${file} ${position}`).join()
 }
 
 /** What other threads know before the walk gets there. */
@@ -30,5 +40,5 @@ export type VerifyAnswer =
   | { readonly kind: 'partition'; readonly outcome: PartitionOutcome }
   /** There is no chunk left. */
   | { readonly kind: 'chunks' }
-  /** It threw: doing the same in place throws the same. */
+  /** It threw, or a broker has changed the partition. The walk then does the same in place. */
   | { readonly kind: 'failed' }

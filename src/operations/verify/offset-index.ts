@@ -21,7 +21,7 @@ export class OffsetIndexCheck implements LogVisitor {
   readonly entries: IndexEntries
   readonly #baseOffset: bigint
   readonly #logSize: number
-  readonly #reporter: FindingReporter
+  readonly #reporter: Pick<FindingReporter, 'report'>
   #next: Entry | undefined
   #read = 0
   #lastPosition = 0
@@ -36,7 +36,7 @@ export class OffsetIndexCheck implements LogVisitor {
     options: {
       readonly baseOffset: bigint
       readonly logSize: number
-      readonly reporter: FindingReporter
+      readonly reporter: Pick<FindingReporter, 'report'>
     },
   ) {
     this.entries = entries

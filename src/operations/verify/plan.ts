@@ -1,15 +1,9 @@
+import { join } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
-import {
-  type FileSystem,
-  isPermissionDenied,
-  LOG_SUFFIX,
-  offsetOfFileName,
-  osErrorCode,
-} from '../../storage/index.ts'
+import { type FileSystem, LOG_SUFFIX, offsetOfFileName } from '../../storage/index.ts'
 import { FindingReporter } from '../../sources/finding.ts'
 import type { PartitionUnit } from './ahead.ts'
 import { CHUNK_BYTES, planChunks, type ChunkPlan } from '../../sources/parallel/chunks.ts'
-import { listPartition, type PartitionFiles } from './folder.ts'
 import type { PartitionInRoot } from './partition.ts'
 import {
   type PartitionPath,
@@ -55,7 +49,7 @@ export interface VerifyPlan {
  */
 export function planUnits(
   fileSystem: FileSystem,
-  paths: readonly string[],
+  paths: readonly (string | ResolvedPath)[],
   options: PlanOptions,
 ): VerifyPlan {
   const { deep, threads, chunkBytes = CHUNK_BYTES } = options
@@ -106,7 +100,10 @@ function partitionsOf(fileSystem: FileSystem, target: ResolvedPath): PlannedPart
 }
 
 /** Bytes of the logs that `verify` would read. */
-export function bytesToVerify(fileSystem: FileSystem, paths: readonly string[]): number {
+export function bytesToVerify(
+  fileSystem: FileSystem,
+  paths: readonly (string | ResolvedPath)[],
+): number {
   const partitions = resolveEach(paths, fileSystem).flatMap((each) =>
     partitionsOf(fileSystem, each),
   )
@@ -115,24 +112,12 @@ export function bytesToVerify(fileSystem: FileSystem, paths: readonly string[]):
 
 function planned(
   fileSystem: FileSystem,
-  { shown: dir, name }: PartitionPath,
+  { shown: dir, name, logNames }: PartitionPath,
   root: string | undefined,
 ): PlannedPartition {
-  const logs = segmentsOf(fileSystem, dir).map(({ log, baseOffset }) =>
-    plannedLog(fileSystem, log, baseOffset),
-  )
+  const logs = logNames.map((log) => plannedLog(fileSystem, join(dir, log), offsetOfFileName(log)))
   const bytes = logs.reduce((sum, { size }) => sum + size, 0)
   return { dir, name, root, logs, bytes, isFile: false }
-}
-
-/** None if the partition was just deleted, or may not be read. */
-function segmentsOf(fileSystem: FileSystem, dir: string): PartitionFiles['segments'] {
-  try {
-    return listPartition(fileSystem, dir, silent()).segments
-  } catch (error) {
-    if (osErrorCode(error) !== 'ENOENT' && !isPermissionDenied(error)) throw error
-    return []
-  }
 }
 
 function plannedLog(

@@ -1,4 +1,4 @@
-import { basename, dirname, join, resolve, sep } from 'node:path'
+import { dirname, join, resolve, sep } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
 import { NotAPartitionError } from '../../base/errors.ts'
 import {
@@ -8,7 +8,6 @@ import {
   META_PROPERTIES_NAME,
   offsetOfFileName,
   type OpenFile,
-  osErrorCode,
   parseFileName,
   parsePartitionFolder,
 } from '../../storage/index.ts'
@@ -22,16 +21,18 @@ import {
   type UnprovenFinding,
   withTrueHint,
 } from '../../sources/finding.ts'
-import type { VerifyAhead } from './ahead.ts'
+import { faultOf, type PartitionOutcome, type VerifyAhead } from './ahead.ts'
 import type { PartitionWatcher } from './watcher.ts'
 import { checkLog } from './log.ts'
 import { reportLosses } from './losses.ts'
 import { verifyPartition, type PartitionReport } from './partition.ts'
 import {
+  type DataRootPath,
   type FilePath,
-  resolveEach,
   type PartitionPath,
+  partitionPath,
   type ResolvedPath,
+  resolveEach,
 } from '../../sources/locate/resolve-path.ts'
 import { HeaderCheck } from '../../sources/scan/header-check.ts'
 import { ROOT_FILE_NAMES, RootFiles } from './root.ts'
@@ -53,6 +54,13 @@ import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { groupBy } from '../../base/collections/group-by.ts'
+import {
+  type ListedPartition,
+  PartitionDeletedError,
+  unlessDeleted,
+  walkOnListing,
+} from '../../sources/locate/live-partition.ts'
+import { countedAfter } from '../../sources/operation.ts'
 
 /** What was checked, without partitions that are being deleted. */
 export interface VerifyTotals {
@@ -89,13 +97,13 @@ export interface VerifyOptions {
  * @throws NotAPartitionError for a path that is none of these, StorageIoError if it cannot be read
  */
 export function* verify(
-  paths: readonly string[],
+  paths: readonly (string | ResolvedPath)[],
   options: VerifyOptions,
 ): Generator<number, VerifyTotals, void> {
   const targets = resolveEach(paths, options.fileSystem)
   const roots = targets.flatMap(({ kind, shown }) => (kind === 'data-root' ? [shown] : []))
   const run = new VerifyRun(options, options.nodes ?? [roots])
-  for (const target of targets) yield* run.target(target)
+  for (const target of targets) yield* run.target(target, targets.length === 1)
   run.compareRoots()
   return run.totals
 }
@@ -137,8 +145,10 @@ export function startProblems(
   return findings.filter(({ severity, code }) => severity === 'fatal' && code !== 'K6-format')
 }
 
-/** So often a partition is checked of which a broker deletes segments meanwhile. */
-const MAX_ATTEMPTS = 5
+/** A partition that was checked, where it was then. */
+interface Walked extends PartitionOutcome {
+  readonly partition: PartitionPath
+}
 
 class VerifyRun {
   readonly #options: VerifyOptions
@@ -167,13 +177,20 @@ class VerifyRun {
     return { ...this.#totals }
   }
 
-  *target(target: ResolvedPath): Generator<number, void, void> {
-    if (target.kind === 'data-root') yield* this.#root(target.shown)
-    else if (target.kind === 'partition') yield* this.#partition(target)
+  /** @param isOnly there is no verdict if it is deleted meanwhile */
+  *target(target: ResolvedPath, isOnly: boolean): Generator<number, void, void> {
+    if (target.kind === 'data-root') yield* this.#root(target)
+    else if (target.kind === 'partition') yield* this.#partition(target, isOnly)
     else yield* this.#file(target)
   }
 
-  *#root(dir: string): Generator<number, void, void> {
+  *#root({
+    shown: dir,
+    dir: absolute,
+    partitions,
+    node,
+  }: DataRootPath): Generator<number, void, void> {
+    const resolved = new Map(partitions.map((each) => [each.name, each]))
     const root = new RootFiles(
       this.#options.fileSystem,
       dir,
@@ -188,7 +205,13 @@ class VerifyRun {
       const path = join(dir, name)
       let report: PartitionReport | undefined
       try {
-        report = yield* this.#walk(path, root)
+        const partition =
+          resolved.get(name) ??
+          partitionPath(this.#options.fileSystem, join(absolute, name), path, node)
+        // A partition that is moved meanwhile is checked with its other log directory.
+        report = (yield* unlessDeleted(
+          this.#walk({ ...partition, shown: path, root: undefined }, () => root),
+        ))?.report
       } catch (error) {
         if (!isPermissionDenied(error)) throw error
         reportUnreadable(this.#reporter, path, error)
@@ -221,13 +244,13 @@ class VerifyRun {
     checkClusterFiles(fileSystem, files, reporter)
   }
 
-  *#partition(partition: PartitionPath): Generator<number, void, void> {
+  *#partition(named: PartitionPath, isOnly: boolean): Generator<number, void, void> {
+    const walk = this.#walk(named, (listed) => this.#around(listed.root))
+    const walked = yield* isOnly ? walk : unlessDeleted(walk)
+    if (walked === undefined) return
+    const { partition, report } = walked
     const { shown } = partition
     const root = this.#around(partition.root)
-    const report = yield* this.#walk(shown, root)
-    if (report === undefined) {
-      throw new NotAPartitionError(`${shown} was deleted while it was checked`, { file: shown })
-    }
     this.#count(report)
     reportMacOsFiles(this.#reporter, shown, report.macOsFiles)
     root?.check(report)
@@ -243,64 +266,51 @@ class VerifyRun {
     this.#totals.records += records
   }
 
-  /** Undefined if the partition was deleted meanwhile. */
+  /** Throws PartitionDeletedError. */
   *#walk(
-    dir: string,
-    root: RootFiles | undefined,
-  ): Generator<number, PartitionReport | undefined, void> {
-    const report = (yield* this.#takeFromAhead(dir)) ?? (yield* this.#verify(dir, root))
-    if (report === undefined) return undefined
+    named: PartitionPath,
+    rootOf: (partition: PartitionPath) => RootFiles | undefined,
+  ): Generator<number, Walked, void> {
+    const walked = (yield* this.#takeFromAhead(named)) ?? (yield* this.#verify(named, rootOf))
+    const { partition, report, findings } = walked
+    const { fs, shown: dir } = partition
+    const root = rootOf(partition)
+    this.#pass(findings, report.instead)
     this.#doneBytes += report.logBytes
     this.#compareTopicId(dir, report)
-    const { fileSystem: fs, layouts } = this.#options
-    const node = root?.layoutFor(report.partition, layouts?.get(resolve(root.dir)))
+    const node = root?.layoutFor(report.partition, this.#options.layouts?.get(resolve(root.dir)))
     reportLosses({ fs, dir, node }, report, this.#reporter)
-    return report
+    return walked
   }
 
   /** Another thread's result for the partition; undefined if it is to be done here. */
-  *#takeFromAhead(dir: string): Generator<number, PartitionReport | undefined, void> {
+  *#takeFromAhead(partition: PartitionPath): Generator<number, Walked | undefined, void> {
     const { ahead } = this.#options
-    let outcome = ahead?.partition(dir)
-    for (; outcome === 'pending'; outcome = ahead?.partition(dir)) yield this.#doneBytes
-    if (outcome === undefined) return undefined
-    this.#pass(outcome.findings, outcome.report.instead)
-    // A partition ends with it here, too.
-    this.#reporter.flush()
-    return outcome.report
+    let outcome = ahead?.partition(partition.shown)
+    for (; outcome === 'pending'; outcome = ahead?.partition(partition.shown)) yield this.#doneBytes
+    return outcome && { ...outcome, partition }
   }
 
-  /** A running broker deletes segments and partitions. If that happens here, the partition is checked as it is then. */
+  /** If a running broker changes the partition meanwhile, it is checked as it is then. */
   *#verify(
-    dir: string,
-    root: RootFiles | undefined,
-  ): Generator<number, PartitionReport | undefined, void> {
-    const { fileSystem, deep, load, ahead } = this.#options
-    const task = { dir, deep, load, root: root?.of(basename(resolve(dir))) }
-    for (let attempt = 1; ; attempt++) {
-      let findings: UnprovenFinding[] = []
-      let instead: Instead = {}
+    named: PartitionPath,
+    rootOf: (partition: PartitionPath) => RootFiles | undefined,
+  ): Generator<number, Walked, void> {
+    const { deep, load, ahead, watch } = this.#options
+    let findings: UnprovenFinding[] = []
+    function* once(partition: ListedPartition): Generator<number, Walked, void> {
+      const { fs, shown: dir, name } = partition
+      const task = { dir, deep, load, root: rootOf(partition)?.of(name) }
+      findings = []
       const reporter = new FindingReporter((finding, remedy) => findings.push({ finding, remedy }))
-      try {
-        const walk = verifyPartition(fileSystem, task, reporter, ahead, this.#options.watch?.(dir))
-        for (let step = walk.next(); ; step = walk.next()) {
-          if (step.done === true) {
-            ;({ instead } = step.value)
-            if (fileSystem.exists(dir)) return step.value
-            findings = []
-            return undefined
-          }
-          yield this.#doneBytes + step.value
-        }
-      } catch (error) {
-        if (osErrorCode(error) !== 'ENOENT') throw error
-        const isDeleted = !fileSystem.exists(dir)
-        if (!isDeleted && attempt === MAX_ATTEMPTS) throw error
-        findings = []
-        if (isDeleted) return undefined
-      } finally {
-        this.#pass(findings, instead)
-      }
+      const report = yield* verifyPartition(fs, task, reporter, ahead, watch?.(dir))
+      return { partition, report, findings }
+    }
+    try {
+      return yield* countedAfter(this.#doneBytes, walkOnListing(named, once, faultOf))
+    } catch (error) {
+      if (!(error instanceof PartitionDeletedError)) this.#pass(findings, {})
+      throw error
     }
   }
 
@@ -446,10 +456,10 @@ class VerifyRun {
     // No broker starts on a directory of copied partitions, so those may repeat the partitions of another.
     const groups = groupBy(disks, (root) => (isOneBroker && root.isBrokers ? 'broker' : root))
     for (const roots of groups.values()) {
-      checkTwins(
-        roots.flatMap(({ replicas }) => replicas),
-        this.#reporter,
-      )
+      // A broker may have moved a partition to a log directory that was checked later.
+      const isThere = (dir: string): boolean =>
+        roots.length === 1 || this.#options.fileSystem.exists(dir)
+      checkTwins(roots.flatMap(({ replicas }) => replicas).filter(isThere), this.#reporter)
     }
     const brokers = disks.filter((root) => root.isBrokers)
     for (const roots of isOneBroker ? [brokers] : brokers.map((root) => [root])) {

@@ -1,5 +1,8 @@
+import { dirname, resolve } from 'node:path'
 import {
+  dataRootOf,
   type FileSystem,
+  hasLiveWriter,
   OFFSET_INDEX_ENTRY_BYTES,
   type OpenFile,
   TIME_INDEX_ENTRY_BYTES,
@@ -16,6 +19,7 @@ import type { PassedMarker } from './replay.ts'
 import { TimeIndexCheck } from './time-index.ts'
 import { TxnIndexCheck } from './txn-index.ts'
 import type { PartitionWatcher } from './watcher.ts'
+import { memoized } from '../../base/collections/memoized.ts'
 
 /** One segment as a unit of work: its context is plain data. */
 export interface SegmentTask {
@@ -68,7 +72,7 @@ export function* verifySegment(
     }
   }
   try {
-    return yield* walk(open, task, follower, reporter)
+    return yield* walk(fileSystem, open, task, follower, reporter)
   } catch (error) {
     reportUnreadable(reporter, task.files.log, error)
     return undefined
@@ -78,6 +82,7 @@ export function* verifySegment(
 }
 
 function* walk(
+  fileSystem: FileSystem,
   open: (path: string, isThere: boolean) => OpenFile | undefined,
   task: SegmentTask,
   follower: SegmentFollower,
@@ -98,9 +103,21 @@ function* walk(
   const logFile = open(files.log, true)
   if (logFile === undefined) return undefined
   const size = logFile.size()
+  const canBeLive = nextBaseOffset === undefined && !task.wasClosed
+  // Kafka truncates an index by lowering a count in memory. Until it trims the file, old entries may follow the used ones.
+  const mayBeStale = memoized(
+    (entries: IndexEntries) =>
+      canBeLive && entries.zeroSlots > 0 && isBeingWritten(fileSystem, files),
+  )
+  const reporterOf = (entries: IndexEntries): Pick<FindingReporter, 'report'> => ({
+    report: (...finding) => {
+      if (!mayBeStale(entries)) reporter.report(...finding)
+    },
+  })
   const offsetCheck =
-    offsets && new OffsetIndexCheck(offsets, { baseOffset, logSize: size, reporter })
-  const timeCheck = times && new TimeIndexCheck(times, { baseOffset, reporter })
+    offsets &&
+    new OffsetIndexCheck(offsets, { baseOffset, logSize: size, reporter: reporterOf(offsets) })
+  const timeCheck = times && new TimeIndexCheck(times, { baseOffset, reporter: reporterOf(times) })
   const txnCheck = new TxnIndexCheck({
     file: txnFile,
     path: files.txnIndex,
@@ -110,7 +127,6 @@ function* walk(
     reporter,
   })
   if (size > 0) reportMissing(files, task.mayLackTimeIndex, reporter)
-  const canBeLive = nextBaseOffset === undefined && !task.wasClosed
   const isPreallocated = [offsetCheck, timeCheck].map((check) =>
     check === undefined ? false : reportShape(check.entries, canBeLive, reporter),
   )
@@ -166,6 +182,11 @@ function* walk(
   txnCheck.end()
   reportAge(files.log, totals, reporter)
   return { ...totals, size }
+}
+
+function isBeingWritten(fs: FileSystem, { log }: SegmentFiles): boolean {
+  const dir = dirname(resolve(log))
+  return hasLiveWriter(fs, dir, dataRootOf(fs, dir))
 }
 
 const YEAR_MS = 365n * 86_400_000n

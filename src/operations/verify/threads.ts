@@ -43,7 +43,7 @@ export interface ThreadedVerifyOptions extends Pick<
  * @throws what `verify` throws, and Error if a thread ends before its work does
  */
 export async function* verifyInThreads(
-  paths: readonly string[],
+  paths: Parameters<typeof verify>[0],
   options: ThreadedVerifyOptions,
 ): AsyncGenerator<number, VerifyTotals, void> {
   const { deep, onFinding, threads, chunkBytes, nodes, layouts, watch } = options

@@ -17,7 +17,7 @@ interface Entry {
 export class TimeIndexCheck implements LogVisitor {
   readonly entries: IndexEntries
   readonly #baseOffset: bigint
-  readonly #reporter: FindingReporter
+  readonly #reporter: Pick<FindingReporter, 'report'>
   #next: Entry | undefined
   #read = 0
   #last: Entry | undefined
@@ -35,7 +35,7 @@ export class TimeIndexCheck implements LogVisitor {
     entries: IndexEntries,
     options: {
       readonly baseOffset: bigint
-      readonly reporter: FindingReporter
+      readonly reporter: Pick<FindingReporter, 'report'>
     },
   ) {
     this.entries = entries

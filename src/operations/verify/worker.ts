@@ -23,12 +23,17 @@ async function partition({ task }: PartitionUnit): Promise<void> {
   // Most of the program's code, which chunks do not need: a thread begins with them 20 ms earlier without it.
   const { FindingReporter } = await import('../../sources/finding.ts')
   const { verifyPartition } = await import('./partition.ts')
+  const { faultOf } = await import('./ahead.ts')
+  const { PartitionListing } = await import('../../sources/scan/partition-listing.ts')
+  const listing = new PartitionListing(diskFileSystem, task.dir)
   const findings: UnprovenFinding[] = []
   const reporter = new FindingReporter((finding, remedy) => findings.push({ finding, remedy }))
-  const walk = verifyPartition(diskFileSystem, task, reporter)
+  const walk = verifyPartition(listing, task, reporter)
   for (let step = walk.next(); ; step = walk.next()) {
     if (step.done === true) {
-      say({ kind: 'partition', outcome: { report: step.value, findings } })
+      const outcome = { report: step.value, findings }
+      const isOutdated = faultOf(outcome) === undefined ? listing.isOutdated : listing.hasChanged()
+      say(isOutdated ? { kind: 'failed' } : { kind: 'partition', outcome })
       return
     }
     say({ kind: 'progress', doneBytes: step.value })

@@ -1,4 +1,4 @@
-import type { IndexDump } from '../../operations/dump/source.ts'
+import type { IndexDump } from '../../operations/dump/source-indexes.ts'
 import type { IndexType, SegmentIndex } from '../../sources/locate/segment-index.ts'
 import { formatCount, plural } from '../format.ts'
 import { formatTime } from './text.ts'

@@ -13,7 +13,7 @@ import {
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
 } from '../../storage/index.ts'
-import { resolvePath, shownOn } from './resolve-path.ts'
+import { type FilePath, shownOn } from './resolve-path.ts'
 
 /** `properties` are files of names and values: `meta.properties`, `quorum-state`, `.kafka_cleanshutdown`. */
 export type DumpKind = PartitionFileKind | 'offset-checkpoint' | 'properties'
@@ -64,31 +64,18 @@ export function dumpTarget(path: string): DumpTarget | undefined {
   return kind === undefined ? undefined : { path, name, kind, baseOffset: offsetOfFileName(name) }
 }
 
-/**
- * The dumpable files that a path refers to: itself, those in a partition directory, or those of a log directory and
- * of its partition directories, in the order of their names.
- *
- * Throws NotAPartitionError for a path that is none of them, and for a file or a directory without anything to dump.
- */
-export function dumpTargets(fs: FileSystem, path: string): DumpTarget[] {
-  const found = resolvePath(path, fs)
-  if (found.kind === 'file') {
-    const target = dumpTarget(found.shown)
-    if (target !== undefined) return [target]
-    throw new NotAPartitionError(`${path} is not a file that can be dumped`, {
-      file: path,
-      hint: 'the name must end with .log, .index, .timeindex, .txnindex, .snapshot or .checkpoint, or be that of a checkpoint, partition.metadata, meta.properties or quorum-state',
-    })
-  }
-  const targets = filesIn(fs, found.shown)
-  if (found.kind === 'data-root') {
-    for (const { shown } of found.partitions) targets.push(...filesIn(fs, shown))
-  }
-  if (targets.length > 0) return targets
-  throw new NotAPartitionError(`${path} holds no file that can be dumped`, { file: path })
+/** Throws NotAPartitionError for a file that cannot be dumped. */
+export function needDumpTarget({ shown }: FilePath): DumpTarget {
+  const target = dumpTarget(shown)
+  if (target !== undefined) return target
+  throw new NotAPartitionError(`${shown} is not a file that can be dumped`, {
+    file: shown,
+    hint: 'the name must end with .log, .index, .timeindex, .txnindex, .snapshot or .checkpoint, or be that of a checkpoint, partition.metadata, meta.properties or quorum-state',
+  })
 }
 
-function filesIn(fs: FileSystem, folder: string): DumpTarget[] {
+/** The files of a directory that can be dumped, in the order of their names. */
+export function dumpTargetsIn(fs: FileSystem, folder: string): DumpTarget[] {
   return fs.list(folder).flatMap((name) => {
     const path = shownOn(fs, join(folder, name))
     const target = fs.stat(path)?.isFile === true ? dumpTarget(path) : undefined

@@ -25,6 +25,7 @@ import {
   type TimestampOffset,
 } from '../../storage/index.ts'
 import { knownEpochs } from '../scan/header-check.ts'
+import { unlisted } from '../scan/partition-listing.ts'
 
 /** A partition directory. */
 export interface LogPlace {
@@ -76,13 +77,17 @@ export class FormerLog {
   #largestBytes: number | undefined
   #last: { readonly base: bigint; readonly segment: FormerSegment } | undefined
 
-  /** @param checkpoints `last-read` takes them from the view that the node has, for a first look at each of thousands of partitions */
+  /** @param checkpoints `last-read` takes the view that the node has, and the listing if `fs` is one, for a first look at each partition */
   constructor(log: LogPlace, checkpoints: 'current' | 'last-read' = 'current') {
-    const { fs, dir, node = new NodeLayout([], { fs }), keptStartOffset } = log
+    const current = unlisted(log.fs)
+    const fs = checkpoints === 'current' ? current : log.fs
+    const { dir, node = new NodeLayout([], { fs: current }), keptStartOffset } = log
     const path = resolve(dir)
     const [root, name] = [dirname(path), basename(path)]
     const view =
-      checkpoints === 'current' || fs !== node.fs ? node.currentViewOf(root, fs) : node.viewOf(root)
+      checkpoints === 'current' || current !== node.fs
+        ? node.currentViewOf(root, current)
+        : node.viewOf(root)
     this.root = view.stateOf(name)
     this.cleanedTo =
       this.root && view.checkpoint(CLEANER_OFFSET_CHECKPOINT_NAME).get(checkpointedName(name))

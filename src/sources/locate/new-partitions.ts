@@ -69,6 +69,13 @@ export class NewPartitions {
     return staged
   }
 
+  /** One of them is not created after all. */
+  drop(dir: string): void {
+    const staged = this.#staged.get(resolve(dir))
+    if (staged !== undefined) tryRemoveTree(this.#fs, staged)
+    this.#staged.delete(resolve(dir))
+  }
+
   finish(): void {
     const fs = this.#fs
     for (const [path, staged] of this.#staged) {

@@ -2,6 +2,7 @@ import { CorruptBatchError } from '../../base/errors.ts'
 import { Log } from '../../storage/index.ts'
 import { rootStateOf, type PartitionPath } from './resolve-path.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
+import { onListing } from './live-partition.ts'
 
 interface InspectOptions {
   /** See `LogOptions`. Here it is true by default. */
@@ -34,9 +35,17 @@ export function openToInspect(
 
 /**
  * {@link openToInspect}, closed again when `work` is done. If the work meets damage in a segment that was not closed, it is repeated
- * on a log that ends there, as it will after recovery.
+ * on a log that ends there, as it will after recovery. It is also repeated if a broker changes the files.
  */
 export function inspectLog<T>(
+  partition: PartitionPath,
+  work: (log: Log) => T,
+  options?: InspectOptions,
+): T {
+  return onListing(partition, (listed) => inspectOnce(listed, work, options))
+}
+
+function inspectOnce<T>(
   partition: PartitionPath,
   work: (log: Log) => T,
   options?: InspectOptions,
@@ -47,7 +56,7 @@ export function inspectLog<T>(
   } catch (error) {
     if (!(error instanceof CorruptBatchError)) throw error
     if (log.segments.every(({ untrimmedEnd }) => untrimmedEnd === undefined)) throw error
-    return inspectLog(partition, work, { usesUntrimmedIndexes: false })
+    return inspectOnce(partition, work, { usesUntrimmedIndexes: false })
   } finally {
     log.close()
   }

@@ -8,6 +8,7 @@ import { readOnlyContext } from '../scan/partition-walk.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import { type PartitionPath, rootStateOf } from './resolve-path.ts'
 import { endOfSegmentAt } from '../scan/segment-end.ts'
+import { onListing } from './live-partition.ts'
 
 /** How far the log of a replica reaches. */
 export interface ReplicaExtent {
@@ -51,7 +52,7 @@ const NO_EXTENT: ReplicaExtent = {
 /** Reads the last batches of a replica. A log that cannot be opened counts as empty and damaged. */
 export function extentOf(partition: PartitionPath): ReplicaExtent {
   try {
-    return readExtent(partition)
+    return onListing(partition, readExtent, ({ end }) => (end === 'clean' ? undefined : end))
   } catch (error) {
     if (isDataError(error)) return NO_EXTENT
     throw error

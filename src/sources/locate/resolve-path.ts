@@ -27,6 +27,7 @@ import {
 } from '../../internal-topics/placement/node-layout.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { refuseRedpanda, refuseVolume } from './below.ts'
+import { logNamesIn, unlisted } from '../scan/partition-listing.ts'
 
 /** Nothing exists at the path in `file`. */
 export class MissingPathError extends NotAPartitionError {
@@ -50,8 +51,12 @@ export interface PartitionPath {
   readonly root: string | undefined
   /** What the metadata log says of that log directory; undefined like `root`. */
   readonly node: NodeLayout | undefined
-  /** It holds a `.log` file, or may hold one. A broker creates an empty log in a directory without one. */
+  /** It holds a `.log` file, or may hold one, or was just moved or deleted. A broker creates an empty log in a directory without one. */
   readonly hasLog: boolean
+  /** Its files with batches when it was first listed. Readers list it again. */
+  readonly logNames: readonly string[]
+  /** All paths of the command. A broker may move the partition into another log directory among them. */
+  readonly namedPaths: readonly string[]
   /** Why this user may not list the directory; undefined if that is allowed. */
   readonly denial: StorageIoError | undefined
   /** Replaces the checkpointed log start, because other replicas show that the records below it were deleted. */
@@ -99,11 +104,13 @@ const HINT =
  *
  * Throws NotAPartitionError for a path that does not exist or is none of the three.
  * @param nodes shared by all paths of a command
+ * @param namedPaths those paths
  */
 export function resolvePath(
   path: string,
   fs: FileSystem,
   nodes: NodeLookup = nodeLookup(fs),
+  namedPaths: readonly string[] = [],
 ): ResolvedPath {
   const found = follow(fs, path)
   if (found.isFile) {
@@ -113,7 +120,7 @@ export function resolvePath(
   const { absolute, shown } = found
   const names = fs.list(absolute)
   const partition = (): PartitionPath =>
-    partitionPath(fs, absolute, shown, nodes(dirname(absolute)))
+    partitionPath(fs, absolute, shown, nodes(dirname(absolute)), { names, namedPaths })
   if (names.some(isLogName)) return partition()
   const looksLikePartition = parsePartitionFolder(basename(absolute)) !== undefined
   const hasFiles = names.some((name) => parseFileName(name) !== undefined)
@@ -132,15 +139,23 @@ export function resolvePath(
   const node = nodes(absolute)
   const partitions = node
     .foldersIn(absolute)
-    .map((name) => partitionPath(fs, pathIn(absolute, name), pathIn(shown, name), node))
+    .map((name) =>
+      partitionPath(fs, pathIn(absolute, name), pathIn(shown, name), node, {
+        wasListed: true,
+        namedPaths,
+      }),
+    )
     .sort(byTopicAndNumber)
   return { kind: 'data-root', dir: absolute, shown, partitions, node }
 }
 
-/** {@link resolvePath} of several paths. Those in one log directory share what is read of it. */
-export function resolveEach(paths: readonly string[], fs: FileSystem): ResolvedPath[] {
+/** {@link resolvePath} of the paths that are not resolved yet. Those in one log directory share what is read of it. */
+export function resolveEach(
+  paths: readonly (string | ResolvedPath)[],
+  fs: FileSystem,
+): ResolvedPath[] {
   const nodes = nodeLookup(fs)
-  return paths.map((path) => resolvePath(path, fs, nodes))
+  return paths.map((path) => (typeof path === 'string' ? resolvePath(path, fs, nodes) : path))
 }
 
 /** A path, or a sentence that names paths, as the user would write them. */
@@ -162,9 +177,15 @@ export function rootStateOf(
   checkpoints: 'current' | 'last-read' = 'current',
 ): RootState | undefined {
   if (root === undefined) return undefined
-  const view = checkpoints === 'current' ? node?.currentViewOf(root, fs) : node?.viewOf(root)
+  const view =
+    checkpoints === 'current' ? node?.currentViewOf(root, unlisted(fs)) : node?.viewOf(root)
   const state = view?.stateOf(name)
   return state && { ...state, logStartOffset: keptStartOffset ?? state.logStartOffset }
+}
+
+/** Bytes of the logs that a partition had when it was first listed, and that are still there. */
+export function logBytesOf({ fs, dir, logNames }: PartitionPath): number {
+  return logNames.reduce((sum, name) => sum + (fs.stat(pathIn(dir, name))?.size ?? 0), 0)
 }
 
 /** The small files beside the log. In a log directory they are read once. */
@@ -270,6 +291,14 @@ function filePath(fs: FileSystem, { absolute, shown }: Found, nodes: NodeLookup)
   return { kind: 'file', path: absolute, shown, name, partition }
 }
 
+interface KnownOfPartition {
+  /** Of its files. */
+  readonly names?: readonly string[]
+  /** Its log directory has listed it. If it is gone by now, it has had a log, and readers find out where that is. */
+  readonly wasListed?: boolean
+  readonly namedPaths?: readonly string[]
+}
+
 /**
  * The partition at a path, whose directory need not exist. The directory is listed when `hasLog` or `denial` is first asked for,
  * so that a topic is chosen by names alone.
@@ -280,12 +309,17 @@ export function partitionPath(
   dir: string,
   shown: string,
   ofRoot: NodeLayout = new NodeLayout([dirname(dir)], { fs }),
+  { names, wasListed = false, namedPaths = [] }: KnownOfPartition = {},
 ): PartitionPath {
   const name = basename(dir)
   const folder = parsePartitionFolder(name)
   const parent = dirname(dir)
   const root = ofRoot.viewOf(parent).isDataRoot ? parent : undefined
-  let listed: Listed | undefined
+  let listed = names && listedIn(names)
+  const list = (): Listed => {
+    const found = listedIn(namesIn(fs, dir))
+    return wasListed && !found.hasLog && !fs.exists(dir) ? { ...found, hasLog: true } : found
+  }
   return {
     kind: 'partition',
     fs,
@@ -296,23 +330,24 @@ export function partitionPath(
     partition: folder?.partition ?? -1,
     root,
     node: root === undefined ? undefined : ofRoot,
+    namedPaths,
     get hasLog() {
-      return (listed ??= listedAt(fs, dir)).hasLog
+      return (listed ??= list()).hasLog
+    },
+    get logNames() {
+      return (listed ??= list()).logNames
     },
     get denial() {
-      return (listed ??= listedAt(fs, dir)).denial
+      return (listed ??= list()).denial
     },
   }
 }
 
-type Listed = Pick<PartitionPath, 'hasLog' | 'denial'>
+type Listed = Pick<PartitionPath, 'hasLog' | 'logNames' | 'denial'>
 
-function listedAt(fs: FileSystem, dir: string): Listed {
-  const names = namesIn(fs, dir)
-  return {
-    hasLog: mayHold(names, isLogName),
-    denial: names instanceof StorageIoError ? names : undefined,
-  }
+function listedIn(names: ReturnType<typeof namesIn>): Listed {
+  if (names instanceof StorageIoError) return { hasLog: true, logNames: [], denial: names }
+  return { hasLog: names.some(isLogName), logNames: logNamesIn(names), denial: undefined }
 }
 
 /** None in a directory that a broker has just deleted; the error if this user may not list it. */

@@ -99,7 +99,8 @@ function segmentByOffset(fs: FileSystem, path: string): SegmentFiles | undefined
   })
 }
 
-function segmentsIn(fs: FileSystem, folder: string): SegmentFiles[] {
+/** Also those that have only indexes. */
+export function segmentsIn(fs: FileSystem, folder: string): SegmentFiles[] {
   const view = SwapView.over(fs, folder)
   const bases = new Set<bigint>()
   for (const name of view.list(folder)) {

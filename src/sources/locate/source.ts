@@ -27,7 +27,6 @@ import {
   shownOn,
 } from './resolve-path.ts'
 import { LossReport, lostLogErrors } from './loss-report.ts'
-import type { SegmentEnds } from './missing-offsets.ts'
 import { ClusterPaths } from './cluster-paths.ts'
 import { groupByCluster, resolvePaths } from './clusters.ts'
 import {
@@ -39,6 +38,7 @@ import {
 } from './replica-notes.ts'
 import { type PartitionReplicas, takenPath } from './replicas.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { untilNoneMoves } from './live-partition.ts'
 
 const MAX_LISTED = 10
 
@@ -106,11 +106,11 @@ export class Source implements TopicChoice {
 
   /** What each path is, whatever topic is chosen. The log directories of a cluster take the place of their parent. */
   get named(): readonly ResolvedPath[] {
-    return (this.#named ??= resolvePaths(
-      this.paths,
-      this.fs,
-      (path, fs, nodes) =>
-        (this.#takesLost ? findGonePartition(path, fs) : undefined) ?? resolvePath(path, fs, nodes),
+    const resolveOne: typeof resolvePath = (path, fs, nodes) =>
+      (this.#takesLost ? findGonePartition(path, fs) : undefined) ??
+      resolvePath(path, fs, nodes, this.paths)
+    return (this.#named ??= untilNoneMoves(this.fs, () =>
+      resolvePaths(this.paths, this.fs, resolveOne),
     ))
   }
 
@@ -126,20 +126,25 @@ export class Source implements TopicChoice {
   }
 
   /** For those who work on files: with a topic, its partition directories take the place of a log directory. */
-  get chosenPaths(): readonly string[] {
-    if (this.topic === undefined)
-      return this.#hasCluster() ? this.named.map(({ shown }) => shown) : this.paths
-    return this.chosen.flatMap((found) =>
-      found.kind === 'data-root' ? found.partitions.map(({ shown }) => shown) : found.shown,
-    )
+  get chosenTargets(): readonly ResolvedPath[] {
+    if (this.topic === undefined) return this.named
+    return this.chosen.flatMap((found) => (found.kind === 'data-root' ? found.partitions : found))
   }
 
-  /** {@link chosenPaths} without the log directories of a cluster that have no log, such as that of a new broker. */
-  get logPaths(): readonly string[] {
-    if (this.topic !== undefined || !this.#hasCluster()) return this.chosenPaths
-    return this.named
-      .filter((found) => found.kind !== 'data-root' || withLogs(found).length > 0)
-      .map(({ shown }) => shown)
+  /** The paths of {@link chosenTargets}. Without a topic they need not be valid. */
+  get chosenPaths(): readonly string[] {
+    if (this.topic === undefined && !this.#hasCluster()) return this.paths
+    return this.chosenTargets.map(({ shown }) => shown)
+  }
+
+  /**
+   * {@link chosenTargets} without the log directories of a cluster that have no log, such as that of a new broker. If a path is not
+   * valid and no topic is chosen, all are left unresolved, for those who continue with the others.
+   */
+  get logTargets(): readonly (string | ResolvedPath)[] {
+    if (this.topic !== undefined) return this.chosenTargets
+    if (!this.#hasCluster()) return ifReadable(() => this.named) ?? this.paths
+    return this.named.filter((found) => found.kind !== 'data-root' || withLogs(found).length > 0)
   }
 
   /** The clusters of which the log directories of several nodes are named. */
@@ -346,15 +351,11 @@ export class Source implements TopicChoice {
     this.losses.errors.push(...lostLogErrors(this, isWanted))
   }
 
-  /**
-   * Adds what each chosen directory has lost to {@link losses}, for those who work on its files.
-   * @param ends what a walk has found out, by absolute directory
-   */
-  checkChosenLogs(ends?: ReadonlyMap<string, SegmentEnds>): void {
+  /** Adds what each chosen directory has lost to {@link losses}, for those who work on its files. */
+  checkChosenLogs(): void {
     const whole = this.chosen.filter(({ kind }) => kind !== 'file').flatMap(partitionsAt)
     this.checkLostLogs()
-    for (const each of whole)
-      this.losses.check(each, (missing) => missing.within({}, ends?.get(each.dir)))
+    for (const each of whole) this.losses.check(each)
   }
 
   /** Notes the log directories inside a mirror, for those who take everything else of it. */

@@ -7,7 +7,7 @@ import {
   snapshotFileName,
 } from '../../storage/index.ts'
 import type { Absence } from '../locate/absence.ts'
-import { FormerLog, type LogPlace } from '../locate/former-log.ts'
+import type { FormerLog, LogPlace } from '../locate/former-log.ts'
 import { MissingOffsets, type OffsetSpan } from '../locate/missing-offsets.ts'
 import type { OngoingTransaction } from '../scan/open-transactions.ts'
 import { ListedAborts } from './listed-aborts.ts'
@@ -34,7 +34,7 @@ export class TransactionEvidence {
 
   constructor(log: LogPlace) {
     this.missing = new MissingOffsets(log)
-    this.#former = new FormerLog(log)
+    this.#former = this.missing.former
   }
 
   get aborts(): ListedAborts {

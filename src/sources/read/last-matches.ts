@@ -1,5 +1,4 @@
 import { OffsetOutOfRangeError } from '../../base/errors.ts'
-import { SegmentsChanged } from '../../storage/index.ts'
 import { isDamage } from './damage.ts'
 import type { SourcePass } from './record-pass.ts'
 import type { RecordSource, SourceSelection } from './record-source.ts'
@@ -60,7 +59,7 @@ async function searchBackward(
       endOffset = startAt
     }
   } catch (error) {
-    if (error instanceof OffsetOutOfRangeError || error instanceof SegmentsChanged) return undefined
+    if (error instanceof OffsetOutOfRangeError) return undefined
     throw error
   }
   if (endOffset === selection.endOffset) return undefined

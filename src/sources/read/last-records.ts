@@ -93,10 +93,10 @@ function visitCounts(
   }
 }
 
-/** Offsets of a batch's records; none if it cannot be decoded, which reading reports. */
+/** Offsets of a batch's records; none if it is damaged, which reading reports. */
 function offsetsOf(batch: Batch): bigint[] {
   try {
-    return Array.from(batch.records(), ({ offset }) => offset)
+    return batch.isValid() ? Array.from(batch.records(), ({ offset }) => offset) : []
   } catch (error) {
     if (isDamage(error)) return []
     throw error

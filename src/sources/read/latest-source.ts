@@ -123,7 +123,7 @@ class LatestPass implements SourcePass {
     if (event === undefined || event.kind === 'passed') return event
     if (event.kind !== 'batch') {
       // What the first pass has reported is not reported again.
-      if (event.kind !== 'note' && !this.#choice.hasNotedDamage) return event
+      if (event.kind === 'note' ? event.isOfChange : !this.#choice.hasNotedDamage) return event
       return event.kind === 'tail' ? undefined : { kind: 'passed', bytes: 0 }
     }
     const { batch } = event

@@ -25,6 +25,8 @@ export interface Selection extends TimeRange {
   readonly control?: boolean | undefined
   /** After damage include a batch if only its header was false, and one value fits: see {@link PartitionWalkOptions}. */
   readonly corrects?: boolean | undefined
+  /** The reader will ask whether batches are committed. The pass then finds that out while it can still list the directory again. */
+  readonly asksCommitted?: boolean | undefined
   /** Reading may continue when the log has grown. */
   readonly follow?: boolean | undefined
   readonly maxDecompressedBytes?: number | undefined
@@ -72,8 +74,8 @@ export type ReadEvent =
   | { readonly kind: 'damage'; readonly error: KafkatsError }
   /** Offsets of the selection are proven to be lost. Reading continues. */
   | { readonly kind: 'lost'; readonly error: KafkatsError }
-  /** What happened to a log that is followed, or what may be missing from it. */
-  | { readonly kind: 'note'; readonly text: string }
+  /** What may be missing from a log, or with `isOfChange` what a broker has done to it during this pass. */
+  | { readonly kind: 'note'; readonly text: string; readonly isOfChange?: true }
 
 /** A walk over selected records, on the disk or in a cluster. */
 export interface SourcePass {
@@ -152,6 +154,11 @@ export class RecordPass {
     return this.#isDone
   }
 
+  /** All batches below this offset were passed. */
+  get nextOffset(): bigint {
+    return this.#walker.wantedOffset
+  }
+
   /** What comes next; undefined at the end, after which `follow` allows asking again after {@link refresh}. */
   next(): ReadEvent | undefined {
     while (!this.#isDone) {
@@ -173,7 +180,10 @@ export class RecordPass {
         return undefined
       }
       if (!this.#selects(batch)) continue
-      this.#hasShownTransaction ||= batch.isTransactional
+      if (batch.isTransactional && !this.#hasShownTransaction) {
+        this.#hasShownTransaction = true
+        if (this.#selection.asksCommitted === true) this.#isCommitted(batch)
+      }
       return {
         kind: 'batch',
         batch,

@@ -1,23 +1,21 @@
 import { join } from 'node:path'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import {
-  CorruptIndexError,
   CorruptSnapshotError,
+  NotAPartitionError,
   OffsetOutOfRangeError,
 } from '../../base/errors.ts'
 import {
   type FileSystem,
-  findOffsetByTimestamp,
   logFileName,
-  LogSegment,
   offsetOfFileName,
   parseFileName,
   readSnapshotFile,
   type RemotePart,
   RenamingFileSystem,
+  segmentBases,
   type SegmentContext,
   SNAPSHOT_SUFFIX,
-  segmentBases,
 } from '../../storage/index.ts'
 import type { LogPlace } from '../locate/former-log.ts'
 import type { ProducersAt } from '../outcomes/transaction-outcomes.ts'
@@ -28,13 +26,14 @@ import {
   readOnlyContext,
 } from '../scan/partition-walk.ts'
 import { backwardStarts, type ListedLog } from './backward-starts.ts'
-import { isDamage } from './damage.ts'
 import { IndexedAborts } from './indexed-aborts.ts'
 import { startOfLastRecords } from './last-records.ts'
 import { RecordPass, type Selection } from './record-pass.ts'
 import type { LogSearch, SearchThreads } from './search-threads.ts'
 import { TransactionView } from './transaction-view.ts'
 import { endOfSegmentAt } from '../scan/segment-end.ts'
+import { PartitionListing } from '../scan/partition-listing.ts'
+import { searchTime } from '../scan/time-search.ts'
 
 const NO_NAMES: FalseNames = new Map()
 
@@ -62,6 +61,8 @@ export class RecordReader {
   readonly logStartOffset: bigint
   readonly #context: SegmentContext
   readonly #options: RecordReaderOptions
+  /** Of all segments, also if only one is read. */
+  readonly #allBases: readonly bigint[]
   /** Base offset of the one segment to read. */
   readonly #segment: bigint | undefined
   #logEndOffset: bigint | undefined
@@ -69,15 +70,16 @@ export class RecordReader {
   /** Throws NotAPartitionError for a directory without segments. */
   constructor(dir: string, options: RecordReaderOptions) {
     this.dir = dir
-    this.#options = options
-    const context = readOnlyContext(options.fs, dir)
+    this.#options = { ...options, fs: PartitionListing.of(options.fs, dir) }
+    const context = readOnlyContext(this.#options.fs, dir)
     const names = options.corrects === true ? falseNames(context.fs, dir) : NO_NAMES
     this.#context = { ...context, fs: withRightNames(context.fs, dir, names) }
     this.#segment =
       options.segment === undefined ? undefined : (names.get(options.segment) ?? options.segment)
-    const walker = new PartitionWalk(this.#context, { read: 'headers', startOffset: 0n })
-    walker.close()
-    const first = this.#bases[0] ?? 0n
+    this.#allBases = segmentBases(this.#context.fs, dir)
+    if (this.#allBases.length === 0)
+      throw new NotAPartitionError(`${dir} holds no .log file`, { file: dir })
+    const first = this.firstBase
     const { logStartOffset = this.#remotePart?.logStartOffset ?? first } = options
     this.logStartOffset = logStartOffset > first ? logStartOffset : first
   }
@@ -87,38 +89,30 @@ export class RecordReader {
   }
 
   get #bases(): readonly bigint[] {
-    const bases = segmentBases(this.#context.fs, this.#context.dir)
-    const segment = this.#segment
-    return segment === undefined ? bases : bases.filter((base) => base === segment)
+    return this.#segment === undefined ? this.#allBases : [this.#segment]
+  }
+
+  /** Base offset of the first segment that is read. */
+  get firstBase(): bigint {
+    return this.#bases[0] ?? 0n
   }
 
   /** Base offset of the first segment that is not to be read. */
-  get #toSegment(): bigint | undefined {
+  get nextSegment(): bigint | undefined {
     const segment = this.#segment
     if (segment === undefined) return undefined
-    return segmentBases(this.#context.fs, this.#context.dir).find((base) => base > segment)
+    return this.#allBases.find((base) => base > segment)
   }
 
-  #walker(options: {
-    readonly read: 'whole' | 'headers'
-    readonly startOffset: bigint
-    readonly fromSegment?: bigint | undefined
-    readonly follow?: boolean | undefined
-    readonly corrects?: boolean | undefined
-    readonly passes?: PartitionWalkOptions['passes']
-  }): PartitionWalk {
-    const fromSegment = options.fromSegment ?? this.#segment
-    const toSegment = this.#toSegment
-    return new PartitionWalk(this.#context, {
-      read: options.read,
-      startOffset: options.startOffset,
-      ...(fromSegment !== undefined && { fromSegment }),
-      ...(toSegment !== undefined && { toSegment }),
-      follow: options.follow === true,
-      corrects: options.corrects === true && options.follow !== true,
-      passes: options.passes,
-      reportsGaps: true,
-    })
+  #rangeFrom(
+    startOffset: bigint,
+  ): Pick<PartitionWalkOptions, 'startOffset' | 'bases' | 'fromSegment' | 'toSegment'> {
+    return {
+      startOffset,
+      bases: this.#allBases,
+      fromSegment: this.#segment,
+      toSegment: this.nextSegment,
+    }
   }
 
   /** The offset after the last intact batch. */
@@ -157,45 +151,28 @@ export class RecordReader {
     return new RecordReader(this.dir, { ...this.#options, segment: undefined }).highWatermark
   }
 
-  /** Offset of the first record with this time or a later one; undefined if there is none. */
-  offsetForTimestamp(timestamp: bigint): bigint | undefined {
-    const { logStartOffset } = this
-    // Below it are the names of the engine for the start, the end and others.
-    if (timestamp < 0n) return logStartOffset
-    try {
-      for (const base of this.#bases) {
-        const segment = LogSegment.open({ ...this.#context, usesUntrimmedIndexes: true }, base)
-        try {
-          if (segment.largestTimestamp < timestamp) continue
-          const found = findOffsetByTimestamp(segment, timestamp, this.logStartOffset)
-          if (found !== undefined) return found.offset
-        } finally {
-          segment.closeHandles()
-        }
-      }
-      return undefined
-    } catch (error) {
-      if (!isDamage(error) && !(error instanceof CorruptIndexError)) throw error
-      return this.#searchTimestamp(timestamp)
-    }
+  /** Damaged batches at the end have offsets that no header tells. A pass from the log end reports them. */
+  #mayBeInDamagedEnd(offset: bigint | undefined): boolean {
+    if (offset === undefined || offset <= this.logEndOffset) return false
+    const walk = new PartitionWalk(this.#context, {
+      ...this.#rangeFrom(this.logEndOffset),
+      read: 'whole',
+    })
+    const [first] = walk
+    return first?.kind === 'damage'
   }
 
-  /** The same without indexes, past damage. */
-  #searchTimestamp(timestamp: bigint): bigint | undefined {
-    const walker = this.#walker({ read: 'whole', startOffset: this.logStartOffset })
-    for (const event of walker) {
-      if (event.kind !== 'batch' || event.batch.maxTimestamp < timestamp) continue
-      try {
-        for (const record of event.batch.records()) {
-          if (record.timestamp >= timestamp && record.offset >= this.logStartOffset) {
-            return record.offset
-          }
-        }
-      } catch (error) {
-        if (!isDamage(error)) throw error
-      }
-    }
-    return undefined
+  /** All records before this offset are older than a time. */
+  #startOfTime(timestamp: bigint): bigint {
+    // Below it are the names of the engine for the start, the end and others.
+    if (timestamp < 0n) return this.logStartOffset
+    const { found, gaps, damage } = searchTime(
+      this.#context,
+      timestamp,
+      this.#rangeFrom(this.logStartOffset),
+    )
+    const first = lowest(found?.offset ?? this.logEndOffset, damage?.offset, gaps[0]?.from)
+    return highest(first, this.logStartOffset)
   }
 
   /**
@@ -205,7 +182,10 @@ export class RecordReader {
    */
   read(selection: Selection = {}): RecordPass {
     const { logStartOffset, logEndOffset } = this
-    const { startOffset, startTimestamp } = selection
+    const { startTimestamp } = selection
+    const startOffset = this.#mayBeInDamagedEnd(selection.startOffset)
+      ? logEndOffset
+      : selection.startOffset
     if (startOffset !== undefined && (startOffset < logStartOffset || startOffset > logEndOffset)) {
       throw new OffsetOutOfRangeError(
         `offset ${startOffset} is outside the log, which begins at ${logStartOffset} and ends at ${logEndOffset}`,
@@ -217,9 +197,8 @@ export class RecordReader {
       ).withNearest(this.nearest(startOffset))
     }
     let start = startOffset ?? logStartOffset
-    // All records before it are older: the time index has the largest time so far.
     if (startOffset === undefined && startTimestamp !== undefined) {
-      start = this.offsetForTimestamp(startTimestamp) ?? logEndOffset
+      start = this.#startOfTime(startTimestamp)
     }
     const follow = selection.follow === true
     const viewTransactions = (): TransactionView => this.#viewTransactions(start, selection)
@@ -235,21 +214,28 @@ export class RecordReader {
     const endOffset = smallest(selection.endOffset, isOpen ? undefined : logEndOffset)
     const decidedTo = smallest(endOffset, transactions?.lastStableOffset)
     const search = follow ? undefined : this.#search(start, decidedTo ?? logEndOffset, selection)
-    return new RecordPass({
-      walker: this.#walker({
-        read: 'whole',
+    try {
+      return new RecordPass({
+        walker: new PartitionWalk(this.#context, {
+          ...this.#rangeFrom(start),
+          read: 'whole',
+          follow,
+          corrects: selection.corrects === true && !follow,
+          reportsGaps: true,
+          passes: search && ((path, position) => search.quietAt(path, position)),
+        }),
         startOffset: start,
-        follow,
-        corrects: selection.corrects,
-        passes: search && ((path, position) => search.quietAt(path, position)),
-      }),
-      startOffset: start,
-      endOffset,
-      selection,
-      transactions,
-      viewTransactions,
-      search,
-    })
+        endOffset,
+        selection,
+        transactions,
+        viewTransactions,
+        search,
+      })
+    } catch (error) {
+      transactions?.close()
+      search?.close()
+      throw error
+    }
   }
 
   /** Threads that look for the selected records ahead of the walk. */
@@ -280,7 +266,7 @@ export class RecordReader {
   #listed(): ListedLog {
     const { logStartOffset, logEndOffset } = this
     const context = this.#context
-    return { context, bases: segmentBases(context.fs, context.dir), logStartOffset, logEndOffset }
+    return { context, bases: this.#allBases, logStartOffset, logEndOffset }
   }
 
   /** See {@link backwardStarts}. */

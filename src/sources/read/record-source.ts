@@ -1,17 +1,12 @@
 import { join } from 'node:path'
-import { OffsetOutOfRangeError } from '../../base/errors.ts'
-import { hasLiveWriter, LOG_SUFFIX, offsetOfFileName } from '../../storage/index.ts'
-import { rootStateOf, type PartitionPath } from '../locate/resolve-path.ts'
+import { hasLiveWriter, logFileName } from '../../storage/index.ts'
+import { logBytesOf, type PartitionPath } from '../locate/resolve-path.ts'
 import type { Source } from '../locate/source.ts'
-import { doubtText } from '../outcomes/lost-marker.ts'
-import type { PartitionName, ReadEvent, SourcePass, SourceSelection } from './record-pass.ts'
-import { FollowedFolder, type OpenedPass } from './followed-folder.ts'
-import { LossWatch, type ReplicaHint } from './loss-watch.ts'
-import { RecordReader } from './record-reader.ts'
-import { reopeningPass } from './reopening-pass.ts'
+import type { PartitionName, SourcePass, SourceSelection } from './record-pass.ts'
+import type { ReplicaHint } from './loss-watch.ts'
 import type { SearchThreads } from './search-threads.ts'
-import { remoteOffsetsOf, type Tiering } from '../../internal-topics/placement/tiering.ts'
-import { REMOTE_HINT, remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
+import { FolderReader } from './folder-reader.ts'
+import type { ListedPartition } from '../locate/live-partition.ts'
 
 export type { SourceSelection }
 
@@ -29,8 +24,8 @@ export interface RecordSource extends PartitionName {
   readonly backwardStarts?: ((selection: SourceSelection) => Iterable<bigint>) | undefined
   /** The directory, if it is one. */
   readonly folder?: PartitionPath | undefined
-  /** What the log directory or the remote storage records; the first segment may begin later. */
-  readonly logStartOffset?: bigint | undefined
+  /** The same directory, read through a listing of it. */
+  readonly onListing?: ((listed: ListedPartition) => RecordSource) | undefined
   /** Base offset of the one segment that is read; undefined for all. */
   readonly segment?: bigint | undefined
 }
@@ -71,147 +66,22 @@ export function folderSource(
   replicaHint?: ReplicaHint,
 ): RecordSource {
   const { fs, dir, root } = partition
+  const reader = new FolderReader(partition, { segment, threads, replicaHint })
   return {
     name: partition.name,
     topic: partition.topic,
     partition: partition.partition,
-    open: (selection) => {
-      const folder = { partition, segment, threads, replicaHint }
-      if (fs.mounts !== undefined)
-        return reopeningPass((offset) => openFolder(folder, selection, offset))
-      if (selection.follow !== true) return openFolder(folder, selection).pass
-      return new FollowedFolder(dir, (startOffset) => openFolder(folder, selection, startOffset))
-    },
-    backwardStarts: (selection) => {
-      const logStartOffset = rootStateOf(partition)?.logStartOffset
-      return new RecordReader(dir, { fs, logStartOffset, segment }).backwardStarts(selection)
-    },
+    open: (selection) => reader.open(selection),
+    backwardStarts: (selection) => reader.backwardStarts(selection),
     isBeingWritten: () => hasLiveWriter(fs, dir, root),
     folder: partition,
+    onListing: (listed) => folderSource(listed, segment, threads, replicaHint),
     segment,
-    get logStartOffset() {
-      return rootStateOf(partition)?.logStartOffset ?? fs.mounts?.remotePartOf(dir)?.logStartOffset
-    },
     get sizeInBytes() {
-      return logBytes(partition, segment)
+      if (segment === undefined) return logBytesOf(partition)
+      return fs.stat(join(dir, logFileName(segment)))?.size ?? 0
     },
   }
-}
-
-interface SourceFolder {
-  readonly partition: PartitionPath
-  readonly segment: bigint | undefined
-  readonly threads: SearchThreads | undefined
-  readonly replicaHint: ReplicaHint | undefined
-}
-
-/**
- * @param continueAt where a reader that follows the directory continues, moved into the log; by default the selection's start
- */
-function openFolder(
-  { partition, segment, threads, replicaHint }: SourceFolder,
-  { startAt, wantsEarlier, includesDeleted, ...selection }: SourceSelection,
-  continueAt?: bigint,
-): OpenedPass {
-  const state = rootStateOf(partition)
-  const reader = new RecordReader(partition.dir, {
-    fs: partition.fs,
-    node: partition.node,
-    logStartOffset: includesDeleted === true ? undefined : state?.logStartOffset,
-    highWatermark: state?.highWatermark,
-    segment,
-    corrects: selection.corrects === true && selection.follow !== true,
-    threads,
-  })
-  const remote = segment === undefined ? remoteOffsetsOf(partition.node, partition.dir) : undefined
-  if (remote !== undefined && continueAt === undefined)
-    refuseRemoteStart(partition, remote, startAt)
-  // A segment that is named by itself lacks nothing.
-  const losses = segment === undefined ? new LossWatch(partition, reader, replicaHint) : undefined
-  const asked = startAt === 'latest' ? reader.logEndOffset : startAt
-  const startOffset = typeof asked === 'bigint' ? (losses?.startFor(asked) ?? asked) : undefined
-  const pass = reader.read(
-    continueAt === undefined
-      ? { ...selection, startOffset }
-      : {
-          ...selection,
-          last: undefined,
-          startOffset: reader.nearest(continueAt),
-        },
-  )
-  // Remote records are left out unless the selection begins at a local offset. A time does not say that: timestamps need not rise.
-  const isLocal =
-    continueAt !== undefined ||
-    ((startAt ?? 'earliest') !== 'earliest' && wantsEarlier !== true) ||
-    (selection.last !== undefined && pass.startOffset > reader.logStartOffset)
-  const notes = remote === undefined || isLocal ? [] : [remoteNote(partition, remote)]
-  const { undecidedOffset } = pass
-  if (segment !== undefined && undecidedOffset !== undefined) {
-    const text = `reading stops at offset ${undecidedOffset}, the last stable offset of the segments in ${partition.shown}`
-    notes.push({ kind: 'note', text })
-  }
-  const noteDoubts = (): void => {
-    for (const doubt of pass.newDoubts().toReversed())
-      notes.push({ kind: 'note', text: doubtText(doubt, partition.shown) })
-  }
-  noteDoubts()
-  const watched =
-    continueAt === undefined ? { startAt, wantsEarlier } : { startAt: pass.startOffset }
-  const next = losses?.watch(pass, { ...selection, ...watched }) ?? (() => pass.next())
-  return {
-    startOffset: pass.startOffset,
-    pass: {
-      get isDone() {
-        return pass.isDone
-      },
-      next: () => notes.pop() ?? letIn(next()),
-      nextWindow: () => pass.nextWindow(),
-      refresh: () => {
-        pass.refresh(rootStateOf(partition)?.highWatermark)
-        noteDoubts()
-      },
-      close: () => pass.close(),
-    },
-  }
-}
-
-function remoteNote({ name }: PartitionPath, remote: Tiering): ReadEvent {
-  const text = `${remoteOffsetsText(name, remote)}; those records are left out. ${REMOTE_HINT}`
-  return { kind: 'note', text }
-}
-
-/** Throws OffsetOutOfRangeError for a start that Kafka serves, and that is not on this disk. */
-function refuseRemoteStart(
-  { name, dir }: PartitionPath,
-  remote: Tiering,
-  offset: SourceSelection['startAt'],
-): void {
-  if (typeof offset !== 'bigint' || offset >= remote.localLogStartOffset) return
-  const message =
-    offset < remote.logStartOffset
-      ? `offset ${offset} is outside the log, which begins at ${remote.logStartOffset}`
-      : `offset ${offset} is not on this disk`
-  throw new OffsetOutOfRangeError(`${message}: ${remoteOffsetsText(name, remote)}`, {
-    file: dir,
-    offset,
-    hint: `${REMOTE_HINT}; --offset ${remote.localLogStartOffset} is the first one on this disk`,
-  }).withNearest(offset < remote.logStartOffset ? remote.logStartOffset : offset)
-}
-
-/** While the walk waits for a thread, so that its end is noticed. */
-function letIn(event: ReadEvent | undefined): ReadEvent | undefined | Promise<ReadEvent> {
-  if (event?.kind !== 'passed' || event.bytes > 0) return event
-  return new Promise((resolve) => {
-    setImmediate(resolve, event)
-  })
-}
-
-function logBytes({ fs, dir }: PartitionPath, segment: bigint | undefined): number {
-  return fs
-    .list(dir)
-    .filter((name) => name.endsWith(LOG_SUFFIX))
-    .filter((name) => segment === undefined || offsetOfFileName(name) === segment)
-    .reduce((sum, name) => sum + (fs.stat(join(dir, name))?.size ?? 0), 0)
 }
 
 /** Bytes of all sources, undefined if one of them does not know. */

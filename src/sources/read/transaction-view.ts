@@ -111,7 +111,7 @@ export class TransactionView {
       const event = walker.next()
       if (event === undefined || event.kind === 'tail') return
       if (event.kind === 'batch') {
-        const isInOrder = isChecked || event.claim.lastOffset >= expected
+        const isInOrder = isChecked || event.claim.baseOffset >= expected
         if (isInOrder && this.#take(event.batch, event.claim)) continue
       } else if (event.kind !== 'damage') continue
       if (isChecked) outcomes.damaged()

@@ -24,8 +24,9 @@ import type { BatchClaim } from './false-offsets.ts'
 import { type BatchPlace, claimOf, HeaderCheck } from './header-check.ts'
 import { type CorrectedBatch, withOffset, withRightSize } from './header-correction.ts'
 import { type DamagedBatch, LogWalk, type LostRange } from './log-walk.ts'
-import { offsetBefore } from './segment-walk.ts'
+import { offsetBefore, positionAfterIntact } from './segment-walk.ts'
 import { countUnproven, type DamagedRange } from './unproven-batches.ts'
+import { highest } from '../../base/collections/highest.ts'
 
 /** Intact batches of one log that may be passed together: each has higher offsets than the one before. */
 export interface PassedRange {
@@ -57,6 +58,8 @@ export type WalkEvent =
       readonly bytes: number
       /** How many records in them can be read all the same: see {@link unprovenBatches}. */
       readonly unproven?: () => number
+      /** The one batch that they are, if its size can be believed. */
+      readonly batch?: () => Batch | undefined
     }
   /** The batch that follows has the only value that fits in the place of a damaged one. */
   | {
@@ -80,7 +83,9 @@ export interface PartitionWalkOptions {
   readonly read: 'whole' | 'headers'
   /** Batches that end below it are passed over unseen. */
   readonly startOffset: bigint
-  /** If no batch seems to hold `startOffset`, check those before it, because a false size may hide it. */
+  /** Asked for each segment: an offset from which on it is walked, if that is above `startOffset`. `MAX_INT64` leaves it out. */
+  readonly startIn?: ((segment: LogSegment) => bigint) | undefined
+  /** If no batch seems to hold `startOffset`, check all since the index entry before it. By default only the last of them is checked. */
   readonly doubtsGaps?: boolean
   /** Whether the caller knows that the offsets of a batch are false. @param expected the offset after the batch before */
   readonly isMisplaced?:
@@ -88,9 +93,9 @@ export interface PartitionWalkOptions {
   /** The base offsets of all segments, from a caller that makes many walks. By default the directory is listed. */
   readonly bases?: readonly bigint[] | undefined
   /** Segment to begin in, by its base offset; the one that holds `startOffset` by default. */
-  readonly fromSegment?: bigint
+  readonly fromSegment?: bigint | undefined
   /** Segments from this base offset on are left out. */
-  readonly toSegment?: bigint
+  readonly toSegment?: bigint | undefined
   /** Asked at each position of a log whether the batches from there on may be passed unseen. */
   readonly passes?:
     ((path: string, position: number) => PassedRange | 'pending' | undefined) | undefined
@@ -99,7 +104,7 @@ export interface PartitionWalkOptions {
    */
   readonly corrects?: boolean | undefined
   readonly reportsGaps?: boolean | undefined
-  /** The walk may be resumed after its end, and then sees what was appended. */
+  /** The walk may be resumed after its end, and then sees what was appended to its last segment. */
   readonly follow?: boolean
 }
 
@@ -118,8 +123,10 @@ export function readOnlyContext(fs: FileSystem, dir: string): SegmentContext {
 export class PartitionWalk {
   readonly #context: SegmentContext
   readonly #options: PartitionWalkOptions
-  #bases: readonly bigint[]
+  readonly #bases: readonly bigint[]
   #index = 0
+  /** Batches of the current segment that end below it are passed over. */
+  #startOffset = 0n
   #segment: LogSegment | undefined
   #log: LogWalk | undefined
   /** The base offset, the name and the path of the current `.log` file. */
@@ -128,7 +135,7 @@ export class PartitionWalk {
   #file = ''
   #check: HeaderCheck | undefined
   /** Byte position of the next batch in the current segment. */
-  #position: number
+  #position = 0
   /** The smallest offset that a batch after the last one can have. */
   #minOffset = 0n
   /** Byte position up to which the batches of the current segment are known to end at `#minOffset`. */
@@ -150,11 +157,12 @@ export class PartitionWalk {
     }
     const from = options.fromSegment ?? options.startOffset
     const index = this.#bases.findLastIndex((base) => base <= from)
-    this.#enter(Math.max(index, 0))
-    this.#position = this.#startPosition()
-    // Where reading takes requests, nothing is fetched only to confirm offsets.
-    const isChecked = options.read === 'whole' && context.fs.mounts === undefined
-    if (isChecked && this.#position > 0) this.#readPredecessor()
+    try {
+      this.#enter(Math.max(index, 0))
+    } catch (error) {
+      this.close()
+      throw error
+    }
   }
 
   get #isLast(): boolean {
@@ -168,10 +176,20 @@ export class PartitionWalk {
     this.#knownTo = 0
     this.#name = logFileName(this.#base)
     this.#file = join(this.#context.dir, this.#name)
+    const { startOffset, startIn, read } = this.#options
+    this.#startOffset = highest(startOffset, startIn?.(this.#openSegment()))
+    if (this.#startOffset === MAX_INT64) {
+      this.#position = this.#openSegment().size
+      return
+    }
+    // Where reading takes requests, nothing is fetched only to confirm offsets.
+    const isChecked = read === 'whole' && this.#context.fs.mounts === undefined
+    this.#position = this.#startPosition()
+    if (isChecked && this.#position > 0) this.#readPredecessor()
   }
 
   #startPosition(): number {
-    const { startOffset } = this.#options
+    const startOffset = this.#startOffset
     if (startOffset <= this.#base) return 0
     const segment = this.#openSegment()
     try {
@@ -182,9 +200,11 @@ export class PartitionWalk {
         found.baseOffset <= startOffset &&
         this.#context.fs.mounts !== undefined
       if (isBelieved && found.baseOffset > this.#minOffset) this.#minOffset = found.baseOffset
-      const mayHaveSkipped =
-        this.#options.doubtsGaps === true && (found?.baseOffset ?? 0n) > startOffset
-      if (found !== undefined && !mayHaveSkipped) return found.position
+      if (found !== undefined && found.baseOffset <= startOffset) return found.position
+      if (found !== undefined && this.#options.doubtsGaps !== true)
+        return this.#options.read === 'whole'
+          ? positionAfterIntact(segment, found.position, startOffset)
+          : found.position
       // The offset is after the last batch, or a false size has misled the search. The indexed batch before it is near.
       const indexed = segment.offsetIndex.lookup(startOffset, true).offset
       return segment.translateOffset(indexed)?.position ?? 0
@@ -199,7 +219,7 @@ export class PartitionWalk {
 
   /** After a seek, the first batch is judged by the one before it, as in a walk from the start. That stays unknown if it is damaged. */
   #readPredecessor(): void {
-    const nextOffset = offsetBefore(this.#openSegment(), this.#position, this.#options.startOffset)
+    const nextOffset = offsetBefore(this.#openSegment(), this.#position, this.#startOffset)
     if (nextOffset !== undefined) this.#raiseMinOffset(nextOffset - 1n)
   }
 
@@ -249,7 +269,11 @@ export class PartitionWalk {
       const corrected = this.#withRightSize(event, log)
       if (corrected !== undefined) return corrected
       if (event.kind === 'lost' && event.isTail) return this.#tail(event)
-      return this.#damage(event.problem.error, event)
+      return this.#damage(
+        event.problem.error,
+        event,
+        event.kind === 'damaged' ? event.batch : undefined,
+      )
     }
   }
 
@@ -309,14 +333,24 @@ export class PartitionWalk {
     const { lastOffset } = claim
     const isWhole = this.#options.read === 'whole'
     const error = isWhole ? this.#offsetProblem(batch, claim, log) : undefined
-    if (lastOffset < this.#options.startOffset && lastOffset >= this.#minOffset) {
+    if (lastOffset < this.#startOffset && lastOffset >= this.#minOffset) {
       if (error === undefined) this.#raiseMinOffset(lastOffset)
-      return undefined
+      // A batch whose offsets are too low really begins after the one before it.
+      if (
+        error === undefined ||
+        this.#minOffset + lastOffset - claim.baseOffset < this.#startOffset
+      )
+        return undefined
     }
     if (error !== undefined) {
       return (
         this.#withRightOffset(log.whole(batch), error, log.position) ??
-        this.#damage(error, { position, end: log.position }, batch.isControl ? 0 : batch.count)
+        this.#damage(
+          error,
+          { position, end: log.position },
+          batch,
+          batch.isControl ? 0 : batch.count,
+        )
       )
     }
     this.#last = { position, minOffset: this.#minOffset }
@@ -331,13 +365,19 @@ export class PartitionWalk {
   }
 
   /** @param count of records, if it is known */
-  #damage(error: CorruptBatchError, range: DamagedRange, count?: number): WalkEvent {
+  #damage(
+    error: CorruptBatchError,
+    range: DamagedRange,
+    header: Batch | undefined,
+    count?: number,
+  ): WalkEvent {
     const { position, end } = range
     const { file } = this.#openSegment()
     const unproven = (): number => count ?? countUnproven(file, range)
+    const batch = (): Batch | undefined => header && this.whole(header)
     this.#position = end
     this.#waiting = [
-      { kind: 'skipped', file: this.#file, position, bytes: end - position, unproven },
+      { kind: 'skipped', file: this.#file, position, bytes: end - position, unproven, batch },
     ]
     return { kind: 'damage', error }
   }
@@ -363,7 +403,7 @@ export class PartitionWalk {
   #corrected(correction: CorrectedBatch, position: number, error: CorruptBatchError): WalkEvent {
     const { batch, end } = correction
     this.#position = end
-    const isSelected = batch.lastOffset >= this.#options.startOffset
+    const isSelected = batch.lastOffset >= this.#startOffset
     this.#raiseMinOffset(batch.lastOffset)
     this.#waiting = [
       { kind: 'corrected', file: this.#file, position, correction },
@@ -398,6 +438,11 @@ export class PartitionWalk {
   /** The offset after the last batch that was passed. */
   get nextOffset(): bigint {
     return this.#minOffset
+  }
+
+  /** The smallest offset that the walk may still deliver. */
+  get wantedOffset(): bigint {
+    return this.#minOffset > this.#startOffset ? this.#minOffset : this.#startOffset
   }
 
   /** Makes the walk return the last batch again. */
@@ -448,10 +493,8 @@ export class PartitionWalk {
   /** Continues with the next segment; false if there is none. */
   #advance(): boolean {
     this.#closeLog()
-    if (this.#options.follow === true) {
-      if (this.#isLast) this.#addNewSegments()
-      if (this.#openSegment().file.size() > this.#position) return true
-    }
+    if (this.#options.follow === true && this.#openSegment().file.size() > this.#position)
+      return true
     const next = this.#bases[this.#index + 1]
     const { toSegment } = this.#options
     if (next === undefined || (toSegment !== undefined && next >= toSegment)) return false
@@ -460,16 +503,7 @@ export class PartitionWalk {
       this.#waiting.push({ kind: 'gap', from: this.#minOffset, to: next })
     this.#closeSegment()
     this.#enter(this.#index + 1)
-    this.#position = 0
     return true
-  }
-
-  #addNewSegments(): void {
-    const { fs, dir } = this.#context
-    const added = segmentBases(fs, dir).filter((base) => base > this.#base)
-    if (added.length === 0) return
-    this.#closeCheck()
-    this.#bases = [...this.#bases, ...added]
   }
 
   #closeLog(): void {
@@ -483,13 +517,9 @@ export class PartitionWalk {
     this.#segment = undefined
   }
 
-  #closeCheck(): void {
-    this.#check?.close()
-    this.#check = undefined
-  }
-
   close(): void {
     this.#closeSegment()
-    this.#closeCheck()
+    this.#check?.close()
+    this.#check = undefined
   }
 }

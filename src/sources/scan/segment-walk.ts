@@ -13,6 +13,7 @@ import {
 } from '../../storage/index.ts'
 import { resultOf } from '../operation.ts'
 import { type DamagedBatch, LogWalk, type LogWalkOptions, type LostRange } from './log-walk.ts'
+import { claimOf } from './header-check.ts'
 
 const YIELD_EVERY_BYTES = 8 * 1024 * 1024
 
@@ -97,13 +98,7 @@ export function offsetBefore(
   position: number,
   sought: bigint,
 ): bigint | undefined {
-  let start = position
-  // The batch at the position may have an entry itself, and the one before needs a predecessor too.
-  let offset = sought
-  for (let entries = 0; entries < 3 && start > 0; entries++) {
-    start = segment.indexedPosition(offset)
-    offset = segment.offsetIndex.lookup(offset, true).offset - 1n
-  }
+  const start = indexedBefore(segment, position, sought)
   if (start >= position) return undefined
   let nextOffset = segment.baseOffset
   let isConfirmed = false as boolean
@@ -115,6 +110,44 @@ export function offsetBefore(
     }),
   )
   return end === undefined && isConfirmed ? nextOffset : undefined
+}
+
+/**
+ * The position after the last intact batch below an offset that no header claims. A false header may have led the search for that
+ * offset past its batch.
+ *
+ * @param position to which that search has led
+ */
+export function positionAfterIntact(segment: LogSegment, position: number, sought: bigint): number {
+  let after = indexedBefore(segment, position, sought)
+  let nextOffset = segment.baseOffset
+  const walk = openWalk(segment.file, { read: 'checked', start: after, end: segment.size })
+  try {
+    for (
+      let event = walk.next();
+      event !== undefined && event.position < position;
+      event = walk.next()
+    ) {
+      if (event.kind !== 'batch') continue
+      const { baseOffset, lastOffset } = claimOf(event.batch)
+      if (baseOffset >= nextOffset && lastOffset < sought)
+        [after, nextOffset] = [walk.position, lastOffset + 1n]
+    }
+    return Math.min(after, position)
+  } finally {
+    walk.close()
+  }
+}
+
+/** The batch at the position may have an index entry itself, and the one before needs a predecessor too. */
+function indexedBefore(segment: LogSegment, position: number, sought: bigint): number {
+  let start = position
+  let offset = sought
+  for (let entries = 0; entries < 3 && start > 0; entries++) {
+    start = segment.indexedPosition(offset)
+    offset = segment.offsetIndex.lookup(offset, true).offset - 1n
+  }
+  return start
 }
 
 /** Whether no segment in the directory of a log begins above it. */

@@ -13,7 +13,7 @@ function partitionAt(path: string): PartitionPath {
 }
 
 function diff(a: string, b: string): ReplicaDiff {
-  const walk = diffReplicas(diskFileSystem, partitionAt(a), partitionAt(b))
+  const walk = diffReplicas(partitionAt(a), partitionAt(b))
   for (;;) {
     const step = walk.next()
     if (step.done === true) return step.value

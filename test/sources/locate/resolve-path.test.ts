@@ -3,8 +3,12 @@ import { join, resolve } from 'node:path'
 import { describe, expect, it, test } from 'vitest'
 import { NotAPartitionError } from '../../../src/base/errors.ts'
 import { destinationOf } from '../../../src/sources/locate/destination.ts'
-import { dumpTargets } from '../../../src/sources/locate/file-target.ts'
-import { resolvePath, rootStateOf } from '../../../src/sources/locate/resolve-path.ts'
+import { dumpTargetsIn, needDumpTarget } from '../../../src/sources/locate/file-target.ts'
+import {
+  type FilePath,
+  resolvePath,
+  rootStateOf,
+} from '../../../src/sources/locate/resolve-path.ts'
 import { findSegments } from '../../../src/sources/locate/segment-files.ts'
 import { sourcesOf } from '../../../src/sources/read/record-source.ts'
 import { repairTarget, repairTargets } from '../../../src/operations/repair/target.ts'
@@ -176,7 +180,7 @@ test('blanks in names are not separators', () => {
     partitions: [{ name: 'my orders-0' }],
   })
   expect(findSegments(diskFileSystem, partition)).toHaveLength(1)
-  expect(dumpTargets(diskFileSystem, partition).map(({ name, kind }) => [name, kind])).toEqual([
+  expect(dumpTargetsIn(diskFileSystem, partition).map(({ name, kind }) => [name, kind])).toEqual([
     ['00000000000000000000 (copy).log', 'log'],
     ['00000000000000000000.log', 'log'],
   ])
@@ -203,7 +207,6 @@ describe('what is none of them', () => {
       () => sourceAt([path]).partitions(),
       () => sourcesOf(sourceAt([path])),
       () => findSegments(diskFileSystem, path),
-      () => dumpTargets(diskFileSystem, path),
       () => repairTargets(sourceAt([path])),
       () => repairTarget(path),
       () => bytesToVerify(diskFileSystem, [path]),
@@ -219,7 +222,7 @@ describe('what is none of them', () => {
       () => sourceAt([path]).partitions(),
       () => sourcesOf(sourceAt([path])),
       () => findSegments(diskFileSystem, path),
-      () => dumpTargets(diskFileSystem, path),
+      () => needDumpTarget(resolvePath(path, diskFileSystem) as FilePath),
     ]) {
       expect(ask).toThrow(NotAPartitionError)
       expect(ask).toThrow(/notes\.txt is not a (file|segment)/)

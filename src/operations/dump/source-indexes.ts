@@ -1,0 +1,131 @@
+import { basename } from 'node:path'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import type { FileSystem } from '../../storage/index.ts'
+import {
+  findSegments,
+  mapPaths,
+  type SegmentFiles,
+  segmentsIn,
+} from '../../sources/locate/segment-files.ts'
+import type { IndexType, SegmentIndex } from '../../sources/locate/segment-index.ts'
+import { partitionsAt, type Source } from '../../sources/locate/source.ts'
+import { checkIndexes, type IndexCheck } from '../verify/indexes.ts'
+import { dumpEntries } from './entries.ts'
+import { dumpFile, type DumpPiece } from './file.ts'
+import type { DumpFormat } from './format.ts'
+import { segmentEntries, segmentIndexes } from './index-entries.ts'
+import { type IndexRow, indexRows } from './index-rows.ts'
+import { type Dumped, type DumpItem, dumpWhileChanging, orFailure } from './changing-files.ts'
+import { type ResolvedPath, resolvePath } from '../../sources/locate/resolve-path.ts'
+import type { ListedPartition } from '../../sources/locate/live-partition.ts'
+
+/** The indexes of one segment. Each call of a function reads the files again, entry by entry. */
+export interface IndexDump {
+  readonly kind: 'indexes'
+  /** The path of the log, and its size; undefined if it is absent. */
+  readonly log: string
+  readonly logBytes: number | undefined
+  readonly indexes: readonly SegmentIndex[]
+  /** Undefined if none was asked for. */
+  readonly check: IndexCheck | undefined
+  readonly rows: () => Iterable<IndexRow>
+  readonly entries: (index: SegmentIndex) => ReturnType<typeof dumpEntries>
+  /** With the slots that Kafka's tool shows. */
+  readonly asKafka: (format: DumpFormat) => Iterable<DumpPiece>
+}
+
+export interface IndexDumpOptions {
+  readonly types: readonly IndexType[]
+  /** Check each entry against the log. */
+  readonly check: boolean
+}
+
+/** The indexes of each segment of a source, as `render` shows them. */
+export function* dumpIndexes(
+  source: Source,
+  options: IndexDumpOptions,
+  render: (dump: IndexDump) => Iterable<Dumped>,
+): Generator<Dumped, void, void> {
+  const { fs, logTargets } = source
+  const dumpOf = (on: FileSystem, files: SegmentFiles): IndexDump =>
+    indexDumpOf(
+      on,
+      mapPaths(files, (each) => source.shown(each)),
+      options,
+    )
+  function* ofPath(target: string | ResolvedPath): Generator<Dumped, void, void> {
+    const found = typeof target === 'string' ? ifReadable(() => resolvePath(target, fs)) : target
+    const path = typeof target === 'string' ? target : target.shown
+    const partitions = found === undefined || found.kind === 'file' ? [] : partitionsAt(found)
+    if (partitions.some(({ hasLog }) => hasLog)) {
+      for (const partition of partitions)
+        yield* dumpWhileChanging(partition, segmentsToDump(dumpOf, render), (text) =>
+          source.note(text),
+        )
+    } else
+      for (const files of findSegments(fs, path)) yield* orFailure(() => render(dumpOf(fs, files)))
+  }
+  for (const path of logTargets) yield* orFailure(() => ofPath(path))
+}
+
+/** The segments of a partition in order. One that a broker has changed during its check is checked once more before it is shown. */
+function segmentsToDump(
+  dumpOf: (fs: FileSystem, files: SegmentFiles) => IndexDump,
+  render: (dump: IndexDump) => Iterable<Dumped>,
+): (listed: ListedPartition) => readonly DumpItem[] {
+  let shownBase = -1n
+  let repeatedBase = -1n
+  return ({ fs, shown }) =>
+    segmentsIn(fs, shown)
+      .filter(({ baseOffset }) => baseOffset > shownBase)
+      .map((files) => ({
+        shown: files.log,
+        name: basename(files.log),
+        pieces: () => {
+          const dump = dumpOf(fs, files)
+          const names = [files.log, files.offsetIndex, files.timeIndex].map((path) =>
+            basename(path),
+          )
+          const isInDoubt = (dump.check?.problemCount ?? 0) > 0 && repeatedBase !== files.baseOffset
+          if (isInDoubt && fs.hasChangedAmong(names)) {
+            repeatedBase = files.baseOffset
+            fs.outdate()
+          }
+          if (fs.isOutdated) return []
+          shownBase = files.baseOffset
+          return render(dump)
+        },
+      }))
+}
+
+export function indexDumpOf(
+  fs: FileSystem,
+  segment: SegmentFiles,
+  { types, check }: IndexDumpOptions,
+): IndexDump {
+  const indexes = segmentIndexes(fs, segment, types)
+  return {
+    kind: 'indexes',
+    log: segment.log,
+    get logBytes() {
+      return fs.stat(segment.log)?.size
+    },
+    indexes,
+    check: check ? checkIndexes(fs, segment, indexes) : undefined,
+    rows: () => indexRows(segmentEntries(fs, indexes)),
+    entries: ({ target }) => dumpEntries(fs, target, { asKafka: false, allowOddBytes: true }),
+    *asKafka(format) {
+      for (const { target } of indexes.filter(({ exists }) => exists)) {
+        yield* dumpFile(fs, target, format, {
+          deep: false,
+          printData: false,
+          encodings: { key: 'utf8', value: 'utf8' },
+          asKafka: true,
+          skipDamaged: false,
+          isBeingWritten: false,
+          checkIndexes: check,
+        })
+      }
+    },
+  }
+}

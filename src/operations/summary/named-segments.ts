@@ -1,0 +1,176 @@
+import { dirname, resolve } from 'node:path'
+import { KafkatsError, NotAPartitionError } from '../../base/errors.ts'
+import { findSegments, type SegmentFiles, segmentsIn } from '../../sources/locate/segment-files.ts'
+import { partitionsAt, type Source } from '../../sources/locate/source.ts'
+import { countedAfter, type OperationOptions, walkToEnd } from '../../sources/operation.ts'
+import { type RowName, rowNamer } from './row-names.ts'
+import {
+  type ListedPartition,
+  onListing,
+  PartitionDeletedError,
+  unlessDeleted,
+  walkOnListing,
+} from '../../sources/locate/live-partition.ts'
+import type { Absence } from '../../sources/locate/absence.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { MissingOffsets, type SegmentEnds } from '../../sources/locate/missing-offsets.ts'
+import {
+  type FilePath,
+  type PartitionPath,
+  resolveEach,
+} from '../../sources/locate/resolve-path.ts'
+import { attempt } from '../../sources/attempt.ts'
+import type { FileSystem } from '../../storage/index.ts'
+
+/** A result for each partition, of the segments that a source names. */
+export interface SegmentSummaries<R> {
+  readonly results: readonly R[]
+  /** A log directory or several paths were named, however many partitions they hold. */
+  readonly isList: boolean
+  /** What could not be read; the results hold the rest. */
+  readonly errors: readonly KafkatsError[]
+}
+
+export interface SizedSegment extends SegmentFiles {
+  /** Of the log, in bytes. */
+  readonly size: number
+}
+
+/** The segments that a source names of one partition. */
+export interface NamedSegments {
+  readonly partition: ListedPartition
+  /** As they were when the command began. */
+  readonly segments: readonly SizedSegment[]
+  /** False if files were named, and not the directory. */
+  readonly isWhole: boolean
+}
+
+export interface SegmentsOfSource extends Pick<SegmentSummaries<never>, 'isList'> {
+  readonly named: readonly NamedSegments[]
+  readonly totalBytes: number
+  readonly errors: KafkatsError[]
+}
+
+/** Index files whose log is gone are not segments. Notes what is left out. */
+export function segmentsOfSource(source: Source): SegmentsOfSource {
+  const { fs, paths, logTargets } = source
+  const errors: KafkatsError[] = []
+  const byFolder = new Map<string, NamedSegments>()
+  const add = (path: PartitionPath, file?: FilePath): boolean => {
+    const known = byFolder.get(path.shown)
+    if (known?.isWhole === true) return true
+    try {
+      const named = file && findSegments(fs, file.shown)
+      return onListing(known?.partition ?? path, (partition) => {
+        const files = named ?? segmentsIn(partition.fs, partition.shown)
+        const segments = [
+          ...(named === undefined ? [] : (known?.segments ?? [])),
+          ...sized(partition.fs, files),
+        ]
+        byFolder.set(path.shown, { partition, segments, isWhole: named === undefined })
+        return files.length > 0
+      })
+    } catch (error) {
+      if (!(error instanceof PartitionDeletedError && source.isList)) throw error
+      byFolder.delete(path.shown)
+      source.note(error.message)
+      return true
+    }
+  }
+  for (const found of resolveEach(logTargets, fs)) {
+    const isRoot = found.kind === 'data-root'
+    const addOne = (path: PartitionPath): boolean =>
+      isRoot
+        ? (attempt(errors, () => add(path)) ?? true)
+        : add(path, found.kind === 'file' ? found : undefined)
+    const empty = partitionsAt(found).filter((path) => !addOne(path))
+    const [lacking] = !isRoot ? empty : empty.length === partitionsAt(found).length ? [found] : []
+    if (lacking !== undefined)
+      throw new NotAPartitionError(`${lacking.shown} has no segments`, { file: lacking.shown })
+  }
+  source.noteLeftOut()
+  const named = [...byFolder.values()]
+  // A link that leads to a partition elsewhere gives a list too, and programs rely on the shape.
+  const typed = resolve(paths[0] ?? '')
+  const isElsewhere = (folder: string): boolean =>
+    ![typed, dirname(typed)].includes(resolve(folder))
+  const isList =
+    source.isList || (source.topic === undefined && [...byFolder.keys()].some(isElsewhere))
+  return { named, isList, errors, totalBytes: named.reduce((sum, each) => sum + bytesOf(each), 0) }
+}
+
+function sized(fs: FileSystem, all: readonly SegmentFiles[]): SizedSegment[] {
+  return all.flatMap((each) => {
+    const size = fs.stat(each.log)?.size
+    return size === undefined ? [] : { ...each, size }
+  })
+}
+
+function bytesOf({ segments }: NamedSegments): number {
+  return segments.reduce((sum, { size }) => sum + size, 0)
+}
+
+/** What a summary has made of the segments of one partition. */
+export interface SegmentsSum<R> {
+  readonly result: R
+  readonly errors: readonly KafkatsError[]
+  /** Of the segments that are intact. */
+  readonly ends: SegmentEnds
+}
+
+/**
+ * Sums up each partition, and judges the offsets that its segments lack.
+ * @param sum is called again if a broker changes the partition meanwhile; it gets `planned` only the first time
+ */
+export async function sumEach<R>(
+  source: Source,
+  { named, isList, errors, totalBytes }: SegmentsOfSource,
+  options: OperationOptions,
+  sum: (
+    fs: FileSystem,
+    segments: readonly SizedSegment[],
+    planned: NamedSegments | undefined,
+  ) => Generator<number, SegmentsSum<R>, void>,
+): Promise<SegmentSummaries<RowName & { readonly result: R }>> {
+  const found = new Map<string, R>()
+  let done = 0
+  source.checkLostLogs()
+  for (const each of named) {
+    const { partition, isWhole } = each
+    function* once(
+      listed: ListedPartition,
+    ): Generator<number, SegmentsSum<R> & { count: number; absences: Absence[] }, void> {
+      const { fs, shown } = listed
+      const isPlanned = listed === partition
+      const segments = isPlanned
+        ? each.segments
+        : sized(fs, isWhole ? segmentsIn(fs, shown) : each.segments)
+      const summed = yield* sum(fs, segments, isPlanned ? each : undefined)
+      const judge = (): Absence[] => new MissingOffsets(listed).within({}, summed.ends)
+      return {
+        ...summed,
+        count: segments.length,
+        absences: (isWhole ? ifReadable(judge) : undefined) ?? [],
+      }
+    }
+    const walk = walkOnListing(partition, once, (it) => it.errors[0]?.message)
+    const noted = isList ? unlessDeleted(walk, (text) => source.note(text)) : walk
+    const summed = await walkToEnd(countedAfter(done, noted), { ...options, totalBytes })
+    done += bytesOf(each)
+    if (summed === undefined) continue
+    if (summed.count > 0) found.set(partition.shown, summed.result)
+    errors.push(...summed.errors)
+    source.losses.add(partition, summed.absences)
+  }
+  const nameOf = rowNamer(source, [...found.keys()])
+  return {
+    results: [...found].map(([dir, result]) => ({ ...nameOf(dir), result })),
+    isList,
+    errors,
+  }
+}
+
+/** The offset after a segment whose walk has ended at `lastOffset`. */
+export function endOf({ baseOffset }: SegmentFiles, lastOffset: bigint | null): bigint {
+  return lastOffset === null ? baseOffset : lastOffset + 1n
+}

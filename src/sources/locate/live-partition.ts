@@ -1,0 +1,253 @@
+import { join, resolve } from 'node:path'
+import { NotAPartitionError, StorageIoError } from '../../base/errors.ts'
+import { isDataError } from '../../base/machine-failure.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
+import {
+  ifReadable,
+  logDirectoryAt,
+  mayBeOfOneNode,
+  partitionFoldersIn,
+} from '../../internal-topics/placement/directories.ts'
+import {
+  type FileSystem,
+  isFolder,
+  logFileName,
+  offsetOfFileName,
+  osErrorCode,
+  SegmentsChanged,
+} from '../../storage/index.ts'
+import { resultOf } from '../operation.ts'
+import { PartitionListing, unlisted } from '../scan/partition-listing.ts'
+import {
+  type DataRootPath,
+  type PartitionPath,
+  partitionPath,
+  type ResolvedPath,
+} from './resolve-path.ts'
+
+/** A broker that overtakes a reader so often in a row is faster than it. */
+const MAX_ATTEMPTS = 20
+
+/** A partition whose files are read through one listing of its directory. */
+export interface ListedPartition extends PartitionPath {
+  readonly fs: PartitionListing
+}
+
+/** A broker has deleted the partition since the command began. A list of partitions notes that, and leaves it out. */
+export class PartitionDeletedError extends NotAPartitionError {
+  override readonly name = 'NotAPartitionError'
+
+  constructor({ shown }: Pick<PartitionPath, 'shown'>) {
+    super(`${shown} was deleted while it was read`, { file: shown })
+  }
+}
+
+/**
+ * A partition that a broker may be changing. It decides when what was read has to be read again, and then lists the directory again,
+ * wherever the broker has moved it.
+ */
+export class LivePartition {
+  #path: PartitionPath
+  #listed: ListedPartition | undefined
+  #attempts = 0
+  /** What the attempt before has found wrong. */
+  #fault: string | undefined
+
+  /** @param path its listing is the first one, if it has one */
+  constructor(path: PartitionPath) {
+    this.#path = path
+    if (path.fs instanceof PartitionListing) this.#listed = path as ListedPartition
+  }
+
+  /** Throws PartitionDeletedError, and StorageIoError for a directory that cannot be listed. */
+  get listed(): ListedPartition {
+    if (this.#listed !== undefined) return this.#listed
+    const listed = listedAt(this.#path) ?? listedElsewhere(this.#path)
+    if (listed === undefined) throw new PartitionDeletedError(this.#path)
+    return (this.#path = this.#listed = listed)
+  }
+
+  /** Makes the next reader list the directory, and read the checkpoints, again. */
+  renew(): void {
+    const { node, root } = this.#path
+    this.#listed = undefined
+    if (root !== undefined) node?.currentViewOf(root)
+  }
+
+  /**
+   * Whether what was read through a listing does not count. Then {@link listed} is a new one. A fault counts if nothing has changed,
+   * or if it is found a second time. Throws StorageIoError if the files never stand still.
+   *
+   * @param fault says what the reader has found wrong, if anything
+   * @param hasChanged by default any change of the directory may have caused the fault
+   */
+  mustRepeat(
+    { fs }: ListedPartition,
+    fault?: string,
+    hasChanged = (): boolean => fs.hasChanged(),
+  ): boolean {
+    const isInDoubt = fault !== undefined && fault !== this.#fault && this.#attempts < MAX_ATTEMPTS
+    if (!fs.isOutdated && !(isInDoubt && hasChanged())) {
+      this.#attempts = 0
+      return false
+    }
+    if (this.#attempts++ === MAX_ATTEMPTS) {
+      const { shown } = this.#path
+      throw new StorageIoError(`the segments of ${shown} change faster than they can be read`, {
+        file: shown,
+        hint: 'try again, or read a copy',
+      })
+    }
+    this.#fault = fault
+    fs.outdate()
+    this.renew()
+    return true
+  }
+
+  /** {@link mustRepeat} for an error that reading has thrown. */
+  mustRepeatAfter(listed: ListedPartition, error: unknown): boolean {
+    if (error instanceof SegmentsChanged) {
+      this.renew()
+      return true
+    }
+    const isOfFiles = isDataError(error) && !(error instanceof PartitionDeletedError)
+    return isOfFiles && this.mustRepeat(listed, messageOf(error))
+  }
+}
+
+/** Throws PartitionDeletedError if a segment that was named is gone. */
+export function requireSegment({ fs, shown }: ListedPartition, segment: bigint | undefined): void {
+  if (segment !== undefined && !fs.logNames.map(offsetOfFileName).includes(segment))
+    throw new PartitionDeletedError({ shown: join(shown, logFileName(segment)) })
+}
+
+/** Says what a result has found wrong; undefined if nothing. */
+export type FaultOf<T> = (result: T) => string | undefined
+
+/**
+ * Does work on one listing of each of some partitions, and does it again if a broker has changed one under it. So the work must have
+ * no effect but its result. Throws PartitionDeletedError.
+ */
+export function* walkOnListings<T>(
+  partitions: readonly PartitionPath[],
+  work: (listed: readonly ListedPartition[]) => Generator<number, T, void>,
+  faultOf?: FaultOf<T>,
+): Generator<number, T, void> {
+  const all = partitions.map((each) => new LivePartition(each))
+  for (;;) {
+    const attempt = all.map((live) => ({ live, listed: live.listed }))
+    let result: T
+    try {
+      result = yield* work(attempt.map(({ listed }) => listed))
+    } catch (error) {
+      const repeated = attempt.filter(({ live, listed }) => live.mustRepeatAfter(listed, error))
+      if (repeated.length > 0) continue
+      throw error
+    }
+    const fault = faultOf?.(result)
+    const repeated = attempt.filter(({ live, listed }) => live.mustRepeat(listed, fault))
+    if (repeated.length === 0) return result
+  }
+}
+
+/** {@link walkOnListings} for one partition. */
+export function walkOnListing<T>(
+  partition: PartitionPath,
+  work: (listed: ListedPartition) => Generator<number, T, void>,
+  faultOf?: FaultOf<T>,
+): Generator<number, T, void> {
+  return walkOnListings([partition], (all) => work(...(all as [ListedPartition])), faultOf)
+}
+
+/** {@link walkOnListing} for work that shows no progress. */
+export function onListing<T>(
+  partition: PartitionPath,
+  work: (listed: ListedPartition) => T,
+  faultOf?: FaultOf<T>,
+): T {
+  function* walk(listed: ListedPartition): Generator<number, T, void> {
+    yield 0
+    return work(listed)
+  }
+  return resultOf(walkOnListing(partition, walk, faultOf))
+}
+
+/** {@link walkOnListing} for work that waits. */
+export async function waitOnListing<T>(
+  partition: PartitionPath,
+  work: (listed: ListedPartition) => T | Promise<T>,
+  faultOf?: FaultOf<T>,
+): Promise<T> {
+  for (const live = new LivePartition(partition); ;) {
+    const { listed } = live
+    try {
+      const result = await work(listed)
+      if (!live.mustRepeat(listed, faultOf?.(result))) return result
+    } catch (error) {
+      if (!live.mustRepeatAfter(listed, error)) throw error
+    }
+  }
+}
+
+/** Undefined if the partition was deleted meanwhile, which is noted. */
+export function* unlessDeleted<T>(
+  walk: Generator<number, T, void>,
+  onNote?: (text: string) => void,
+): Generator<number, T | undefined, void> {
+  try {
+    return yield* walk
+  } catch (error) {
+    if (!(error instanceof PartitionDeletedError)) throw error
+    onNote?.(error.message)
+    return undefined
+  }
+}
+
+/** Resolves paths again if a partition has moved between two of their log directories meanwhile. It would be in both, or in neither. */
+export function untilNoneMoves(
+  fs: FileSystem,
+  resolveAll: () => readonly ResolvedPath[],
+): readonly ResolvedPath[] {
+  const hasChanged = ({ dir, node }: DataRootPath): boolean =>
+    String(ifReadable(() => partitionFoldersIn(fs, dir))) !== String(node.foldersIn(dir))
+  for (let attempt = 1; ; attempt++) {
+    const all = resolveAll()
+    const roots = all.filter((found) => found.kind === 'data-root')
+    if (roots.length < 2 || attempt === MAX_ATTEMPTS || !roots.some(hasChanged)) return all
+  }
+}
+
+/** Undefined if the directory is gone. */
+function listedAt(partition: PartitionPath): ListedPartition | undefined {
+  try {
+    const fs = new PartitionListing(partition.fs, partition.dir)
+    // A broker empties a directory before it removes it.
+    const isEmptied = fs.logNames.length === 0 && partition.logNames.length > 0
+    return isEmptied ? undefined : { ...partition, fs }
+  } catch (error) {
+    if (osErrorCode(error) === 'ENOENT') return undefined
+    throw error
+  }
+}
+
+/** A broker moves a replica between its log directories by giving the copy the name of the partition. */
+function listedElsewhere(partition: PartitionPath): ListedPartition | undefined {
+  const { name, root, node, namedPaths } = partition
+  if (root === undefined) return undefined
+  const fs = unlisted(partition.fs)
+  const own = logDirectoryAt(fs, root)
+  for (const shown of [...namedPaths, ...(node?.nearbyDirectories ?? [])]) {
+    const dir = resolve(shown, name)
+    if (dir === partition.dir || !isFolder(fs, dir)) continue
+    const other = logDirectoryAt(fs, resolve(shown))
+    if (!areDisksOfOneNode(own, other)) continue
+    return listedAt(partitionPath(fs, dir, join(shown, name), undefined, { namedPaths }))
+  }
+  return undefined
+}
+
+/** A copy of a log directory has its directory id. Kafka wrote none before 3.7. */
+function areDisksOfOneNode(...[a, b]: Parameters<typeof mayBeOfOneNode>): boolean {
+  if (a.meta === undefined || b.meta === undefined || !mayBeOfOneNode(a, b)) return false
+  return a.meta.directoryId === undefined || a.meta.directoryId !== b.meta.directoryId
+}

@@ -1,0 +1,19 @@
+/** What a reader says when a broker has removed records before they were read. */
+import type { OffsetSpan } from '../locate/missing-offsets.ts'
+import type { PartitionName, ReadEvent } from './record-pass.ts'
+
+type Note = Extract<ReadEvent, { kind: 'note' }>
+
+export function changeNote(text: string): Note {
+  return { kind: 'note', text, isOfChange: true }
+}
+
+export function deletedNote({ name }: PartitionName, { from, to }: OffsetSpan): Note {
+  return changeNote(`offsets ${from} to ${to - 1n} of ${name} were deleted before they were read`)
+}
+
+export function removedNote({ name }: PartitionName, from: bigint): Note {
+  return changeNote(
+    `${name} was compacted or truncated while it was read; records from offset ${from} on may have been removed before they were read`,
+  )
+}

@@ -1,0 +1,281 @@
+import { basename } from 'node:path'
+import { highest, lowest } from '../../base/collections/highest.ts'
+import { NotAPartitionError } from '../../base/errors.ts'
+import { offsetOfFileName, topicIdIn } from '../../storage/index.ts'
+import {
+  type ListedPartition,
+  type LivePartition,
+  PartitionDeletedError,
+} from '../locate/live-partition.ts'
+import { sideFilesOf } from '../locate/resolve-path.ts'
+import { logNamesIn } from '../scan/partition-listing.ts'
+import { FollowedBatches } from './followed-batches.ts'
+import type { ReadEvent, SourcePass } from './record-pass.ts'
+import type { RecordWindow } from './record-window.ts'
+import { changeNote, deletedNote, removedNote } from './change-notes.ts'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+
+/** A pass over one listing of a partition directory. */
+export interface ListedPass extends SourcePass {
+  readonly startOffset: bigint
+  /** All batches below it were passed. */
+  readonly nextOffset: bigint
+  /** A pass that continues this one ends below it. */
+  readonly endOffset: bigint | undefined
+  next(): ReadEvent | undefined
+  nextWindow(): RecordWindow | undefined
+}
+
+/** Where a pass continues another one. Its start is moved into the log as it is then. */
+export interface Continuation {
+  readonly startOffset: bigint
+  readonly endOffset: bigint | undefined
+}
+
+/** @param from undefined for the first pass, which begins where the selection does */
+export type OpenPass = (listed: ListedPartition, from: Continuation | undefined) => ListedPass
+
+/**
+ * Reads a partition directory whatever a broker does to it meanwhile. When its listing is outdated, it lists again and continues at
+ * the next offset, with a note on the records that are gone.
+ *
+ * A pass that follows also continues in new segments, after a truncation from the last batch that remains, and after the directory was
+ * deleted when it is there again. Any other never returns to an earlier offset, and ends where the log ended when it began.
+ */
+export class FolderPass implements SourcePass {
+  readonly #partition: LivePartition
+  readonly #open: OpenPass
+  readonly #followed: FollowedBatches | undefined
+  /** Undefined while there is nothing to read. */
+  #current: { readonly listed: ListedPartition; readonly pass: ListedPass } | undefined
+  /** Undefined before the first pass. */
+  #nextOffset: bigint | undefined
+  #endOffset: bigint | undefined
+  #topicId: string | undefined
+  #isGone = false
+  readonly #notes: ReadEvent[] = []
+  /** What a pass has said is not said again by the next one. */
+  readonly #said = new Set<string>()
+
+  constructor(partition: LivePartition, open: OpenPass, follow: boolean) {
+    this.#partition = partition
+    this.#open = open
+    this.#followed = follow ? new FollowedBatches() : undefined
+    this.#reopen()
+  }
+
+  get isDone(): boolean {
+    return this.#current?.pass.isDone ?? this.#followed === undefined
+  }
+
+  next(): ReadEvent | undefined | Promise<ReadEvent> {
+    for (;;) {
+      if (this.#notes.length > 0 || this.#current === undefined) return this.#notes.shift()
+      const { listed, pass } = this.#current
+      let event: ReadEvent | undefined
+      try {
+        event = pass.next()
+      } catch (error) {
+        this.#reopenAfter(listed, error)
+        continue
+      }
+      if (this.#mustRepeat(listed, event)) {
+        this.#reopen()
+        continue
+      }
+      // The events that belong to damage are still to come.
+      if (event?.kind !== 'damage') this.#nextOffset = pass.nextOffset
+      if (event?.kind === 'batch') {
+        this.#followed?.add(event)
+        return event
+      }
+      const isEnd = event === undefined || event.kind === 'tail'
+      if (isEnd && this.#followed !== undefined && !pass.isDone && hasRolled(listed)) {
+        this.#followed.beginAt(pass.nextOffset)
+        this.#partition.renew()
+        this.#drop()
+        this.#reopen()
+      } else if (!this.#isSaid(event)) return letIn(event)
+    }
+  }
+
+  nextWindow(): RecordWindow | undefined {
+    // A pass that follows has to remember each batch.
+    if (this.#current === undefined || this.#followed !== undefined) return undefined
+    const { listed, pass } = this.#current
+    try {
+      const window = pass.nextWindow()
+      if (listed.fs.isOutdated) return undefined
+      this.#nextOffset = pass.nextOffset
+      return window
+    } catch (error) {
+      this.#reopenAfter(listed, error)
+      return undefined
+    }
+  }
+
+  refresh(): void {
+    if (this.#followed === undefined) return
+    if (this.#current === undefined || !this.#followed.isLastIn(this.#current.listed)) {
+      this.#partition.renew()
+      this.#reopen()
+      return
+    }
+    try {
+      this.#current.pass.refresh()
+    } catch (error) {
+      this.#reopenAfter(this.#current.listed, error)
+    }
+  }
+
+  close(): void {
+    this.#current?.pass.close()
+  }
+
+  /** Only a change of its own segment, or of the next one, can make an intact batch look damaged. */
+  #mustRepeat(listed: ListedPartition, event: ReadEvent | undefined): boolean {
+    const isFault = event?.kind === 'damage' || (event?.kind === 'tail' && !this.#followed)
+    if (!isFault) return this.#partition.mustRepeat(listed)
+    const { file = '', position } = event.error
+    return this.#partition.mustRepeat(listed, `${file} ${position}`, () => {
+      const names = listed.fs.logNames
+      const at = names.indexOf(basename(file))
+      return listed.fs.hasChangedAmong(names.slice(at, at + 2))
+    })
+  }
+
+  #isSaid(event: ReadEvent | undefined): boolean {
+    if (event?.kind !== 'note' && event?.kind !== 'lost') return false
+    const { size } = this.#said
+    return this.#said.add(event.kind === 'note' ? event.text : event.error.message).size === size
+  }
+
+  #reopenAfter(listed: ListedPartition, error: unknown): void {
+    if (!this.#partition.mustRepeatAfter(listed, error)) throw error
+    this.#reopen()
+  }
+
+  #drop(): void {
+    this.close()
+    this.#current = undefined
+  }
+
+  #reopen(): void {
+    const before = this.#current?.listed
+    this.#drop()
+    for (;;) {
+      let listed: ListedPartition | undefined
+      try {
+        listed = this.#partition.listed
+        if (this.#begin(listed, before)) return
+      } catch (error) {
+        // A directory that is being deleted or created has no segment.
+        const isGone = error instanceof NotAPartitionError && this.#nextOffset !== undefined
+        if (isGone || error instanceof PartitionDeletedError) return this.#noteGone(error.file)
+        if (listed === undefined || !this.#partition.mustRepeatAfter(listed, error)) throw error
+      }
+    }
+  }
+
+  /** @returns false if the listing is outdated already */
+  #begin(listed: ListedPartition, before: ListedPartition | undefined): boolean {
+    const expected = this.#nextOffset
+    const isOtherTopic = expected !== undefined && this.#isOtherTopic(listed)
+    if (isOtherTopic && this.#followed === undefined) throw new PartitionDeletedError(listed)
+    const isNew = this.#isGone || isOtherTopic
+    const wanted =
+      expected === undefined
+        ? undefined
+        : (this.#followed?.continuationIn(listed, isNew) ?? expected)
+    const endOffset = this.#endOffset
+    const pass = this.#open(
+      listed,
+      wanted === undefined ? undefined : { startOffset: wanted, endOffset },
+    )
+    if (listed.fs.isOutdated) {
+      pass.close()
+      return !this.#partition.mustRepeat(listed)
+    }
+    const { startOffset } = pass
+    this.#current = { listed, pass }
+    if (expected === undefined || isNew) {
+      this.#endOffset = pass.endOffset
+      this.#topicId = isNew ? topicIdIn(listed.fs, listed.dir) : sideFilesOf(listed).topicId
+    }
+    if (isNew) this.#note(`${listed.dir} exists again; reading continues at offset ${startOffset}`)
+    else if (expected !== undefined) this.#noteChange({ before, listed }, expected, startOffset)
+    this.#followed?.beginAt(startOffset)
+    this.#nextOffset = startOffset
+    this.#isGone = false
+    if (this.#followed === undefined && startOffset < (expected ?? 0n)) this.#drop()
+    return true
+  }
+
+  #isOtherTopic({ fs, dir }: ListedPartition): boolean {
+    return this.#topicId !== undefined && (topicIdIn(fs, dir) ?? this.#topicId) !== this.#topicId
+  }
+
+  /** Says which records are gone if reading was to continue at one offset, and continues at another. */
+  #noteChange(
+    {
+      before,
+      listed,
+    }: { readonly before: ListedPartition | undefined; readonly listed: ListedPartition },
+    from: bigint,
+    startOffset: bigint,
+  ): void {
+    const continues = `reading continues at offset ${startOffset}`
+    const isMoved = before !== undefined && before.dir !== listed.dir
+    if (isMoved) this.#note(`${before.shown} was moved to ${listed.shown}; ${continues}`)
+    const to = lowest(startOffset, this.#endOffset)
+    if (from < to) this.#notes.push(deletedNote(listed, { from, to }))
+    if (startOffset < (this.#followed?.nextOffset ?? 0n))
+      this.#note(`${listed.name} was truncated; ${continues}`)
+    else if (
+      before !== undefined &&
+      !isMoved &&
+      hasLostBytes(before, highest(from, startOffset), this.#endOffset)
+    )
+      this.#notes.push(removedNote(listed, highest(from, startOffset)))
+  }
+
+  #noteGone(dir = ''): void {
+    const isAllRead = (this.#nextOffset ?? -1n) >= (this.#endOffset ?? 0n)
+    if (this.#followed === undefined) {
+      if (!isAllRead || this.#endOffset === undefined)
+        this.#note(`${dir} was deleted while it was read; its other records are left out`)
+    } else if (!this.#isGone) this.#note(`${dir} is gone; waiting until it exists again`)
+    this.#isGone = true
+    this.#nextOffset ??= 0n
+  }
+
+  #note(text: string): void {
+    this.#notes.push(changeNote(text))
+  }
+}
+
+/** Whether the directory has another last segment than it was listed with. */
+function hasRolled({ fs, dir }: ListedPartition): boolean {
+  const last = fs.logNames.at(-1) ?? ''
+  const names = ifReadable(() => fs.current.list(dir))
+  return logNamesIn(names ?? []).at(-1) !== last || fs.hasLostBytes(last)
+}
+
+/** Whether a listed segment with offsets of a range has lost bytes. */
+function hasLostBytes({ fs }: ListedPartition, from: bigint, to: bigint | undefined): boolean {
+  const names = fs.logNames
+  const baseAt = (at: number): bigint => offsetOfFileName(names[at] ?? '') ?? MAX_INT64
+  if (to !== undefined && from >= to) return false
+  return names.some(
+    (name, at) => baseAt(at + 1) > from && baseAt(at) < (to ?? MAX_INT64) && fs.hasLostBytes(name),
+  )
+}
+
+/** While the walk waits for a thread, so that its end is noticed. */
+function letIn(event: ReadEvent | undefined): ReadEvent | undefined | Promise<ReadEvent> {
+  if (event?.kind !== 'passed' || event.bytes > 0) return event
+  return new Promise((resolve) => {
+    setImmediate(resolve, event)
+  })
+}

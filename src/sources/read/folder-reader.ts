@@ -1,0 +1,211 @@
+import { join } from 'node:path'
+import { highest, lowest } from '../../base/collections/highest.ts'
+import { OffsetOutOfRangeError } from '../../base/errors.ts'
+import { REMOTE_HINT, remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
+import { remoteOffsetsOf, type Tiering } from '../../internal-topics/placement/tiering.ts'
+import { offsetOfFileName, type RootState } from '../../storage/index.ts'
+import {
+  type ListedPartition,
+  LivePartition,
+  PartitionDeletedError,
+  requireSegment,
+} from '../locate/live-partition.ts'
+import { type PartitionPath, rootStateOf } from '../locate/resolve-path.ts'
+import { doubtText } from '../outcomes/lost-marker.ts'
+import { deletedNote, removedNote } from './change-notes.ts'
+import { type Continuation, FolderPass, type ListedPass } from './folder-pass.ts'
+import { LossWatch, type ReplicaHint } from './loss-watch.ts'
+import type { ReadEvent, RecordPass, SourceSelection } from './record-pass.ts'
+import { RecordReader } from './record-reader.ts'
+import type { SearchThreads } from './search-threads.ts'
+
+export interface FolderOptions {
+  /** Base offset of the one segment to read. */
+  readonly segment: bigint | undefined
+  readonly threads: SearchThreads | undefined
+  readonly replicaHint: ReplicaHint | undefined
+}
+
+/** Opens the passes over a partition directory. They share one listing for as long as it holds. */
+export class FolderReader {
+  readonly #live: LivePartition
+  readonly #options: FolderOptions
+  /** The log has had the offsets between these two while the command ran, so none of them is out of range. */
+  readonly #knownStart: bigint
+  #knownEnd = 0n
+
+  constructor(partition: PartitionPath, options: FolderOptions) {
+    this.#live = new LivePartition(partition)
+    this.#options = options
+    this.#knownStart = startOf(partition.logNames, rootStateOf(partition, 'last-read'))
+  }
+
+  open(selection: SourceSelection): FolderPass {
+    const open = (listed: ListedPartition, from: Continuation | undefined): ListedPass => {
+      // A segment that is replaced or truncated before the pass gets there is noticed only if it was looked at.
+      if (listed.fs.mounts === undefined)
+        for (const name of listed.fs.logNames) listed.fs.stat(join(listed.dir, name))
+      return from === undefined
+        ? this.#begin(listed, selection)
+        : this.#continue(listed, selection, from)
+    }
+    return new FolderPass(this.#live, open, selection.follow === true)
+  }
+
+  /** They end early if the log changes, and the search then takes the rest in one pass. */
+  *backwardStarts(selection: SourceSelection): Generator<bigint, void, void> {
+    let listed: ListedPartition | undefined
+    try {
+      listed = this.#live.listed
+      const logStartOffset = rootStateOf(listed)?.logStartOffset
+      const options = { fs: listed.fs, logStartOffset, segment: this.#options.segment }
+      yield* new RecordReader(listed.dir, options).backwardStarts(selection)
+    } catch (error) {
+      if (error instanceof PartitionDeletedError) return
+      if (listed === undefined || !this.#live.mustRepeatAfter(listed, error)) throw error
+    }
+  }
+
+  #begin(listed: ListedPartition, selection: SourceSelection): ListedPass {
+    const { startAt, wantsEarlier, last, follow } = selection
+    const { segment, replicaHint } = this.#options
+    requireSegment(listed, segment)
+    const state = rootStateOf(listed)
+    const reader = this.#readerOf(listed, state, selection, segment)
+    const { logStartOffset, logEndOffset } = reader
+    const remote =
+      segment === undefined ? remoteOffsetsOf(listed.node, listed.dir, reader.firstBase) : undefined
+    if (remote !== undefined) refuseRemoteStart(listed, remote, startAt)
+    // A segment that is named by itself lacks nothing.
+    const losses = segment === undefined ? new LossWatch(listed, reader, replicaHint) : undefined
+    const asked = startAt === 'latest' ? logEndOffset : startAt === 'earliest' ? undefined : startAt
+    const start = listed.fs.mounts === undefined ? startOf(listed.fs.logNames, state) : 0n
+    const isDeleted =
+      (asked ?? this.#knownStart) >= this.#knownStart && (asked ?? this.#knownStart) < start
+    const isTruncated = asked !== undefined && asked > logEndOffset && asked <= this.#knownEnd
+    const startOffset =
+      asked === undefined
+        ? undefined
+        : isDeleted || isTruncated
+          ? reader.nearest(asked)
+          : (losses?.startFor(asked) ?? asked)
+    const pass = reader.read({ ...selection, startOffset })
+    this.#knownEnd = highest(this.#knownEnd, logEndOffset)
+    const notes: ReadEvent[] = []
+    if (isDeleted && pass.startOffset === logStartOffset && segment === undefined && last !== 0) {
+      const from = asked ?? this.#knownStart
+      const to = lowest(start, selection.endOffset)
+      if (from < to) notes.push(deletedNote(listed, { from, to }))
+    }
+    if (isTruncated) notes.push(removedNote(listed, logEndOffset))
+    // Remote records are left out unless the selection begins at a local offset. A time does not say that: timestamps need not rise.
+    const isLocal =
+      (asked !== undefined && wantsEarlier !== true) ||
+      (last !== undefined && pass.startOffset > logStartOffset)
+    if (remote !== undefined && !isLocal) notes.push(remoteNote(listed, remote))
+    const { undecidedOffset } = pass
+    if (segment !== undefined && undecidedOffset !== undefined) {
+      const text = `reading stops at offset ${undecidedOffset}, the last stable offset of the segments in ${listed.shown}`
+      notes.push({ kind: 'note', text })
+    }
+    return listedPass(listed, pass, {
+      notes,
+      next: losses?.watch(pass, selection),
+      endOffset: follow === true || selection.corrects === true ? reader.nextSegment : logEndOffset,
+    })
+  }
+
+  /** The cleaner may have merged a segment that was named into another, so its offsets are read wherever they are now. */
+  #continue(listed: ListedPartition, selection: SourceSelection, from: Continuation): ListedPass {
+    const { segment, replicaHint } = this.#options
+    const reader = this.#readerOf(listed, rootStateOf(listed), selection, undefined)
+    const startOffset = reader.nearest(from.startOffset)
+    const endOffset =
+      from.endOffset === undefined
+        ? selection.endOffset
+        : lowest(from.endOffset, selection.endOffset)
+    const pass = reader.read({ ...selection, last: undefined, startOffset, endOffset })
+    const losses = segment === undefined ? new LossWatch(listed, reader, replicaHint) : undefined
+    const next = losses?.watch(pass, { ...selection, startAt: startOffset, wantsEarlier: false })
+    return listedPass(listed, pass, { notes: [], next, endOffset: from.endOffset })
+  }
+
+  #readerOf(
+    { fs, dir, node }: ListedPartition,
+    state: RootState | undefined,
+    { includesDeleted, corrects, follow }: SourceSelection,
+    segment: bigint | undefined,
+  ): RecordReader {
+    return new RecordReader(dir, {
+      fs,
+      node,
+      logStartOffset: includesDeleted === true ? undefined : state?.logStartOffset,
+      highWatermark: state?.highWatermark,
+      segment,
+      corrects: corrects === true && follow !== true,
+      threads: this.#options.threads,
+    })
+  }
+}
+
+function startOf(logNames: readonly string[], state: RootState | undefined): bigint {
+  return highest(0n, offsetOfFileName(logNames[0] ?? ''), state?.logStartOffset)
+}
+
+/** @param parts.next takes the place of the pass's own */
+function listedPass(
+  partition: ListedPartition,
+  pass: RecordPass,
+  parts: {
+    readonly notes: ReadEvent[]
+    readonly next: (() => ReadEvent | undefined) | undefined
+    readonly endOffset: bigint | undefined
+  },
+): ListedPass {
+  const { notes, next = (): ReadEvent | undefined => pass.next(), endOffset } = parts
+  const noteDoubts = (): void => {
+    for (const doubt of pass.newDoubts().toReversed())
+      notes.push({ kind: 'note', text: doubtText(doubt, partition.shown) })
+  }
+  noteDoubts()
+  return {
+    startOffset: pass.startOffset,
+    endOffset,
+    get nextOffset() {
+      return pass.nextOffset
+    },
+    get isDone() {
+      return pass.isDone
+    },
+    next: () => notes.pop() ?? next(),
+    nextWindow: () => pass.nextWindow(),
+    refresh: () => {
+      pass.refresh(rootStateOf(partition)?.highWatermark)
+      noteDoubts()
+    },
+    close: () => pass.close(),
+  }
+}
+
+function remoteNote({ name }: PartitionPath, remote: Tiering): ReadEvent {
+  const text = `${remoteOffsetsText(name, remote)}; those records are left out. ${REMOTE_HINT}`
+  return { kind: 'note', text }
+}
+
+/** Throws OffsetOutOfRangeError for a start that Kafka serves, and that is not on this disk. */
+function refuseRemoteStart(
+  { name, dir }: PartitionPath,
+  remote: Tiering,
+  offset: SourceSelection['startAt'],
+): void {
+  if (typeof offset !== 'bigint' || offset >= remote.localLogStartOffset) return
+  const message =
+    offset < remote.logStartOffset
+      ? `offset ${offset} is outside the log, which begins at ${remote.logStartOffset}`
+      : `offset ${offset} is not on this disk`
+  throw new OffsetOutOfRangeError(`${message}: ${remoteOffsetsText(name, remote)}`, {
+    file: dir,
+    offset,
+    hint: `${REMOTE_HINT}; --offset ${remote.localLogStartOffset} is the first one on this disk`,
+  }).withNearest(offset < remote.logStartOffset ? remote.logStartOffset : offset)
+}

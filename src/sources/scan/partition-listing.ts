@@ -1,0 +1,262 @@
+import { basename, dirname, join, resolve } from 'node:path'
+import { StorageIoError } from '../../base/errors.ts'
+import type { ByteRange } from '../../base/platform/file-holes.ts'
+import {
+  type FileStat,
+  type FileSystem,
+  ForwardingFile,
+  ForwardingFileSystem,
+  offsetOfFileName,
+  type OpenFile,
+  type OpenMode,
+  osErrorCode,
+} from '../../storage/index.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+
+/** The files that make up the log. A broker removes its other files, and replaces its checkpoints, without changing any record. */
+const OF_LOG = /^\d+\.(?:log|index|timeindex|txnindex|snapshot)(?:\.swap)?$/
+const OF_BATCHES = /\.log(?:\.swap)?$/
+const OF_CLEANER = /\.(?:cleaned|swap|deleted)$/
+/** A system call returns at least so many names at once. */
+const NAMES_PER_CALL = 400
+const MAX_LISTINGS = 5
+
+/** A file as it was when a reader first looked at it. */
+type Seen = Pick<FileStat, 'size' | 'inode'> & { readonly mtimeMs?: number }
+
+/**
+ * A partition directory that is listed once, so that all parts of a reader see the same segments. It is the file system through
+ * which they read, and so it is the one place that notices when a broker has deleted, replaced or truncated a file since.
+ *
+ * Such a file gives a StorageIoError, or seems to be absent. Nothing that was concluded counts once {@link isOutdated} is true.
+ */
+export class PartitionListing extends ForwardingFileSystem {
+  readonly dir: string
+  readonly names: readonly string[]
+  /** See {@link logNamesIn}. */
+  readonly logNames: readonly string[]
+  readonly #listed: ReadonlySet<string>
+  readonly #seen = new Map<string, Seen>()
+  /** Readers name the directory as the user did, or by its absolute path. */
+  readonly #spellings = new Set<string>()
+  #isOutdated = false
+
+  /** Throws StorageIoError. */
+  constructor(fs: FileSystem, dir: string) {
+    super(unlisted(fs))
+    this.dir = dir
+    this.#spellings.add(dir)
+    this.names = namesIn(this.below, dir)
+    this.logNames = logNamesIn(this.names)
+    this.#listed = new Set(this.names)
+  }
+
+  /** The file system itself if it is a listing of the directory; otherwise the directory is listed. */
+  static of(fs: FileSystem, dir: string): PartitionListing {
+    return fs instanceof PartitionListing && fs.#isOwn(dir) ? fs : new PartitionListing(fs, dir)
+  }
+
+  /** The file system that shows the directory as it is now. */
+  get current(): FileSystem {
+    return this.below
+  }
+
+  /** A reader has found that a listed file is gone, is another one, or has become shorter. */
+  get isOutdated(): boolean {
+    return this.#isOutdated
+  }
+
+  /** A reader has found a change in another way. */
+  outdate(): void {
+    this.#isOutdated = true
+  }
+
+  /** Whether anything differs from what the readers have seen, even by an append. It lists the directory again. */
+  hasChanged(): boolean {
+    if (this.hasChangedAmong([...this.#seen.keys()])) return true
+    return !areSame(ifReadable(() => namesIn(this.below, this.dir)) ?? [], this.names)
+  }
+
+  /** {@link hasChanged} for some files only. */
+  hasChangedAmong(names: readonly string[]): boolean {
+    return (
+      this.#isOutdated ||
+      names.some((name) => {
+        const seen = this.#seen.get(name)
+        if (seen === undefined) return false
+        const now = this.below.stat(join(this.dir, name))
+        if (now === undefined || isReplaced(seen, now)) return true
+        return now.size !== seen.size || now.mtimeMs !== (seen.mtimeMs ?? now.mtimeMs)
+      })
+    )
+  }
+
+  /** Whether a `.log` file has lost bytes that a reader has seen. */
+  hasLostBytes(name: string): boolean {
+    const seen = this.#seen.get(name)
+    if (seen === undefined || seen.size === 0) return false
+    const now = this.below.stat(join(this.dir, name))
+    return now === undefined || isReplaced(seen, now) || !this.#mayBecome(name, seen.size, now.size)
+  }
+
+  override list(dir: string, enough?: number): string[] {
+    return this.#isOwn(dir) ? [...this.names] : this.below.list(dir, enough)
+  }
+
+  override exists(path: string): boolean {
+    return this.#nameOf(path) === undefined
+      ? this.below.exists(path)
+      : this.stat(path) !== undefined
+  }
+
+  override stat(path: string): FileStat | undefined {
+    const stat = this.below.stat(path)
+    const name = this.#nameOf(path)
+    if (name === undefined) return stat
+    if (stat === undefined ? OF_LOG.test(name) : !this.#isAsSeen(name, stat))
+      this.#isOutdated = true
+    return stat
+  }
+
+  override open(path: string, mode: OpenMode): OpenFile {
+    const name = this.#nameOf(path)
+    if (name === undefined) return this.below.open(path, mode)
+    const file = this.#unlessGone(() => this.below.open(path, mode))
+    const { inode, openedSize: size } = file
+    // The files of buckets and archives never change.
+    if (inode === undefined || size === undefined) return file
+    if (!this.#isAsSeen(name, { inode, size })) {
+      file.close()
+      throw this.#changed(path)
+    }
+    if (/\.(?:time)?index$/.test(name)) return new ListedFile(file, size, undefined)
+    return new ListedFile(file, size, (now) => {
+      if (!this.#mayBecome(name, size, now)) throw this.#changed(path)
+    })
+  }
+
+  override readFile(path: string, maxBytes: number): Buffer {
+    const name = this.#nameOf(path)
+    if (name === undefined) return this.below.readFile(path, maxBytes)
+    const bytes = this.#unlessGone(() => this.below.readFile(path, maxBytes))
+    this.#isAsSeen(name, { size: bytes.length })
+    return bytes
+  }
+
+  override copy(from: string, to: string): void {
+    this.#unlessGone(() => this.below.copy(from, to))
+  }
+
+  #isOwn(dir: string): boolean {
+    if (this.#spellings.has(dir)) return true
+    const isOwn = resolve(dir) === resolve(this.dir)
+    if (isOwn) this.#spellings.add(dir)
+    return isOwn
+  }
+
+  /** Undefined for a file that was not listed. */
+  #nameOf(path: string): string | undefined {
+    const name = basename(path)
+    return this.#listed.has(name) && this.#isOwn(dirname(path)) ? name : undefined
+  }
+
+  /** Remembers the first look at a file. */
+  #isAsSeen(name: string, now: Seen): boolean {
+    const seen = this.#seen.get(name)
+    if (seen === undefined) this.#seen.set(name, now)
+    if (seen === undefined || !OF_LOG.test(name)) return true
+    return (
+      !isReplaced(seen, now) &&
+      (!OF_BATCHES.test(name) || this.#mayBecome(name, seen.size, now.size))
+    )
+  }
+
+  /** Only the last log grows. An earlier one that does was truncated first. */
+  #mayBecome(name: string, size: number, now: number): boolean {
+    return now === size || (now > size && (name === this.logNames.at(-1) || !OF_BATCHES.test(name)))
+  }
+
+  #unlessGone<T>(read: () => T): T {
+    try {
+      return read()
+    } catch (error) {
+      if (osErrorCode(error) === 'ENOENT') this.#isOutdated = true
+      throw error
+    }
+  }
+
+  #changed(path: string): StorageIoError {
+    this.#isOutdated = true
+    return new StorageIoError(`${path} was replaced or truncated while it was read`, {
+      file: path,
+      hint: 'a broker is changing the directory: try again, or read a copy',
+    })
+  }
+}
+
+/** The file system below a listing, and any other itself. */
+export function unlisted(fs: FileSystem): FileSystem {
+  return fs instanceof PartitionListing ? fs.current : fs
+}
+
+/** The names of files with batches. During a swap, a `.log.swap` file may be the only one of its segment. */
+export function logNamesIn(names: readonly string[]): readonly string[] {
+  return names.filter((name) => OF_BATCHES.test(name) && offsetOfFileName(name) !== undefined)
+}
+
+/** A long listing takes several system calls, and can miss a file that the cleaner renames between two of them. */
+function namesIn(fs: FileSystem, dir: string): readonly string[] {
+  let names = fs.list(dir)
+  for (let count = 1; count < MAX_LISTINGS; count++) {
+    if (names.length < NAMES_PER_CALL || !names.some((name) => OF_CLEANER.test(name))) break
+    const before = names
+    if (areSame((names = fs.list(dir)), before)) break
+  }
+  return names
+}
+
+function areSame(a: readonly string[], b: readonly string[]): boolean {
+  return a.length === b.length && a.every((name, at) => name === b[at])
+}
+
+function isReplaced(seen: Seen, now: Seen): boolean {
+  return seen.inode !== undefined && now.inode !== undefined && seen.inode !== now.inode
+}
+
+/** A listed file that notices when it is cut while it is open. */
+class ListedFile extends ForwardingFile {
+  readonly hold: NonNullable<OpenFile['hold']>
+  readonly #size: number
+  readonly #checkSize: ((size: number) => void) | undefined
+
+  /** @param checkSize throws for a size that the file cannot have; undefined for an index, which reads as before: a broker trims only its unused zeros */
+  constructor(file: OpenFile, size: number, checkSize: ((size: number) => void) | undefined) {
+    super(file)
+    this.hold = () => file.hold?.() ?? (() => undefined)
+    this.#size = size
+    this.#checkSize = checkSize
+  }
+
+  override read(target: Uint8Array, targetStart: number, length: number, position: number): number {
+    const read = this.file.read(target, targetStart, length, position)
+    const expected = Math.min(length, this.#size - position)
+    if (read >= expected) return read
+    this.#checkSize?.(position + read)
+    target.fill(0, targetStart + read, targetStart + expected)
+    return expected
+  }
+
+  override size(): number {
+    const size = this.file.size()
+    this.#checkSize?.(size)
+    return size
+  }
+
+  prefetch(position: number, length: number): Promise<void> | undefined {
+    return this.file.prefetch?.(position, length)
+  }
+
+  dataRanges(range: ByteRange): readonly ByteRange[] {
+    return this.file.dataRanges?.(range) ?? [range]
+  }
+}

@@ -1,0 +1,124 @@
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { countWhile } from '../../base/collections/count-while.ts'
+import { highest } from '../../base/collections/highest.ts'
+import type { KafkatsError } from '../../base/errors.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import type { Batch } from '../../records/batch.ts'
+import { isDataError } from '../../base/machine-failure.ts'
+import type { LogSegment, SegmentContext, TimestampOffset } from '../../storage/index.ts'
+import type { LogWalk } from './log-walk.ts'
+import { PartitionWalk, type PartitionWalkOptions } from './partition-walk.ts'
+import { openWalk } from './segment-walk.ts'
+
+export interface TimeSearch {
+  /** The first intact record with the time or a later one; undefined if there is none. */
+  readonly found: (TimestampOffset & { readonly leaderEpoch: number }) | undefined
+  /** The offsets between segments before it that no segment has, unless the indexes show them to be older. */
+  readonly gaps: readonly { readonly from: bigint; readonly to: bigint }[]
+  /** Damage before it, which may hold such a record. A walk from `offset` meets it. */
+  readonly damage: { readonly error: KafkatsError; readonly offset: bigint } | undefined
+}
+
+/** Searches the first record at or after a time. It passes damage only where the indexes or the batch itself show it to be older. */
+export function searchTime(
+  context: SegmentContext,
+  timestamp: bigint,
+  range: Pick<PartitionWalkOptions, 'startOffset' | 'bases' | 'fromSegment' | 'toSegment'>,
+): TimeSearch {
+  const { startOffset } = range
+  const { mounts } = context.fs
+  const walk = new PartitionWalk(context, {
+    ...range,
+    read: 'whole',
+    reportsGaps: true,
+    startIn: (segment) => {
+      const isOlder = (mounts?.maxTimestampOf(segment.logPath) ?? timestamp) < timestamp
+      return isOlder ? MAX_INT64 : olderBelow(segment, timestamp)
+    },
+  })
+  let damage: TimeSearch['damage']
+  const gaps: TimeSearch['gaps'][number][] = []
+  let suspected: TimeSearch['damage']
+  for (const event of walk) {
+    if (event.kind === 'gap' && event.to > startOffset) gaps.push(event)
+    if (event.kind === 'damage') suspected = { error: event.error, offset: walk.wantedOffset }
+    if (event.kind === 'skipped' && !isOlderBatch(event.batch?.(), timestamp)) damage ??= suspected
+    if (event.kind !== 'batch' || event.batch.maxTimestamp < timestamp) continue
+    const { batch, claim } = event
+    try {
+      for (const { offset, timestamp: own } of batch.records()) {
+        if (own < timestamp || offset < startOffset) continue
+        const leaderEpoch = Math.max(-1, batch.partitionLeaderEpoch)
+        return { found: { offset, timestamp: own, leaderEpoch }, gaps, damage }
+      }
+    } catch (error) {
+      if (!isDataError(error)) throw error
+      damage ??= { error, offset: highest(startOffset, claim.baseOffset) }
+    }
+  }
+  return { found: undefined, gaps, damage }
+}
+
+/** The header and the records of a damaged batch each have its largest time. One fault does not change both alike. */
+function isOlderBatch(batch: Batch | undefined, timestamp: bigint): boolean {
+  const isOlder = (): boolean => {
+    if (batch?.timestampType !== 'CreateTime' || batch.maxTimestamp >= timestamp) return false
+    let largest = -1n
+    for (const record of batch.records()) largest = highest(largest, record.timestamp)
+    return batch.count !== undefined && batch.magic > 1 && largest === batch.maxTimestamp
+  }
+  return ifReadable(isOlder) === true
+}
+
+/**
+ * The offset below which the indexes of a segment show all records to be older than a time. An entry counts only if its batch has its
+ * time, and if no intact batch since the entry before it says otherwise.
+ */
+function olderBelow(segment: LogSegment, timestamp: bigint): bigint {
+  const { timeIndex, offsetIndex, baseOffset } = segment
+  const used = countWhile(timeIndex.usedSlotsBound, (n) => timeIndex.entry(n).timestamp !== 0n)
+  const older = countWhile(used, (n) => timeIndex.entry(n).timestamp < timestamp)
+  const [before, last, next] = [older - 2, older - 1, older].map((n) =>
+    n >= 0 && n < used ? timeIndex.entry(n) : undefined,
+  )
+  const walk = openWalk(segment.file, { read: 'headers', end: segment.size })
+  try {
+    if (last !== undefined && !isConfirmed(segment, walk, last)) return baseOffset
+    let below = last === undefined ? baseOffset : last.offset + 1n
+    // Closing a segment trims the index, and gives its last entry the largest time.
+    if (last !== undefined && older === timeIndex.entries) below = MAX_INT64
+    // Each entry of the offset index brings the time index up to date.
+    else if (next !== undefined && isConfirmed(segment, walk, next)) {
+      const indexed = offsetIndex.lookup(next.offset - 1n, true)
+      if (indexed.position > 0 && indexed.offset < next.offset)
+        below = highest(below, indexed.offset + 1n)
+    }
+    const from =
+      before !== undefined && before.offset < (last?.offset ?? 0n) ? before.offset : baseOffset
+    for (const batch of headersFrom(segment, walk, from)) {
+      if (batch.maxTimestamp >= timestamp && walk.isIntact(batch))
+        return batch.lastOffset < below ? from : below
+      if (batch.lastOffset + 1n >= below && batch.lastOffset <= (next?.offset ?? MAX_INT64)) break
+    }
+    return below
+  } finally {
+    walk.close()
+  }
+}
+
+function isConfirmed(segment: LogSegment, walk: LogWalk, entry: TimestampOffset): boolean {
+  for (const batch of headersFrom(segment, walk, entry.offset))
+    if (batch.lastOffset >= entry.offset) return batch.maxTimestamp === entry.timestamp
+  return false
+}
+
+/** The headers from the index entry before an offset on, past any damage. */
+function* headersFrom(
+  segment: LogSegment,
+  walk: LogWalk,
+  offset: bigint,
+): Generator<Batch, void, void> {
+  walk.seek(segment.indexedPosition(offset))
+  for (let event = walk.next(); event !== undefined; event = walk.next())
+    if (event.kind === 'batch') yield event.batch
+}
