@@ -8,6 +8,8 @@ export const LONG_TESTS = [
   '**/*.property.test.ts',
   'commands/{damaged-side-files,every-damage,every-source,hostile-folders}.test.ts',
   'commands/{backup-histories,cluster-histories,small-logs}.test.ts',
+  'commands/changing-log.test.ts',
+  'sources/read/every-byte.test.ts',
   'operations/verify/{chunks,workers}.test.ts',
   'server/network/serve-raw.test.ts',
   // Limits and fairness, which show only with thousands of items or many megabytes.

@@ -1,0 +1,316 @@
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it, vi } from 'vitest'
+import { readRecords } from '../../src/operations/index.ts'
+import { batchesIn } from '../../src/records/batches.ts'
+import { diskFileSystem } from '../../src/storage/index.ts'
+import {
+  busyBroker,
+  type Change,
+  CHANGES,
+  PARTITION,
+  RECORDS,
+  TOPIC,
+} from '../support/folders/busy-broker.ts'
+import { FIRST_TIME } from '../support/folders/numbered-log.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { isTaken } from '../support/part.ts'
+import { commandNamed } from '../support/readers.ts'
+import { type CommandRun, runCommand } from '../support/run-command.ts'
+import { Source } from '../../src/sources/locate/source.ts'
+import { consume } from '../../src/sources/read/consume.ts'
+import { mergedSource } from '../../src/sources/read/merge.ts'
+import { sourcesOf } from '../../src/sources/read/record-source.ts'
+
+type Row = (typeof RECORDS)[number]
+
+interface Line {
+  /** ROOTS stands for the two log directories, and OUT for a path that does not exist. */
+  readonly words: string
+  /** The offsets that it has delivered, if it delivers records. */
+  readonly offsetsOf?: (run: CommandRun, out: string) => number[] | Promise<number[]>
+  /** Which records it selects; all by default. */
+  readonly selects?: (record: Row) => boolean
+}
+
+const numbersIn = (text: string, pattern: RegExp): number[] =>
+  Array.from(text.matchAll(pattern), ([, n]) => Number(n))
+const printed = ({ stdout }: CommandRun): number[] => numbersIn(stdout, /"v(\d+)"/g)
+const read = (flags: string, selects?: Line['selects']): Line => ({
+  words: `read ROOTS --topic ${TOPIC} --json ${flags}`,
+  offsetsOf: printed,
+  ...(selects && { selects }),
+})
+
+async function copied(_: CommandRun, out: string): Promise<number[]> {
+  const dir = join(out, PARTITION)
+  if (!diskFileSystem.exists(dir)) return []
+  const run = await runCommand(await commandNamed('read'), [dir, '--template', '%o\\n'])
+  expect(run.exitStatus, run.output).toBe(0)
+  return numbersIn(run.stdout, /(\d+)/g)
+}
+
+const LINES: readonly Line[] = [
+  read(''),
+  read('--isolation read_committed', ({ isCommitted }) => isCommitted),
+  read(`--timestamp ${FIRST_TIME + 30}`, ({ offset }) => offset >= 3),
+  read('--last 21', ({ offset }) => offset >= 6),
+  read('--last 21 --value-regex v', ({ offset }) => offset >= 6),
+  read('--latest-per-key', ({ isCommitted }) => isCommitted),
+  { words: `read ROOTS --topic ${TOPIC} --count` },
+  { words: `export ROOTS --topic ${TOPIC}`, offsetsOf: printed },
+  { words: `export ROOTS --topic ${TOPIC} -o OUT.parquet` },
+  { words: 'copy ROOTS OUT', offsetsOf: copied },
+  { words: `redact ROOTS --topic ${TOPIC} --output OUT` },
+  {
+    words: `dump ROOTS --topic ${TOPIC} --format ndjson --print-data-log`,
+    // The files of a swap have some batches twice.
+    offsetsOf: (run) => [...new Set(printed(run))].sort((a, b) => a - b),
+  },
+  {
+    words: `stream ROOTS --topic ${TOPIC} --to -`,
+    offsetsOf: ({ stdoutBytes }) =>
+      [...batchesIn(stdoutBytes)].flatMap((batch) =>
+        batch.isControl ? [] : Array.from(batch.records(), ({ offset }) => Number(offset)),
+      ),
+  },
+  ...[
+    'dump-index ROOTS --check',
+    'epochs ROOTS',
+    'groups ROOTS',
+    'info ROOTS',
+    'metadata ROOTS',
+    'offsets ROOTS',
+    `offsets ROOTS --timestamp ${FIRST_TIME + 200}`,
+    'producers ROOTS',
+    'report ROOTS --html OUT.html --samples 1',
+    'segments ROOTS',
+    'stats ROOTS',
+    'topics ROOTS',
+    'transactions ROOTS --all',
+    'verify ROOTS',
+    'diff D1 D1',
+  ].map((words) => ({ words })),
+]
+
+/** The files and directories that some step of a change alters. No other call can tell whether the change has come before it. */
+function alteredBy({ steps }: Change, template: string): ReadonlySet<string> {
+  const stateOf = (): Map<string, string> =>
+    new Map(
+      readdirSync(home, { recursive: true, encoding: 'utf8' }).map((name) => {
+        const path = join(home, name)
+        return [
+          path,
+          String(statSync(path).isFile() ? readFileSync(path, 'hex') : readdirSync(path)),
+        ]
+      }),
+    )
+  reset(template)
+  const states = [stateOf(), ...steps.map((step) => (step(home), stateOf()))]
+  const paths = states.flatMap((state) => [...state.keys()])
+  return new Set(paths.filter((path) => new Set(states.map((state) => state.get(path))).size > 1))
+}
+
+/**
+ * Runs `work`, and calls `before` ahead of each call of the file system for one of some paths.
+ * @returns how many such calls there were
+ */
+async function intercepted(
+  paths: ReadonlySet<string>,
+  before: (n: number) => void,
+  work: () => Promise<void>,
+): Promise<number> {
+  let count = 0
+  const call = (path: string): void => {
+    if (paths.has(path)) before(count++)
+  }
+  const real = { ...diskFileSystem }
+  const spies = (['exists', 'stat', 'readFile', 'list', 'entries', 'copy', 'open'] as const).map(
+    (name) =>
+      vi
+        .spyOn(
+          diskFileSystem as unknown as Record<
+            string,
+            (path: string, ...rest: unknown[]) => unknown
+          >,
+          name,
+        )
+        .mockImplementation((path, ...rest) => {
+          call(path)
+          const result = (real[name] as (...all: unknown[]) => unknown)(path, ...rest)
+          if (name !== 'open') return result
+          const file = result as Record<'read' | 'size', (...all: unknown[]) => number>
+          for (const method of ['read', 'size'] as const) {
+            const own = file[method].bind(file)
+            file[method] = (...all) => (call(path), own(...all))
+          }
+          return file
+        }),
+  )
+  await work().finally(() => spies.forEach((spy) => spy.mockRestore()))
+  return count
+}
+
+/** The broker makes a change at once before a call, or with `isSpread` one step before each call from there on. */
+function stepping(
+  { steps }: Change,
+  home: string,
+  first: number,
+  isSpread: boolean,
+): (n: number) => void {
+  return (n) => {
+    const due = isSpread ? steps.slice(n - first, n - first + 1) : n === first ? steps : []
+    if (n >= first) for (const step of due) step(home)
+  }
+}
+
+/** What is wrong with the records that were delivered. */
+function faultsOf(
+  offsets: readonly number[],
+  notes: string,
+  { keeps }: Change,
+  selects: Line['selects'] = () => true,
+): string[] {
+  const lacking = RECORDS.filter((record) => selects(record) && !offsets.includes(record.offset))
+  const faults = []
+  if (offsets.some((offset, at) => offset <= (offsets[at - 1] ?? -1)))
+    faults.push(`not in order: ${offsets.join()}`)
+  if (lacking.some(({ offset }) => keeps(offset)))
+    faults.push(`records are left out: ${offsets.join()}`)
+  // Some of a range of removed records were delivered, so the reader had begun when the others went.
+  const hadBegun = RECORDS.some(
+    ({ offset }) =>
+      !keeps(offset) && offset < (lacking[0]?.offset ?? 0) && offsets.includes(offset),
+  )
+  if (hadBegun && notes === '') faults.push(`no note: ${offsets.join()}`)
+  return faults
+}
+
+const STEP = Number(process.env['STEP'] ?? 97)
+let runs = 0
+const work = temporaryFolder()
+const [home, out] = [join(work, 'home'), join(work, 'out', 'new')]
+
+function reset(template: string): void {
+  for (const dir of [home, join(work, 'out')]) rmSync(dir, { recursive: true, force: true })
+  cpSync(template, home, { recursive: true })
+  mkdirSync(join(work, 'out'))
+}
+
+describe.each(Object.entries(CHANGES))('while a broker %s', (name, changeOf) => {
+  const template = busyBroker(name === 'swaps segments')
+  const change = changeOf()
+  let altered: ReadonlySet<string> | undefined
+
+  /** @param run returns the faults of one run */
+  async function expectRightAtEveryCall(
+    run: () => Promise<() => Promise<string[]> | string[]>,
+  ): Promise<void> {
+    const paths = (altered ??= alteredBy(change, template))
+    const faults: string[] = []
+    const runWith = async (what: string, before: (n: number) => void): Promise<number> => {
+      reset(template)
+      let judge = (): Promise<string[]> | string[] => []
+      const calls = await intercepted(paths, before, async () => void (judge = await run()))
+      for (const fault of await judge()) faults.push(`${what}: ${fault}`)
+      return calls
+    }
+    const calls = await runWith('unchanged', () => undefined)
+    for (let first = 0; first < calls; first++) {
+      for (const isSpread of [false, true].filter(() => isTaken(runs++, STEP)))
+        await runWith(
+          `call ${first}${isSpread ? ', spread' : ''}`,
+          stepping(change, home, first, isSpread),
+        )
+    }
+    expect(faults.slice(0, 3), `${faults.length} faults`).toEqual([])
+  }
+
+  it.each(LINES.map((line) => [line.words, line] as const))(
+    '%s',
+    async (_, { words, offsetsOf, selects }) => {
+      const [command = '', ...argv] = words
+        .trim()
+        .split(' ')
+        .flatMap((word) =>
+          word === 'ROOTS'
+            ? [join(home, 'd1'), join(home, 'd2')]
+            : word.replace('D1', join(home, 'd1')).replace('OUT', out),
+        )
+      const commandClass = await commandNamed(command)
+      await expectRightAtEveryCall(async () => {
+        const run = await runCommand(commandClass, argv)
+        return async () => {
+          // The topic was gone when the command began.
+          if (
+            run.exitStatus === 2 &&
+            name === 'removes the partition' &&
+            run.stderr.includes('has no records of the topic')
+          )
+            return []
+          // Bytes that were sent cannot be taken back.
+          if (
+            command === 'stream' &&
+            name.startsWith('truncates') &&
+            run.exitStatus === 1 &&
+            run.stderr.includes('truncated while it was read')
+          )
+            return []
+          const isRight = run.exitStatus === 0 || (command === 'diff' && run.exitStatus === 4)
+          if (!isRight || /\b(lost|damaged?|corrupt)\b/.test(run.stderr))
+            return [
+              `status ${run.exitStatus}: ${(run.stderr || run.stdout).replaceAll(home, '').slice(0, 600)}`,
+            ]
+          return offsetsOf === undefined
+            ? []
+            : faultsOf(await offsetsOf(run, out), run.stderr, change, selects)
+        }
+      })
+    },
+  )
+
+  it('--follow of several partitions', async () => {
+    await expectRightAtEveryCall(async () => {
+      const roots = [join(home, 'd1'), join(home, 'd2')]
+      const sources = sourcesOf(new Source(diskFileSystem, roots)).filter(({ topic }) =>
+        [TOPIC, 'other'].includes(topic),
+      )
+      const merged = mergedSource(sources, 'time')
+      const pass = await merged.open({ follow: true })
+      const offsets: number[] = []
+      let notes = ''
+      for (let poll = 0; poll < 3; poll++, pass.refresh()) {
+        await consume(pass, merged, {
+          follow: true,
+          skipDamaged: false,
+          yieldToEventLoop: () => undefined,
+          onNote: (text, isDamage) => {
+            expect(isDamage, text).toBe(false)
+            notes += text
+          },
+          take: ({ source, records }) => {
+            for (const { offset } of records())
+              if (source?.topic === TOPIC) offsets.push(Number(offset))
+            return true
+          },
+        })
+      }
+      pass.close()
+      // After a truncation, the records that take the place of others are delivered too.
+      const again = offsets.findIndex((offset, at) => offset <= (offsets[at - 1] ?? -1))
+      const once = again >= 0 && notes.includes('was truncated') ? offsets.slice(0, again) : offsets
+      return () => faultsOf(once, notes, change)
+    })
+  })
+
+  it('readRecords()', async () => {
+    await expectRightAtEveryCall(async () => {
+      const offsets: number[] = []
+      let notes = ''
+      const roots = [join(home, 'd1'), join(home, 'd2')]
+      for await (const record of readRecords(roots, { onNote: (text) => (notes += text) }))
+        if (record.topic === TOPIC) offsets.push(Number(record.offset))
+      return () => faultsOf(offsets, notes, change)
+    })
+  })
+})
