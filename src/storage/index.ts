@@ -259,6 +259,7 @@ export {
   backupFolderIn,
   type BackupManifest,
   type CheckpointedOffsets,
+  compareBackups,
 } from './writer/backup-file-system.ts'
 export {
   type AppendTotals,

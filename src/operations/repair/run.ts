@@ -1,5 +1,6 @@
 import { basename, dirname, join } from 'node:path'
 import { PartitionLockedError, StorageIoError } from '../../base/errors.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
 import { heldBySnapshot } from '../../sources/start-checks/metadata-files.ts'
 import { RepairRefusedError } from '../../sources/start-checks/refusal.ts'
@@ -46,6 +47,7 @@ import {
 import { isRoutine, type RoutineContext } from './routine.ts'
 import { hasRemoteOffsets } from './tiered.ts'
 import { removedRecords } from './removed-records.ts'
+import { logStartOf } from './log-start.ts'
 import { refuseLostStart } from './metadata-snapshots.ts'
 
 /** Of the files of a log directory with an offset for each partition. */
@@ -276,7 +278,7 @@ function act(
   if (options.backupDir !== undefined) {
     refuseStrangerInDataRoot(fs, options.backupDir, '--backup-dir')
   }
-  const backupDir = backupFolderIn(fs, parent, now)
+  const backupDir = backupFolderIn(fs, parent, now, target.dir)
   const keeping = new BackupFileSystem(fs, {
     partitionDir: target.dir,
     backupDir,
@@ -284,6 +286,7 @@ function act(
     createdDirectory: work.createsDirectory === true || undefined,
     now,
     checkpoints: checkpointedBefore(fs, target, changes),
+    logStartOffset: ifReadable(() => logStartOf(fs, target.dir)),
   })
   try {
     keeping.keepAhead(changes, why)

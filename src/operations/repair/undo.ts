@@ -12,6 +12,7 @@ import {
   type FileSystem,
   type CheckpointedOffsets,
   checkpointedName,
+  compareBackups,
   LOG_SUFFIX,
   markUnfinished,
   offsetOfFileName,
@@ -28,6 +29,7 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
 import { refuseLinkOutOfRoot } from '../../sources/locate/links.ts'
 import { isUnfinished, settleRenames } from './interrupted.ts'
+import { hidesRecords, withoutLaterStart } from './log-start.ts'
 import {
   type ChangedFile,
   changedFile,
@@ -37,11 +39,14 @@ import {
 } from './result.ts'
 import { endOfBatches, type RepairOptions } from './run.ts'
 import { undoGaps } from './undo-gaps.ts'
+import { type Backup, findFirstToUndo } from './undo-order.ts'
 import { updateCheckpoint } from './writer-pass.ts'
 import { writtenSince } from './written-since.ts'
 
 const MAX_MANIFEST_BYTES = 64 * 1024 * 1024
 const COPY_BYTES = 1024 * 1024
+/** This empty file is in a backup that stays after its undoing, so that older backups do not wait for it. */
+const RESTORED_NAME = 'restored'
 const CANNOT_CREATE = ['EACCES', 'EPERM', 'EROFS', 'ENOSPC', 'EDQUOT']
 
 /** A file of the partition, and what the backup keeps of it. */
@@ -54,22 +59,22 @@ interface KeptFile {
 
 /**
  * Puts back what a command took away: every file gets the bytes that it had before, and the backup, which is empty then, is
- * removed. Everything is checked before the first change.
+ * removed unless the log start hides its records. Everything is checked before the first change.
  *
  * Throws InvalidInputError for a directory that is not a complete backup, and RestoreRefusedError if something was written
- * to the partition since.
+ * to the partition since, or a later repair has to be undone first.
  */
 export function restoreBackup(typed: string, options: RepairOptions): RepairResult {
   const path = inStoredCase(typed)
   const { fs, dryRun } = options
   const backupDir = resolve(path)
-  const manifest = readManifest(fs, path)
-  const dir = partitionOf(fs, backupDir, manifest)
+  const stored = readManifest(fs, path)
+  const dir = partitionOf(fs, backupDir, stored)
   const shown = dir === dirname(backupDir) ? dirname(path) : dir
   const target = { dir, shown }
   if (options.followLinks !== true) refuseLinkOutOfRoot(fs, target)
-  const files = filesOf(manifest, backupDir)
-  for (const { pieces } of files) for (const piece of pieces) checkPiece(fs, backupDir, piece)
+  for (const { pieces } of filesOf(stored, backupDir))
+    for (const piece of pieces) checkPiece(fs, backupDir, piece)
   const root = dataRootOf(fs, dir)
   const { brokerIsStopped, lockProbe } = options
   if (root !== undefined) {
@@ -78,8 +83,9 @@ export function restoreBackup(typed: string, options: RepairOptions): RepairResu
       ...(lockProbe !== undefined && { probe: lockProbe }),
     })
   }
-  refuseIfWritten(fs, { dir, backupDir }, manifest)
   const before = offsetsOf(fs, dir)
+  const manifest = withoutLaterStart(stored, before)
+  const files = filesOf(manifest, backupDir)
   const wasInterrupted = isUnfinished(fs, backupDir)
   const overlay = new OverlayFileSystem(fs)
   restoreCheckpoints(overlay, dir, root, manifest, wasInterrupted)
@@ -93,6 +99,10 @@ export function restoreBackup(typed: string, options: RepairOptions): RepairResu
     manifest,
     readRootState(overlay, dir)?.logStartOffset,
   )
+  const planned = foretold(fs, dir, { backupDir, files, root: overlay })
+  const isHidden = hidesRecords(fs, dir, manifest, planned.logStartOffset)
+  refuseOutOfOrder(fs, target, { path, manifest }, isHidden || gaps.findings.length > 0)
+  refuseIfWritten(fs, { dir, backupDir }, manifest)
   if (!dryRun) {
     options.beforeChange?.()
     const lock = PartitionLock.acquire(fs, dir)
@@ -106,14 +116,15 @@ export function restoreBackup(typed: string, options: RepairOptions): RepairResu
         fs.syncDirectory(dir)
         restoreCheckpoints(fs, dir, root, manifest, wasInterrupted)
       })
-      removeBackup(fs, backupDir, manifest)
+      if (isHidden) markRestored(fs, backupDir)
+      else removeBackup(fs, backupDir, stored)
     } finally {
       // The interrupted command may have left indexes half written. Its lock makes the next opening rebuild them.
       if (wasInterrupted && lock.tookOver) lock.abandon()
       else lock.release()
     }
   }
-  const after = dryRun ? foretold(fs, dir, { backupDir, files, root: overlay }) : offsetsOf(fs, dir)
+  const after = dryRun ? planned : offsetsOf(fs, dir)
   if (!dryRun && manifest.createdDirectory === true && fs.list(dir).length === 0) {
     fs.removeDirectory(dir)
     fs.syncDirectory(dirname(dir))
@@ -128,7 +139,11 @@ export function restoreBackup(typed: string, options: RepairOptions): RepairResu
     filesChanged,
     backup: null,
     ...gaps,
-    findings: [...(wasInterrupted ? [interruptionNote(shown, manifest)] : []), ...gaps.findings],
+    findings: [
+      ...(wasInterrupted ? [interruptionNote(shown, manifest)] : []),
+      ...gaps.findings,
+      ...(isHidden ? [hiddenNote(shown, path, planned.logStartOffset)] : []),
+    ],
     ...(dryRun && { dryRun: true }),
   }
 }
@@ -137,6 +152,13 @@ function interruptionNote(shown: string, { command }: BackupManifest): RepairFin
   return {
     file: shown,
     message: `"${command}" or its undoing was interrupted, so a broker may recover the log when it starts; "kafkats recover ${shellQuoted(shown)} --dry-run" shows what that would do`,
+  }
+}
+
+function hiddenNote(shown: string, path: string, logStartOffset: bigint): RepairFinding {
+  return {
+    file: shown,
+    message: `the log start offset has since risen to ${logStartOffset}, so restored records below it cannot be read, and the backup stays in ${path}`,
   }
 }
 
@@ -197,21 +219,18 @@ function foretold(
   }
 }
 
-/** The partition was written to after the backup was made: its newest state stays. */
+/** The partition was changed after the backup was made: its newest state stays. */
 export class RestoreRefusedError extends KafkatsError {
-  constructor(message: string, file: string) {
-    super('KAFKATS_POLICY_VIOLATION', message, {
-      file,
-      hint: 'nothing was changed; restore the backups of later repairs first, or see docs/repair.md on how to take single files out of the backup by hand',
-    })
+  constructor(message: string, details: { readonly file: string; readonly hint: string }) {
+    super('KAFKATS_POLICY_VIOLATION', message, details)
   }
 }
 
-/** The backup to restore first: times are part of the names, and a number if there are several of a second. */
+/** The backup to restore first. */
 export function newestBackup(paths: readonly string[]): string | undefined {
   return paths
     .filter((path) => basename(path).startsWith(BACKUP_FOLDER_PREFIX))
-    .toSorted((a, b) => basename(a).localeCompare(basename(b), 'en', { numeric: true }))
+    .sort(compareBackups)
     .at(-1)
 }
 
@@ -254,6 +273,7 @@ function isManifest(manifest: Partial<BackupManifest> | null): manifest is Backu
   if (version !== 1 || typeof partition !== 'string' || !isAfterKnown) return false
   return (
     isCheckpointedOffsets(checkpoints) &&
+    /^\d+$/.test(manifest.logStartOffset ?? '0') &&
     Array.isArray(following) &&
     following.every(isName) &&
     Array.isArray(files) &&
@@ -339,8 +359,58 @@ function refuseIfWritten(
   if (segment === undefined) return
   throw new RestoreRefusedError(
     `${place.dir} was written to after ${manifest.time}, so the backup cannot be restored`,
-    join(place.dir, segment),
+    {
+      file: join(place.dir, segment),
+      hint: 'nothing was changed; restore the backups of later repairs first, or see docs/repair.md on how to take single files out of the backup by hand',
+    },
   )
+}
+
+/** @param isIncomplete see {@link findFirstToUndo} */
+function refuseOutOfOrder(
+  fs: FileSystem,
+  { dir, shown }: RepairTarget,
+  { path, manifest }: { readonly path: string; readonly manifest: BackupManifest },
+  isIncomplete: boolean,
+): void {
+  const backupDir = resolve(path)
+  const later = [
+    ...backupsIn(fs, dir),
+    // The replicas of a partition may share a --backup-dir.
+    ...backupsIn(fs, dirname(backupDir)).filter(
+      (it) => it.manifest.partition === manifest.partition,
+    ),
+  ]
+    .filter((it) => compareBackups(it.backupDir, backupDir) > 0)
+    .sort((a, b) => compareBackups(b.backupDir, a.backupDir))
+  const first = findFirstToUndo(fs, dir, { backupDir, manifest }, { later, isIncomplete })
+  if (first === undefined) return
+  const next =
+    dirname(first.backupDir) === dir ? join(shown, basename(first.backupDir)) : first.backupDir
+  throw new RestoreRefusedError(
+    `${shown} was written to after this backup by "${first.manifest.command}", which has to be undone first`,
+    {
+      file: path,
+      hint: `nothing was changed; run "kafkats restore ${shellQuoted(next)}", and then this command again`,
+    },
+  )
+}
+
+/** The backups that are still to be restored. */
+function backupsIn(fs: FileSystem, parent: string): Backup[] {
+  return fs
+    .list(parent)
+    .filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
+    .flatMap((name) => {
+      const backupDir = join(parent, name)
+      try {
+        const manifest = readManifest(fs, backupDir)
+        return fs.exists(join(backupDir, RESTORED_NAME)) ? [] : { backupDir, manifest }
+      } catch (error) {
+        if (error instanceof InvalidInputError) return []
+        throw error
+      }
+    })
 }
 
 function changeOf(
@@ -476,11 +546,18 @@ function restoreCheckpoints(
   }
 }
 
+function markRestored(fs: FileSystem, backupDir: string): void {
+  fs.open(join(backupDir, RESTORED_NAME), 'create').close()
+  fs.remove(join(backupDir, BACKUP_UNFINISHED_NAME))
+  fs.syncDirectory(backupDir)
+}
+
 function removeBackup(fs: FileSystem, backupDir: string, { files }: BackupManifest): void {
   // The manifest goes first, so that a backup which has one is complete.
   for (const name of [
     BACKUP_MANIFEST_NAME,
     BACKUP_UNFINISHED_NAME,
+    RESTORED_NAME,
     ...files.flatMap(({ kept }) => kept ?? []),
   ])
     fs.remove(join(backupDir, name))

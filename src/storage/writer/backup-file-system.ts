@@ -35,6 +35,8 @@ export interface BackupManifest {
   readonly sizesAfter?: Readonly<Record<string, number | null>>
   /** The unchanged segments that come right after a changed one. Absent in the backups of the first four releases. */
   readonly following?: readonly string[]
+  /** Where the log began before the command. Absent in the backups of the first five releases, and in those of an opening. */
+  readonly logStartOffset?: string | undefined
   /** The partition directory did not exist before. */
   readonly createdDirectory?: true | undefined
   readonly files: readonly BackupEntry[]
@@ -66,6 +68,7 @@ export const BACKUP_FOLDER_PREFIX = 'kafkats-cut-'
 /** This empty file is in a backup while the command or its undoing changes the partition, and stays if that is interrupted. */
 export const BACKUP_UNFINISHED_NAME = 'unfinished'
 
+const BACKUP_NAME = new RegExp(`^(${BACKUP_FOLDER_PREFIX}[\\dTZ+]+)(?:-(\\d+))?$`)
 const COPY_BYTES = 1024 * 1024
 /** Smaller files are kept whole, so that they can be read by themselves. */
 const KEPT_WHOLE_BYTES = 64 * 1024
@@ -80,6 +83,7 @@ export interface BackupOptions {
   readonly now: bigint
   readonly createdDirectory?: true | undefined
   readonly checkpoints?: CheckpointedOffsets | undefined
+  readonly logStartOffset?: bigint | undefined
 }
 
 /** What is known of a file that is being taken apart. */
@@ -228,6 +232,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
           .filter(({ file }) => file.endsWith(LOG_SUFFIX))
           .map(({ file }) => [file, this.#sizeAfter(file)]),
       ),
+      logStartOffset: this.#options.logStartOffset?.toString(),
       createdDirectory,
       following: this.#followingLogs(),
       files: [...kept.flatMap(({ entries }) => entries), ...this.#created].sort((a, b) =>
@@ -480,17 +485,31 @@ function isoTime(ms: bigint): string {
   return Number.isNaN(date.getTime()) ? ms.toString() : date.toISOString()
 }
 
+/** Orders the paths of a partition's backups, the oldest first. */
+export function compareBackups(a: string, b: string): number {
+  return basename(a).localeCompare(basename(b), 'en', { numeric: true })
+}
+
 /**
- * A name for the directory of a backup, `kafkats-cut-20260101T000000Z`, that is not taken in `parent`.
+ * A name for the directory of a backup, `kafkats-cut-20260101T000000Z`, that is not taken in `parent`. Names give the order of
+ * undoing, so one that would not come last gets the time of the newest backup and the next number.
  * @param now milliseconds since 1970
+ * @param partitionDir has backups of the same log
  */
-export function backupFolderIn(fs: FileSystem, parent: string, now: bigint): string {
-  const stamp = isoTime(now).replace(/\.\d+/, '').replaceAll(/[-:]/g, '')
-  for (let attempt = 1; ; attempt++) {
-    const suffix = attempt === 1 ? '' : `-${attempt}`
-    const path = join(parent, `${BACKUP_FOLDER_PREFIX}${stamp}${suffix}`)
-    if (!fs.exists(path)) return path
-  }
+export function backupFolderIn(
+  fs: FileSystem,
+  parent: string,
+  now: bigint,
+  partitionDir: string = parent,
+): string {
+  const own = BACKUP_FOLDER_PREFIX + isoTime(now).replace(/\.\d+/, '').replaceAll(/[-:]/g, '')
+  const newest = [...new Set([parent, partitionDir])]
+    .flatMap((dir) => (fs.stat(dir)?.isDirectory === true ? fs.list(dir) : []))
+    .filter((name) => BACKUP_NAME.test(name) && compareBackups(name, own) >= 0)
+    .sort(compareBackups)
+    .at(-1)
+  const [, timed = own, number = '1'] = BACKUP_NAME.exec(newest ?? '') ?? []
+  return join(parent, newest === undefined ? own : `${timed}-${BigInt(number) + 1n}`)
 }
 
 /** Reports bytes that are about to be overwritten or cut. */

@@ -1,10 +1,12 @@
-import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import Restore from '../../../src/commands/restore.ts'
 import Retain from '../../../src/commands/retain.ts'
+import { folderBytes } from '../../support/folders/repaired.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
-import { logBytes, writeReplica } from '../../support/folders/written-replicas.ts'
+import { writeReplica } from '../../support/folders/written-replicas.ts'
+import { runLine } from '../../support/readers.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 async function retainedTwice() {
@@ -22,18 +24,34 @@ async function retainedTwice() {
   const [older = '', newer = ''] = readdirSync(dir)
     .filter((name) => name.startsWith('kafkats-cut'))
     .map((name) => join(dir, name))
-  return { dir, older, newer, original: logBytes(written) }
+  return { dir, older, newer, original: folderBytes(written) }
 }
 
-test('an older backup leaves a gap, which the newer one closes', async () => {
-  const { dir, older, newer, original } = await retainedTwice()
+/** Makes it the backup of a release that did not write the field. */
+function removeField(backup: string, field: string): void {
+  const path = join(backup, 'manifest.json')
+  const manifest = JSON.parse(readFileSync(path, 'utf8')) as object
+  writeFileSync(path, JSON.stringify({ ...manifest, [field]: undefined }))
+}
+
+test('an older backup is refused with the command that restores the newer one', async () => {
+  const { dir, older, original } = await retainedTwice()
+  expect((await runCommand(Restore, [older, '--dry-run'])).exitStatus).toBe(1)
+  const { exitStatus, stderr } = await runCommand(Restore, [older])
+  expect(exitStatus).toBe(1)
+  expect((await runLine(/"kafkats (restore .*)"/.exec(stderr)?.[1] ?? '')).exitStatus).toBe(0)
+  expect((await runCommand(Restore, [older])).exitStatus).toBe(0)
+  expect(folderBytes(dir)).toEqual(original)
+})
+
+test('an older backup leaves a gap if the newer one is gone', async () => {
+  const { older, newer } = await retainedTwice()
+  rmSync(newer, { recursive: true })
   for (const flags of [['--dry-run'], []]) {
     const { exitStatus, output } = await runCommand(Restore, [older, ...flags])
     expect(output).toMatch(/offsets \d+ to \d+ are missing/)
     expect(exitStatus).toBe(3)
   }
-  expect((await runCommand(Restore, [newer])).exitStatus).toBe(0)
-  expect(logBytes(dir)).toEqual(original)
 })
 
 test('backups leave no gap in reverse order', async () => {
@@ -45,11 +63,15 @@ test('backups leave no gap in reverse order', async () => {
   }
 })
 
-test('the gap after a backup of an earlier release is only named', async () => {
-  const { older } = await retainedTwice()
-  const path = join(older, 'manifest.json')
-  writeFileSync(path, readFileSync(path, 'utf8').replace(/"following": \[[^\]]*\],/, ''))
+test.each([
+  [['logStartOffset'], 3],
+  [['logStartOffset', 'following'], 0],
+])('backups without %j are restored in any order', async (fields, status) => {
+  const { dir, older, newer, original } = await retainedTwice()
+  for (const backup of [older, newer]) for (const field of fields) removeField(backup, field)
   const { exitStatus, output } = await runCommand(Restore, [older])
   expect(output).toMatch(/offsets \d+ to \d+ are missing/)
-  expect(exitStatus).toBe(0)
+  expect(exitStatus).toBe(status)
+  expect((await runCommand(Restore, [newer])).exitStatus).toBe(0)
+  expect(folderBytes(dir)).toEqual(original)
 })
