@@ -104,7 +104,7 @@ each replica needs the same command. A topic with tiered storage is refused.`
     const layout = this.layoutOf(flags)
     const asks = !isLossAccepted(flags)
     if (!options.dryRun && (asks || erasures.length > 1)) {
-      const plans = erasures.map(({ erase }) => erase({ dryRun: true }))
+      const plans = erasures.map((it) => this.consequences.addTo(it.erase({ dryRun: true }), it))
       const losses = plans.map((it) => ({ dir: it.partition, records: it.recordsRemoved ?? 0 }))
       ensureLossAccepted(losses, options.acceptLoss)
       const isAny = plans.some(({ recordsErased }) => recordsErased > 0)
@@ -113,7 +113,7 @@ each replica needs the same command. A topic with tiered storage is refused.`
     }
     const done: EraseResult[] = []
     const erase = (erasure: PartitionErasure): EraseResult => {
-      const result = erasure.erase(options)
+      const result = this.consequences.addTo(erasure.erase(options), erasure)
       done.push(result)
       return result
     }

@@ -31,7 +31,8 @@ indexes, leader epochs and producer snapshots. The result is byte for byte what 
 
 Valid records after the damage are removed too. --dry-run shows which, and in a terminal the command asks first. \
 Everything that is removed is backed up in kafkats-cut-TIME inside the partition directory, and "kafkats restore" \
-puts it back.
+puts it back. Groups that are left beyond the log end and transactions that are left open are named, with the \
+commands that mend them.
 
 If a broker could not load the partition, nothing is changed and the exit status is 3. For a log directory, the \
 command also reports anything else that would keep a broker from starting.

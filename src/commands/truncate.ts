@@ -3,7 +3,6 @@ import { offsetFlag } from '../cli/flags/common.ts'
 import { PartitionRepairCommand } from '../cli/base/repair-command.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
-import { GroupsAhead } from '../operations/groups/groups-ahead.ts'
 import type { RepairResult } from '../operations/repair/result.ts'
 import { truncatePartition, type TruncateGoal } from '../operations/repair/truncate.ts'
 
@@ -19,7 +18,7 @@ log starts with the segment that contains N.
 
 Everything that is removed is backed up in kafkats-cut-TIME inside the partition directory, and "kafkats restore" \
 puts it back. A partition that was not shut down cleanly is recovered first. Groups that are left beyond the log \
-end are named, with the command that resets their offsets.`
+end and transactions that are left open are named, with the commands that mend them.`
   static override examples = [
     {
       description: 'Show what would be removed from offset 300 on.',
@@ -48,9 +47,8 @@ end are named, with the command that resets their offsets.`
   override async run(): Promise<RepairResult> {
     const { args, flags } = await this.parse(Truncate)
     const goal = goalOf(flags)
-    const groups = new GroupsAhead()
     return this.repairOne(args.dir, flags, {
-      repair: (target, options) => groups.addTo(truncatePartition(target, goal, options), target),
+      repair: (target, options) => truncatePartition(target, goal, options),
     })
   }
 }

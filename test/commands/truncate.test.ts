@@ -56,7 +56,10 @@ describe('--to-offset', () => {
       logEndOffsetBefore: 2642,
       logEndOffset: 1000,
       backup: join(dir, 'kafkats-cut-20260101T000000Z'),
-      findings: [{ message: expect.stringMatching(/without a marker.* offset 992/) as string }],
+      findings: [
+        { message: expect.stringMatching(/without a marker.* offset 992/) as string },
+        { message: expect.stringMatching(/without a marker.* offset 996/) as string },
+      ],
     })
     expect(result.bytesRemoved).toBeGreaterThan(100_000)
     expect(restored(dir, result.backup ?? '')).toEqual(before)

@@ -11,6 +11,7 @@ import {
   topicSettings,
   withheldText,
 } from '../../sources/locate/topic-settings.ts'
+import { Consequences } from '../../operations/groups/consequences.ts'
 import {
   hasWork,
   type RepairResult,
@@ -34,6 +35,7 @@ import { agrees, isLossAccepted, withConsent } from '../question.ts'
 /** A command that repairs, cuts or removes. */
 export abstract class RepairCommand<R> extends BaseCommand<R> {
   static override enableJsonFlag = true
+  protected readonly consequences = new Consequences()
 
   protected optionsOf(flags: RepairFlags): RepairOptions {
     return onDisk({
@@ -152,14 +154,14 @@ export abstract class PartitionRepairCommand<R extends RepairResult> extends Rep
     if (hidesLosses) this.noteLosses([target])
     if (settings !== undefined) this.#printSettings(() => settings(target, options), known)
     if (!options.dryRun && options.acceptLoss !== true) {
-      const plan = repair(target, { ...options, dryRun: true })
+      const plan = this.consequences.addTo(repair(target, { ...options, dryRun: true }), target)
       const shown = text(plan, { ...layout, isQuestion: true })
       // Without consent the repair itself refuses to lose valid records, and names them.
       if ((plan.recordsRemoved ?? 0) > 0) options.acceptLoss = await agrees(`${shown}Do it?`)
       else if (takesRecords(plan) && !(await this.confirms(shown))) return plan
       else options.acceptLoss = true
     }
-    const result = repair(target, options)
+    const result = this.consequences.addTo(repair(target, options), target)
     this.print(text(result, layout))
     return result
   }
@@ -213,7 +215,10 @@ export abstract class PartitionsRepairCommand<
       return result
     }
 
-    const results = await this.printFailures((observers) => repairAll({ ...observers, around }))
+    const { consequences } = this
+    const results = await this.printFailures((observers) =>
+      repairAll({ ...observers, around, consequences }),
+    )
     if ('length' in results) {
       this.print(`\n${wrap(repairSummary(done, results.length - done.length), this.width)}\n`)
     }

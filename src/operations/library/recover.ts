@@ -5,6 +5,7 @@ import type { PartitionError } from '../../sources/error-json.ts'
 import { Source, type TopicChoice } from '../../sources/locate/source.ts'
 import { refuseStore } from '../../sources/mount/store-paths.ts'
 import { type OperationOptions, yieldToEventLoop } from '../../sources/operation.ts'
+import { Consequences } from '../groups/consequences.ts'
 import { repairEach, type RepairObservers } from '../repair/each.ts'
 import { type RecoverOptions as PartitionOptions, recoverPartition } from '../repair/recover.ts'
 import { refillEach } from '../repair/refill/sources.ts'
@@ -74,7 +75,12 @@ export async function recover(
   const given = { dryRun, backup, backupDir, brokerIsStopped, acceptLoss }
   const defaults = { config: {}, now: BigInt(Date.now()), threads: availableParallelism() }
   const all = { ...onDisk({ ...given, ...defaults }), recoveryPoint, ...command?.options }
-  const observers = { signal, between: progressOf(options), ...command?.observers }
+  const observers = {
+    signal,
+    between: progressOf(options),
+    consequences: new Consequences(),
+    ...command?.observers,
+  }
   const results = await (from === undefined
     ? repairEach(source, all, recoverPartition, observers)
     : withSource({ name: 'recover', path: from, options }, (copies) =>

@@ -25,6 +25,12 @@ export interface RepairObservers extends EachObservers {
   readonly around?:
     | ((repair: (acceptLoss: boolean | undefined) => RepairResult) => Promise<RepairResult>)
     | undefined
+  /**
+   * Adds to the result of each partition what follows from it for consumers.
+   * @internal
+   */
+  readonly consequences?:
+    { addTo(result: RepairResult, partition: PartitionPath): RepairResult } | undefined
 }
 
 /** Repairs each partition of a source, with the settings that the metadata log has for its topic. */
@@ -36,14 +42,17 @@ export function repairEach<O extends RepairOptions>(
   targets = repairTargets(source),
 ): Promise<OneOrList<RepairResult>> {
   const { paths } = source
-  const { around = (run) => run(options.acceptLoss) } = observers
+  const { around = (run) => run(options.acceptLoss), consequences } = observers
   const settingsOf = topicSettings(options.fs)
   if (targets.length > 1) refuseRunningBrokers(targets, options)
   source.noteAbsent(targets)
   const carrying = isList(paths, targets) ? carryingDryRun(options) : options
   const work = (target: PartitionPath): RepairResult | Promise<RepairResult> => {
     const config = settingsOf(target.dir, options.config).applied
-    return around((acceptLoss) => repair(target, { ...carrying, config, acceptLoss }))
+    return around((acceptLoss) => {
+      const result = repair(target, { ...carrying, config, acceptLoss })
+      return consequences?.addTo(result, target) ?? result
+    })
   }
   return eachPartition(paths, targets, work, observers)
 }

@@ -66,7 +66,7 @@ export interface PreparedErasure extends Matches {
 }
 
 /** A partition whose selected records are known. */
-export interface PartitionErasure extends RepairTarget {
+export interface PartitionErasure extends PartitionPath {
   readonly erase: (options: { readonly dryRun: boolean }) => EraseResult
 }
 

@@ -50,6 +50,17 @@ export interface RefilledRange {
   readonly source: string
 }
 
+/** A transaction that has no marker after a repair, although it may have had one. */
+export interface TransactionLeftOpen {
+  readonly producerId: bigint
+  readonly producerEpoch: number
+  readonly firstOffset: bigint
+  /** How it had ended; null if the files of the partition do not tell. */
+  readonly outcome: 'commit' | 'abort' | null
+  /** Intact records of it are removed too. */
+  readonly losesRecords: boolean
+}
+
 /** The result of `recover`, `reindex` and `truncate` for one partition. */
 export interface RepairResult {
   /** The directory, as it was given. */
@@ -75,6 +86,8 @@ export interface RepairResult {
   readonly refilled?: readonly RefilledRange[]
   /** The lost offsets that no source of `recover --from` could supply; absent for other repairs. */
   readonly lacking?: readonly OffsetRange[]
+  /** Present if the log may end earlier than its clients think: it was truncated, or recovered. */
+  readonly transactionsLeftOpen?: readonly TransactionLeftOpen[]
   readonly filesChanged: readonly ChangedFile[]
   /** The directory that keeps what was removed; null if nothing was removed, or nothing was to be kept. */
   readonly backup: string | null

@@ -37,6 +37,7 @@ import { believedHeaders } from '../../sources/scan/believed-headers.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import {
   changedFile,
+  hasWork,
   isReported,
   logBytesRemoved,
   repairFinding,
@@ -47,6 +48,7 @@ import {
 import { isRoutine, type RoutineContext } from './routine.ts'
 import { hasRemoteOffsets } from './tiered.ts'
 import { removedRecords } from './removed-records.ts'
+import { transactionsLeftOpen } from './left-open.ts'
 import { logStartOf } from './log-start.ts'
 import { refuseLostStart } from './metadata-snapshots.ts'
 
@@ -206,6 +208,13 @@ export function runRepair(
     ...changedFile(target, change),
     ...(work.isRoutine?.(change, context) === true && { isRoutine: true as const }),
   }))
+  const isRecovered =
+    loadFindings.some(({ isLoss }) => isLoss) ||
+    (work.command === 'recover' && hasWork({ filesChanged }))
+  const leftOpen =
+    isRecovered || after.logEndOffset < logEndOffsetBefore
+      ? transactionsLeftOpen(context, target, { ...after, isIntact: !isRecovered })
+      : undefined
   let backup: string | undefined
   if (dryRun && fs instanceof OverlayFileSystem) carryRootChanges(target, all, overlay, fs)
   if (!dryRun && changes.length > 0) {
@@ -222,6 +231,7 @@ export function runRepair(
     bytesRemoved: logBytesRemoved(changes),
     ...(recordsRemoved !== undefined && { recordsRemoved }),
     ...(removed !== undefined && { removed }),
+    ...(leftOpen !== undefined && { transactionsLeftOpen: leftOpen }),
     filesChanged,
     backup: backup ?? null,
     findings,

@@ -17,7 +17,6 @@ import { lowerCleanerCheckpoint, updateCheckpoint, withWriter } from './writer-p
 import { targetTiering } from './tiered.ts'
 import type { Tiering } from '../../internal-topics/placement/tiering.ts'
 import { knownEpochs } from '../../sources/scan/header-check.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { removeLaterSnapshots } from './metadata-snapshots.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 
@@ -52,7 +51,6 @@ export function truncatePartition(
     return withWriter(fs, target, { ...options, config }, (writer) => {
       const { log } = writer
       const { loadFindings: loaded, logStartOffset: logStartOffsetBefore, logEndOffset } = log
-      const openBefore = log.producerState.ongoingTransactions()
       // Snapshots go first, because a crash must not leave one beyond the log end.
       const removed = removeLaterSnapshots(fs, target, ({ offset, epoch }) =>
         goal.kind === 'to-epoch' ? epoch > goal.epoch : !movesStart && offset > goal.offset,
@@ -73,7 +71,7 @@ export function truncatePartition(
       ) {
         log.assignEpochStartOffset(last.epoch, logEndOffset)
       }
-      notes.push(...removed, ...reopened(target, log, openBefore))
+      notes.push(...removed)
       if (tiering !== undefined)
         notes.push(...remoteConsequences(target, log, tiering, logEndOffset))
       if (writer.root !== undefined) adjustCheckpoints(fs, writer.root, log, tiering !== undefined)
@@ -162,21 +160,6 @@ function remoteConsequences(
   }
   const message = `it has tiered storage: remote segments may still hold records from offset ${logEndOffset} on`
   return logEndOffset < endBefore ? [{ file, message }] : []
-}
-
-/** A truncation inside a transaction removes its marker, and no coordinator writes that again. */
-function reopened(
-  { shown: file }: RepairTarget,
-  log: Log,
-  openBefore: readonly { readonly firstOffset: bigint }[],
-): RepairFinding[] {
-  const known = new Set(openBefore.map(({ firstOffset }) => firstOffset))
-  const oldest = log.producerState
-    .ongoingTransactions()
-    .find(({ firstOffset }) => !known.has(firstOffset))
-  if (oldest === undefined) return []
-  const message = `the transaction of producer ${oldest.producerId} is left without a marker, so read_committed consumers cannot pass offset ${oldest.firstOffset}; "kafkats transactions ${shellQuoted(file)}" lists the open transactions`
-  return [{ file, message }]
 }
 
 /** @param checkpointed the epochs before the log was opened */

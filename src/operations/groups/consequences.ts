@@ -1,0 +1,71 @@
+import { attempt } from '../../sources/attempt.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import type { RepairResult } from '../repair/result.ts'
+import { coordinatorViews } from '../summary/transaction-coordinator.ts'
+import {
+  groupsAhead,
+  hasConsumers,
+  type KnownGroups,
+  readGroups,
+  uncheckedGroupsText,
+} from './groups-ahead.ts'
+import { openTransactionText } from './open-transactions.ts'
+
+/**
+ * Tells what the new end of a log means for its consumers, whichever repair has made it. The groups of a log directory are read
+ * once, for all plans and results.
+ */
+export class Consequences {
+  readonly #groups = new Map<string, KnownGroups | undefined>()
+
+  /** The result with findings on the transactions left open and the groups beyond the end. */
+  addTo<R extends RepairResult>(result: R, partition: PartitionPath): R {
+    const { logEndOffset, logEndOffsetBefore, transactionsLeftOpen } = result
+    if (transactionsLeftOpen === undefined && logEndOffset >= logEndOffsetBefore) return result
+    const { node, topic, shown: file } = partition
+    const replicas = node?.topic(topic)?.partitions.get(partition.partition)?.replicas ?? []
+    const when =
+      replicas.length > 1 ? 'unless another replica brings the records back' : 'after the repair'
+    const messages = [
+      ...transactionMessages(result, partition, when),
+      ...this.#groupMessages(result, partition, when),
+    ]
+    return {
+      ...result,
+      findings: [...result.findings, ...messages.map((message) => ({ file, message }))],
+    }
+  }
+
+  /** A partition outside a log directory has no groups. */
+  *#groupMessages(
+    { logEndOffset, logEndOffsetBefore }: RepairResult,
+    partition: PartitionPath,
+    when: string,
+  ): Generator<string, void> {
+    const { fs, root } = partition
+    if (root === undefined || !hasConsumers(partition)) return
+    if (!this.#groups.has(root))
+      this.#groups.set(
+        root,
+        attempt([], () => readGroups(fs, root)),
+      )
+    const known = this.#groups.get(root)
+    if (known !== undefined) yield* groupsAhead(partition, known, logEndOffset, when)
+    const why = known === undefined ? 'the log directory cannot be read' : known.whyIncomplete
+    // After a crash every log is recovered, and most of them have lost nothing.
+    if (why !== undefined && logEndOffset !== logEndOffsetBefore)
+      yield uncheckedGroupsText(partition, why)
+  }
+}
+
+function transactionMessages(
+  { transactionsLeftOpen: open = [] }: RepairResult,
+  partition: PartitionPath,
+  when: string,
+): string[] {
+  const undecided = open.filter(({ outcome }) => outcome === null)
+  const views = attempt([], () => coordinatorViews(partition.fs, partition, undecided))
+  return open.flatMap(
+    (each) => openTransactionText(partition, each, views?.get(each.producerId), when) ?? [],
+  )
+}

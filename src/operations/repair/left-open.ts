@@ -1,0 +1,76 @@
+import { join } from 'node:path'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { type FileSystem, readSnapshotFile, snapshotFileName } from '../../storage/index.ts'
+import {
+  type ProducersAt,
+  TransactionOutcomes,
+} from '../../sources/outcomes/transaction-outcomes.ts'
+import type { LostMarker } from '../../sources/outcomes/lost-marker.ts'
+import { ongoingIn } from '../../sources/scan/open-transactions.ts'
+import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
+import type { RepairTarget, TransactionLeftOpen } from './result.ts'
+
+/** What the part of a log that goes has of the transactions that are open before it. */
+interface Remainder {
+  /** By producer id. */
+  readonly outcomes: Map<bigint, LostMarker['outcome']>
+  /** The producers whose transactions have records there. */
+  readonly shortened: Set<bigint>
+}
+
+/**
+ * The transactions that are open at the new end of a log, and may have ended before the repair; the oldest first.
+ * @param isIntact the log is known to have lost nothing by itself, so a transaction without a marker was open all along
+ */
+export function transactionsLeftOpen(
+  { before, after }: { readonly before: FileSystem; readonly after: FileSystem },
+  target: RepairTarget,
+  { logEndOffset, isIntact }: { readonly logEndOffset: bigint; readonly isIntact: boolean },
+): TransactionLeftOpen[] {
+  // Closing the log has written this snapshot.
+  const path = join(target.dir, snapshotFileName(logEndOffset))
+  const producers = after.exists(path) ? readSnapshotFile(after, path) : []
+  const open = ongoingIn(producers).sort((a, b) => Number(a.firstOffset - b.firstOffset))
+  if (open.length === 0) return []
+  const start = { from: logEndOffset, producers }
+  const remainder = ifReadable(() => readRemainder(before, target, start, isIntact))
+  return open.flatMap(({ producerId, producerEpoch, firstOffset }) => {
+    const outcome = remainder?.outcomes.get(producerId) ?? null
+    if (outcome === null && isIntact && remainder !== undefined) return []
+    const losesRecords = remainder?.shortened.has(producerId) === true
+    return { producerId, producerEpoch, firstOffset, outcome, losesRecords }
+  })
+}
+
+function readRemainder(
+  fs: FileSystem,
+  { dir, node }: RepairTarget,
+  start: ProducersAt,
+  isIntact: boolean,
+): Remainder {
+  const transactions = new TransactionOutcomes({ fs, dir, node }, { start })
+  const waiting = new Set(transactions.open.byProducer.keys())
+  const { outcomes, shortened }: Remainder = { outcomes: new Map(), shortened: new Set() }
+  const end = (
+    ended: Pick<LostMarker, 'producerId' | 'outcome'> & { isInDoubt?: boolean },
+  ): void => {
+    if (waiting.delete(ended.producerId) && ended.isInDoubt !== true)
+      outcomes.set(ended.producerId, ended.outcome)
+  }
+  const walk = new PartitionWalk(readOnlyContext(fs, dir), {
+    read: isIntact ? 'headers' : 'whole',
+    startOffset: start.from,
+  })
+  for (const event of walk) {
+    if (event.kind === 'damage') transactions.damaged()
+    if (event.kind !== 'batch') continue
+    const batch = event.batch.isControl ? walk.whole(event.batch) : event.batch
+    transactions.lostBefore(batch).forEach(end)
+    const ended = transactions.observe(batch)
+    if (ended !== undefined) end(ended)
+    else if (waiting.has(batch.producerId)) shortened.add(batch.producerId)
+    if (waiting.size === 0) return { outcomes, shortened }
+  }
+  transactions.lostAtEnd().forEach(end)
+  return { outcomes, shortened }
+}

@@ -1,0 +1,130 @@
+import { cpSync, readdirSync, rmSync, statSync, truncateSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
+import { groups, recover } from '../../../src/operations/index.ts'
+import type { RepairResult } from '../../../src/operations/repair/result.ts'
+import { copyFixture } from '../../support/fixtures.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { logsOf, nth, storedBatches } from '../../support/folders/written-replicas.ts'
+import { runLine } from '../../support/readers.ts'
+
+async function succeeds(line: string): Promise<string> {
+  const { exitStatus, stdout, output } = await runLine(line)
+  expect(exitStatus, output).toBe(0)
+  return stdout
+}
+
+async function followHints(text: string): Promise<void> {
+  const hints = [...text.matchAll(/"kafkats ((?:groups|append) .*)"/g)]
+  expect(hints, text).not.toEqual([])
+  for (const [, line = ''] of hints) await succeeds(line)
+}
+
+const committedIn = (dir: string) =>
+  succeeds(`read ${shellQuoted(dir)} --isolation read_committed --count`)
+
+/** A log directory in which a power loss has torn the last batch of a partition. */
+function torn(name: string) {
+  const root = copyFixture('broker-4.1.0')
+  const dir = join(root, name)
+  const { path } = nth(storedBatches(dir), -1)
+  truncateSync(path, statSync(path).size - 20)
+  rmSync(join(root, '.kafka_cleanshutdown'))
+  return { root, dir }
+}
+
+/** Removes what only a clean stop would have left of the log's end. */
+function forgetEnd(root: string, dir: string): void {
+  rmSync(
+    join(
+      dir,
+      nth(
+        readdirSync(dir).filter((name) => name.endsWith('.snapshot')),
+        -1,
+      ),
+    ),
+  )
+  for (const name of ['recovery-point', 'replication'])
+    rmSync(join(root, `${name}-offset-checkpoint`))
+}
+
+describe.each([
+  'recover DIR',
+  'retain DIR --config retention.ms=-1',
+  'erase DIR --offset 0',
+  'truncate DIR --before-offset 1',
+])('%s', (line) => {
+  it('names a group beyond the end of a torn log, and the command moves it', async () => {
+    const { root, dir } = torn('orders-none-0')
+    const text = await succeeds(line.replace('DIR', shellQuoted(dir)))
+    expect(text).toContain('the group billing-kip848 is at offset 2000')
+    await followHints(text)
+    const { offsets = [] } =
+      (await groups(root)).find((it) => it.groupId === 'billing-kip848') ?? {}
+    expect(offsets.find(({ topic }) => topic === 'orders-none')?.offset).toBe(1975n)
+  })
+
+  it('names a transaction whose marker is torn', async () => {
+    const text = await succeeds(
+      `${line.replace('DIR', shellQuoted(torn('payments-0').dir))} --json`,
+    )
+    expect(JSON.parse(text)).toMatchObject({
+      transactionsLeftOpen: [{ firstOffset: 2624, outcome: 'commit', losesRecords: false }],
+    })
+    expect(text).toContain('cannot pass offset 2624')
+  })
+})
+
+it.each<[string, (root: string, dir: string) => void]>([
+  ['a snapshot', () => undefined],
+  ['the coordinator', forgetEnd],
+  [
+    'the coordinator, if not a byte of the marker is left',
+    (root, dir) => {
+      const last = nth(logsOf(dir), -1)
+      truncateSync(last, statSync(last).size - 58)
+      forgetEnd(root, dir)
+    },
+  ],
+])('commits again what was committed according to %s', async (_, change) => {
+  const before = await committedIn(copyFixture('broker-4.1.0/payments-0'))
+  const { root, dir } = torn('payments-0')
+  change(root, dir)
+  await followHints(await succeeds(`recover ${shellQuoted(dir)}`))
+  expect(await committedIn(dir)).toBe(before)
+  expect(await succeeds(`recover ${shellQuoted(dir)}`)).not.toContain('transaction')
+})
+
+it('advises no marker if nothing tells whether the transaction had ended', async () => {
+  const { root, dir } = torn('payments-0')
+  forgetEnd(root, dir)
+  const alone = join(temporaryFolder(), 'payments-0')
+  cpSync(dir, alone, { recursive: true })
+  const text = await succeeds(`recover ${shellQuoted(alone)}`)
+  expect(text).toContain('find-hanging')
+  expect(text).not.toContain('kafkats append')
+})
+
+it('aborts the transactions of which a truncation leaves only a part', async () => {
+  const dir = copyFixture('broker-4.1.0/payments-0')
+  const text = await succeeds(`truncate ${shellQuoted(dir)} --to-offset 1000`)
+  expect(text).not.toContain('--commit')
+  await followHints(text)
+  expect(JSON.parse(await succeeds(`offsets ${shellQuoted(dir)} --json`))).toMatchObject({
+    lastStableOffset: 1002,
+    logEndOffset: 1002,
+  })
+})
+
+it('names a group beyond a partition that is rebuilt from an older copy', async () => {
+  const [root, older] = [copyFixture('broker-4.1.0'), copyFixture('broker-4.1.0')]
+  await succeeds(
+    `truncate ${shellQuoted(join(older, 'orders-none-0'))} --to-offset 450 --no-backup`,
+  )
+  rmSync(join(root, 'orders-none-0'), { recursive: true })
+  const result = await recover(join(root, 'orders-none-0'), { from: older, acceptLoss: true })
+  expect((result as RepairResult).findings.map(({ message }) => message).join()).toContain(
+    'billing-kip848 is at offset 2000, beyond the new log end 450',
+  )
+})
