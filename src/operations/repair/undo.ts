@@ -388,7 +388,7 @@ function refuseOutOfOrder(
   const next =
     dirname(first.backupDir) === dir ? join(shown, basename(first.backupDir)) : first.backupDir
   throw new RestoreRefusedError(
-    `${shown} was written to after this backup by "${first.manifest.command}", which has to be undone first`,
+    `${shown} was written to after ${manifest.time}, so the backup cannot be restored until the later "${first.manifest.command}" is undone`,
     {
       file: path,
       hint: `nothing was changed; run "kafkats restore ${shellQuoted(next)}", and then this command again`,

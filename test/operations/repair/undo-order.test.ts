@@ -80,11 +80,13 @@ function ordersOf<T>(all: readonly T[]): T[][] {
   return all.flatMap((first, i) => ordersOf(all.toSpliced(i, 1)).map((rest) => [first, ...rest]))
 }
 
-/** The clock runs backwards, as it may with --now. */
+/** Leaves out the repairs that have nothing to undo. The clock runs backwards, as it may with --now. */
 function repaired(fs: FaultFileSystem, names: readonly Name[]): string[] {
   return names.flatMap((name, i) => {
     try {
-      return REPAIRS[name](repairOptions(fs, { now: NOW - 1000n * BigInt(i) })).backup ?? []
+      const run = (on: FaultFileSystem): string | null =>
+        REPAIRS[name](repairOptions(on, { now: NOW - 1000n * BigInt(i) })).backup
+      return (run(fs.processDeath()) && run(fs)) ?? []
     } catch (error) {
       if (error instanceof OffsetOutOfRangeError || error instanceof RepairRefusedError) return []
       throw error
