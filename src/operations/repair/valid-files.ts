@@ -6,9 +6,11 @@ import {
   logFileName,
   parseFileName,
   segmentBases,
+  snapshotFileName,
   TIME_INDEX_ENTRY_BYTES,
   timeIndexFileName,
 } from '../../storage/index.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { FindingReporter, isAtLeast } from '../../sources/finding.ts'
 import { resultOf } from '../../sources/operation.ts'
 import { verifyPartition } from '../verify/partition.ts'
@@ -38,13 +40,19 @@ export class ValidFiles {
   }
 }
 
-/** Whether recovery keeps every byte of the segments, and the last time index was trimmed. */
-function isClosed(dir: string, { before, after }: RoutineContext): boolean {
+/** Whether recovery keeps every byte of the segments, and the log has what closing it leaves. */
+function isClosed(dir: string, { before, after, logEndOffset }: RoutineContext): boolean {
   const bases = segmentBases(before, dir)
   const logs = bases.map((base) => join(dir, logFileName(base)))
   if (logs.some((log) => before.stat(log)?.size !== after.stat(log)?.size)) return false
+  if (staysUntrimmed(dir) && before.exists(join(dir, snapshotFileName(logEndOffset)))) return true
   const index = join(dir, timeIndexFileName(bases.at(-1) ?? 0n))
   return before.exists(index) && !endsWithZeros(before, index)
+}
+
+/** Since Kafka 4.4, a stop writes the producer snapshot of the metadata log, and leaves its indexes preallocated. */
+function staysUntrimmed(dir: string): boolean {
+  return basename(dir) === METADATA_FOLDER
 }
 
 function endsWithZeros(fs: FileSystem, path: string): boolean {
@@ -70,7 +78,7 @@ function faultyFiles(
     logStartOffset,
     recoveryPoint: undefined,
     cleanShutdown: true,
-    wasClosed: true,
+    wasClosed: !staysUntrimmed(dir),
     mayLackTimeIndexes: false,
   }
   resultOf(verifyPartition(before, { dir, deep: false, load: false, root, onlySegment }, reporter))
