@@ -23,14 +23,14 @@ export interface Matches {
   readonly isUnparsed: boolean
 }
 
+/** Whether the selection has more than offsets. */
+export function needsSearch({ filter, startTimestamp, endTimestamp }: EraseSelection): boolean {
+  return (filter ?? startTimestamp ?? endTimestamp) !== undefined
+}
+
 /** Throws InvalidArgumentError for a selection that would take all records. */
-export function requireSelection({
-  offsets,
-  filter,
-  startTimestamp,
-  endTimestamp,
-}: EraseSelection): void {
-  if (offsets.length > 0 || (filter ?? startTimestamp ?? endTimestamp) !== undefined) return
+export function requireSelection(selection: EraseSelection): void {
+  if (selection.offsets.length > 0 || needsSearch(selection)) return
   throw new InvalidArgumentError('nothing was changed, because no records are selected', {
     hint: 'select them with --offset, --key, --header, --where or --timestamp',
   })
@@ -42,8 +42,8 @@ export async function findMatches(
   selection: EraseSelection,
   onNote: (text: string) => void,
 ): Promise<Matches> {
-  const { offsets, filter, startTimestamp, endTimestamp } = selection
-  if ((filter ?? startTimestamp ?? endTimestamp) === undefined) {
+  const { offsets, filter } = selection
+  if (!needsSearch(selection)) {
     return { offsets: OffsetSet.of(offsets), damage: [], isUnparsed: false }
   }
   const selections = selectionsIn(source, selection)
@@ -63,16 +63,19 @@ export async function findMatches(
   return { offsets: found, damage, isUnparsed: await hasNoJson(tried) }
 }
 
-/** Whether any source has a selected record. It passes over damage, which {@link findMatches} reports if it matters. */
+/**
+ * Whether any source has a selected record. It passes over damage, which {@link findMatches} reports if it matters.
+ * @param isLeftOut tells the records that do not count
+ */
 export async function hasMatch(
   sources: readonly RecordSource[],
   selection: EraseSelection,
+  isLeftOut: (source: RecordSource, offset: bigint) => boolean = () => false,
 ): Promise<boolean> {
   for (const source of sources) {
     for await (const { records } of batchesOf(source, selectionsIn(source, selection))) {
       try {
-        const [first] = records()
-        if (first !== undefined) return true
+        for (const { offset } of records()) if (!isLeftOut(source, offset)) return true
       } catch (error) {
         if (!isDamage(error)) throw error
       }

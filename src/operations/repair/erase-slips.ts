@@ -9,6 +9,7 @@ import {
   selectsAbsence,
   type Term,
   termsOf,
+  withComparisons,
 } from '../../sources/read/condition-slips.ts'
 import type { Condition, Expression } from '../../sources/read/condition-syntax.ts'
 import { NO_FILTER, RecordFilter } from '../../sources/read/filter.ts'
@@ -113,11 +114,9 @@ function selectedByAbsence(selection: EraseSelection, all: readonly Slips[]): Er
 
 /** Each of these terms is true of every record, so its opposite is false. */
 function withFalseTerms(expression: Expression, terms: readonly Term[]): Expression {
-  if ('parts' in expression)
-    return { ...expression, parts: expression.parts.map((part) => withFalseTerms(part, terms)) }
-  if ('part' in expression) return { ...expression, part: withFalseTerms(expression.part, terms) }
-  const isAmong = terms.some(({ comparison }) => comparison === expression)
-  return isAmong ? { kind: 'not', part: expression } : expression
+  return withComparisons(expression, (part) =>
+    terms.some(({ comparison }) => comparison === part) ? { kind: 'not', part } : part,
+  )
 }
 
 /** The text of the condition with a question mark before each absent field, and with each word in quotes. */

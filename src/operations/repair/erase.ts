@@ -11,6 +11,7 @@ import { lowerCleanerCheckpoint, withWriter } from './writer-pass.ts'
 import { folderSource, type RecordSource } from '../../sources/read/record-source.ts'
 import { RecordSearch } from '../../sources/read/record-search.ts'
 import { targetCompaction } from './compacted.ts'
+import { checkSelectingAll } from './erase-all.ts'
 import {
   emptyBatchNotes,
   leftovers,
@@ -103,14 +104,14 @@ export async function prepareErasures(
   const sources = search.sourcesOf(logs.map((target) => folderSource(target)))
   const erasures: PartitionErasure[] = []
   let isAllUnparsed = true
-  let hasMatches = false
+  const selected = new Map<RecordSource, OffsetSet>()
   for (const target of targets) {
     const options = { ...given, config: settingsOf(target.dir, given.config).applied }
     refuseErasure(target, options)
     const searched = sources[logs.indexOf(target)]
     const prepared = await prepare(target, searched, selection, options, onNote)
     isAllUnparsed &&= prepared.isUnparsed
-    hasMatches ||= prepared.offsets.runCount > 0
+    if (searched !== undefined) selected.set(searched, prepared.offsets)
     erasures.push({
       ...target,
       erase: ({ dryRun }) => erasePartition(target, prepared, { ...options, dryRun }),
@@ -118,7 +119,10 @@ export async function prepareErasures(
   }
   // The results themselves say that no value is JSON.
   if (!isAllUnparsed) search.noteFindings()
+  const hasMatches = [...selected.values()].some(({ runCount }) => runCount > 0)
   await refuseSlips(sources, selection, hasMatches)
+  const note = hasMatches ? await checkSelectingAll(selected, selection) : undefined
+  if (note !== undefined) onNote(note)
   return erasures
 }
 

@@ -29,9 +29,25 @@ export function termsOf(expression: Expression, isNegated = false, isRequired = 
   return expression.parts.flatMap((part) => termsOf(part, isNegated, isRequired && needsAll))
 }
 
+/** The expression with something else in the place of each comparison. */
+export function withComparisons(
+  expression: Expression,
+  replace: (comparison: Comparison) => Expression,
+): Expression {
+  if ('path' in expression) return replace(expression)
+  return 'part' in expression
+    ? { ...expression, part: withComparisons(expression.part, replace) }
+    : { ...expression, parts: expression.parts.map((part) => withComparisons(part, replace)) }
+}
+
 /** Whether a record that lacks the field meets the term. With a mistyped name, all records do. */
 export function selectsAbsence({ comparison: { kind }, isNegated }: Term): boolean {
   return isNegated !== (kind === 'null' || kind === '!=')
+}
+
+export function isAboutNull(comparison: Comparison): boolean {
+  if (!('operand' in comparison)) return comparison.kind === 'null'
+  return !comparison.operand.isQuoted && comparison.operand.text.toLowerCase() === 'null'
 }
 
 /** Whether the term selects only what equals its values, so that a wrong value selects nothing. */
@@ -59,4 +75,12 @@ export function bareWordsOf(comparison: Comparison): BareWord[] {
 
 export function bareWordText({ text }: BareWord): string {
   return `--where takes ${text} for a text and not for a field, because it cannot compare two fields`
+}
+
+export function nestedText(path: string): string {
+  return `${path} is a list or an object, and --where does not look inside it`
+}
+
+export function nestedRemedy(path: string): string {
+  return `name one part, as in ${path}[0] or ${path}.id, or search the whole value with --value-regex`
 }

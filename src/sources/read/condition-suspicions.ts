@@ -1,7 +1,15 @@
 import { JsonField } from '../../base/text/json-fields.ts'
 import { comparisonTest } from './comparison.ts'
-import { bareWordsOf, bareWordText, equalityOf, isEquality, type Term } from './condition-slips.ts'
-import type { Comparison } from './condition-syntax.ts'
+import {
+  bareWordsOf,
+  bareWordText,
+  equalityOf,
+  isAboutNull,
+  isEquality,
+  nestedRemedy,
+  nestedText,
+  type Term,
+} from './condition-slips.ts'
 import { slashesText } from './pattern.ts'
 
 /** A sign that a term was meant differently. It gets a note if a value raises it and none clears it. */
@@ -31,7 +39,7 @@ export function suspicionsOf(
   const path = comparison.path.text
   const all: (Suspicion | LateSuspicion)[] = [
     {
-      text: `${path} is a list or an object, and --where does not look inside it; name one part, as in ${path}[0] or ${path}.id, or search the whole value with --value-regex`,
+      text: `${nestedText(path)}; ${nestedRemedy(path)}`,
       isRaised: () => field.kind === 'nested',
       isCleared: () => field.kind !== 'nested' && field.kind !== 'missing' && field.kind !== 'null',
     },
@@ -53,11 +61,6 @@ export function suspicionsOf(
     } else all.push({ text, isRaised: presenceTest(root, word.paths), isCleared: hasValue() })
   }
   return all
-}
-
-function isAboutNull(comparison: Comparison): boolean {
-  if (!('operand' in comparison)) return comparison.kind === 'null'
-  return !comparison.operand.isQuoted && comparison.operand.text.toLowerCase() === 'null'
 }
 
 function presenceTest(root: JsonField, paths: readonly (readonly string[])[]): () => boolean {
