@@ -131,11 +131,23 @@ export function leafType(type: ColumnType): LeafType {
   }
 }
 
-function timestampType({ unit, isUtc }: Extract<ColumnType, { kind: 'timestamp' }>): LeafType {
+type TimestampColumn = Extract<ColumnType, { kind: 'timestamp' }>
+
+/** Old readers know only the converted type, which means UTC. Without the logical type, DuckDB takes the column for local time. */
+export function timestampElement({
+  unit,
+  isUtc,
+}: Omit<TimestampColumn, 'kind'>): LeafType['element'] {
   return {
-    element: isUtc
-      ? { type: 'INT64', converted_type: `TIMESTAMP_${unit}` }
-      : { type: 'INT64', logical_type: { type: 'TIMESTAMP', isAdjustedToUTC: false, unit } },
+    type: 'INT64',
+    ...(isUtc && { converted_type: `TIMESTAMP_${unit}` }),
+    logical_type: { type: 'TIMESTAMP', isAdjustedToUTC: isUtc, unit },
+  }
+}
+
+function timestampType(type: TimestampColumn): LeafType {
+  return {
+    element: timestampElement(type),
     add: (to, value, repetition) =>
       to.addInt64(timeOf(value as bigint | Date | ProtobufTimestamp), repetition),
   }

@@ -5,6 +5,7 @@ import type { PartitionColumns } from '../../sources/read/record-json.ts'
 import { ByteRange, type RecordContext, type RecordView } from '../../sources/read/record-view.ts'
 import { type DecodedTypes, isUndecoded, NO_TYPES } from './decoded-types.ts'
 import { writeDescription } from './description.ts'
+import { timestampElement } from './leaf-types.ts'
 import type { LeafColumn } from './parquet-column.ts'
 import type * as Library from './parquet-file.ts'
 import { columnsOf, type Column, type ExportWriter, UNDECODED } from './row.ts'
@@ -179,7 +180,7 @@ class TableColumns {
         return this.#plain({ name, ...int64, ...required }, (to, view) => to.addInt64(view.offset))
       case 'timestamp':
         return this.#plain(
-          { name, ...int64, converted_type: 'TIMESTAMP_MILLIS', ...required },
+          { name, ...timestampElement({ unit: 'MILLIS', isUtc: true }), ...required },
           (to, view) => to.addInt64(view.timestamp),
         )
       case 'timestampType':

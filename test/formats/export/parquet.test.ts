@@ -1,5 +1,6 @@
 import { parquetMetadata, parquetReadObjects } from 'hyparquet'
 import { expect, test } from 'vitest'
+import { leafType } from '../../../src/formats/export/leaf-types.ts'
 import { parquetWriter } from '../../../src/formats/export/parquet.ts'
 import { RecordView } from '../../../src/sources/read/record-view.ts'
 
@@ -63,4 +64,23 @@ test('columns of several pages and row groups come back, with the statistics of 
     { min_value: rowOf(1500).offset, max_value: rowOf(2999).offset, null_count: 0n },
   ])
   expect(groups[1]?.columns[3]?.meta_data?.statistics?.null_count).toBe(300n)
+})
+
+test('timestamps say that they are UTC, to old readers and to new ones', async () => {
+  const writer = await parquetWriter(false, { key: 'bytes', value: 'bytes', codec: 'none' })
+  const file = new Uint8Array(Buffer.concat([writer.begin(), writer.end()])).buffer
+  expect(parquetMetadata(file).schema.find(({ name }) => name === 'timestamp')).toMatchObject({
+    converted_type: 'TIMESTAMP_MILLIS',
+    logical_type: { type: 'TIMESTAMP', isAdjustedToUTC: true, unit: 'MILLIS' },
+  })
+})
+
+test.each([true, false])('a decoded timestamp tells whether it is UTC: %s', (isUtc) => {
+  const { element } = leafType({ kind: 'timestamp', unit: 'MICROS', isUtc })
+  expect(element.logical_type).toEqual({
+    type: 'TIMESTAMP',
+    isAdjustedToUTC: isUtc,
+    unit: 'MICROS',
+  })
+  expect(element.converted_type).toBe(isUtc ? 'TIMESTAMP_MICROS' : undefined)
 })
