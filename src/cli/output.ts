@@ -7,6 +7,9 @@ import { EXIT, isClosedPipe } from './errors.ts'
 import { escapeData, escapeLines } from '../base/text/escape.ts'
 import { printText, STDOUT } from './terminal.ts'
 
+/** As the name of a file to write, this stands for stdout. */
+export const STDOUT_NAME = '-'
+
 const BATCH_BYTES = 64 * 1024
 /** Space for a batch and what makes it overflow. */
 const BLOCK_BYTES = 2 * BATCH_BYTES

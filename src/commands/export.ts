@@ -7,7 +7,7 @@ import { columnFlags, columnsOf } from '../cli/flags/columns.ts'
 import { encodingFlags } from '../cli/flags/common.ts'
 import { decoderFlags, decodersOf } from '../cli/flags/value-decoder.ts'
 import { filterFlags, recordArgs } from '../cli/flags/filter.ts'
-import { Output } from '../cli/output.ts'
+import { Output, STDOUT_NAME } from '../cli/output.ts'
 import { yieldToEventLoop, withProgress } from '../cli/progress.ts'
 import { isStdoutPiped } from '../cli/read-progress.ts'
 import { isWholeRange, rangeFlags } from '../cli/flags/range.ts'
@@ -38,8 +38,8 @@ export default class Export extends RecordsCommand<ExportResult | undefined> {
   static override enableJsonFlag = true
   static override summary = 'Write records to a Parquet, CSV, TSV or JSON file.'
   static override description = `Writes the records of a partition, a log directory, or a topic of a running \
-cluster. "kafkats import" appends them again with the same keys, values, headers and timestamps. Without --output \
-the records go to stdout, which does not work for Parquet.
+cluster. "kafkats import" appends them again with the same keys, values, headers and timestamps. Without --output, \
+or with --output -, the records go to stdout, which does not work for Parquet.
 
 The command writes FILE.partial, and renames it to FILE when it is complete. It refuses an existing file unless you \
 give --force. --resume continues an interrupted CSV, TSV or NDJSON export, or adds the new records of every \
@@ -64,7 +64,7 @@ continues after the damage.`
   static override args = recordArgs
   static override strict = false
   static override flags = {
-    output: Flags.string({ char: 'o', summary: 'Write to FILE.', helpValue: 'FILE' }),
+    output: Flags.string({ char: 'o', summary: 'Write to FILE; - is stdout.', helpValue: 'FILE' }),
     resume: Flags.boolean({
       summary: 'Add the records that follow those in FILE.',
       dependsOn: ['output'],
@@ -100,10 +100,15 @@ continues after the damage.`
     const { argv, flags, metadata } = await this.parse(Export)
     const source = await this.open(argv, flags, { skipsDamage: flags['skip-damaged'] === true })
     const request = await this.requestOf(source, { argv, flags, metadata })
-    const { output: path, resume, force } = flags
+    const { output, resume, force } = flags
+    const path = output === STDOUT_NAME ? undefined : output
+    if (path === undefined && resume)
+      throw new InvalidArgumentError('--resume needs a file, and "-" is stdout')
     const format = flags.format ?? formatOfOutput(path)
     if (path === undefined && this.jsonEnabled()) {
-      throw new InvalidArgumentError('--json and the records cannot share stdout: give --output')
+      throw new InvalidArgumentError(
+        '--json and the records cannot share stdout: give --output FILE',
+      )
     }
     const columns = columnsOf(flags, format)
     if (format === 'parquet' && (flags.key ?? flags.header) === undefined)

@@ -2,6 +2,8 @@ import { Args, Flags } from '@oclif/core'
 import { randomBytes } from 'node:crypto'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
+import { STDOUT_NAME } from '../cli/output.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import { type RedactedPartition, redactSource } from '../operations/copy/redact.ts'
 import { redactText } from '../render/copy-text.ts'
 
@@ -46,6 +48,11 @@ each run. Give the same --secret to keep the copies of two replicas comparable.`
 
   override async run(): Promise<readonly RedactedPartition[]> {
     const { argv, flags } = await this.parse(Redact)
+    if (flags.output === STDOUT_NAME) {
+      throw new InvalidArgumentError('redact writes a directory, which cannot go to stdout', {
+        hint: 'give --output the name of a directory',
+      })
+    }
     const source = await this.open(argv, flags, { skipsDamage: false })
     const { output, secret = randomBytes(32).toString('hex') } = flags
     const copies = await redactSource(source, { output, secret, signal: this.interruption.hold() })

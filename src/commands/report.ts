@@ -3,6 +3,8 @@ import { EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { nowFlag, nowOf } from '../cli/flags/common.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
+import { Output, STDOUT_NAME } from '../cli/output.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import { withOperationProgress } from '../cli/progress.ts'
 import { collectReport } from '../operations/report/collect.ts'
 import { writeWhole } from '../operations/report/write.ts'
@@ -22,6 +24,18 @@ export interface ReportResult {
     readonly warning: number
     readonly info: number
   }
+}
+
+interface Page {
+  readonly report: Awaited<ReturnType<typeof collectReport>>
+  readonly text: string
+}
+
+async function printed(page: Page): Promise<Page & { readonly bytes: number }> {
+  const stdout = new Output('data')
+  await stdout.write(page.text)
+  await stdout.end()
+  return { ...page, bytes: Buffer.byteLength(page.text) }
 }
 
 export default class Report extends ReadingCommand<ReportResult> {
@@ -52,7 +66,11 @@ The page reveals the names of topics, groups and clients, and the configs. It ha
     }),
   }
   static override flags = {
-    html: Flags.string({ summary: 'Write the page to FILE.', helpValue: 'FILE', required: true }),
+    html: Flags.string({
+      summary: 'Write the page to FILE; - is stdout.',
+      helpValue: 'FILE',
+      required: true,
+    }),
     force: Flags.boolean({ summary: 'Overwrite FILE if it exists.' }),
     samples: Flags.integer({
       summary: 'Show the last N records of each partition, shortened to 200 characters.',
@@ -70,7 +88,10 @@ The page reveals the names of topics, groups and clients, and the configs. It ha
     // A damaged object becomes a finding.
     const source = await this.open(argv, flags, { onDamage: () => undefined })
     const { html: path, force, samples } = flags
-    const { bytes, report } = await writeWhole(path, { force }, async () => {
+    const isPiped = path === STDOUT_NAME
+    if (isPiped && this.jsonEnabled())
+      throw new InvalidArgumentError('--json and the page cannot share stdout: give --html FILE')
+    const draw = async (): Promise<Page> => {
       const collected = await collectReport(source, {
         now: nowOf(flags.now),
         samples,
@@ -78,7 +99,10 @@ The page reveals the names of topics, groups and clients, and the configs. It ha
       })
       const { name, version } = this.config.pjson
       return { report: collected, text: reportPage(collected, `${name} ${version}`) }
-    })
+    }
+    const { bytes, report } = await (isPiped
+      ? printed(await draw())
+      : writeWhole(path, { force }, draw))
     const { counts, findings } = report.found
     const ok = counts.fatal + counts.error === 0
     if (!ok) {
@@ -90,7 +114,7 @@ The page reveals the names of topics, groups and clients, and the configs. It ha
       this.setExitStatus(isDamaged ? EXIT.corrupt : EXIT.failed)
     }
     const result = { file: path, bytes, ok, found: { ...counts } }
-    this.print(reportText(result))
+    if (!isPiped) this.print(reportText(result))
     return result
   }
 }

@@ -148,7 +148,7 @@ export async function exportToStream(
     },
 ): Promise<ExportOutcome> {
   const { format } = options
-  if (format === 'parquet') throw new InvalidArgumentError('--format parquet needs --output')
+  if (format === 'parquet') throw new InvalidArgumentError('--format parquet needs --output FILE')
   const writer = writerFor(format, options)
   return exportRecords(sources, { ...options, writer })
 }
