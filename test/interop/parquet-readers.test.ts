@@ -222,9 +222,8 @@ describe('pyarrow, pandas and DuckDB read typed columns', () => {
       { ...empty, price: 1, counts: '{}', state: 'PAID' },
       null,
     ]
-    expect(duckdb.values).toEqual(expected)
-    const rows = JSON.stringify(pyarrow.rows.map(({ value }) => value))
-    expect(JSON.parse(rows.replaceAll('+00:00', ''))).toEqual(expected)
+    for (const found of [duckdb.values, pyarrow.rows.map(({ value }) => value)])
+      expect(JSON.parse(JSON.stringify(found).replaceAll('+00:00', ''))).toEqual(expected)
   })
 
   test('of JSON', async () => {

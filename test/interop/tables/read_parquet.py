@@ -17,7 +17,7 @@ def plain(value):
 table = pyarrow.parquet.read_table(path)
 frame = pandas.read_parquet(path, dtype_backend="pyarrow")
 values = frame["value"].struct.explode()
-duckdb.sql("set timezone = 'America/New_York'")
+duckdb.sql("set timezone = 'UTC'")
 relation = duckdb.sql(f"select * from read_parquet('{path}')")
 found = {
     "pyarrow": {
@@ -32,7 +32,7 @@ found = {
         "types": dict(zip(relation.columns, map(str, relation.types))),
         "values": [value for (value,) in duckdb.sql(f"select value from read_parquet('{path}')").fetchall()],
         "sum": duckdb.sql(f"select sum(value.price) from read_parquet('{path}')").fetchall()[0][0],
-        "offsets": duckdb.sql(
+        "offsets": duckdb.connect().execute("set timezone = 'America/New_York'").sql(
             f"select \"offset\" from read_parquet('{path}') where timestamp >= timestamptz '2026-01-01 00:00:00.001+00'"
         ).fetchall(),
     },
