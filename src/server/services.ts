@@ -1,3 +1,4 @@
+import type { MirroredContent } from './start/kept-mirror.ts'
 import type { Steps } from '../base/concurrency/steps.ts'
 import type { BrokerLogs } from '../storage/index.ts'
 import type { BrokerOptions } from './broker-options.ts'
@@ -55,8 +56,13 @@ export interface BrokerServices {
   readonly verification: TransactionVerification
   /** A mount: nothing may be written. */
   readonly readOnly: boolean
-  /** The directory is a backup, from which clients may delete no records or committed offsets. */
+  /** The directory is a backup, from which clients may delete no copied records or committed offsets. */
   readonly keepsRecords?: boolean
+  /**
+   * What such a backup has copied.
+   * @internal
+   */
+  readonly mirrored?: MirroredContent | undefined
 }
 
 /** Creates, grows and deletes topics. See `TopicManager`, which does so for a single node. */
@@ -71,6 +77,8 @@ export interface AdminServices extends Pick<
   BrokerServices,
   'authorizer' | 'config' | 'configs' | 'descriptions' | 'lenientReplication' | 'metadata'
 > {
+  /** @internal */
+  readonly mirrored?: MirroredContent | undefined
   readonly logs: Pick<BrokerLogs, 'syncRoot'>
   readonly topics: TopicChanges
   /** The brokers that can hold replicas. Without it the node itself is the only one. */
@@ -95,6 +103,8 @@ export interface OwnServices extends Pick<
   | 'replicas'
   | 'topics'
 > {
+  /** @internal */
+  readonly mirrored?: MirroredContent | undefined
   /** Sends the markers of transactions to other leaders. A single node writes them all itself. */
   readonly writeMarkers?: WriteMarkers
   /** Finds the coordinator that verifies a transaction. On a single node that is always its own. */

@@ -264,3 +264,23 @@ it('a broker neither compacts a keeping mirror nor loses its offsets', async () 
   })
   expect([await kept.values(), await kept.offsets()]).toEqual([[...VALUES, 'd'], ['g 1']])
 })
+
+it('a served mirror treats the topics and groups of its clients as any broker does', async () => {
+  const { root } = await mirrored(Infinity)
+  const kept = await newTarget({
+    dir: root,
+    brokerConfig: { 'log.retention.check.interval.ms': '10', 'log.initial.task.delay.ms': '0' },
+  })
+  const admin = await adminOf(kept.bootstrap)
+  const configEntries = [{ name: 'retention.ms', value: '1' }]
+  await admin.createTopics({ topics: [{ topic: 'own' }, { topic: 'short', configEntries }] })
+  for (const topic of ['own', 'short']) await kept.broker.seed(topic, [{ value: 'x' }])
+  await expect.poll(() => kept.values('short')).toEqual([])
+  await admin.deleteTopicRecords({ topic: 'own', partitions: [{ partition: 0, offset: '1' }] })
+  await admin.deleteTopics({ topics: ['own'] })
+  await kept.commit('new', 2n)
+  await admin.deleteGroups(['new'])
+  await expect(admin.deleteTopics({ topics: ['t'] })).rejects.toThrow()
+  await expect(kept.purge('3')).rejects.toThrow()
+  expect([await kept.values(), await kept.offsets()]).toEqual([VALUES, ['g 1']])
+})

@@ -14,7 +14,7 @@ import type { BrokerServices } from '../services.ts'
 import { offsetCountOf } from './offset-fetch.ts'
 
 /** Kafka: core/server/KafkaApis.scala, handleDeleteGroupsRequest */
-export function deleteGroupsHandler({ groups, keepsRecords = false }: BrokerServices): ApiHandler {
+export function deleteGroupsHandler({ groups, mirrored }: BrokerServices): ApiHandler {
   return serveApi({
     api: APIS.DeleteGroups,
     request: DELETE_GROUPS_REQUEST,
@@ -31,7 +31,8 @@ export function deleteGroupsHandler({ groups, keepsRecords = false }: BrokerServ
     for (const groupId of groupIds) {
       const isAllowed = rights.may('delete', 'group', groupId)
       const refusal = isAllowed ? 'POLICY_VIOLATION' : 'GROUP_AUTHORIZATION_FAILED'
-      const error = isAllowed && !keepsRecords ? yield* groups.delete(groupId) : refusal
+      const isKept = mirrored?.hasGroup(groupId) === true
+      const error = isAllowed && !isKept ? yield* groups.delete(groupId) : refusal
       results.push({ groupId, errorCode: ERROR_CODES[error] })
       yield
     }

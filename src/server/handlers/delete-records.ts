@@ -30,11 +30,7 @@ const UNKNOWN: DeletionOutcome = { error: 'UNKNOWN_SERVER_ERROR', lowWatermark: 
  *
  * Kafka: core/server/ReplicaManager.scala, deleteRecordsOnLocalLog; core/cluster/Partition.scala, deleteRecordsOnLeader
  */
-export function deleteRecordsHandler({
-  metadata,
-  replicas,
-  keepsRecords = false,
-}: BrokerServices): ApiHandler {
+export function deleteRecordsHandler({ metadata, replicas, mirrored }: BrokerServices): ApiHandler {
   const remove = function* (
     topic: string,
     wanted: DeleteRecordsPartition,
@@ -50,7 +46,7 @@ export function deleteRecordsHandler({
     const partition = replicas.partition(topic, partitionIndex)
     if (typeof partition === 'string') return refused(partition)
     const { log } = partition
-    if (!log.config.delete || keepsRecords) return refused('POLICY_VIOLATION')
+    if (!log.config.delete || mirrored?.hasTopic(topic) === true) return refused('POLICY_VIOLATION')
     if (offset < HIGH_WATERMARK) return refused('OFFSET_OUT_OF_RANGE')
     try {
       const lowWatermark = yield* replicas.deleteRecords(partition, offset)

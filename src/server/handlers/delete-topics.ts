@@ -42,15 +42,15 @@ export function deleteTopicsHandler(services: AdminServices): ApiHandler {
     handle: (request, { apiVersion, rights }) => {
       const wanted = wantedTopics(request, apiVersion)
       const responses: DeletableTopicResult[] = []
+      const refusal =
+        apiVersion < DISABLED_VERSION
+          ? apiError('INVALID_REQUEST', 'This version does not support topic deletion.')
+          : apiError('TOPIC_DELETION_DISABLED', 'Topic deletion is disabled.')
       if (!services.config.boolean('delete.topic.enable')) {
-        const refusal =
-          apiVersion < DISABLED_VERSION
-            ? apiError('INVALID_REQUEST', 'This version does not support topic deletion.')
-            : apiError('TOPIC_DELETION_DISABLED', 'Topic deletion is disabled.')
         return { responses: wanted.map(({ name, topicId }) => result(name, topicId, refusal)) }
       }
       const found = resolve(services, authorized(services, wanted, rights, responses), responses)
-      return answered(services, found, responses)
+      return answered(services, found, responses, refusal)
     },
   })
 }
@@ -129,14 +129,18 @@ function resolve(
   return [...found]
 }
 
-/** Deletes the topics in steps. */
+/** Deletes the topics in steps. @param refusal for those that a mirror has copied */
 function* answered(
   services: AdminServices,
   found: readonly TopicImage[],
   responses: DeletableTopicResult[],
+  refusal: ApiError,
 ): Steps<DeleteTopicsResponse> {
   for (const topic of found) {
-    responses.push(result(topic.name, topic.topicId, yield* deleted(services, topic)))
+    const isKept = services.mirrored?.hasTopic(topic.name) === true
+    responses.push(
+      result(topic.name, topic.topicId, isKept ? refusal : yield* deleted(services, topic)),
+    )
     yield
   }
   return { responses }

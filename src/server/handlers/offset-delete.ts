@@ -14,11 +14,7 @@ import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 
 /** Kafka: core/server/KafkaApis.scala, handleOffsetDeleteRequest */
-export function offsetDeleteHandler({
-  groups,
-  metadata,
-  keepsRecords = false,
-}: BrokerServices): ApiHandler {
+export function offsetDeleteHandler({ groups, metadata, mirrored }: BrokerServices): ApiHandler {
   return serveApi({
     api: APIS.OffsetDelete,
     request: OFFSET_DELETE_REQUEST,
@@ -35,7 +31,8 @@ export function offsetDeleteHandler({
     if (!rights.may('delete', 'group', groupId)) {
       return { errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED, topics: [] }
     }
-    if (keepsRecords) return { errorCode: ERROR_CODES.POLICY_VIOLATION, topics: [] }
+    if (mirrored?.hasGroup(groupId) === true && topics.some(({ name }) => mirrored.hasTopic(name)))
+      return { errorCode: ERROR_CODES.POLICY_VIOLATION, topics: [] }
     const denied = new Set(
       yield* filterInSteps(topics, ({ name }) => !rights.may('read', 'topic', name)),
     )

@@ -1,13 +1,51 @@
-import { MAX_INT32, MAX_INT64 } from '../../base/bytes/limits.ts'
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
+import { GroupReplay } from '../../internal-topics/groups/replay.ts'
+import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { MIRROR_NAME } from '../../internal-topics/placement/mirror-directory.ts'
-import type { ConfigProperties } from '../../storage/index.ts'
+import { readMirrorState } from '../../internal-topics/placement/mirror-state.ts'
+import type { BrokerLogs, ConfigProperties, FileSystem } from '../../storage/index.ts'
 
-/** With these configs a broker deletes nothing by itself, whatever the configs of the topics say, and no topic for a client. */
-export const KEEPING_CONFIG: ConfigProperties = {
-  'log.retention.check.interval.ms': String(MAX_INT64),
-  'log.cleaner.enable': 'false',
-  'offsets.retention.minutes': String(MAX_INT32),
-  'delete.topic.enable': 'false',
+/** With this config no committed offset expires. */
+export const KEEPING_CONFIG: ConfigProperties = { 'offsets.retention.minutes': String(MAX_INT32) }
+
+export const KEEPING_NOTE = `this mirror keeps what its cluster has deleted, so the topics and groups that it has copied do not expire, are not compacted, and cannot be deleted; for an ordinary broker, serve a copy without ${MIRROR_NAME}`
+
+/** What a mirror has copied, and may have the only copy of. What clients add while it is served is theirs. */
+export interface MirroredContent {
+  readonly hasTopic: (name: string) => boolean
+  readonly hasGroup: (groupId: string) => boolean
 }
 
-export const KEEPING_NOTE = `this mirror keeps what its cluster has deleted, so nothing expires or is compacted, and clients cannot delete records, topics or groups; for an ordinary broker, serve a copy without ${MIRROR_NAME}`
+/** Tells the topics that a mirror has copied. If it has not recorded them, as in an earlier release, all that it has count. */
+export function mirroredTopics(
+  fs: FileSystem,
+  root: string,
+  image: MetadataImage | undefined,
+): MirroredContent['hasTopic'] {
+  const state = readMirrorState(fs, root)
+  const isRecorded = typeof state?.isComplete === 'boolean'
+  const names = isRecorded ? state.topics.map(({ topic }) => topic) : image?.topics.keys()
+  if (names === undefined) return () => true
+  const all = new Set([...names, OFFSETS_TOPIC])
+  return (name) => all.has(name)
+}
+
+/** Tells the groups that have offsets in copied topics at the start. If the offsets cannot be read, all groups count. */
+export function mirroredGroups(
+  logs: BrokerLogs,
+  image: MetadataImage,
+  hasTopic: MirroredContent['hasTopic'],
+): MirroredContent['hasGroup'] {
+  const ids = ifReadable(() => {
+    const replay = new GroupReplay()
+    for (const partition of image.topics.get(OFFSETS_TOPIC)?.partitions.keys() ?? []) {
+      const log = logs.logs.get(`${OFFSETS_TOPIC}-${partition}`)?.log
+      for (const batch of log?.batches() ?? []) replay.add(partition, batch)
+    }
+    const all = replay.groups().map(({ groupId }) => groupId)
+    return new Set(all.filter((id) => [...replay.offsets.ofGroup(id).keys()].some(hasTopic)))
+  })
+  return (groupId) => ids?.has(groupId) ?? true
+}

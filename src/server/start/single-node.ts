@@ -33,7 +33,7 @@ import { ensureFree } from '../network/free-address.ts'
 import { SingleNode } from '../nodes.ts'
 import { brokerConfigOf, createDispatcher, logOptionsOf } from './common.ts'
 import { lossText, shortenedText, strayText } from './keep.ts'
-import { KEEPING_CONFIG, KEEPING_NOTE } from './kept-mirror.ts'
+import { KEEPING_CONFIG, KEEPING_NOTE, mirroredGroups, mirroredTopics } from './kept-mirror.ts'
 import { FolderChangedError, openPlanned } from './open.ts'
 import { notedEnds, planStart, shortenedLogs } from './plan.ts'
 import { retentionNotes } from './retention.ts'
@@ -114,11 +114,13 @@ async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Pr
   let onLateFailure: LogManagerOptions['onLateFailure']
   const noConfigs: ReadonlyMap<string, string> = new Map()
   config.useDynamic(() => (metadata?.image ?? found)?.brokerConfigs ?? noConfigs)
+  const hasTopic = keepsRecords ? mirroredTopics(fs, options.dir, found) : undefined
   const logOptions: LogManagerOptions = {
     ...logOptionsOf(config, options),
     fs,
     readOnly,
     toEnd: options.toEnd,
+    keepsTopic: hasTopic,
     configOf: (topic) =>
       topicProperties(config, (metadata?.image ?? found)?.topicConfigs.get(topic), topic),
     onLateFailure: (name, failure) => onLateFailure?.(name, failure),
@@ -187,6 +189,7 @@ async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Pr
       replicas.isAvailable(topic, partition) || (!readOnly && manager.isChanging(topic, partition))
     const services = createServices(options, {
       ...{ authorizer, config, logs, replicas, producerIds, keepsRecords },
+      mirrored: hasTopic && { hasTopic, hasGroup: mirroredGroups(logs, store.image, hasTopic) },
       metadata: store,
       node: { roles: 'broker,controller', listenerName: securityProtocolOf(options) },
       nodes: new SingleNode(isLed, () => store.image),

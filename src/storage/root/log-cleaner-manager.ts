@@ -44,6 +44,7 @@ export class LogCleanerManager {
   readonly #uncleanable = new Set<string>()
   /** Logs whose copies found no space. Each attempt fills the disk for a moment, so the pauses double. */
   readonly #unfitting = new WeakMap<Log, { readonly since: bigint; readonly nextAt: bigint }>()
+  readonly #keepsTopic: (topic: string) => boolean
   readonly #write: WriteCheckpoints
   /** Logs that were compacted since the cleaner's checkpoint was written. */
   #unwritten = 0
@@ -57,7 +58,10 @@ export class LogCleanerManager {
     /** `log.cleaner.dedupe.buffer.size` of one pass. */
     dedupeBufferBytes: number | undefined,
     write: WriteCheckpoints,
+    /** Tells the topics that are never cleaned. */
+    keepsTopic: (topic: string) => boolean = () => false,
   ) {
+    this.#keepsTopic = keepsTopic
     this.#write = write
     this.#logs = logs
     this.#dedupeBufferBytes = dedupeBufferBytes
@@ -120,6 +124,7 @@ export class LogCleanerManager {
       const isPaused = now < (this.#unfitting.get(log)?.nextAt ?? now)
       if (
         !log.config.compact ||
+        this.#keepsTopic(log.topic) ||
         isPaused ||
         this.#uncleanable.has(name) ||
         writeFailure !== undefined

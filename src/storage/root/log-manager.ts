@@ -97,6 +97,7 @@ export class LogManager extends MaintainedLogs {
       options.dedupeBufferBytes,
       (kind, canWait) =>
         this.#checkpoints.writeSome(kind, canWait && options.backgroundSync === true),
+      options.keepsTopic,
     )
     this.#checkpoints = new Checkpoints({
       ...{ fs: this.#fs, root, logs: this.#logs, waiting: this.#waiting, offline: this.#offline },
@@ -377,7 +378,10 @@ export class LogManager extends MaintainedLogs {
 
   /** {@link LogMaintenance.deleteOldSegments} */
   deleteOldSegmentsInSteps(): Steps<number> {
-    return this.#maintenance.deleteOldSegments((log) => this.#cleaner.postponeRetention(log))
+    return this.#maintenance.deleteOldSegments(
+      (log) =>
+        this.#options.keepsTopic?.(log.topic) === true || this.#cleaner.postponeRetention(log),
+    )
   }
 
   /** {@link LogCleanerManager.cleanDirty} */

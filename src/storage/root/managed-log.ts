@@ -76,6 +76,11 @@ export interface LogManagerOptions extends LossOptions, FormerManagerOptions {
   readonly lockProbe?: LockProbe | undefined
   /** No broker runs on the log directory: the caller has made sure. */
   readonly brokerIsStopped?: boolean | undefined
+  /**
+   * Tells the topics that neither retention nor the cleaner may change, whatever their configs are.
+   * @internal
+   */
+  readonly keepsTopic?: ((topic: string) => boolean) | undefined
   /** Called when the log directory is locked, before anything else of it changes. */
   readonly onLocked?: (() => void) | undefined
   /** What is known of the logs since they were opened in memory a moment ago. */
