@@ -124,6 +124,8 @@ export const METADATA = {
 } as const
 /** {@link METADATA} with the ids of topics. */
 export const METADATA_WITH_IDS = { ...METADATA, firstVersion: 10 } as const
+/** {@link METADATA} that names topics by their ids. Kafka 3.1 has it. */
+export const METADATA_BY_ID = { ...METADATA, firstVersion: 12 } as const
 export const DESCRIBE_CLUSTER = {
   request: DESCRIBE_CLUSTER_REQUEST,
   response: DESCRIBE_CLUSTER_RESPONSE,

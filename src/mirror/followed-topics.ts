@@ -64,7 +64,8 @@ export class FollowedTopics {
     { isFirst, mayRepeat }: { readonly isFirst: boolean; readonly mayRepeat: () => boolean },
   ): Promise<void> {
     const { cluster } = this.#options
-    const { listed, unlisted } = await this.#options.selection.of(cluster, catalog, this.#mirrored)
+    const topicIds = new Map(this.#mirrored.map((name) => [name, this.#idOf(name)]))
+    const { listed, unlisted } = await this.#options.selection.of(cluster, catalog, topicIds)
     const settings = await readSettings(
       cluster,
       listed.map(({ name }) => name),
@@ -112,7 +113,11 @@ export class FollowedTopics {
   }
 
   #holdOn(topic: string): string | undefined {
-    return this.#holds.pathOf(this.#folder.image.topics.get(topic)?.topicId ?? '')
+    return this.#holds.pathOf(this.#idOf(topic))
+  }
+
+  #idOf(topic: string): string {
+    return this.#folder.image.topics.get(topic)?.topicId ?? ''
   }
 
   #follow(topics: readonly MirroredTopic[]): void {
@@ -216,7 +221,7 @@ export class FollowedTopics {
     if (refused.length > 0) {
       errors.push(
         refusal('TOPIC_AUTHORIZATION_FAILED', `the mirror no longer copies ${namesText(refused)}`, {
-          hint: 'allow the user to READ the topics, or choose others with --topic; for a topic that was deleted with its ACLs, allow DESCRIBE for one run',
+          hint: 'allow the user to READ the topics, or choose others with --topic',
         }),
       )
     }

@@ -1,6 +1,6 @@
 import type { Catalog, ClusterTopic } from '../client/catalog.ts'
 import { type Cluster, metadataRequest } from '../client/cluster.ts'
-import { METADATA } from '../client/exchanges.ts'
+import { METADATA, METADATA_BY_ID } from '../client/exchanges.ts'
 import { refusal } from '../client/refusal.ts'
 import { type TopicPattern, topicPattern } from '../client/topic-pattern.ts'
 import { ERROR_CODES, errorName } from '../base/error-codes.ts'
@@ -51,12 +51,16 @@ export class Selection {
     }
   }
 
-  /** Throws BrokerRefusedError if the cluster does not say what has become of a mirrored topic. */
+  /**
+   * Throws BrokerRefusedError if the cluster does not say what has become of a mirrored topic.
+   * @param topicIds those of the mirror's topics, by their names
+   */
   async of(
     cluster: Cluster,
     catalog: Catalog,
-    mirrored: readonly string[],
+    topicIds: ReadonlyMap<string, string>,
   ): Promise<SelectedTopics> {
+    const mirrored = [...topicIds.keys()]
     const names = new Set([...this.#match(catalog, mirrored).values()].flat())
     const listed = [...catalog.topics.values()].filter(({ name, isInternal }) =>
       isInternal ? this.internal : names.has(name),
@@ -64,7 +68,14 @@ export class Selection {
     const missing = mirrored
       .filter((name) => !catalog.topics.has(name))
       .filter((name) => (isKafkasOwn(name) ? this.internal : names.has(name)))
-    return { listed, unlisted: await askByName(cluster, missing) }
+    const unlisted = await askByName(cluster, missing)
+    const refused = [...topicIds].filter(([name]) => unlisted.get(name) === 'refused')
+    const unknown = await unknownIds(
+      cluster,
+      refused.map(([, topicId]) => topicId),
+    )
+    for (const [name, topicId] of refused) if (unknown.has(topicId)) unlisted.set(name, 'deleted')
+    return { listed, unlisted }
   }
 
   /** The topics of each name and expression. */
@@ -81,7 +92,7 @@ export class Selection {
 async function askByName(
   cluster: Cluster,
   names: readonly string[],
-): Promise<SelectedTopics['unlisted']> {
+): Promise<Map<string, 'deleted' | 'refused'>> {
   if (names.length === 0) return new Map()
   const { topics } = await cluster.sendToAny(METADATA, metadataRequest(names))
   const codes = new Map(topics.map(({ name, errorCode }) => [name, errorCode]))
@@ -97,4 +108,18 @@ async function askByName(
       )
     }),
   )
+}
+
+/** A name without ACLs is refused even if there is no such topic. By its id, Kafka tells a deleted topic from a hidden one. */
+async function unknownIds(
+  cluster: Cluster,
+  ids: readonly string[],
+): Promise<ReadonlySet<string | undefined>> {
+  if (ids.length === 0) return new Set()
+  const { topics } = await cluster.sendToAny(METADATA_BY_ID, {
+    ...metadataRequest([]),
+    topics: ids.map((topicId) => ({ topicId, name: null })),
+  })
+  const unknown = topics.filter(({ errorCode }) => errorCode === ERROR_CODES.UNKNOWN_TOPIC_ID)
+  return new Set(unknown.map(({ topicId }) => topicId))
 }

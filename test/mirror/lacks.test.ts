@@ -114,6 +114,14 @@ it('fails for a topic that ACLs hide, after it has copied the others', async () 
   expect(await info(root)).toMatchObject({ isComplete: true, orders: { records: 'left-out' } })
 })
 
+it('is complete after a topic was deleted together with its ACLs', async () => {
+  const { broker, root } = await mirrored()
+  await (await adminOf(addressOf(broker))).deleteTopics({ topics: ['orders'] })
+  await allowOnly(broker, 'other', 'TOPIC', 'orders')
+  expect((await once(broker, root)).notes).toEqual([expect.stringContaining('no topic orders')])
+  expect(await info(root)).toMatchObject({ isComplete: true, orders: { records: 'deleted' } })
+})
+
 it.each(['orders', 'ord.*'])('copies the others when %s is deleted', async (wanted) => {
   const { broker, root } = await mirrored()
   await (await adminOf(addressOf(broker))).deleteTopics({ topics: ['orders'] })
