@@ -72,16 +72,16 @@ export function ensureNoBroker(
     case 'free':
       return
     case 'held':
-      throw brokerIsRunning(root, file)
+      throw heldError(fs, root)
     case 'unknown':
       switch (tryLock(fs, file, options.probe ?? SYSTEM)) {
         case 'acquired':
           return
         case 'held':
-          throw brokerIsRunning(root, file)
+          throw heldError(fs, root)
         case 'unavailable': {
           const isUsed = isInUse(file)
-          if (isUsed === true) throw brokerIsRunning(root, file)
+          if (isUsed === true) throw heldError(fs, root)
           // Kafka locks a dead kafkats's file without changing it, so the name in it is not enough. An empty file stays
           // unknown, because Kafka often runs in a virtual machine here, whose locks may not show.
           if (isUsed === false && readLockOwner(fs, file) !== undefined) return
@@ -98,7 +98,16 @@ export function ensureNoBroker(
   }
 }
 
-function brokerIsRunning(root: string, file: string): PartitionLockedError {
+function heldError(fs: FileSystem, root: string): PartitionLockedError {
+  const file = join(root, ROOT_LOCK_NAME)
+  const owner = readLockOwner(fs, file)
+  // Kafka locks the file of a mirror that was killed without changing it.
+  if (owner?.isMirror === true && isOwnerAlive(owner, file) !== false) {
+    return new PartitionLockedError(
+      `a mirror is running on ${root}: process ${owner.pid} of ${owner.host} holds ${file}`,
+      { file, hint: 'wait until that mirror has ended, or stop it' },
+    )
+  }
   return new PartitionLockedError(`a broker is running on ${root}: it holds ${file}`, {
     file,
     hint: 'stop the broker first, or work on a copy of the partition',

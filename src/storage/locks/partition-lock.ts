@@ -28,6 +28,11 @@ export interface LockOwner {
   readonly startTime: string
   /** It has held an OS lock on the file since before the file got its name. */
   readonly hasOsLock?: true
+  /**
+   * It holds a log directory as a mirror, which a refusal tells.
+   * @internal
+   */
+  readonly isMirror?: true
 }
 
 export interface LockOptions {
@@ -347,11 +352,19 @@ function ownerIn(bytes: Buffer): LockOwner | undefined {
   try {
     const value: unknown = JSON.parse(bytes.toString('utf8'))
     if (typeof value !== 'object' || value === null) return undefined
-    const { pid, host, startTime, hasOsLock } = value as Partial<Record<keyof LockOwner, unknown>>
+    const { pid, host, startTime, hasOsLock, isMirror } = value as Partial<
+      Record<keyof LockOwner, unknown>
+    >
     if (typeof pid !== 'number' || typeof host !== 'string' || typeof startTime !== 'string') {
       return undefined
     }
-    return { pid, host, startTime, ...(hasOsLock === true && { hasOsLock }) }
+    return {
+      pid,
+      host,
+      startTime,
+      ...(hasOsLock === true && { hasOsLock }),
+      ...(isMirror === true && { isMirror }),
+    }
   } catch (error) {
     if (error instanceof SyntaxError) return undefined
     throw error

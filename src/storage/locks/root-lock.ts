@@ -9,7 +9,7 @@ import {
 import { ROOT_LOCK_NAME } from './data-root.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
-import { type HeldFile, PartitionLock } from './partition-lock.ts'
+import { type HeldFile, PartitionLock, thisProcess } from './partition-lock.ts'
 
 /** The `.lock` of a log directory, taken from other writers by its content and from brokers by an OS lock. */
 export class RootLock {
@@ -30,9 +30,10 @@ export class RootLock {
     root: string,
     probe: LockProbe | undefined,
     leftovers?: readonly string[],
+    isMirror = false,
   ): RootLock {
     try {
-      return RootLock.#acquire(fs, root, probe, leftovers)
+      return RootLock.#acquire(fs, root, probe, leftovers, isMirror)
     } catch (error) {
       const file = isOutOfSpace(error) ? holdEmptyRootLock(fs, root, probe) : undefined
       if (file === undefined) throw error
@@ -49,10 +50,12 @@ export class RootLock {
     root: string,
     probe: LockProbe | undefined,
     leftovers: readonly string[] | undefined,
+    isMirror: boolean,
   ): RootLock {
     // A dead one's file is put aside by its name: first the OS lock on it, so that no broker has it meanwhile.
     const hold = (): HeldFile => holdRootLock(fs, root, probe)
-    const lock = PartitionLock.acquire(fs, root, { holdDead: hold, leftovers })
+    const owner = { ...thisProcess(), ...(isMirror && { isMirror }) }
+    const lock = PartitionLock.acquire(fs, root, { owner, holdDead: hold, leftovers })
     try {
       return new RootLock(() => lock.release(), lock.hasOsLock ? undefined : hold())
     } catch (error) {
@@ -82,11 +85,13 @@ export function lockDataRoot(
      * @internal
      */
     readonly lockLeftovers?: readonly string[] | undefined
+    /** @internal */
+    readonly isMirror?: boolean | undefined
     /** The caller has seen to it. */
     readonly brokerIsStopped?: boolean | undefined
   },
 ): RootLock {
   const { lockProbe: probe, brokerIsStopped = false } = options
   ensureNoBroker(fs, root, { brokerIsStopped, ...(probe !== undefined && { probe }) })
-  return RootLock.acquire(fs, root, probe, options.lockLeftovers)
+  return RootLock.acquire(fs, root, probe, options.lockLeftovers, options.isMirror)
 }

@@ -81,6 +81,11 @@ export interface LogManagerOptions extends LossOptions, FormerManagerOptions {
    * @internal
    */
   readonly keepsTopic?: ((topic: string) => boolean) | undefined
+  /**
+   * The lock names a mirror as its holder.
+   * @internal
+   */
+  readonly isMirror?: boolean | undefined
   /** Called when the log directory is locked, before anything else of it changes. */
   readonly onLocked?: (() => void) | undefined
   /** What is known of the logs since they were opened in memory a moment ago. */
