@@ -1,3 +1,5 @@
+import { join } from 'node:path'
+import { groupBy } from '../base/collections/group-by.ts'
 import { type Catalog, type ClusterTopic, readSettings } from '../client/catalog.ts'
 import type { Cluster } from '../client/cluster.ts'
 import { refusal } from '../client/refusal.ts'
@@ -5,6 +7,9 @@ import type { ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.t
 import { type KafkatsError, PartitionLockedError } from '../base/errors.ts'
 import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
 import { namesText } from '../internal-topics/placement/notes.ts'
+import { restoreCommand } from '../internal-topics/placement/mirror-directory.ts'
+import type { StrayFolder } from '../server/topics/folders.ts'
+import { parsePartitionFolder } from '../storage/index.ts'
 import type { CommitCopy } from './commits.ts'
 import { Completeness } from './completeness.ts'
 import type { Deletions } from './deletions.ts'
@@ -133,9 +138,7 @@ export class FollowedTopics {
       const replaced = new Set(folder.replacedBy(topics).map(({ name }) => name))
       if (replaced.size > 0) this.#options.commits?.forget(({ topic }) => replaced.has(topic))
     }
-    for (const { name, aside, why } of folder.update(topics)) {
-      this.#options.onNote(`${name} was renamed to ${aside}: ${why}`)
-    }
+    this.#noteStrays(folder.update(topics))
     const others = new Set(this.#copies.keys())
     for (const topic of topics) {
       this.completeness.follow(topic, added.has(topic))
@@ -149,6 +152,18 @@ export class FollowedTopics {
       }
     }
     for (const name of others) this.#drop(name)
+  }
+
+  /** The last note of a topic has the command that restores all of its directories. */
+  #noteStrays(strays: readonly StrayFolder[]): void {
+    for (const [topic, own] of groupBy(strays, ({ name }) => parsePartitionFolder(name)?.topic)) {
+      const dirs = own.map(({ aside }) => join(this.#folder.root, aside))
+      const remedy = `; ${restoreCommand(dirs, topic ?? '')} restores the earlier records`
+      for (const each of own) {
+        const text = `${each.name} was renamed to ${each.aside}: ${each.why}`
+        this.#options.onNote(each === own.at(-1) ? text + remedy : text)
+      }
+    }
   }
 
   #copyOf({ name: topic, topicId, isInternal }: ClusterTopic, partition: number): MirrorCopy {

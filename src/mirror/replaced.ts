@@ -94,7 +94,7 @@ export class EarlierCopies {
     for (const [partition, start] of starts)
       folder.log(name, partition).truncateFullyAndStartAt(start)
     onNote(
-      `a restore has filled ${name} again, so the mirror begins with the restored records; the earlier copy is in ${dir}`,
+      `a restore has filled ${name} again, so the mirror begins with the restored records; the earlier copy is in ${dir}, and ${restoreCommand(dir, name)} restores it`,
     )
   }
 

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { groupBy } from '../../base/collections/group-by.ts'
 import { type Batch, NO_TIMESTAMP } from '../../records/batch.ts'
 import { ifReadable } from './directories.ts'
 import { namesText } from './notes.ts'
@@ -6,6 +7,7 @@ import {
   type FileSystem,
   REPLACED_TOPICS_FOLDER,
   STRAY_FOLDER_SUFFIX,
+  topicIdIn,
   type TopicPartition,
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
@@ -42,7 +44,7 @@ interface NamedRoot {
 /** Sentences on the records that a mirror keeps outside of its partitions, of one topic or of all. */
 export function mirrorNotes(fs: FileSystem, root: NamedRoot, topic?: string): string[] {
   if (ifReadable(() => fs.exists(join(root.dir, MIRROR_NAME))) !== true) return []
-  return [...replacedTopicNotes(fs, root, topic), ...strayNotes(root, topic)]
+  return [...replacedTopicNotes(fs, root, topic), ...strayNotes(fs, root, topic)]
 }
 
 /** One sentence for each name that had earlier topics. Each is the log directory `NAME/TIME`. */
@@ -73,24 +75,39 @@ export function earlierTopics(fs: FileSystem, root: string, name: string): strin
     .sort()
 }
 
-/** The command renames the topic, because the cluster has another one of its name. */
-export function restoreCommand(dir: string, topic: string): string {
-  const renaming = `${topic}=${topic}-old`
-  return `"kafkats restore ${shellQuoted(dir)} --rename ${shellQuoted(renaming)} --bootstrap-server HOST:PORT"`
+/**
+ * The command renames the topic, because the cluster has other records under its name.
+ * @param dirs a log directory, or partition directories of the topic
+ */
+export function restoreCommand(
+  dirs: string | readonly string[],
+  topic: string,
+  newName = `${topic}-old`,
+): string {
+  const words = [...[dirs].flat(), '--rename', `${topic}=${newName}`].map(shellQuoted)
+  return `"kafkats restore ${words.join(' ')} --bootstrap-server HOST:PORT"`
 }
 
-function strayNotes({ partitions }: NamedRoot, topic: string | undefined): string[] {
-  const strays = partitions.filter(
+/** One sentence for each set of stray directories that a restore takes together: those of one topic id, and of each partition one. */
+function strayNotes(fs: FileSystem, root: NamedRoot, topic: string | undefined): string[] {
+  const strays = root.partitions.filter(
     (each) => each.name.endsWith(STRAY_FOLDER_SUFFIX) && each.topic === (topic ?? each.topic),
   )
-  const [first] = strays
-  if (first === undefined) return []
-  const names = namesText([...new Set(strays.map((each) => `${each.topic}-${each.partition}`))])
-  const [where, which] =
-    strays.length === 1 ? ['a stray directory', 'it'] : ['stray directories', 'the first']
-  return [
-    `earlier records of ${names} are in ${where}, and are left out; "kafkats read ${shellQuoted(first.shown)}" reads ${which}`,
-  ]
+  return [...groupBy(strays, (each) => each.topic)].flatMap(([name, own]) => {
+    const byId = groupBy(own, (each) => ifReadable(() => topicIdIn(fs, join(root.dir, each.name))))
+    const sets = [...byId.values()].flatMap((same) => {
+      const byPartition = groupBy(same, ({ partition }) => partition)
+      return [...groupBy(same, (each) => byPartition.get(each.partition)?.indexOf(each)).values()]
+    })
+    return sets.map((set, i) => {
+      const names = namesText(set.map(({ partition }) => `${name}-${partition}`))
+      const [where, which] =
+        set.length === 1 ? ['a stray directory', 'it'] : ['stray directories', 'the first']
+      const dirs = set.map(({ shown }) => shown)
+      const command = restoreCommand(dirs, name, i === 0 ? undefined : `${name}-old-${i + 1}`)
+      return `earlier records of ${names} are in ${where}, and are left out; "kafkats read ${shellQuoted(dirs[0] ?? '')}" reads ${which}, and ${command} restores them`
+    })
+  })
 }
 
 /** Whether a mirror wrote the batch for offsets that it has missed: an empty batch or an abort marker, without a timestamp. */
