@@ -1,9 +1,12 @@
 import { basename, dirname, join } from 'node:path'
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
+import { OFFSETS_TOPIC } from '../../../internal-topics/internal-topics.ts'
+import { MIRROR_NAME } from '../../../internal-topics/placement/mirror-directory.ts'
 import {
   checkpointedName,
   CLEANER_OFFSET_CHECKPOINT_NAME,
   type FileSystem,
+  parsePartitionFolder,
 } from '../../../storage/index.ts'
 import { type OffsetRange, OffsetSet } from '../offset-set.ts'
 import type { RepairOptions } from '../run.ts'
@@ -36,9 +39,10 @@ export interface RefillPlan {
 /** Reads the whole log, and the others around its holes. Nothing is changed. */
 export function planRefill(
   log: Replica,
-  given: readonly Replica[],
+  named: readonly Replica[],
   options: RepairOptions,
 ): RefillPlan {
+  const given = named.filter((other) => !isMirrorsOwn(log, other))
   const others = given.filter((other) => identityProblem(log, other) === undefined)
   let survey = new Survey(log)
   const misplaced = survey.loneBatches.filter((lone) => isMisplaced(lone, others))
@@ -71,6 +75,7 @@ export function planRefill(
       runs.length > 0 || omitted !== undefined || (end > position && rewritten.has(segment)),
   )
   const isUseless = lacking.length > 0 && fills.every(({ runs }) => runs.length === 0)
+  const isIntact = all.length === 0 && falseEpochs.length === 0
   return {
     fills: fills.sort((a, b) => Number(a.segment - b.segment) || a.position - b.position),
     lacking,
@@ -80,11 +85,23 @@ export function planRefill(
       const problem = identityProblem(log, other) ?? filler.problems.get(other)
       return problem === undefined ? [] : `${other.shown} ${problem}`
     }),
+    // A mirror may have an earlier topic of the name, which matters only if the log needs it.
     isUnrelated:
-      given.length > 0 && others.every((other) => isUseless && filler.diverged.has(other)),
+      given.some((other) => !isIntact || !isInMirror(other)) &&
+      others.every((other) => isUseless && filler.diverged.has(other)),
     hasTransactions: survey.hasTransactions,
     prepare: (fs) => rewindCleaner(fs, log, fills),
   }
+}
+
+function isInMirror({ fs, dir }: Replica): boolean {
+  return fs.exists(join(dirname(dir), MIRROR_NAME))
+}
+
+/** Without `--internal`, a mirror writes its own log of the groups' offsets, which is no copy of the cluster's. */
+function isMirrorsOwn(log: Replica, other: Replica): boolean {
+  const { topic } = parsePartitionFolder(basename(other.dir)) ?? {}
+  return topic === OFFSETS_TOPIC && other.topicId !== log.topicId && isInMirror(other)
 }
 
 function rewindCleaner(fs: FileSystem, { dir }: Replica, fills: readonly Fill[]): void {
