@@ -94,3 +94,30 @@ test('import sets --config, and notes if the user may only write', async () => {
     .toContain('--config has no effect')
   expect((await send('prices')).exitStatus).toBe(0)
 }, 200_000)
+
+test('a mirror tells a topic that was deleted with its ACLs from a hidden one', async () => {
+  const root = temporaryFolder()
+  const topics = ['retired', 'hidden']
+  const copy = (): Promise<unknown> =>
+    mirror({ bootstrap: source.bootstrap }, root, { once: true, topics })
+  for (const topic of topics) await send(topic)
+  await copy()
+  // An ACL of another user has the effect that a missing one has without allow.everyone.if.no.acl.found.
+  const hide = async (topic: string): Promise<void> => {
+    const entry = {
+      ...{ resourceType: kafkajs.AclResourceTypes.TOPIC, resourceName: topic },
+      ...{ principal: 'User:other', host: '*', operation: kafkajs.AclOperationTypes.READ },
+      resourcePatternType: kafkajs.ResourcePatternTypes.LITERAL,
+      permissionType: kafkajs.AclPermissionTypes.ALLOW,
+    }
+    await admin.createAcls({ acl: [entry] })
+    await expect
+      .poll(() => admin.fetchTopicMetadata({ topics: [topic] }).then(String, String), WAIT)
+      .toContain('Not authorized')
+  }
+  await admin.deleteTopics({ topics: ['retired'] })
+  await hide('retired')
+  await copy()
+  await hide('hidden')
+  await expect(copy()).rejects.toThrow('the mirror no longer copies hidden:')
+}, 200_000)
