@@ -53,10 +53,10 @@ function mayFollow(
   if (later.command !== manifest.command) return false
   // The later command has repeated one that was interrupted.
   if (isUnfinished(fs, backupDir)) return true
-  // Earlier releases let two retentions be undone in any order, and outside a log directory that gave all records back.
+  // Scripts undo retentions outside a log directory in any order. The gap that this leaves closes with the later backup.
   return [manifest, later].every(
-    ({ command, logStartOffset, checkpoints = {} }) =>
-      command === 'retain' && logStartOffset === undefined && Object.keys(checkpoints).length === 0,
+    ({ command, checkpoints = {} }) =>
+      command === 'retain' && Object.keys(checkpoints).length === 0,
   )
 }
 

@@ -26,6 +26,7 @@ import {
   inStoredCase,
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
 import { refuseLinkOutOfRoot } from '../../sources/locate/links.ts'
 import { isUnfinished, settleRenames } from './interrupted.ts'
@@ -403,13 +404,9 @@ function backupsIn(fs: FileSystem, parent: string): Backup[] {
     .filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
     .flatMap((name) => {
       const backupDir = join(parent, name)
-      try {
-        const manifest = readManifest(fs, backupDir)
-        return fs.exists(join(backupDir, RESTORED_NAME)) ? [] : { backupDir, manifest }
-      } catch (error) {
-        if (error instanceof InvalidInputError) return []
-        throw error
-      }
+      const manifest = ifReadable(() => readManifest(fs, backupDir))
+      if (manifest === undefined || fs.exists(join(backupDir, RESTORED_NAME))) return []
+      return { backupDir, manifest }
     })
 }
 

@@ -1,5 +1,5 @@
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import Restore from '../../../src/commands/restore.ts'
 import Retain from '../../../src/commands/retain.ts'
@@ -9,10 +9,11 @@ import { writeReplica } from '../../support/folders/written-replicas.ts'
 import { runLine } from '../../support/readers.ts'
 import { runCommand } from '../../support/run-command.ts'
 
-async function retainedTwice() {
+async function retainedTwice(isInLogDirectory = false) {
   const dir = join(temporaryFolder(), 'events-0')
   const written = writeReplica(join(temporaryFolder(), 'a/events-0'), { segmentBytes: 1000 })
   cpSync(written, dir, { recursive: true })
+  if (isInLogDirectory) cpSync(dirname(written), dirname(dir), { recursive: true })
   for (const bytes of [6000, 2000])
     await runCommand(Retain, [
       dir,
@@ -35,7 +36,7 @@ function removeField(backup: string, field: string): void {
 }
 
 test('an older backup is refused with the command that restores the newer one', async () => {
-  const { dir, older, original } = await retainedTwice()
+  const { dir, older, original } = await retainedTwice(true)
   expect((await runCommand(Restore, [older, '--dry-run'])).exitStatus).toBe(1)
   const { exitStatus, stderr } = await runCommand(Restore, [older])
   expect(exitStatus).toBe(1)
@@ -64,14 +65,18 @@ test('backups leave no gap in reverse order', async () => {
 })
 
 test.each([
+  [[], 3],
   [['logStartOffset'], 3],
   [['logStartOffset', 'following'], 0],
-])('backups without %j are restored in any order', async (fields, status) => {
-  const { dir, older, newer, original } = await retainedTwice()
-  for (const backup of [older, newer]) for (const field of fields) removeField(backup, field)
-  const { exitStatus, output } = await runCommand(Restore, [older])
-  expect(output).toMatch(/offsets \d+ to \d+ are missing/)
-  expect(exitStatus).toBe(status)
-  expect((await runCommand(Restore, [newer])).exitStatus).toBe(0)
-  expect(folderBytes(dir)).toEqual(original)
-})
+])(
+  'outside a log directory, backups without %j are restored in any order',
+  async (fields, status) => {
+    const { dir, older, newer, original } = await retainedTwice()
+    for (const backup of [older, newer]) for (const field of fields) removeField(backup, field)
+    const { exitStatus, output } = await runCommand(Restore, [older])
+    expect(output).toMatch(/offsets \d+ to \d+ are missing/)
+    expect(exitStatus).toBe(status)
+    expect((await runCommand(Restore, [newer])).exitStatus).toBe(0)
+    expect(folderBytes(dir)).toEqual(original)
+  },
+)

@@ -104,7 +104,8 @@ function undo(fs: FaultFileSystem, backup: string): void {
   while (fs.exists(backup)) {
     const before = filesOf(fs)
     try {
-      expect(restoreBackup(backup, repairOptions(fs)).findings).toEqual([])
+      restoreBackup(backup, repairOptions(fs))
+      expect(fs.exists(backup)).toBe(false)
     } catch (error) {
       if (!(error instanceof RestoreRefusedError)) throw error
       expect(filesOf(fs)).toEqual(before)
@@ -165,4 +166,12 @@ test('a backup stays if the log start hides its records, and older ones do not w
     expect(fs.exists(backup)).toBe(true)
   }
   expect(logBytes(DIR, fs)).toEqual(original)
+})
+
+test("a later directory without a manifest is in nobody's way", () => {
+  const fs = closedDisk()
+  const [backup = ''] = repaired(fs, ['erase 1'])
+  fs.makeDirectory(`${backup}-2`)
+  restoreBackup(backup, repairOptions(fs))
+  expect(fs.exists(backup)).toBe(false)
 })
