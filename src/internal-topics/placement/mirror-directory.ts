@@ -84,8 +84,8 @@ export function restoreCommand(
   topic: string,
   newName = `${topic}-old`,
 ): string {
-  const words = [...[dirs].flat(), '--rename', `${topic}=${newName}`].map(shellQuoted)
-  return `"kafkats restore ${words.join(' ')} --bootstrap-server HOST:PORT"`
+  const words = [...[dirs].flat(), '--rename', `${topic}=${newName}`]
+  return `"kafkats restore ${words.map(shellQuoted).join(' ')} --bootstrap-server HOST:PORT"`
 }
 
 /** One sentence for each set of stray directories that a restore takes together: those of one topic id, and of each partition one. */

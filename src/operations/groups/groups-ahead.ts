@@ -100,8 +100,8 @@ export function* groupsAhead(
 }
 
 export function uncheckedGroupsText(partition: PartitionPath, why: string): string {
-  const words = [...CLUSTER, ...topicFlag(partition)].map(shellQuoted).join(' ')
-  return `not all groups were checked, because ${why}; "kafkats groups ${words}" shows a negative lag for those beyond the log end`
+  const words = [...CLUSTER, ...topicFlag(partition)]
+  return `not all groups were checked, because ${why}; "kafkats groups ${words.map(shellQuoted).join(' ')}" shows a negative lag for those beyond the log end`
 }
 
 function topicFlag({ topic, partition }: PartitionPath): string[] {
