@@ -9,6 +9,8 @@ export interface Comparison {
   readonly equal: number
   /** The offset of the first one that is not. */
   readonly differsAt: bigint | undefined
+  /** Where the batch begins that the source has in its place, if that is of a transaction. */
+  readonly transactionAt?: bigint | undefined
 }
 
 /**
@@ -39,7 +41,7 @@ export async function compareRecords(
       for (const record of event.records()) {
         if (record.offset >= source.endOffset) await source.moveTo(record.offset)
         if (!isSameRecord(record, source.at(record.offset)))
-          return { equal, differsAt: record.offset }
+          return { equal, differsAt: record.offset, transactionAt: source.transactionAt }
         equal++
       }
     }
@@ -61,6 +63,11 @@ class ExpectedRecords {
   constructor(batches: AsyncGenerator<SourceBatch, void>, startOffset: bigint) {
     this.#batches = batches
     this.#startOffset = this.endOffset = startOffset
+  }
+
+  get transactionAt(): bigint | undefined {
+    const batch = this.#current?.batch
+    return batch?.isTransactional === true ? batch.baseOffset : undefined
   }
 
   async moveTo(offset: bigint): Promise<void> {

@@ -123,7 +123,7 @@ export class SourceLog {
     for (const doubt of this.#transactions.doubts) onNote(doubtText(doubt, name))
     for (const { firstOffset } of this.#counts.openTransactions) {
       onNote(
-        `the transaction that begins at offset ${firstOffset} of ${name} has not ended, so its records are left out`,
+        `the transaction that begins at offset ${firstOffset} of ${name} has not ended, so its records are left out; once later records are restored, they cannot be added`,
       )
     }
     this.#totals = this.#counts.totals()

@@ -136,9 +136,17 @@ export class TargetTopic {
     )
   }
 
-  hasOtherRecords(partition: number, offset: bigint): InvalidArgumentError {
+  /** @param transactionAt the offset of the source's record in that place, if it is of a transaction */
+  hasOtherRecords(partition: number, offset: bigint, transactionAt?: bigint): InvalidArgumentError {
+    const fact = `${this.name}-${partition} has other records in the cluster than in the source, from offset ${offset} on`
+    if (transactionAt === undefined) return this.unfit(fact)
+    const sent = this.earlier?.partitions.find((each) => each.partition === partition)
+    const hasPassed =
+      sent !== undefined &&
+      offset < BigInt(sent.endOffset) &&
+      transactionAt < BigInt(sent.sourceEndOffset)
     return this.unfit(
-      `${this.name}-${partition} has other records in the cluster than in the source, from offset ${offset} on`,
+      `${fact}: an earlier restore ${hasPassed ? 'has' : 'may have'} sent the records behind the transaction at offset ${transactionAt} of the source, which had not ended then, and its records cannot be put before them`,
     )
   }
 

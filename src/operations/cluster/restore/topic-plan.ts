@@ -83,7 +83,8 @@ export async function planTopic(
       plan = other
       break
     }
-    if (plan.differsAt !== undefined) throw target.hasOtherRecords(partition, plan.differsAt)
+    if (plan.differsAt !== undefined)
+      throw target.hasOtherRecords(partition, plan.differsAt, plan.transactionAt)
     partitions.push(plan)
   }
   const configs = await planConfigs({
