@@ -1,5 +1,7 @@
 import { isPlaceholder } from '../../../internal-topics/placement/mirror-directory.ts'
 import { InvalidInputError } from '../../../base/errors.ts'
+import { highest } from '../../../base/collections/highest.ts'
+import { NO_TIMESTAMP } from '../../../records/batch.ts'
 import { segmentBases } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
 import { doubtText, type LostMarker } from '../../../sources/outcomes/lost-marker.ts'
@@ -38,6 +40,9 @@ export class SourceLog {
   readonly damage: RestoreDamage[]
   /** The offset after the last readable batch. */
   endOffset: bigint
+  /** Both are of all batches with records, also of those that are left out. */
+  sizeInBytes = 0
+  maxTimestamp = NO_TIMESTAMP
   readonly #source: RecordSource
   readonly #options: SourceLogOptions
   readonly #counts: RecordCounts
@@ -146,6 +151,8 @@ export class SourceLog {
       if (found !== undefined) {
         this.#head ??= headOf(found)
         this.#counts.add(found)
+        this.sizeInBytes += batch.sizeInBytes
+        this.maxTimestamp = highest(this.maxTimestamp, batch.maxTimestamp)
       }
       if (ended === undefined) return
       const isInTime = untilTimestamp === undefined || batch.maxTimestamp < untilTimestamp

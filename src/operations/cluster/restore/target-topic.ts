@@ -42,6 +42,8 @@ export interface LogRange {
 }
 
 const VALIDATE = { validateOnly: true }
+/** The key in {@link TargetCluster.defaults} for which the numbers of partitions and replicas do not matter. */
+const ANY_TOPIC = ''
 
 /** A topic in the cluster, which need not exist yet. */
 export class TargetTopic {
@@ -65,6 +67,7 @@ export class TargetTopic {
   readonly #source: SourceTopic
   readonly #options: TargetOptions
   readonly #brokerCount: number
+  readonly #defaults: TargetCluster['defaults']
   /** A validation counts against the cluster's quota of partitions like a creation, so each is made once, and with few partitions. */
   readonly #validations = new Map<string, Objection>()
   #validatedPartitions = 1
@@ -76,6 +79,7 @@ export class TargetTopic {
     this.cluster = cluster
     this.canAlter = shared.canAlter
     this.#brokerCount = brokerCount
+    this.#defaults = shared.defaults
     this.#source = source
     this.#options = options
     this.name = name
@@ -168,6 +172,22 @@ export class TargetTopic {
     return new BrokerRefusedError(reason === undefined ? message : `${message}, and ${reason}`, {
       hint: `${remedy}, or leave it out with --exclude-topic ${name}`,
     })
+  }
+
+  /** Configs that have the brokers' defaults of these names, as far as the cluster tells them. */
+  async defaultsOf(names: readonly string[]): Promise<ConfigProperties> {
+    const { own, effective } = this.configs
+    if (names.every((name) => own[name] === undefined)) return effective
+    // A topic's own config hides the default, so the cluster is asked what a new topic would get.
+    if (!this.#defaults.has(ANY_TOPIC)) {
+      const topic = { name: `${this.name}-restored`, partitions: 1, configs: {} }
+      const answer = createTopic(this.cluster, topic, VALIDATE).catch((error: unknown) => {
+        if (error instanceof BrokerRefusedError) return undefined
+        throw error
+      })
+      this.#defaults.set(ANY_TOPIC, answer)
+    }
+    return (await this.#defaults.get(ANY_TOPIC))?.effective ?? {}
   }
 
   accepted(from: ConfigProperties, to: ConfigProperties): Promise<AcceptedConfigs> {

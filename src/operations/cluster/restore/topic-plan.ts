@@ -3,7 +3,8 @@ import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
 import type { RecordSource } from '../../../sources/read/record-source.ts'
 import { sourcesOfTopic } from '../topic-sources.ts'
 import { compareRecords, type Comparison } from './compare.ts'
-import { type ConfigPlan, planConfigs } from './configs.ts'
+import { type ConfigPlan, planConfigs, retentionAdvice } from './configs.ts'
+import { countExpiring } from './expiring.ts'
 import type { RestoredPartition } from './result.ts'
 import { type OnRead, SourceLog, type SourceLogOptions } from './source-log.ts'
 import type { SourceTopic } from './source-topics.ts'
@@ -24,6 +25,8 @@ export interface TopicPlan {
   readonly partitions: readonly PartitionPlan[]
   readonly needs: TopicNeeds
   readonly configs: ConfigPlan
+  /** See {@link countExpiring}. */
+  readonly expiringRecords: number | null
 }
 
 export interface TopicPlanOptions {
@@ -55,7 +58,8 @@ export async function planTopic(
   target: TargetTopic,
   options: TopicPlanOptions,
 ): Promise<TopicPlan> {
-  const needs = new TopicNeeds(Date.now())
+  const nowMs = Date.now()
+  const needs = new TopicNeeds(nowMs)
   const sentUpTo = new Map(
     target.earlier?.partitions.map((each) => [each.partition, BigInt(each.sourceEndOffset)]),
   )
@@ -93,7 +97,13 @@ export async function planTopic(
     hasRecordsToSend: partitions.some(isIncomplete),
     hasBegun: partitions.some(({ recordsBefore }) => recordsBefore > 0),
   })
-  return { source, target, partitions, needs, configs }
+  const logs = partitions.map(({ log }) => log)
+  // The brokers' default is advised only in place of a source that is known to have had it.
+  const advice = Object.entries(retentionAdvice(configs)).filter(
+    ([, value]) => value !== null || source.configState === 'known',
+  )
+  const expiringRecords = await countExpiring(target, logs, Object.fromEntries(advice), nowMs)
+  return { source, target, partitions, needs, configs, expiringRecords }
 }
 
 async function planPartition(
