@@ -1,4 +1,4 @@
-import { rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import Groups from '../../src/commands/groups.ts'
@@ -9,7 +9,7 @@ import { commitOffsets } from '../../src/operations/groups/commit.ts'
 import { offsetsCsv, readOffsetsFile } from '../../src/operations/groups/offsets-file.ts'
 import { resetOffsets } from '../../src/operations/groups/reset-offsets.ts'
 import { livePartitions } from '../../src/sources/locate/nodes.ts'
-import { Log, PartitionWriter } from '../../src/storage/index.ts'
+import { Log, logFileName, PartitionWriter } from '../../src/storage/index.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { sourceAt } from '../support/folders/on-disk.ts'
 import { folderState } from '../support/folders/state.ts'
@@ -17,6 +17,8 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 import { jbodNode, unpackedFixture } from '../support/folders/unpacked.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
+import { batchesIn } from '../../src/records/batches.ts'
+import { MAX_TIMESTAMP_POSITION } from '../../src/records/layout.ts'
 
 interface Committed {
   readonly topic: string
@@ -80,6 +82,17 @@ describe('the plan', () => {
     // A record every 250 ms.
     const flags = ['--topic', 'orders-none', '--to-datetime', '2026-01-01T00:00:10.001']
     expect(await planned([root], ...flags)).toEqual({ 'orders-none-0': 41 })
+  })
+
+  it('is refused if the first record of a time may lie in a damaged batch', async () => {
+    const damaged = copyFixture('broker-4.1.0')
+    const path = join(damaged, 'orders-none-0', logFileName(0n))
+    const bytes = readFileSync(path)
+    const batch = [...batchesIn(bytes)].find(({ lastOffset }) => lastOffset >= 41n)
+    bytes.writeBigInt64BE(0n, (batch?.place.position ?? 0) + MAX_TIMESTAMP_POSITION)
+    writeFileSync(path, bytes)
+    const flags = ['--topic', 'orders-none', '--to-datetime', '2026-01-01T00:00:10.001']
+    expect((await reset([damaged], ...flags)).exitStatus).toBe(3)
   })
 
   it.each([

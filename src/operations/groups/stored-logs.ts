@@ -5,6 +5,8 @@ import { inspectLog } from '../../sources/locate/partition-log.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { offsetsOf } from '../summary/offsets.ts'
 import { type LogLookup, nameOf } from './new-offset.ts'
+import { readOnlyContext } from '../../sources/scan/partition-walk.ts'
+import { searchTime } from '../../sources/scan/time-search.ts'
 
 /** A node whose broker is stopped. */
 export interface StoppedNode {
@@ -49,29 +51,17 @@ export function storedLogLookup(
 }
 
 function findOffsetAtTime(name: string, timestamp: bigint, log: Log): bigint | undefined {
-  const { found, needsRemote, highWatermark } = offsetsOf(log, timestamp)
+  const { needsRemote, highWatermark } = offsetsOf(log, timestamp)
   if (needsRemote) {
     throw new InvalidArgumentError(
       `the time cannot be looked up in ${name}, because its older records are only in remote storage`,
       { hint: 'name that storage with --remote LOCATION, or give --to-offset' },
     )
   }
-  const offset = found?.offset ?? behindLogStart(log, timestamp) ?? highWatermark
-  return offset < highWatermark ? offset : undefined
-}
-
-/**
- * Kafka looks only in the first segment that reaches a time, and finds nothing if those records lie below the log start. The group
- * would then skip all records, so the later segments are searched, as a broker does once retention has removed the first.
- */
-function behindLogStart(log: Log, timestamp: bigint): bigint | undefined {
-  const { segments, logStartOffset } = log
-  if (segments.every(({ largestTimestamp }) => largestTimestamp < timestamp)) return undefined
-  for (const batch of log.batches()) {
-    if (batch.maxTimestamp < timestamp) continue
-    for (const record of batch.records()) {
-      if (record.offset >= logStartOffset && record.timestamp >= timestamp) return record.offset
-    }
-  }
-  return undefined
+  // Kafka finds nothing if the first records of that time lie below the log start. The group would then skip all records.
+  const { found, damage } = searchTime(readOnlyContext(log.fs, log.dir), timestamp, {
+    startOffset: log.logStartOffset,
+  })
+  if (damage !== undefined) throw damage.error
+  return found !== undefined && found.offset < highWatermark ? found.offset : undefined
 }

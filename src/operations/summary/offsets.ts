@@ -74,7 +74,7 @@ export function inspectOffsets(
 }
 
 /** The engine believes indexes and headers, as Kafka does. A search that checks them finds damage, and corrects what a wrong index did. */
-export function checkedByLog(
+function checkedByLog(
   log: Log,
   result: PartitionOffsets,
   timestamp: bigint | undefined,
