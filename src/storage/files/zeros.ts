@@ -14,18 +14,23 @@ export function isZeroBytes(bytes: Buffer): boolean {
   return true
 }
 
-/** Preallocated space is a hole, and reading it would fill the page cache with zeros. A short range is not worth the calls. */
-function dataRanges(file: OpenFile, from: number, end: number): readonly ByteRange[] {
-  const range = [from, end] as const
-  return (end - from > FIRST_WINDOW_BYTES ? file.dataRanges?.(range) : undefined) ?? [range]
+/** Whether every byte of a file from `from` up to but excluding `end` is zero. All are read, because some mounts report holes where there is data. */
+export function isZero(file: OpenFile, from: number, end: number): boolean {
+  // Most bytes are not zero, which a small read shows.
+  const rest = Math.min(from + FIRST_WINDOW_BYTES, end)
+  return isZeroRange(file, [from, rest]) && isZeroRange(file, [rest, end])
 }
 
-/** Whether every byte of a file from `from` up to but excluding `end` is zero, as a preallocated file ends. */
-export function isZero(file: OpenFile, from: number, end: number): boolean {
-  // Most bytes are not zero, and finding the holes of a large log costs more than a small read.
-  const rest = Math.min(from + FIRST_WINDOW_BYTES, end)
-  const readsZeros = (range: ByteRange): boolean => isZeroRange(file, range)
-  return readsZeros([from, rest]) && dataRanges(file, rest, end).every(readsZeros)
+/**
+ * The parts of the first bytes of an index that may have entries. Preallocated space is a hole, and reading it would fill the page
+ * cache with zeros. Entries follow each other from the start, so the first bytes of the last hole show whether the mount is right.
+ */
+function dataRanges(file: OpenFile, end: number): readonly ByteRange[] {
+  const whole = [0, end] as const
+  const ranges = end > FIRST_WINDOW_BYTES ? file.dataRanges?.(whole) : undefined
+  if (ranges === undefined) return [whole]
+  const [, holeStart = 0] = ranges.at(-1) ?? []
+  return isZero(file, holeStart, Math.min(holeStart + FIRST_WINDOW_BYTES, end)) ? ranges : [whole]
 }
 
 function isZeroRange(file: OpenFile, [from, end]: ByteRange): boolean {
@@ -45,7 +50,7 @@ function isZeroRange(file: OpenFile, [from, end]: ByteRange): boolean {
  */
 export function usedSlots(file: OpenFile, slots: number, entryBytes: number): number {
   let window = Buffer.allocUnsafe(FIRST_WINDOW_BYTES)
-  for (const [from, to] of dataRanges(file, 0, slots * entryBytes).toReversed()) {
+  for (const [from, to] of dataRanges(file, slots * entryBytes).toReversed()) {
     for (let end = to; end > from;) {
       const start = Math.max(from, end - window.length)
       const bytes = window.subarray(0, file.read(window, 0, end - start, start))

@@ -1,12 +1,12 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { LOG_START_OFFSET_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
-import { LOG_SUFFIX, TMP_SUFFIX } from '../files/names.ts'
+import { LOG_SUFFIX, OFFSET_INDEX_SUFFIX, TIME_INDEX_SUFFIX, TMP_SUFFIX } from '../files/names.ts'
 import { osErrorCode } from '../files/io-errors.ts'
 import type { FileSystem, OpenFile, OpenMode } from '../files/file-system.ts'
 import { makeDurableDirectory, replaceFile } from '../files/file-operations.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../files/forwarding.ts'
-import { isZero } from '../files/zeros.ts'
+import { isZero, usedSlots } from '../files/zeros.ts'
 import type { FileChange } from '../files/overlay-file-system.ts'
 import { PARTITION_LOCK_NAME } from '../locks/partition-lock.ts'
 
@@ -315,7 +315,8 @@ export class BackupFileSystem extends ForwardingFileSystem {
   #isZero(path: string, from: number, end: number): boolean {
     const file = this.below.open(path, 'read')
     try {
-      return isZero(file, from, end)
+      // The preallocated megabytes of an index are not worth reading.
+      return isIndex(path) ? usedSlots(file, end, 1) <= from : isZero(file, from, end)
     } finally {
       file.close()
     }
@@ -535,4 +536,8 @@ class WatchedFile extends ForwardingFile {
     this.#beforeChange(length)
     super.truncate(length)
   }
+}
+
+function isIndex(path: string): boolean {
+  return path.endsWith(OFFSET_INDEX_SUFFIX) || path.endsWith(TIME_INDEX_SUFFIX)
 }

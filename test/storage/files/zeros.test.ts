@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
-import { usedSlots } from '../../../src/storage/files/zeros.ts'
+import { isZero, usedSlots } from '../../../src/storage/files/zeros.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const SIZE = 600_000
@@ -33,4 +33,19 @@ test('zeros, the bytes of a partial slot and what a file has lost are not used',
   expect(usedOf(Buffer.alloc(SIZE), SIZE / 8, 8)).toBe(0)
   expect(usedOf(Buffer.alloc(20).fill(1, 16), 2, 8)).toBe(0)
   expect(usedOf(Buffer.alloc(16, 1), SIZE / 8, 8)).toBe(2)
+})
+
+test('a mount that reports every file as one hole hides no bytes', () => {
+  writeFileSync(
+    path,
+    Buffer.alloc(SIZE)
+      .fill(1, 0, 8000)
+      .fill(1, SIZE - 1),
+  )
+  const file = diskFileSystem.open(path, 'read')
+  onTestFinished(() => file.close())
+  file.dataRanges = () => []
+  expect(isZero(file, 8000, SIZE - 1)).toBe(true)
+  expect(isZero(file, 8000, SIZE)).toBe(false)
+  expect(usedSlots(file, 10_000, 8)).toBe(1000)
 })
