@@ -175,6 +175,7 @@ export const FINDING_KINDS = {
   'N10-macos-files': fatal(),
   'N11-not-checked': info(),
   'N12-earlier-start': info(),
+  'N13-unexplained-gap': info(),
   'P1-not-loaded': fatal(),
   'P2-recovery-removes': error(FROM_REPLICA),
   'P3-hidden-records': error({

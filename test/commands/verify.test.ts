@@ -54,7 +54,7 @@ describe('notes', () => {
 
   it('tell of a gap if no config says that the topic is compacted', async () => {
     const dir = copyFixture('broker-4.1.0/orders-none-0')
-    for (const suffix of ['log', 'index', 'timeindex'])
+    for (const suffix of ['log', 'index', 'timeindex', 'snapshot'])
       rmSync(join(dir, `00000000000000000450.${suffix}`))
     expect(await printed(dir)).toMatch(/^Note: 0+900\.log: 450 offsets are missing/)
   })

@@ -52,6 +52,11 @@ export class MetadataState {
   /** The names of the last {@link REMEMBERED_REMOVALS} topics that were deleted, by id. */
   readonly removedTopics = new Map<string, string>()
   readonly topicConfigs = new Map<string, Map<string, string>>()
+  /**
+   * The topics whose `cleanup.policy` has had `compact` in some record, and whose logs may so have the cleaner's gaps.
+   * @internal
+   */
+  readonly onceCompactedTopics = new Set<string>()
   /** By resource name; '' is the cluster's default. */
   readonly brokerConfigs = new Map<string, Map<string, string>>()
   readonly clientMetricsConfigs = new Map<string, Map<string, string>>()
@@ -106,6 +111,7 @@ export class MetadataState {
         this.#topicsRevision = {}
         if (this.#topicIds.get(name) === topicId) this.#topicIds.delete(name)
         this.topicConfigs.delete(name)
+        this.onceCompactedTopics.delete(name)
         const [oldest = ''] = this.removedTopics.set(topicId, name).keys()
         if (this.removedTopics.size > REMEMBERED_REMOVALS) this.removedTopics.delete(oldest)
         return
@@ -114,6 +120,12 @@ export class MetadataState {
         const { resourceType, resourceName, name, value } = record.value
         const configs = this.#configsOf(resourceType)
         if (configs !== undefined) this.#setConfig(configs, resourceName, name, value)
+        if (
+          configs === this.topicConfigs &&
+          name === 'cleanup.policy' &&
+          value?.includes('compact')
+        )
+          this.onceCompactedTopics.add(resourceName)
         return
       }
       case 'FeatureLevelRecord': {

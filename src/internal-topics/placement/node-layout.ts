@@ -74,6 +74,7 @@ export class NodeLayout {
   readonly #paths: readonly string[]
   readonly #stateOf: NodeLayoutOptions['stateOf']
   readonly #views = new Map<string, DirectoryView>()
+  #cluster: NodeLayout | undefined
 
   /** @param paths the log directories of one node that the user named */
   constructor(paths: readonly string[], options: NodeLayoutOptions) {
@@ -192,6 +193,33 @@ export class NodeLayout {
   /** A cleaner's checkpoint has a partition of the topic. Its gaps remain even if the topic is not compacted any more. */
   wasCleaned(topic: string): boolean {
     return this.#cleaned().has(topic)
+  }
+
+  /**
+   * Whether the metadata records since the snapshot have ever made the topic compacted.
+   * @internal
+   */
+  wasSetToCompact(topic: string): boolean {
+    return this.#state()?.onceCompactedTopics.has(topic) === true
+  }
+
+  /**
+   * Tells the node that the log directories of other nodes of its cluster are named too.
+   * @internal
+   */
+  join(cluster: NodeLayout): void {
+    this.#cluster = cluster
+  }
+
+  /**
+   * The layout that knows most of a topic: that of the joined cluster, unless this node has another topic of that name.
+   * @internal
+   */
+  withClusterFor(topic: string): NodeLayout {
+    const cluster = this.#cluster
+    if (cluster === undefined) return this
+    const own = this.topic(topic)
+    return own === undefined || own.topicId === cluster.topic(topic)?.topicId ? cluster : this
   }
 
   /** The names of all topics of the cluster; none without a metadata log. */

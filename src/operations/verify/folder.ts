@@ -9,6 +9,7 @@ import {
   offsetIndexFileName,
   offsetOfFileName,
   parseFileName,
+  parsePartitionFolder,
   type PartitionFileKind,
   snapshotFileName,
   timeIndexFileName,
@@ -16,7 +17,7 @@ import {
 } from '../../storage/index.ts'
 import type { FindingReporter } from '../../sources/finding.ts'
 import { holdsLog } from '../../sources/locate/below.ts'
-import { believedHeaders } from '../../sources/scan/believed-headers.ts'
+import { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
 import { reportUnchecked } from './unchecked.ts'
 import { hasWindowsShell } from '../../base/platform/user.ts'
 
@@ -52,7 +53,7 @@ export interface PartitionFiles {
 
 const INDEX_KINDS: readonly PartitionFileKind[] = ['offset-index', 'time-index', 'txn-index']
 
-/** Sorts the files of a partition directory and reports what does not belong there. It opens only a log before an index without one. */
+/** Sorts the files of a partition directory and reports what does not belong there. It opens files only to judge an index without a log. */
 export function listPartition(
   fileSystem: FileSystem,
   dir: string,
@@ -125,9 +126,13 @@ export function listPartition(
       reportUnchecked(fileSystem, below, reporter)
     }
   }
+  // A broker removes the files of a deleted partition in any order.
+  const isDeleted = parsePartitionFolder(basename(resolve(dir)))?.suffix === '-delete'
+  let missing: MissingOffsets | undefined
   for (const { name, kind, base } of orphans) {
     if (logs.has(base)) continue
-    const isLost = kind === 'offset-index' && !isCovered(fileSystem, dir, logs, base)
+    missing ??= new MissingOffsets({ fs: fileSystem, dir })
+    const isLost = kind === 'offset-index' && !isDeleted && missing.isLostSegment(base)
     const message = isLost
       ? `its log ${logFileName(base)} is missing`
       : `an index without its log ${logFileName(base)}`
@@ -158,20 +163,6 @@ function reportTooDeep(dir: string, below: string, reporter: FindingReporter): v
     `the files of the partition are one directory too deep, in ${below}: a broker does not find them`,
     `move them up, before a broker starts${command}`,
   )
-}
-
-/** Whether the log before an offset reaches it, as one with too many offsets does: then no log is missing there. */
-function isCovered(
-  fileSystem: FileSystem,
-  dir: string,
-  logs: ReadonlySet<bigint>,
-  offset: bigint,
-): boolean {
-  const before = [...logs].reduce((max, base) => (base < offset && base > max ? base : max), -1n)
-  const path = join(dir, logFileName(before))
-  if (before < 0n || fileSystem.stat(path)?.isFile !== true) return false
-  for (const batch of believedHeaders(fileSystem, path)) if (batch.lastOffset >= offset) return true
-  return false
 }
 
 const LEFTOVERS: Readonly<Record<Exclude<FileSuffix, '' | '.swap'>, string>> = {

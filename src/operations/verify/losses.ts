@@ -16,6 +16,7 @@ const LOSSES: Readonly<Record<Absence['where'], FindingCode>> = {
 /** The walk has reported the other doubts already, as a gap or as a fault of an index. */
 const DOUBTS: Readonly<Partial<Record<Absence['evidence'], FindingCode>>> = {
   'epochs-alone': 'N12-earlier-start',
+  conflict: 'N13-unexplained-gap',
   'cut-in-batch': 'P6-cut-in-batch',
   'high-watermark': 'P8-committed-beyond-end',
 }

@@ -218,6 +218,7 @@ export class RootFiles implements PlacedRoot {
   /** Whose metadata gives the configs of a topic: the node's own, or that of its cluster if the node has not learned of the topic. */
   layoutFor(partition: string, cluster: NodeLayout | undefined): NodeLayout {
     const { topic = '' } = parsePartitionFolder(partition) ?? {}
+    if (cluster !== undefined) this.#node.join(cluster)
     return cluster === undefined || this.#node.topic(topic) !== undefined ? this.#node : cluster
   }
 

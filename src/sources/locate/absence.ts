@@ -3,11 +3,14 @@ import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
 import { offsetsAre } from '../finding.ts'
 import { hintFor, REFILL_HINT, RefillableError } from '../hints.ts'
 
-/** Offsets that no segment of a log has, as `MissingOffsets` judges them. */
-export interface Absence {
+/** The offsets from `from` on and below `to`. */
+export interface OffsetSpan {
   readonly from: bigint
-  /** The offset after the last one. */
   readonly to: bigint
+}
+
+/** Offsets that no segment of a log has, as `MissingOffsets` judges them. */
+export interface Absence extends OffsetSpan {
   readonly where: 'start' | 'between' | 'end'
   /** `removed` is on purpose. `unknown` is neither proven nor explained. */
   readonly fate: 'lost' | 'removed' | 'unknown'
@@ -22,9 +25,11 @@ const REASONS = {
   'epochs-alone':
     'the leader epochs begin before the first segment, as they also do with tiered storage',
   policy: 'no segment has them, and the topic is not compacted',
-  snapshot: 'a producer snapshot shows that a segment began there, above the cleaner checkpoint',
+  snapshot: 'no segment has them, and a producer snapshot shows that one began there',
   replica: 'no segment has them, and nothing says that the topic is compacted',
   gap: 'no segment has them, and nothing shows whether compaction has removed them',
+  conflict:
+    'no segment has them, and the gaps nearby do not show whether compaction has removed them',
   closed: 'the log had reached them when it was closed or flushed',
   'cut-in-batch': 'the log was closed after them, as it also is after a truncation inside a batch',
   'high-watermark': 'the checkpointed high watermark counts them as committed',

@@ -31,6 +31,7 @@ export class ClusterPaths {
         bestOf: (topic) => this.replicas(topic).flatMap(({ best }) => best?.path.dir ?? []),
       },
     )
+    for (const { node } of [...roots, ...this.nodes]) node.join(this.layout)
     const placed = roots.flatMap((root) =>
       currentPartitions(root).map((path) => ({ path, brokerId: root.node.nodeId })),
     )

@@ -1,13 +1,14 @@
 import { basename } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
 import { damagedRootFiles, PARTITION_METADATA_NAME } from '../../storage/index.ts'
+import { cutSegmentNotes } from './repair-backup.ts'
 import { type PartitionPath, sideFilesOf } from './resolve-path.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { mayFindTopicId, noTopicIdHint, siblingsOn } from './topic-ids.ts'
 
 /**
  * Files beside the logs of partitions that cannot be read, one sentence each. A command that only looks does
- * without them: checkpoints of the log directory, leader epochs, topic ids.
+ * without them: checkpoints of the log directory, leader epochs, topic ids, and the end of a segment in a repair's backup.
  */
 export function damageNotes(partitions: readonly PartitionPath[]): readonly string[] {
   const roots = new Set<string>()
@@ -21,7 +22,7 @@ export function damageNotes(partitions: readonly PartitionPath[]): readonly stri
       // Who reads a directory reports that it may not be listed.
       ...(denial === undefined ? sideFilesOf(partition).damaged : []),
     ]
-    return damaged.map(({ file, reason, isCorrupt }) => {
+    const notes = damaged.map(({ file, reason, isCorrupt }) => {
       const isLost =
         isCorrupt &&
         basename(file) === PARTITION_METADATA_NAME &&
@@ -31,5 +32,6 @@ export function damageNotes(partitions: readonly PartitionPath[]): readonly stri
         : `"kafkats reindex ${shellQuoted(shown)}" rebuilds it`
       return `${file} cannot be read and is left out (${reason})${isCorrupt ? `; ${cure}` : ''}`
     })
+    return root === undefined ? [...notes, ...cutSegmentNotes(partition)] : notes
   })
 }

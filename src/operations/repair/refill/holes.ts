@@ -59,7 +59,8 @@ export function holesOf(examined: Examined): Hole[] {
     const isErased = erased.some((base) => base >= segment && base < to)
     // Filling offsets whose fate is unknown does harm only where compaction may have removed them.
     const isSpared =
-      absence?.where === 'between' && absence.fate !== 'lost' && compaction !== undefined
+      absence?.where === 'between' &&
+      (absence.fate === 'removed' || (absence.fate === 'unknown' && compaction !== undefined))
     const removal = isErased ? 'erase' : compaction && REMOVALS[compaction]
     return [{ ...gap, to, removal, isLoss: where !== 'inside' && !isSpared, absence }]
   })

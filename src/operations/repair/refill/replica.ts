@@ -13,7 +13,7 @@ import {
   segmentBases,
   topicIdIn,
 } from '../../../storage/index.ts'
-import { FormerLog } from '../../../sources/locate/former-log.ts'
+import { FormerLog, type LogPlace } from '../../../sources/locate/former-log.ts'
 import type { IsrMembership } from '../../../sources/locate/isr.ts'
 import type { BatchClaim } from '../../../sources/scan/false-offsets.ts'
 import { type BatchPlace, HeaderCheck, knownEpochs } from '../../../sources/scan/header-check.ts'
@@ -57,6 +57,7 @@ export class Replica implements RepairTarget {
   readonly dir: string
   readonly shown: string
   readonly node: RepairTarget['node']
+  readonly keptStartOffset: bigint | undefined
   readonly bases: readonly bigint[]
   readonly topicId: string | undefined
   readonly epochs: readonly EpochEntry[]
@@ -65,13 +66,18 @@ export class Replica implements RepairTarget {
   readonly #context: SegmentContext
   #former: FormerLog | undefined
 
-  constructor(fs: FileSystem, { dir, shown, node }: RepairTarget, isr: IsrMembership = 'unknown') {
+  constructor(
+    fs: FileSystem,
+    { dir, shown, node, keptStartOffset }: RepairTarget & Pick<LogPlace, 'keptStartOffset'>,
+    isr: IsrMembership = 'unknown',
+  ) {
     this.isr = isr
     this.#context = readOnlyContext(fs, dir)
     this.fs = this.#context.fs
     this.dir = dir
     this.shown = shown
     this.node = node
+    this.keptStartOffset = keptStartOffset
     this.bases = segmentBases(this.fs, dir)
     this.topicId = topicIdIn(fs, dir)
     this.epochs = knownEpochs(fs, dir)

@@ -1,0 +1,119 @@
+import { join } from 'node:path'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { countUpTo } from '../../base/collections/count-while.ts'
+import { highest } from '../../base/collections/highest.ts'
+import { memoized } from '../../base/collections/memoized.ts'
+import { logFileName, offsetIndexFileName } from '../../storage/index.ts'
+import { isRewrittenSegment, segmentEndOf } from '../scan/segment-probes.ts'
+import type { OffsetSpan } from './absence.ts'
+import { hasProducerFrom } from './edge-facts.ts'
+import type { FormerLog } from './former-log.ts'
+import { type GapFacts, GAPS_OF_CLEANER } from './loss-rules.ts'
+
+/** A few records in a row are no sign that the cleaner has been absent, so the segments beyond a short one count as nearby too. */
+const NEARBY_OFFSETS = 100n
+
+type Nearby = Pick<GapFacts, 'isNearRewritten' | 'otherGapCount'>
+
+/** Reads what the files of a log show of its gaps between segments. Each segment is probed once. */
+export class GapEvidence {
+  readonly #former: FormerLog
+  readonly #lastRewritten: bigint
+
+  /** @param lastRewritten see `MissingOffsetsOptions` */
+  constructor(former: FormerLog, lastRewritten = MAX_INT64) {
+    this.#former = former
+    this.#lastRewritten = lastRewritten
+  }
+
+  readonly #isEmpty = memoized((base: bigint): boolean => {
+    const { fs, dir } = this.#former
+    return fs.stat(join(dir, logFileName(base)))?.size === 0
+  })
+
+  readonly #isRewritten = memoized(
+    (base: bigint): boolean =>
+      base <= this.#lastRewritten && isRewrittenSegment(this.#former.fs, this.#former.dir, base),
+  )
+
+  readonly endOf = memoized((base: bigint) => segmentEndOf(this.#former.fs, this.#former.dir, base))
+
+  /** The base offset of the segment in which an offset belongs; -1 before the first. */
+  segmentOf(offset: bigint): bigint {
+    const { bases } = this.#former
+    return bases[countUpTo(bases, offset) - 1] ?? -1n
+  }
+
+  factsOf(gap: OffsetSpan): Omit<GapFacts, 'policy' | 'isOnlyReplica' | 'isInReplica'> {
+    const checkpoint = this.#checkpointAt(gap)
+    const isIndexed = this.isIndexed(gap)
+    // Most gaps lie below the checkpoint, where the batches around them need not be read.
+    const isSettled = isIndexed || checkpoint === 'after'
+    return {
+      checkpoint,
+      isIndexed,
+      snapshot: isSettled ? 'none' : this.#snapshotIn(gap),
+      isEmptied: this.segmentOf(gap.from) === gap.from,
+      ...(isSettled ? { isNearRewritten: false, otherGapCount: 0 } : this.#nearby(gap)),
+    }
+  }
+
+  isIndexed({ from, to }: OffsetSpan): boolean {
+    const former = this.#former
+    const { fs, dir, lostBases } = former
+    const isThere = (base: bigint): boolean => fs.exists(join(dir, offsetIndexFileName(base)))
+    if (lostBases.some((base) => base >= from && base < to && isThere(base))) return true
+    const segment = this.segmentOf(from)
+    const indexed = former.indexedBeyond(segment, from)
+    if (indexed === undefined || indexed > to) return false
+    // A broker may have appended since the caller looked, so the end is read again.
+    return (segmentEndOf(fs, dir, segment)?.nextOffset ?? to) <= from
+  }
+
+  #checkpointAt({ from, to }: OffsetSpan): GapFacts['checkpoint'] {
+    const { cleanedTo, snapshots } = this.#former
+    if (cleanedTo === undefined) return 'none'
+    if (cleanedTo >= to) return 'after'
+    return cleanedTo >= from && snapshots.includes(cleanedTo) ? 'in' : 'before'
+  }
+
+  /** The snapshot of a segment that is still there says nothing of a missing one. */
+  #snapshotIn({ from, to }: OffsetSpan): GapFacts['snapshot'] {
+    const { snapshots, cleanedTo } = this.#former
+    const last = snapshots[countUpTo(snapshots, to - 1n) - 1] ?? -1n
+    const first = highest(from, cleanedTo)
+    if (last < first || this.segmentOf(last) === last) return 'none'
+    return last > first || hasProducerFrom(this.#former, to, first) ? 'naming' : 'at-start'
+  }
+
+  /** The segments below the cleaner's checkpoint do not count, because they tell nothing of how far it has got since. */
+  #nearby({ from, to }: OffsetSpan): Nearby {
+    const { bases, cleanedTo = 0n } = this.#former
+    let [isNearRewritten, otherGapCount] = [false, 0]
+    const walk = (first: number, step: 1 | -1): void => {
+      for (let [at, passed] = [first, 0n]; passed < NEARBY_OFFSETS; at += step) {
+        const base = bases[at]
+        if (base === undefined || base < cleanedTo) return
+        if (isNearRewritten && otherGapCount >= GAPS_OF_CLEANER) return
+        if (!this.#isEmpty(base)) {
+          isNearRewritten ||= this.#isRewritten(base)
+          passed += (this.endOf(base)?.nextOffset ?? base + NEARBY_OFFSETS) - base
+        }
+        // The gap on the far side of the segment counts only if the segment is short.
+        if (passed < NEARBY_OFFSETS && this.#hasUnnamedGapAfter(step === 1 ? at : at - 1))
+          otherGapCount++
+      }
+    }
+    walk(countUpTo(bases, to) - 1, 1)
+    walk(countUpTo(bases, from) - 1, -1)
+    return { isNearRewritten, otherGapCount }
+  }
+
+  readonly #hasUnnamedGapAfter = memoized((at: number): boolean => {
+    const [base, to] = [this.#former.bases[at], this.#former.bases[at + 1]]
+    const end = base === undefined || to === undefined ? undefined : this.endOf(base)
+    if (to === undefined || end?.isClean !== true || end.nextOffset >= to) return false
+    const gap = { from: end.nextOffset, to }
+    return !this.isIndexed(gap) && this.#snapshotIn(gap) === 'none'
+  })
+}

@@ -1,0 +1,100 @@
+/** Decides the fate of offsets that no segment has. docs/sources.md has the same rules as a table. */
+import type { Absence } from './absence.ts'
+
+export type Verdict = Pick<Absence, 'fate' | 'evidence'>
+
+const lost = (evidence: Absence['evidence']): Verdict => ({ fate: 'lost', evidence })
+const removed = (evidence: Absence['evidence']): Verdict => ({ fate: 'removed', evidence })
+const unknown = (evidence: Absence['evidence']): Verdict => ({ fate: 'unknown', evidence })
+
+/** What is known of the offsets before the first segment, above the log start offset. */
+export interface StartFacts {
+  /** The index of an earlier segment is left. Retention removes it with its log. */
+  readonly isIndexed: boolean
+  /** The log is a live partition of a log directory, whose checkpoints rule out tiered storage. */
+  readonly isCheckpointed: boolean
+  /** The first segment still has its snapshot. Loading removes that, and the renamed files that would show a deletion. */
+  readonly hasSnapshot: boolean
+}
+
+/** Judges a start that an index or the leader epochs place before the first segment. */
+export function judgeStart({ isIndexed, isCheckpointed, hasSnapshot }: StartFacts): Verdict {
+  if (isIndexed) return lost('index')
+  return isCheckpointed && hasSnapshot ? lost('epochs') : unknown('epochs-alone')
+}
+
+/** What is known of the offsets between the last batch of a segment and the next segment. */
+export interface GapFacts {
+  /** A topic is `compacted` if a config, an earlier config or a cleaner's checkpoint says so. */
+  readonly policy: 'compacted' | 'delete' | 'unknown'
+  /** Where the cleaner's checkpoint of this replica lies. It is `in` the gap only if a snapshot shows that a segment began there. */
+  readonly checkpoint: 'none' | 'before' | 'in' | 'after'
+  /** An index names some of the offsets. The cleaner and `erase` remove or rebuild all indexes. */
+  readonly isIndexed: boolean
+  /**
+   * A producer snapshot is `naming` if it shows that this replica has had some of the offsets. One `at-start` shows only that the
+   * log was rolled or closed there: a follower leaves it where it stops, and its leader may compact the next offsets meanwhile.
+   */
+  readonly snapshot: 'none' | 'at-start' | 'naming'
+  /** The metadata gives the partition no other replica, so the log is no follower's. */
+  readonly isOnlyReplica: boolean
+  /** Another replica with the same history has some of the offsets. */
+  readonly isInReplica: boolean
+  /** The gap is a whole segment without batches, as the cleaner leaves it. */
+  readonly isEmptied: boolean
+  /** Records were removed from within a segment nearby, which the cleaner and `erase` do. */
+  readonly isNearRewritten: boolean
+  /** The other gaps between segments nearby that no file names. `erase` leaves none. */
+  readonly otherGapCount: number
+}
+
+/** One other gap may be a second lost segment. */
+export const GAPS_OF_CLEANER = 2
+
+/** The first row that applies decides. */
+export function judgeGap(facts: GapFacts): Verdict {
+  const { policy, checkpoint, isIndexed, snapshot, isNearRewritten, otherGapCount } = facts
+  const hasSnapshot = snapshot !== 'none'
+  const isInReplica = facts.isInReplica && policy !== 'compacted'
+  const mayBeErased = otherGapCount === 0 && (policy === 'delete' || isInReplica)
+  const doubt = unknown(policy === 'delete' || hasSnapshot ? 'conflict' : 'gap')
+
+  if (isIndexed) return lost('index')
+  if (checkpoint === 'after') return removed('compaction')
+  if (isNearRewritten) return hasSnapshot || mayBeErased ? doubt : removed('compaction')
+  if (checkpoint === 'in') return lost('snapshot')
+  if (otherGapCount >= GAPS_OF_CLEANER) return doubt
+  if (isInReplica) return lost('replica')
+  if (facts.isEmptied) return doubt
+  if (snapshot === 'naming' || (hasSnapshot && facts.isOnlyReplica)) return lost('snapshot')
+  return policy === 'delete' ? lost('policy') : unknown('gap')
+}
+
+/** What is known of the offsets after the last intact batch, of which some other file knows. */
+export interface EndFacts {
+  /** A snapshot, or both checkpoints, lie beyond the end. */
+  readonly wasClosedLater: boolean
+  /** How many of the recovery point and the high watermark lie beyond the end. */
+  readonly checkpoints: 'none' | 'one' | 'both'
+  /** The high watermark of a log that was not closed lies beyond the end. */
+  readonly isCommitted: boolean
+  /** A later segment has an index and no log. */
+  readonly hasLostSegment: boolean
+  /** Such an index, the index of the last segment or damaged bytes show that the log went on. */
+  readonly isShown: boolean
+  /** The files are those that a follower leaves when it truncates inside a batch, and the replica is not known to be in sync. */
+  readonly mayBeCutInBatch: boolean
+  /** The later snapshot names a batch beyond the end, and no clean shutdown at the end has outdated it. */
+  readonly hasLaterProducer: boolean
+}
+
+/** One file alone may be wrong, or newer than the log in the copy of a running broker's directory, so a loss needs two. */
+export function judgeEnd(facts: EndFacts): Verdict {
+  const { checkpoints, isShown, mayBeCutInBatch, hasLaterProducer } = facts
+  if (facts.wasClosedLater) {
+    const isProven = isShown || hasLaterProducer || (checkpoints === 'both' && !mayBeCutInBatch)
+    return isProven ? lost('closed') : unknown('cut-in-batch')
+  }
+  if (checkpoints === 'none') return facts.hasLostSegment ? lost('index') : unknown('index')
+  return (isShown ? lost : unknown)(facts.isCommitted ? 'high-watermark' : 'closed')
+}

@@ -1,0 +1,95 @@
+import { expect, it } from 'vitest'
+import {
+  type EndFacts,
+  type GapFacts,
+  judgeEnd,
+  judgeGap,
+  judgeStart,
+  type StartFacts,
+  type Verdict,
+} from '../../../src/sources/locate/loss-rules.ts'
+
+const textOf = ({ fate, evidence }: Verdict): string => `${fate} ${evidence}`
+
+it.each<[Partial<StartFacts>, string]>([
+  [{ isIndexed: true }, 'lost index'],
+  [{ isCheckpointed: true, hasSnapshot: true }, 'lost epochs'],
+  [{ isCheckpointed: true }, 'unknown epochs-alone'],
+  [{ hasSnapshot: true }, 'unknown epochs-alone'],
+])('a start with %j is %s', (facts, verdict) => {
+  const plain = { isIndexed: false, isCheckpointed: false, hasSnapshot: false }
+  expect(textOf(judgeStart({ ...plain, ...facts }))).toBe(verdict)
+})
+
+/** A segment is missing between dense ones, in a topic that is not compacted. */
+const DENSE: GapFacts = {
+  policy: 'delete',
+  isOnlyReplica: false,
+  checkpoint: 'none',
+  isIndexed: false,
+  snapshot: 'none',
+  isInReplica: false,
+  isEmptied: false,
+  isNearRewritten: false,
+  otherGapCount: 0,
+}
+
+it.each<[Partial<GapFacts>, string]>([
+  [{}, 'lost policy'],
+  [{ otherGapCount: 1 }, 'lost policy'],
+  [{ policy: 'unknown' }, 'unknown gap'],
+  [{ policy: 'compacted' }, 'unknown gap'],
+
+  [{ isIndexed: true, policy: 'compacted', checkpoint: 'after' }, 'lost index'],
+  [{ isIndexed: true, isNearRewritten: true, otherGapCount: 2 }, 'lost index'],
+
+  [{ policy: 'compacted', checkpoint: 'after', snapshot: 'naming' }, 'removed compaction'],
+  [{ policy: 'compacted', checkpoint: 'in', isEmptied: true }, 'lost snapshot'],
+
+  [{ isNearRewritten: true, policy: 'compacted' }, 'removed compaction'],
+  [{ isNearRewritten: true, policy: 'unknown' }, 'removed compaction'],
+  [{ isNearRewritten: true, otherGapCount: 1 }, 'removed compaction'],
+  [{ isNearRewritten: true }, 'unknown conflict'],
+  [{ isNearRewritten: true, policy: 'compacted', snapshot: 'naming' }, 'unknown conflict'],
+  [{ isNearRewritten: true, policy: 'unknown', isInReplica: true }, 'unknown gap'],
+  [{ otherGapCount: 2 }, 'unknown conflict'],
+  [{ isEmptied: true }, 'unknown conflict'],
+
+  [{ isInReplica: true, policy: 'unknown' }, 'lost replica'],
+  [{ isInReplica: true, isEmptied: true }, 'lost replica'],
+  [{ isInReplica: true, policy: 'compacted' }, 'unknown gap'],
+
+  [{ snapshot: 'naming', policy: 'unknown' }, 'lost snapshot'],
+  [{ snapshot: 'naming', policy: 'compacted' }, 'lost snapshot'],
+  [{ snapshot: 'at-start', policy: 'compacted', isOnlyReplica: true }, 'lost snapshot'],
+  [{ snapshot: 'at-start' }, 'lost policy'],
+  [{ snapshot: 'at-start', policy: 'unknown' }, 'unknown gap'],
+  [{ snapshot: 'at-start', policy: 'compacted' }, 'unknown gap'],
+])('a gap with %j is %s', (facts, verdict) => {
+  expect(textOf(judgeGap({ ...DENSE, ...facts }))).toBe(verdict)
+})
+
+const NO_WITNESS: EndFacts = {
+  wasClosedLater: false,
+  checkpoints: 'none',
+  isCommitted: false,
+  hasLostSegment: false,
+  isShown: false,
+  mayBeCutInBatch: false,
+  hasLaterProducer: false,
+}
+
+it.each<[Partial<EndFacts>, string]>([
+  [{ wasClosedLater: true }, 'unknown cut-in-batch'],
+  [{ wasClosedLater: true, isShown: true }, 'lost closed'],
+  [{ wasClosedLater: true, hasLaterProducer: true }, 'lost closed'],
+  [{ wasClosedLater: true, checkpoints: 'both' }, 'lost closed'],
+  [{ wasClosedLater: true, checkpoints: 'both', mayBeCutInBatch: true }, 'unknown cut-in-batch'],
+  [{ isShown: true }, 'unknown index'],
+  [{ isShown: true, hasLostSegment: true }, 'lost index'],
+  [{ checkpoints: 'one', isCommitted: true }, 'unknown high-watermark'],
+  [{ checkpoints: 'one', isCommitted: true, isShown: true }, 'lost high-watermark'],
+  [{ checkpoints: 'one', isShown: true }, 'lost closed'],
+])('an end with %j is %s', (facts, verdict) => {
+  expect(textOf(judgeEnd({ ...NO_WITNESS, ...facts }))).toBe(verdict)
+})
