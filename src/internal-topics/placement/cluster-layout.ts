@@ -66,3 +66,21 @@ export class ClusterLayout extends NodeLayout {
     return (this.#chosen ??= this.#choose())
   }
 }
+
+/** The log directories of one node, with the metadata of its cluster in the place of its own. */
+export class NodeInCluster extends NodeLayout {
+  readonly #cluster: NodeLayout
+
+  constructor(paths: readonly string[], cluster: NodeLayout) {
+    super(paths, { fs: cluster.fs })
+    this.#cluster = cluster
+  }
+
+  override get metadataDir(): string | undefined {
+    return this.#cluster.metadataDir
+  }
+
+  override get metadata(): ReadableMetadata {
+    return this.#cluster.metadata
+  }
+}

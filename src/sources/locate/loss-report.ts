@@ -6,7 +6,12 @@ import { type Absence, absenceText, lossError, reportedPart } from './absence.ts
 import type { ClusterPaths } from './cluster-paths.ts'
 import { lostPartitions, type PartitionFilter } from './lost-partitions.ts'
 import { MissingOffsets } from './missing-offsets.ts'
-import { currentPartitions, type PartitionPath } from './resolve-path.ts'
+import {
+  currentPartitions,
+  type DataRootPath,
+  type PartitionPath,
+  type ResolvedPath,
+} from './resolve-path.ts'
 
 type Named = Parameters<typeof lostPartitions>[0] & { readonly allReplicas: boolean }
 
@@ -42,25 +47,54 @@ export class LossReport {
   }
 }
 
-/** An error for each wanted partition whose whole log is lost, as far as the replica that is read instead lacks its offsets. */
+/** The offsets of a partition whose whole log is gone. */
+export interface LostLog {
+  readonly path: PartitionPath
+  readonly absence: Absence
+}
+
+/** An error for each of {@link lostLogs}. */
 export function lostLogErrors(source: Named, isWanted: PartitionFilter): KafkatsError[] {
+  return lostLogs(source, isWanted).map(({ path, absence }) => lossError(path, absence))
+}
+
+/** The wanted partitions whose whole log is lost, as far as the replica that is read instead lacks their offsets. */
+export function lostLogs(source: Named, isWanted: PartitionFilter): LostLog[] {
   const { fs, named, allReplicas } = source
   // Each node's own metadata log is read only if a replica is absent.
   const whole = source.clusters.filter((each) => hasAllReplicas(each, isWanted))
   const clusters = source.clusters.filter((each) => !whole.includes(each))
-  const others = named.filter(
-    (found) => !whole.some(({ roots }) => roots.some((it) => it === found)),
-  )
-  return lostPartitions({ fs, named: others, clusters }, isWanted).flatMap(
-    ({ path, firstOffset, lastOffset }) => {
+  const isIn = (some: readonly ClusterPaths[], found: ResolvedPath): boolean =>
+    some.some(({ roots }) => roots.some((root) => root === found))
+  const others = named.filter((found) => !isIn(whole, found))
+  const placed = lostPartitions({ fs, named: others, clusters }, isWanted).flatMap(
+    ({ path, firstOffset, lastOffset }): LostLog[] => {
       const cluster = clusters.find(({ roots }) => roots.some(({ dir }) => dir === path.root))
       const replicas = allReplicas ? undefined : cluster?.replicas(path.topic)
       const best = replicas?.find(({ name }) => name === path.name)?.best
       const range = { from: highest(firstOffset, best?.logEndOffset), to: lastOffset + 1n }
       if (range.from >= range.to) return []
-      return lossError(path, { ...range, where: 'end', fate: 'lost', evidence: 'directory' })
+      return [{ path, absence: { ...range, where: 'end', fate: 'lost', evidence: 'directory' } }]
     },
   )
+  const alone = others
+    .filter((found) => found.kind === 'data-root')
+    .filter((root) => !isIn(clusters, root))
+  const emptied = alone.flatMap((root) => emptiedWithoutMetadata(root, isWanted))
+  return [
+    ...placed,
+    ...emptied.filter(({ path }) => !placed.some((it) => it.path.dir === path.dir)),
+  ]
+}
+
+/** Without a metadata log, the directory that is left says that the partition belongs here. */
+function emptiedWithoutMetadata(root: DataRootPath, isWanted: PartitionFilter): LostLog[] {
+  return currentPartitions(root)
+    .filter((path) => isWanted(path) && !path.hasLog && root.node.metadata.found === undefined)
+    .flatMap((path) => {
+      const absence = ifReadable(() => new MissingOffsets(path).atEnd(0n))
+      return absence?.fate === 'lost' ? { path, absence } : []
+    })
 }
 
 function hasAllReplicas({ roots, layout }: ClusterPaths, isWanted: PartitionFilter): boolean {

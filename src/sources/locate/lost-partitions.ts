@@ -1,7 +1,13 @@
 import { basename, join, resolve } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
+import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { type FileSystem, isLivePartitionFolder, type TopicPartition } from '../../storage/index.ts'
+import {
+  type FileSystem,
+  isLivePartitionFolder,
+  topicIdIn,
+  type TopicPartition,
+} from '../../storage/index.ts'
 import type { ClusterPaths } from './cluster-paths.ts'
 import { groupByNode, type NodePaths } from './nodes.ts'
 import {
@@ -55,25 +61,66 @@ export function lostPartitions(
  * The replicas that a node has lost: the metadata log places them in its named log directories, whose checkpoints prove that they
  * had records. Checkpoints alone prove nothing, because they outlast a partition that was deleted or moved.
  *
- * @param cluster has the newest metadata, if other nodes are named too
+ * @param cluster has the newest metadata, if other nodes are named too; it stands in where the node's own is gone or damaged
  */
 export function lostPartitionsOf(
   { roots, node }: NodePaths,
   cluster?: NodeLayout,
   isWanted: PartitionFilter = () => true,
 ): LostPartition[] {
-  const emptied = roots.flatMap(currentPartitions).filter((each) => isWanted(each) && !each.hasLog)
-  const gone = node
-    .absentPartitions()
+  const present = roots.flatMap(currentPartitions)
+  const emptied = present.filter((each) => isWanted(each) && !each.hasLog)
+  const dirs = roots.map(({ dir }) => dir)
+  const byCluster = cluster === undefined ? [] : new NodeInCluster(dirs, cluster).absentPartitions()
+  const gone = [
+    ...node.absentPartitions(),
+    ...byCluster.filter(({ topic }) => node.topic(topic) === undefined),
+  ]
     .filter(isWanted)
     .flatMap(({ name, whereabouts }) => {
       if (whereabouts.kind !== 'missing' || whereabouts.isReplaced) return []
-      const paths = roots
-        .filter(({ dir }) => dir === resolve(whereabouts.directory ?? dir))
-        .map(({ dir, shown }) => partitionPath(node.fs, join(dir, name), join(shown, name), node))
+      const paths = placesOf(name, whereabouts.directory, { roots, node })
       return paths.find((path) => !path.hasLog && checkpointedEnd(path) > 0n) ?? []
     })
-  return [...gone, ...emptied].flatMap((path) => lossAt(path, node, cluster) ?? [])
+  return [...gone, ...emptied].flatMap((path) => lossAt(path, node, cluster, present) ?? [])
+}
+
+/** The only replica of a partition, which is gone together with the checkpoints of its end. */
+export interface VanishedPartition extends TopicPartition {
+  /** Where the directory belongs. */
+  readonly path: PartitionPath
+  /** Its checkpoint shows that the partition was written to. Undefined if an empty disk has replaced the whole log directory. */
+  readonly logStartOffset: bigint | undefined
+}
+
+/** Nothing names the offsets of these, so they fail only those who would start from the empty partition: `verify` and `restore`. */
+export function vanishedPartitionsOf({ roots, node }: NodePaths): VanishedPartition[] {
+  return node
+    .absentPartitions()
+    .flatMap(({ name, topic, partition, whereabouts, hasOtherReplicas }) => {
+      if (whereabouts.kind !== 'missing' || hasOtherReplicas) return []
+      const found = placesOf(name, whereabouts.directory, { roots, node }).flatMap(
+        (path): VanishedPartition[] => {
+          if (whereabouts.isReplaced) return [{ topic, partition, path, logStartOffset: undefined }]
+          const { logStartOffset = 0n } = rootStateOf(path) ?? {}
+          return logStartOffset > checkpointedEnd(path)
+            ? [{ topic, partition, path, logStartOffset }]
+            : []
+        },
+      )
+      return found.slice(0, 1)
+    })
+}
+
+/** The paths at which an absent partition may belong. @param directory the log directory that it is assigned to, if that is known */
+function placesOf(
+  name: string,
+  directory: string | undefined,
+  { roots, node }: NodePaths,
+): PartitionPath[] {
+  return roots
+    .filter(({ dir }) => dir === resolve(directory ?? dir))
+    .map(({ dir, shown }) => partitionPath(node.fs, join(dir, name), join(shown, name), node))
 }
 
 /** The partition at a path that does not exist, if the checkpoints beside it say that it had records. */
@@ -87,6 +134,7 @@ function lossAt(
   path: PartitionPath,
   node: NodeLayout,
   cluster: NodeLayout | undefined,
+  present: readonly PartitionPath[],
 ): LostPartition | undefined {
   const { nodeId = -1 } = node
   const { logStartOffset: firstOffset = 0n, cleanShutdown = false } = rootStateOf(path) ?? {}
@@ -95,9 +143,14 @@ function lossAt(
   const state = topic?.partitions.get(path.partition)
   if (lastOffset < firstOffset || topic === undefined || state?.replicas.includes(nodeId) !== true)
     return undefined
-  // The checkpoints are those of an earlier topic of the same name.
-  if (topic.topicId !== node.topic(path.topic)?.topicId) return undefined
   const eligible = [...state.isr, ...state.eligibleLeaderReplicas]
+  // The checkpoints may be those of an earlier topic of the same name. A node that has missed the new one is not in its ISR.
+  const ownId =
+    node.topic(path.topic)?.topicId ??
+    present.flatMap(({ fs, dir, topic }) =>
+      topic === path.topic ? (topicIdIn(fs, dir) ?? []) : [],
+    )[0]
+  if (ownId === undefined ? !eligible.includes(nodeId) : ownId !== topic.topicId) return undefined
   const isCurrent = cluster !== undefined || cleanShutdown || eligible.length === 1
   return {
     path,

@@ -7,8 +7,12 @@ import {
   PARTITION_METADATA_NAME,
 } from '../../storage/index.ts'
 import type { FindingReporter } from '../finding.ts'
-import { type LostPartition, lostPartitionsOf } from '../locate/lost-partitions.ts'
-import { resolvePath } from '../locate/resolve-path.ts'
+import {
+  type LostPartition,
+  lostPartitionsOf,
+  vanishedPartitionsOf,
+} from '../locate/lost-partitions.ts'
+import { type PartitionPath, resolvePath } from '../locate/resolve-path.ts'
 import { type LoadedMetadata, loadedNode, type MetadataLogs, topicsOf } from './metadata-log.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { AbsentPartition, NodeLayout } from '../../internal-topics/placement/node-layout.ts'
@@ -98,40 +102,46 @@ export function checkPlacement(
   clusters?: ReadonlyMap<string, NodeLayout>,
 ): void {
   const [first] = roots
-  const node = loadedNode(
-    fs,
-    roots.map(({ dir }) => dir),
-    logs,
-  )
-  if (first === undefined || node.nodeId === undefined || node.metadataDir === undefined) return
-  if (logs(node.metadataDir)?.failure !== undefined) return
-  const named = roots
-    .map(({ dir }) => resolvePath(dir, fs))
+  const dirs = roots.map(({ dir }) => dir)
+  const loaded = loadedNode(fs, dirs, logs)
+  if (first === undefined || loaded.nodeId === undefined) return
+  const isLoaded =
+    loaded.metadataDir !== undefined && logs(loaded.metadataDir)?.failure === undefined
+  // What was read of a damaged metadata log may be outdated.
+  const node = isLoaded ? loaded : loadedNode(fs, dirs, () => undefined)
+  const named = dirs
+    .map((dir) => resolvePath(dir, fs))
     .filter((found) => found.kind === 'data-root')
-  const electable = lostPartitionsOf(
-    { roots: named, node },
-    clusters?.get(resolve(first.dir)),
-  ).filter(({ election, otherReplicas }) => election !== 'ineligible' && otherReplicas.length > 0)
-  for (const lost of electable) reportElectable(lost, reporter)
-  const reported = new Set(electable.map(({ path }) => path.name))
+  const lost = lostPartitionsOf({ roots: named, node }, clusters?.get(resolve(first.dir))).filter(
+    // The walk over a directory that has no segment reports its offsets.
+    ({ path, election, otherReplicas }) =>
+      otherReplicas.length > 0 ? election !== 'ineligible' : !fs.exists(path.dir),
+  )
+  for (const each of lost) {
+    if (each.otherReplicas.length > 0) reportElectable(each, reporter)
+    else reportOnlyReplica(each.path, each.lastOffset + 1n, reporter)
+  }
+  const vanished = vanishedPartitionsOf({ roots: named, node })
+  for (const { path, logStartOffset } of vanished) reportOnlyReplica(path, logStartOffset, reporter)
+  const reported = new Set([...lost, ...vanished].map(({ path }) => path.name))
   const elsewhere: AbsentPartition[] = []
   for (const absent of node.absentPartitions()) {
     const { name, whereabouts, hasOtherReplicas } = absent
     if (whereabouts.kind === 'other-brokers' || reported.has(name)) continue
-    const lastHolder = roots.find((root) => root.endOf(name) !== undefined)
     if (whereabouts.kind === 'other-directory') {
-      if (lastHolder === undefined || whereabouts.path !== undefined) elsewhere.push(absent)
-      else reportMissing(lastHolder, name, hasOtherReplicas, reporter)
+      elsewhere.push(absent)
       continue
     }
-    const root = roots.find(({ dir }) => dir === whereabouts.directory) ?? lastHolder ?? first
-    if (whereabouts.isReplaced && !hasOtherReplicas) {
-      reporter.report(
-        'K26-partition-lost',
-        { file: join(root.dir, name) },
-        `the only replica of ${name} was in the log directory that ${root.dir} has replaced, so a broker would create it empty`,
-      )
-    } else reportMissing(root, name, hasOtherReplicas, reporter)
+    const root =
+      roots.find(({ dir }) => dir === whereabouts.directory) ??
+      roots.find((each) => each.endOf(name) !== undefined) ??
+      first
+    const next = hasOtherReplicas ? 'fetches it again from the other replicas' : 'creates it empty'
+    reporter.report(
+      'K25-partition-not-there',
+      { file: join(root.dir, name) },
+      `there is no directory ${name}: a broker ${next}`,
+    )
   }
   for (const text of absenceNotes(elsewhere)) {
     reporter.report('K30-other-directory', { file: first.dir }, `${text}, which was not checked`)
@@ -157,26 +167,17 @@ function reportElectable(
     )
 }
 
-function reportMissing(
-  root: PlacedRoot,
-  partition: string,
-  hasReplicas: boolean,
+/** @param end the offset that the log is known to have reached; undefined if its disk was replaced */
+function reportOnlyReplica(
+  { name, shown }: PartitionPath,
+  end: bigint | undefined,
   reporter: FindingReporter,
 ): void {
-  const place = { file: join(root.dir, partition) }
-  const end = root.endOf(partition) ?? 0n
-  if (hasReplicas || end === 0n) {
-    const next = hasReplicas ? 'fetches it again from the other replicas' : 'creates it empty'
-    reporter.report(
-      'K25-partition-not-there',
-      place,
-      `there is no directory ${partition}: a broker ${next}`,
-    )
-  } else {
-    reporter.report(
-      'K26-partition-lost',
-      place,
-      `the directory ${partition} is gone, and with it all records below offset ${end}: a broker creates it empty`,
-    )
-  }
+  reporter.report(
+    'K26-partition-lost',
+    { file: shown },
+    end === undefined
+      ? `the only replica of ${name} was in the log directory that ${dirname(shown)} has replaced, so a broker would create it empty`
+      : `the directory ${name} is gone, and with it all records below offset ${end}: a broker creates it empty`,
+  )
 }

@@ -1,10 +1,12 @@
-import { mkdirSync, rmSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { expect, test } from 'vitest'
 import Diff from '../../../src/commands/diff.ts'
+import Recover from '../../../src/commands/recover.ts'
 import { verify } from '../../../src/operations/index.ts'
 import { threeNodes } from '../../support/folders/three-nodes.ts'
 import { runCommand } from '../../support/run-command.ts'
+import { succeeds } from '../../support/succeeds.ts'
 
 function disksWithout(...names: string[]): string {
   const disks = threeNodes()
@@ -50,4 +52,24 @@ test('replicas do not agree if one or all of them are lost', async () => {
     expect(output).toMatch(/late-0 +1 +missing/)
     expect(exitStatus).toBe(4)
   }
+})
+
+test.each<[string, (metadata: string) => void]>([
+  ['gone', (metadata) => rmSync(metadata, { recursive: true })],
+  [
+    'damaged',
+    (metadata) => {
+      const snapshot = join(metadata, '00000000000000000512-0000000003.checkpoint')
+      writeFileSync(snapshot, readFileSync(snapshot).fill('X', 3000, 3002))
+    },
+  ],
+])("the other nodes show a lost replica if the node's own metadata is %s", async (_, harm) => {
+  const disks = disksWithout('node-1/orders-1', 'node-3/quiet-0', 'node-3/reborn-0')
+  harm(join(disks, 'node-1/__cluster_metadata-0'))
+  rmSync(join(disks, 'node-3/__cluster_metadata-0'), { recursive: true })
+  const lost = async (): Promise<string[]> =>
+    (await problemsOf(disks, '')).filter((each) => /^K(26|4[01])/.test(each))
+  expect(await lost()).toEqual(['K40-replica-lost node-1/orders-1'])
+  await succeeds(Recover, join(disks, 'node-1'), '--topic=orders', '--from', disks)
+  expect(await lost()).toEqual([])
 })

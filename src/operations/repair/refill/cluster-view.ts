@@ -5,7 +5,11 @@ import type { ClusterPaths } from '../../../sources/locate/cluster-paths.ts'
 import { type IsrMembership, isrMembership } from '../../../sources/locate/isr.ts'
 import { checkpointedEnd, lostPartitions } from '../../../sources/locate/lost-partitions.ts'
 import { extentOf } from '../../../sources/locate/replica-extent.ts'
-import type { PartitionPath, ResolvedPath } from '../../../sources/locate/resolve-path.ts'
+import {
+  type PartitionPath,
+  partitionPath,
+  type ResolvedPath,
+} from '../../../sources/locate/resolve-path.ts'
 import { isChosen, partitionsAt, Source } from '../../../sources/locate/source.ts'
 import { topicIdIn } from '../../../storage/index.ts'
 import { type LostDirectory, needsRebuilding } from './rebuild.ts'
@@ -26,6 +30,13 @@ export class ClusterView {
       from.fs,
       roots.filter((root) => ifReadable(() => from.fs.list(root))),
     )
+    const { layouts } = this.#roots
+    for (const { root = '', node } of [source, from].flatMap(({ named }) =>
+      named.flatMap(partitionsAt),
+    )) {
+      const cluster = layouts.get(root)
+      if (cluster !== undefined) node?.join(cluster)
+    }
   }
 
   /** The chosen partitions that have to be rebuilt. */
@@ -33,7 +44,14 @@ export class ClusterView {
     const source = this.#source
     const lost = new Map(lostPartitions(this.#roots).map((each) => [each.path.dir, each]))
     const present = source.named.flatMap(partitionsAt)
-    const gone = lostPartitions(source).map(({ path }) => path)
+    // The paths are made anew, to show them as the user has named their log directory.
+    const gone = source.named
+      .filter((found) => found.kind === 'data-root')
+      .flatMap(({ dir, shown }) =>
+        [...lost.values()]
+          .filter(({ path }) => path.root === dir)
+          .map(({ path }) => partitionPath(source.fs, path.dir, join(shown, path.name), path.node)),
+      )
     return [...new Map([...gone, ...present].map((path) => [path.dir, path])).values()]
       .filter((path) => isChosen(source, path) && needsRebuilding(path))
       .flatMap((path) => {
