@@ -16,7 +16,12 @@ import type { ClusterRestore } from '../operations/cluster/restore/result.ts'
 import { newestBackup, restoreBackup } from '../operations/repair/undo.ts'
 import type { RepairResult } from '../operations/repair/result.ts'
 import { repairText } from '../render/repair/result.ts'
-import { damageText, restoredText, restorePlanText } from '../render/restore-text.ts'
+import {
+  absentTopicsText,
+  damageText,
+  restoredText,
+  restorePlanText,
+} from '../render/restore-text.ts'
 
 const OF_REPAIR = { exclusive: ['bootstrap-server'] }
 
@@ -128,6 +133,8 @@ undo several repairs, restore the newest backup first.`
     ]
     if (result.executed) this.print(restoredText(result, words, layout))
     else if (dryRun) this.print('Nothing was changed, because this is a dry run.')
+    const absent = absentTopicsText(result, layout)
+    if (absent !== '') this.print(absent)
     return result
   }
 }

@@ -108,6 +108,16 @@ export function restoredText(
   ].join('\n')
 }
 
+/** The last sentence of a restore or its plan; empty if the source has every chosen topic. */
+export function absentTopicsText(
+  { absentTopics: names }: ClusterRestore,
+  { width }: Layout,
+): string {
+  if (names.length === 0) return ''
+  const verb = names.length === 1 ? 'it is' : 'they are'
+  return `\n${wrap(`The source has no partition of ${namesText(names)}, so ${verb} not restored.`, width)}`
+}
+
 function retentionFlags({ retention, hasSourceConfigs }: RestoredTopic): string {
   const added = pairsOf(retention)
   const deleted = Object.keys(retention).filter(

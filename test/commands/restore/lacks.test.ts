@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import Mirror from '../../../src/commands/mirror.ts'
 import { MIRROR_STATE_NAME } from '../../../src/internal-topics/placement/mirror-state.ts'
+import { copyFixture } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { newTarget } from '../../support/restore.ts'
 import { runCommand } from '../../support/run-command.ts'
@@ -38,4 +39,15 @@ test("nor on those that an earlier release's mirror may lack", async () => {
   expect(stderr).toContain('has not recorded')
   expect(stdout).toContain('whose configs in the source are unknown')
   expect(stdout).not.toMatch(/kafka-configs.sh|last complete/)
+})
+
+test('a topic without any directory is named last, and is no damage', async () => {
+  const [root, target] = [copyFixture('broker-4.1.0'), await newTarget()]
+  rmSync(join(root, 'orders-none-0'), { recursive: true })
+  const others = '--exclude-topic=(orders-[^n]|[^ot]).*'
+  const { stdout, exitStatus } = await target.restore(root, others)
+  expect(stdout).toMatch(/\nThe source has no partition of orders-none, so it is not restored.\n$/)
+  expect(exitStatus).toBe(0)
+  const again: unknown = JSON.parse((await target.restore(root, others, '--json')).stdout)
+  expect(again).toMatchObject({ absentTopics: ['orders-none'], damage: [] })
 })

@@ -213,7 +213,7 @@ describe('damage', () => {
     for (const name of readdirSync(join(root, 'keyed-1'))) rmSync(join(root, 'keyed-1', name))
     rmSync(join(root, 'keyed-2'), { recursive: true })
     const { exitStatus, stderr } = await (await newTarget()).restore(root, '--topic', 'keyed')
-    expect(stderr).toMatch(/keyed-1 lacks offsets 0 to 95.*keyed-2 is damaged/s)
+    expect(stderr).toMatch(/keyed-1 lacks offsets 0 to 95.*keyed-2 lacks offsets 0 to 108/s)
     expect(stderr).toContain('the offsets of groups in keyed-2 are left out')
     expect(exitStatus).toBe(3)
   })

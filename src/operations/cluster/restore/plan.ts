@@ -20,7 +20,7 @@ import {
 import { readProgress } from './progress.ts'
 import { refuseRedelivery } from './repeated.ts'
 import type { ClusterRestore, RestoredTopic } from './result.ts'
-import { lostPartitions } from './source-damage.ts'
+import { absentLogs } from './source-damage.ts'
 import { selfComparisonNotes, type SourceHold } from './source-hold.ts'
 import {
   mirrorStateOf,
@@ -112,9 +112,10 @@ export async function planRestore(
   }
 
   const { error } = around?.node.metadata ?? {}
+  const absent = named && absentLogs(source, named, isWanted)
   const damage = [
     ...topics.flatMap(({ partitions }) => partitions.flatMap(({ log }) => log.damage)),
-    ...(named === undefined ? [] : lostPartitions(named, isWanted)),
+    ...(absent?.damage ?? []),
     ...(groups?.damage ?? []),
     ...(error === undefined ? [] : [damageOf(METADATA_FOLDER, error)]),
   ]
@@ -127,6 +128,7 @@ export async function planRestore(
       topics: topics.map(summaryOf),
       offsets: decided,
       damage,
+      absentTopics: absent?.topics ?? [],
       mirror:
         mirror === undefined
           ? null

@@ -63,6 +63,8 @@ export interface ClusterRestore {
   readonly topics: readonly RestoredTopic[]
   readonly offsets: readonly RestoredOffset[]
   readonly damage: readonly RestoreDamage[]
+  /** The chosen topics that the source's metadata log has, and of which the source has no partition. */
+  readonly absentTopics: readonly string[]
   /** What the source lacks of these topics; null if it is no mirror. */
   readonly mirror: MirrorState | null
 }

@@ -1,71 +1,83 @@
 import { highest } from '../../../base/collections/highest.ts'
-import { logFileName } from '../../../storage/index.ts'
+import { logFileName, type TopicPartition } from '../../../storage/index.ts'
 import { absenceText } from '../../../sources/locate/absence.ts'
+import type { FormerLog } from '../../../sources/locate/former-log.ts'
+import { lostLogs } from '../../../sources/locate/loss-report.ts'
+import { vanishedPartitionsOf } from '../../../sources/locate/lost-partitions.ts'
 import type { NodePaths } from '../../../sources/locate/nodes.ts'
-import {
-  currentPartitions,
-  type PartitionPath,
-  rootStateOf,
-} from '../../../sources/locate/resolve-path.ts'
-import { holesOf, isDamage } from '../../repair/refill/holes.ts'
+import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
+import { partitionsAt, type Source } from '../../../sources/locate/source.ts'
+import { tryLoading } from '../../../sources/start-checks/trial.ts'
+import { holesOf } from '../../repair/refill/holes.ts'
 import { Replica } from '../../repair/refill/replica.ts'
 import { Survey } from '../../repair/refill/survey.ts'
 import type { RestoreDamage } from './result.ts'
 
-/** What `recover --from` would repair in a log. A last write that a crash or a snapshot has cut is no damage, and gets a note. */
+/** The damaged bytes and the lost offsets of a log. Offsets of unknown fate get a note, and so does a last write that a crash has cut. */
 export function damageIn(path: PartitionPath, onNote: (text: string) => void): RestoreDamage[] {
   const { fs, name: partition } = path
   const log = new Replica(fs, path)
   // The checkpoints are read before the log, to which a broker may be appending.
   const { former } = log
   const holes = holesOf({ log, former, survey: new Survey(log), options: { fs, config: {} } })
-  return holes.flatMap((hole) => {
-    const { segment, position, end, from, to, where, isTail, absence } = hole
-    if (!isDamage(hole) || (absence?.fate === 'unknown' && absence.evidence === 'high-watermark')) {
-      if (absence?.fate === 'unknown') onNote(absenceText(absence, partition))
-      return []
-    }
+  return holes.flatMap(({ segment, position, end, from, to, where, isTail, absence }) => {
+    const isLost = absence?.fate === 'lost'
+    const hasBadBytes = end > position
+    if (absence?.fate === 'unknown' && !hasBadBytes) onNote(absenceText(absence, partition))
+    if (!isLost && !hasBadBytes) return []
     const firstOffset = highest(from, former.logStartOffset)
     if (to <= firstOffset && where !== 'log-end') return []
-    if (to <= firstOffset && isTail && former.root?.cleanShutdown !== true) {
+    if (!isLost && where === 'log-end' && isTail && isLoaded(former)) {
       onNote(`${partition} ends in an incomplete batch at offset ${from}, which is left out`)
       return []
     }
-    const message =
-      end > position
-        ? `${end - position} bytes at byte ${position} of ${logFileName(segment)} are no intact batch`
-        : 'no segment has them'
+    const message = hasBadBytes
+      ? `${end - position} bytes at byte ${position} of ${logFileName(segment)} are no intact batch`
+      : 'no segment has them'
     return { partition, firstOffset, lastOffset: to > firstOffset ? to - 1n : null, message }
   })
 }
 
-/** The partitions that belong in the log directories, and have lost their whole log. */
-export function lostPartitions(
-  { roots, node }: NodePaths,
+/** A broker cuts a tail only after a crash. In a closed log, some tails keep it from loading the partition, which `verify` calls damage. */
+function isLoaded({ fs, dir, root }: FormerLog): boolean {
+  return root?.cleanShutdown !== true || tryLoading(fs, dir, root)?.refusal === undefined
+}
+
+/** What the log directories of a source lack of the wanted topics. */
+export interface AbsentLogs {
+  /** The partitions that have lost their whole log. */
+  readonly damage: readonly RestoreDamage[]
+  /** The topics of the metadata log that have no directory. They are no damage, because a backup may leave them out on purpose. */
+  readonly topics: readonly string[]
+}
+
+export function absentLogs(
+  source: Source,
+  around: NodePaths,
   isWanted: (topic: string) => boolean,
-): RestoreDamage[] {
-  const paths = roots.flatMap(currentPartitions).filter(({ topic }) => isWanted(topic))
-  // A backup may have only some topics on purpose.
-  const topics = new Set(paths.map(({ topic }) => topic))
-  const emptied = paths.flatMap((path) => {
-    if (path.hasLog) return []
-    const { logStartOffset: firstOffset = 0n, highWatermark = 0n } = rootStateOf(path) ?? {}
-    if (highWatermark <= firstOffset) return []
-    return {
+): AbsentLogs {
+  const present = new Set(source.named.flatMap(partitionsAt).map(({ topic }) => topic))
+  const isRestored = ({ topic }: TopicPartition): boolean => present.has(topic) && isWanted(topic)
+  const lost = lostLogs(source, isRestored).map(({ path, absence }) => ({
+    partition: path.name,
+    firstOffset: absence.from,
+    lastOffset: absence.to - 1n,
+    message: path.fs.exists(path.dir) ? 'its directory has no segment' : 'its directory is missing',
+  }))
+  const vanished = vanishedPartitionsOf(around)
+    .filter(isRestored)
+    .map(({ path, logStartOffset = null }) => ({
       partition: path.name,
-      firstOffset,
-      lastOffset: highWatermark - 1n,
-      message: 'its directory has no segment',
-    }
-  })
-  const missing = node
-    .absentPartitions()
-    .filter(({ topic, whereabouts }) => topics.has(topic) && whereabouts.kind === 'missing')
-    .map(({ name }) => ({
-      partition: name,
-      firstOffset: null,
+      firstOffset: logStartOffset,
       lastOffset: null,
       message: 'its directory is missing',
     }))
-  return [...emptied, ...missing]
+  // Several replicas of a partition may be lost.
+  const byName = new Map([...lost, ...vanished].map((each) => [each.partition, each]))
+  return {
+    damage: [...byName.values()].sort((a, b) =>
+      a.partition.localeCompare(b.partition, 'en', { numeric: true }),
+    ),
+    topics: around.node.topicNames.filter((topic) => isWanted(topic) && !present.has(topic)).sort(),
+  }
 }
