@@ -5,7 +5,7 @@ import {
   isLivePartitionFolder,
   STRAY_FOLDER_SUFFIX,
 } from '../../storage/index.ts'
-import type { DataRootPath } from './resolve-path.ts'
+import type { DataRootPath, PartitionPath } from './resolve-path.ts'
 import { partitionsAt, type Source } from './source.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 import { lossError } from './absence.ts'
@@ -23,6 +23,8 @@ const ASIDE = [
 export interface AdoptedPaths {
   readonly fs: FileSystem
   readonly dirs: readonly string[]
+  /** The same directories, by the `topic-partition` of their copies. */
+  readonly sources: ReadonlyMap<string, PartitionPath>
   /** The cluster of each log directory among whose replicas was chosen, by its absolute path. */
   readonly clusters: ReadonlyMap<string, ClusterLayout>
   /** The log start of each replica that has missed a deletion, by its absolute path. */
@@ -50,9 +52,12 @@ export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths 
     .flatMap(({ replicas }) => replicas)
     .filter((each) => each.keptStartOffset > each.logStartOffset)
   if (!acceptLoss) checkLosses(source, (dir) => named.has(dir) && !instead.has(dir))
+  const adopted = new Set(dirs.map((dir) => instead.get(dir) ?? dir))
+  const paths = source.chosen.flatMap(partitionsAt).filter(({ shown }) => adopted.has(shown))
   return {
     fs: source.fs,
     dirs: dirs.map((dir) => instead.get(dir) ?? dir),
+    sources: new Map(paths.map((path) => [`${path.topic}-${path.partition}`, path])),
     clusters: source.layouts,
     logStarts: new Map(stale.map((each) => [each.path.dir, each.keptStartOffset])),
   }

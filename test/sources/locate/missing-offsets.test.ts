@@ -1,12 +1,14 @@
 import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import Adopt from '../../../src/commands/adopt.ts'
 import Compact from '../../../src/commands/compact.ts'
 import Erase from '../../../src/commands/erase.ts'
 import Export from '../../../src/commands/export.ts'
 import Read from '../../../src/commands/read.ts'
 import Recover from '../../../src/commands/recover.ts'
 import Reindex from '../../../src/commands/reindex.ts'
+import Truncate from '../../../src/commands/truncate.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { readRecords, recover } from '../../../src/operations/index.ts'
 import { MissingOffsets } from '../../../src/sources/locate/missing-offsets.ts'
@@ -21,6 +23,7 @@ import { copyFixture, PARTITIONS } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { threeNodes } from '../../support/folders/three-nodes.ts'
 import { runCommand } from '../../support/run-command.ts'
+import { succeeds } from '../../support/succeeds.ts'
 
 /** Its segments begin at 0, 450, 900, 1350 and 1800, and it ends at 2000. */
 const inBroker = (name = 'orders-none-0'): string => join(copyFixture('broker-4.1.0'), name)
@@ -104,6 +107,35 @@ describe('the verdict', () => {
     const withoutDirty = without(without(follower, 435n, '.log'), 435n, 'index')
     expect(verdictsOn(withoutDirty)).toEqual(['lost 435-70000'])
     expect(verdictsOn(continued(inBroker('compacted-0'))).join()).toMatch(/^lost \d+-70000$/)
+  })
+
+  it('takes a snapshot for proof, unless the records nearby have gaps too', async () => {
+    const withSnapshot = (dir: string): string => without(without(dir, 900n, '.log'), 900n, 'index')
+    expect(verdictsOn(withSnapshot(alone()))).toEqual(['lost 900-1350'])
+    for (const [offset, fate] of [
+      [5, 'lost'],
+      [500, 'unknown'],
+    ] as const) {
+      const dir = inBroker()
+      await succeeds(Erase, dir, `--offset=${offset}`)
+      expect(verdictsOn(withSnapshot(dir))).toEqual([`${fate} 900-1350`])
+    }
+  })
+
+  it('finds two segments that are missing around a dense one', () => {
+    const dir = without(without(inBroker(), 450n), 1350n)
+    expect(verdictsOn(dir)).toEqual(['lost 450-900', 'lost 1350-1800'])
+  })
+
+  it('stays the same in an adopted copy, which has a config for every topic', async () => {
+    for (const [dir, verdict] of [
+      [without(alone(), 900n), 'unknown 900-1350'],
+      [without(inBroker(), 900n), 'lost 900-1350'],
+    ] as const) {
+      const root = temporaryFolder()
+      await succeeds(Adopt, dir, '--into', root, '--accept-loss')
+      expect(verdictsOn(join(root, 'orders-none-0'))).toEqual([verdict])
+    }
   })
 
   it('calls a torn tail a loss only if another file contradicts it', async () => {
@@ -221,6 +253,16 @@ describe('a repair', () => {
       expect(run.stderr).toContain('offsets 900 to 1349 are lost')
       expect(run.exitStatus).toBe(0)
     }
+  })
+
+  it('leaves a backup whose whole segments can be read, with a note on the cut one', async () => {
+    const dir = alone()
+    await succeeds(Truncate, dir, '--to-offset=700')
+    const backup = join(dir, readdirSync(dir).find((name) => name.startsWith('kafkats-cut')) ?? '')
+    const run = await runCommand(Read, [backup, '--count'])
+    expect(run).toMatchObject({ exitStatus: 0, stdout: '1100\n' })
+    expect(run.stderr).toContain('the end of the cut segment')
+    expect(run.stderr).not.toContain('lost')
   })
 
   it('of a log directory names a lost partition directory, and its plan fails', async () => {

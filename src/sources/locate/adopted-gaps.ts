@@ -1,0 +1,42 @@
+import { join, resolve } from 'node:path'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import {
+  diskFileSystem as fs,
+  logFileName,
+  offsetIndexFileName,
+  replaceFile,
+  restoreModified,
+  timeIndexFileName,
+} from '../../storage/index.ts'
+import { MissingOffsets } from './missing-offsets.ts'
+import { type PartitionPath, partitionPath } from './resolve-path.ts'
+
+/**
+ * Gives an adopted copy an empty segment, as the cleaner leaves it, for each gap that would count as lost only in the copy. The new
+ * log directory has neither the earlier configs of a topic nor the checkpoints of its other replicas, which explained the gap.
+ *
+ * @param sources by the name of their copy
+ */
+export function markUnprovenGaps(
+  {
+    root,
+    partitions,
+  }: { readonly root: string; readonly partitions: readonly { readonly partition: string }[] },
+  sources: ReadonlyMap<string, PartitionPath>,
+): void {
+  const node = new NodeLayout([resolve(root)], { fs })
+  for (const { partition: name } of partitions) {
+    const [dir, source] = [resolve(root, name), sources.get(name)]
+    if (source === undefined) continue
+    for (const gap of new MissingOffsets(partitionPath(fs, dir, dir, node)).within()) {
+      if (gap.where !== 'between' || gap.fate !== 'lost') continue
+      if (new MissingOffsets(source).between(gap)?.fate === 'lost') continue
+      const log = join(dir, logFileName(gap.from))
+      if (fs.exists(log)) continue
+      for (const nameOf of [offsetIndexFileName, timeIndexFileName, logFileName])
+        replaceFile(fs, join(dir, nameOf(gap.from)), new Uint8Array())
+      // Retention goes by this time in a segment without records.
+      restoreModified(fs, log, 0)
+    }
+  }
+}
