@@ -47,6 +47,8 @@ export class MirrorCopy extends PartitionCopy {
     const name = `${options.topic}-${options.partition}`
     super({
       ...options,
+      // A gap between segments would look like a lost file once the topic is no longer compacted.
+      rollsAtLogEnd: true,
       beforeTruncation: (offset) => {
         const { logEndOffset, segments } = log
         const first = segments.findLast(({ baseOffset }) => baseOffset <= offset) ?? segments[0]

@@ -26,6 +26,8 @@ export interface CopyOptions {
   readonly log: Log
   /** See `Log.appendEachAsFollower`. */
   readonly endsAtSync?: boolean
+  /** See `Log.appendEachAsFollower`. */
+  readonly rollsAtLogEnd?: boolean
   /** Does the slow part of a truncation to an offset (−1 for the whole log), and may already truncate some of it. */
   readonly prepareTruncation?:
     ((offset: bigint, isWanted: () => boolean) => Promise<void> | undefined) | undefined
@@ -48,6 +50,7 @@ export class PartitionCopy {
   readonly topicId: string
   readonly log: Log
   readonly #endsAtSync: boolean
+  readonly #rollsAtLogEnd: boolean
   readonly #prepareTruncation: CopyOptions['prepareTruncation']
   readonly #beforeTruncation: (offset: bigint) => void
   readonly #onMissed: (offset: bigint, logStartOffset: bigint) => void
@@ -64,6 +67,7 @@ export class PartitionCopy {
     this.log = options.log
     this.name = `${options.topic}-${options.partition}`
     this.#endsAtSync = options.endsAtSync ?? false
+    this.#rollsAtLogEnd = options.rollsAtLogEnd ?? false
     this.#prepareTruncation = options.prepareTruncation
     this.#beforeTruncation = options.beforeTruncation ?? (() => undefined)
     this.#onMissed = options.onMissed ?? (() => undefined)
@@ -140,6 +144,7 @@ export class PartitionCopy {
       return this.log.appendEachAsFollower(records, {
         leaderEpoch: this.leaderEpoch,
         endsAtSync: this.#endsAtSync,
+        rollsAtLogEnd: this.#rollsAtLogEnd,
       })
     } catch (error) {
       if (!(error instanceof CorruptBatchError)) throw error

@@ -119,7 +119,11 @@ function compressionLevel(config: LogConfig, type: CompressionType): number | un
 /** Checks what a leader sends to its follower; undefined if there is no complete batch. */
 export function planFollowerAppend(
   bytes: Buffer,
-  params: { readonly leaderEpoch: number; readonly logEndOffset: bigint },
+  params: {
+    readonly leaderEpoch: number
+    readonly logEndOffset: bigint
+    readonly rollsAtLogEnd?: boolean | undefined
+  },
 ): AppendPlan | undefined {
   const { leaderEpoch, logEndOffset } = params
   const analyzed = analyzeRecords(bytes, {
@@ -152,7 +156,10 @@ export function planFollowerAppend(
     logAppendTime: -1n,
     validBytes,
     // offsets of one append differ by less than 2^31, so this is at or below the first one
-    rollOffset: firstOffset ?? lastOffset - BigInt(MAX_OFFSET_DELTA),
+    rollOffset:
+      params.rollsAtLogEnd === true && lastOffset - logEndOffset <= MAX_OFFSET_DELTA
+        ? logEndOffset
+        : (firstOffset ?? lastOffset - BigInt(MAX_OFFSET_DELTA)),
     origin: 'replication',
   }
 }

@@ -368,15 +368,20 @@ export class Log {
    * {@link appendAsFollower} for each batch by itself, in as few writes as segments allow. A leader appends one batch at a
    * time, so segments end where its segments end, if only their size decides.
    * @param options.endsAtSync leaves out what follows a new segment or leader epoch: each may wait for the disk. Only the first batch begins a segment.
+   * @param options.rollsAtLogEnd a new segment begins before a gap, as the cleaner's do, and not after it, as a follower's do
    * @returns how many bytes were appended; an incomplete last batch is left out
    * @throws the first refusal; the batches before it stay
    */
   appendEachAsFollower(
     bytes: Buffer,
-    options: { readonly leaderEpoch?: number; readonly endsAtSync?: boolean } = {},
+    options: {
+      readonly leaderEpoch?: number
+      readonly endsAtSync?: boolean
+      readonly rollsAtLogEnd?: boolean
+    } = {},
   ): number {
     this.#state.ensureWritable()
-    const { leaderEpoch = MAX_INT32, endsAtSync = false } = options
+    const { leaderEpoch = MAX_INT32, endsAtSync = false, rollsAtLogEnd } = options
     const { local, leaderEpochs } = this.#state
     const [segment, epoch] = [local.activeSegment, leaderEpochs.latest]
     const isOver = (): boolean =>
@@ -385,7 +390,9 @@ export class Log {
       this.#state,
       [...batchesIn(bytes)],
       (batch, logEndOffset) =>
-        isOver() ? undefined : planFollowerAppend(batch.buffer, { leaderEpoch, logEndOffset }),
+        isOver()
+          ? undefined
+          : planFollowerAppend(batch.buffer, { leaderEpoch, logEndOffset, rollsAtLogEnd }),
       { stopAtRefusal: true, stopBeforeRoll: endsAtSync },
     )
     let appended = 0
