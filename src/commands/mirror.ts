@@ -6,6 +6,7 @@ import { parseRetention } from '../cli/flags/parse.ts'
 import { withProgress } from '../cli/progress.ts'
 import type { MirrorResult } from '../mirror/mirror.ts'
 import { requireDataRoot } from '../sources/locate/data-root.ts'
+import { lossesInRoot } from '../sources/locate/root-losses.ts'
 import { mirrorText } from '../render/mirror-text.ts'
 import { withSignal } from '../cli/signals.ts'
 import { diskFileSystem } from '../storage/index.ts'
@@ -90,6 +91,7 @@ what it lacks.`
           keepMs: flags.keep,
           once: flags.once,
           bytesPerSecond: flags.rate,
+          findLosses: () => lossesInRoot(diskFileSystem, args.dir),
           signal,
           onProgress,
           onNote: (text) => this.note(text),

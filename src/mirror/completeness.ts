@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { groupBy } from '../base/collections/group-by.ts'
 import {
+  type LostOffsets,
   MIRROR_STATE_NAME,
   type MirroredTopicState,
   type MirrorState,
@@ -201,11 +202,40 @@ export class Completeness {
 }
 
 export function writeMirrorState(root: string, state: MirrorState): void {
-  replaceFile(
-    diskFileSystem,
-    join(root, MIRROR_STATE_NAME),
-    Buffer.from(`${JSON.stringify(state)}\n`),
+  const text = JSON.stringify(state, (_, value: unknown) =>
+    typeof value === 'bigint' ? String(value) : value,
   )
+  replaceFile(diskFileSystem, join(root, MIRROR_STATE_NAME), Buffer.from(`${text}\n`))
+}
+
+/**
+ * Adds offsets that a closed mirror has lost to its account.
+ * @returns false if they were there already
+ */
+export function recordLoss(root: string, topic: string, lost: LostOffsets): boolean {
+  const { lostOffsets = [] } =
+    readMirrorState(diskFileSystem, root)?.topics.find((each) => each.topic === topic) ?? {}
+  const covers = ({ partition, firstOffset, lastOffset }: LostOffsets): boolean =>
+    partition === lost.partition && firstOffset <= lost.firstOffset && lastOffset >= lost.lastOffset
+  if (lostOffsets.some(covers)) return false
+  changeStored(root, topic, {
+    lastGapTimestamp: lost.timestamp,
+    lostOffsets: [...lostOffsets, lost],
+  })
+  return true
+}
+
+/** Changes the account of a closed mirror. */
+export function changeStored(
+  root: string,
+  topic: string,
+  change: Partial<MirroredTopicState>,
+): void {
+  const state = readMirrorState(diskFileSystem, root) ?? UNKNOWN_STATE
+  const before = state.topics.find((each) => each.topic === topic)
+  const others = state.topics.filter((each) => each !== before)
+  const topics = [...others, { ...(before ?? unrecorded(topic)), ...change }]
+  writeMirrorState(root, { ...state, isComplete: false, topics })
 }
 
 function unrecorded(topic: string): MirroredTopicState {

@@ -4,6 +4,7 @@ import { InvalidArgumentError } from '../base/errors.ts'
 import { byTopicAndNumber } from '../internal-topics/internal-topics.ts'
 import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
 import { MirrorFolder, originOf } from './folder.ts'
+import { mendLosses } from './losses.ts'
 import { Mirroring, type MirrorOptions } from './mirroring.ts'
 import { Selection } from './selection.ts'
 
@@ -31,7 +32,8 @@ export interface MirrorResult {
 /**
  * Copies partitions of a cluster into a log directory, byte for byte, with the rights of a consumer, and then what is
  * appended, until it is stopped. A later call continues where the directory ends.
- * @throws BrokerUnreachableError, BrokerRefusedError, InvalidArgumentError, PartitionLockedError, StorageIoError; what was copied stays
+ * @throws BrokerUnreachableError, BrokerRefusedError, InvalidArgumentError, PartitionLockedError, StorageIoError, and with `once`
+ * CorruptBatchError for a new loss that the cluster cannot make up for; what was copied stays
  */
 export async function mirror(
   target: ClusterOptions,
@@ -54,7 +56,14 @@ export async function mirror(
     const catalog = await cluster.retrying(() => readCatalog(cluster))
     const image = stored && options.topics && readMetadataImage(root)
     await selection.check(cluster, catalog, [...(image?.topics.keys() ?? [])])
-    const folder = MirrorFolder.open(root, { clusterId: catalog.clusterId, internal, keepMs })
+    const { now = Date.now, onNote = () => undefined, once = false } = options
+    const origin = { clusterId: catalog.clusterId, internal, keepMs }
+    const found = stored?.clusterId === catalog.clusterId ? options.findLosses?.() : undefined
+    const losses = await mendLosses(found ?? [], { ...origin, cluster, catalog, root, now, onNote })
+    // With `once`, the first loss ends the run after the rest was copied.
+    const failure = once ? losses.shift() : undefined
+    for (const { message } of losses) onNote(message)
+    const folder = MirrorFolder.open(root, origin)
     const mirroring = new Mirroring(cluster, folder, selection, { ...options, keepMs })
     const failures: unknown[] = []
     try {
@@ -73,6 +82,7 @@ export async function mirror(
     } catch (error) {
       failures.push(error)
     }
+    if (failure !== undefined) failures.unshift(failure)
     if (failures.length > 0) throw failures[0]
     return {
       root,

@@ -13,6 +13,7 @@ import { CommitCopy } from './commits.ts'
 import { Deletions } from './deletions.ts'
 import type { MirrorFolder } from './folder.ts'
 import { FollowedTopics } from './followed-topics.ts'
+import type { MirrorLoss } from './losses.ts'
 import type { MirrorCopy } from './partition.ts'
 import type { Selection } from './selection.ts'
 
@@ -38,6 +39,8 @@ export interface MirrorOptions {
   readonly refreshMs?: number | undefined
   /** With `once`: how long a partition may fail; by default as long as the client repeats requests. */
   readonly giveUpMs?: number | undefined
+  /** Tells what an existing mirror has lost. The caller brings it, because the judge of losses belongs to the toolkit. */
+  readonly findLosses?: (() => readonly MirrorLoss[]) | undefined
 }
 
 const REFRESH_MS = 30_000

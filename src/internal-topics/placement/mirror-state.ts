@@ -23,8 +23,18 @@ export interface MirroredTopicState {
   readonly configs: 'read' | 'outdated' | 'unread' | 'unknown'
   /** The cluster may have removed tombstones before they were copied; null if some run has not recorded that. */
   readonly mayLackTombstones: boolean | null
-  /** When the mirror last found that records, or the whole topic, were deleted before it had caught up. */
+  /** When the mirror last found that records, or the whole topic, were deleted before it had caught up, or that it had lost some. */
   readonly lastGapTimestamp: number | null
+  /** What the mirror has lost from its own files, and could not copy again; absent if there is nothing. */
+  readonly lostOffsets?: readonly LostOffsets[]
+}
+
+export interface LostOffsets {
+  readonly partition: number
+  readonly firstOffset: bigint
+  readonly lastOffset: bigint
+  /** When the mirror found the loss. */
+  readonly timestamp: number
 }
 
 /** What a mirror lacks. Null is unknown, as in the mirror of an earlier release. */
@@ -51,7 +61,17 @@ export function readMirrorState(fs: FileSystem, root: string): MirrorState | und
   const isMirror = ifReadable(() => fs.exists(join(root, MIRROR_NAME))) === true
   if (!isMirror && !isReplacedTopic(root)) return undefined
   const found = readMirrorFile(fs, join(root, MIRROR_STATE_NAME))
-  return isState(found) ? found : UNKNOWN_STATE
+  return isState(found) ? { ...found, topics: found.topics.map(withParsedOffsets) } : UNKNOWN_STATE
+}
+
+/** The file has offsets as strings, because a JSON number may not hold them. */
+function withParsedOffsets(topic: MirroredTopicState): MirroredTopicState {
+  const lostOffsets = topic.lostOffsets?.map((each) => ({
+    ...each,
+    firstOffset: BigInt(each.firstOffset),
+    lastOffset: BigInt(each.lastOffset),
+  }))
+  return lostOffsets === undefined ? topic : { ...topic, lostOffsets }
 }
 
 /**
@@ -75,9 +95,13 @@ function isReplacedTopic(root: string): boolean {
 function isState(found: Partial<MirrorState> | undefined): found is MirrorState {
   const isTime = (ms: unknown): boolean =>
     ms === null || (typeof ms === 'number' && !Number.isNaN(new Date(ms).getTime()))
+  const isRange = (each: Partial<LostOffsets> | null): boolean =>
+    [each?.firstOffset, each?.lastOffset].every((offset) => /^\d+$/.test(String(offset)))
+  const areRanges = (all: unknown): boolean => Array.isArray(all) && all.every(isRange)
   const isTopic = (each: Partial<MirroredTopicState> | null): boolean =>
     typeof each?.topic === 'string' &&
-    [each.lastCompleteTimestamp, each.lastGapTimestamp].every(isTime)
+    [each.lastCompleteTimestamp, each.lastGapTimestamp].every(isTime) &&
+    (each.lostOffsets === undefined || areRanges(each.lostOffsets))
   return (
     typeof found?.isComplete === 'boolean' &&
     isTime(found.lastCompleteTimestamp) &&
@@ -116,8 +140,12 @@ export function lackNotes(state: MirrorState, options: LackOptions = {}): string
       reason === undefined ? [] : incompleteText(own, reason),
     ),
     ...note(
-      ({ lastGapTimestamp }) => lastGapTimestamp !== null,
+      ({ lastGapTimestamp: ms, lostOffsets = [] }) =>
+        ms !== null && !lostOffsets.some(({ timestamp }) => timestamp === ms),
       (names) => `the cluster has deleted records of ${names} before the mirror had caught up`,
+    ),
+    ...topics.flatMap(({ topic, lostOffsets = [] }) =>
+      lostOffsets.map((each) => lostOffsetsText(topic, each)),
     ),
     ...note(
       ({ configs }) => configs === 'unread',
@@ -151,6 +179,13 @@ function incompleteText(topics: readonly MirroredTopicState[], reason: string): 
   const ms = topics.reduce((min, each) => Math.min(min, each.lastCompleteTimestamp ?? -1), Infinity)
   const last = ms < 0 ? '' : `; it was last complete at ${new Date(ms).toISOString()}`
   return `the mirror of ${namesOf(topics)} may be incomplete, because ${reason}${last}`
+}
+
+export function lostOffsetsText(
+  topic: string,
+  { partition, firstOffset, lastOffset }: Omit<LostOffsets, 'timestamp'>,
+): string {
+  return `the mirror has lost offsets ${firstOffset} to ${lastOffset} of ${topic}-${partition}, and could not copy them again`
 }
 
 export function tombstonesText(names: string): string {

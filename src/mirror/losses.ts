@@ -1,0 +1,124 @@
+import { join } from 'node:path'
+import { highest, lowest } from '../base/collections/highest.ts'
+import { CorruptBatchError, KafkatsError } from '../base/errors.ts'
+import { shellQuoted } from '../base/text/shell-quoted.ts'
+import { BatchFetcher } from '../client/batch-fetcher.ts'
+import type { Catalog } from '../client/catalog.ts'
+import type { Cluster } from '../client/cluster.ts'
+import { HIGH_WATERMARK, listOffsets, LOG_START, nameOf } from '../client/list-offsets.ts'
+import { isPassing } from '../client/replica-fetcher/replica-fetcher.ts'
+import { TopicFetcher } from '../client/topic-fetcher.ts'
+import { TopicPartition } from '../client/topic-partition.ts'
+import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
+import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
+import { lostOffsetsText } from '../internal-topics/placement/mirror-state.ts'
+import { diskFileSystem, lockDataRoot } from '../storage/index.ts'
+import { changeStored, recordLoss } from './completeness.ts'
+import type { MirrorOrigin } from './folder.ts'
+import { Holds } from './holds.ts'
+import { LostSegments } from './lost-segments.ts'
+
+/** Offsets from `from` on and below `to` that a partition of the mirror is proven to have lost. */
+export interface MirrorLoss {
+  readonly topic: string
+  readonly partition: number
+  readonly from: bigint
+  readonly to: bigint
+  readonly where: 'start' | 'between' | 'end'
+  /** The whole log is gone, and may have begun later than `from`. */
+  readonly isWholeLog: boolean
+}
+
+interface MendOptions extends MirrorOrigin {
+  readonly cluster: Cluster
+  readonly catalog: Catalog
+  readonly root: string
+  readonly now: () => number
+  readonly onNote: (text: string) => void
+}
+
+/**
+ * Copies again what a closed mirror has lost and the cluster still has, and records the rest. This comes before the logs are
+ * loaded, because loading removes the files that prove a loss.
+ *
+ * Throws BrokerRefusedError and BrokerUnreachableError for a failure that may pass, and PartitionLockedError.
+ * @returns an error for each loss that stays, and that no earlier run has recorded
+ */
+export async function mendLosses(
+  losses: readonly MirrorLoss[],
+  options: MendOptions,
+): Promise<KafkatsError[]> {
+  if (losses.length === 0) return []
+  const { root, internal, now, onNote } = options
+  const lock = lockDataRoot(diskFileSystem, root, {})
+  try {
+    const errors: KafkatsError[] = []
+    for (const loss of losses) {
+      const { topic, partition } = loss
+      if (topic === OFFSETS_TOPIC && !internal) {
+        onNote('the mirror has lost committed offsets, and copies those that the cluster has now')
+        continue
+      }
+      for (const range of await copyAgain(loss, options)) {
+        const lost = { partition, firstOffset: range.from, lastOffset: range.to - 1n }
+        const text = lostOffsetsText(topic, lost)
+        const dir = join(root, nameOf(loss))
+        const hint = `"kafkats recover ${shellQuoted(dir)} --from COPY" takes them from another backup; later runs do not fail for them`
+        if (recordLoss(root, topic, { ...lost, timestamp: now() }))
+          errors.push(new CorruptBatchError(text, { file: dir, hint, kafkaError: undefined }))
+        else onNote(text)
+      }
+    }
+    return errors
+  } finally {
+    lock.release()
+  }
+}
+
+type Span = Pick<MirrorLoss, 'from' | 'to'>
+
+/** @returns the parts that stay lost */
+async function copyAgain(loss: MirrorLoss, options: MendOptions): Promise<Span[]> {
+  const { cluster, root, keepMs, onNote } = options
+  const source = await sourceOf(loss, options)
+  if (source === undefined) return [loss]
+  const from = lowest(highest(loss.from, source.from), loss.to)
+  let to = highest(from, lowest(loss.to, source.to))
+  // The usual fetch continues at the end of a log.
+  if (from < to && loss.where !== 'end') {
+    const fetcher = new TopicFetcher(cluster, 'read_uncommitted')
+    const batches = new BatchFetcher(fetcher, source.leader, { startOffset: from, endOffset: to })
+    const segments = new LostSegments(join(root, nameOf(loss)), loss.from)
+    to = await segments.fetch(batches, { from, to })
+    // The cluster may have removed a lost tombstone whose key an earlier segment of the mirror still has.
+    if (segments.skipsOffsets && loss.where === 'between')
+      changeStored(root, loss.topic, { mayLackTombstones: true })
+    segments.place()
+  }
+  if (from < to)
+    onNote(
+      `the mirror has lost offsets ${from} to ${to - 1n} of ${nameOf(loss)}, and copies them again`,
+    )
+  // Without --keep, the mirror would now remove what the cluster has deleted.
+  const isMissed = keepMs > 0 && (!loss.isWholeLog || from === loss.to)
+  const deleted = isMissed ? [{ from: loss.from, to: from }] : []
+  return [...deleted, { from: to, to: loss.to }].filter((each) => each.from < each.to)
+}
+
+/** The offsets that the cluster has of the same partition. Undefined if it gives none, or if a restore needs the copy as it is. */
+async function sourceOf(
+  loss: MirrorLoss,
+  { cluster, catalog, root, onNote }: MendOptions,
+): Promise<(Span & { readonly leader: TopicPartition }) | undefined> {
+  const topic = catalog.topics.get(loss.topic)
+  const ownId = readMetadataImage(root)?.topics.get(loss.topic)?.topicId
+  if (topic === undefined || topic.topicId !== ownId) return undefined
+  const holds = new Holds(root, onNote)
+  holds.read()
+  if (loss.where !== 'end' && holds.pathOf(ownId) !== undefined) return undefined
+  const at = (await listOffsets(cluster, [loss], [LOG_START, HIGH_WATERMARK])).get(nameOf(loss))
+  if (at instanceof KafkatsError && isPassing(at)) throw at
+  if (typeof at !== 'function') return undefined
+  const leader = new TopicPartition(cluster, loss.topic, loss.partition, topic)
+  return { leader, from: at(LOG_START).offset, to: at(HIGH_WATERMARK).offset }
+}

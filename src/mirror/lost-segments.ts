@@ -1,0 +1,129 @@
+import { join } from 'node:path'
+import { highest } from '../base/collections/highest.ts'
+import type { BatchFetcher } from '../client/batch-fetcher.ts'
+import { ifReadable } from '../internal-topics/placement/directories.ts'
+import type { Batch } from '../records/batch.ts'
+import { MAX_OFFSET_DELTA } from '../records/layout.ts'
+import {
+  batchFrom,
+  CLEANED_SUFFIX,
+  diskFileSystem as fs,
+  type EpochEntry,
+  LEADER_EPOCH_CHECKPOINT_NAME,
+  LeaderEpochs,
+  logFileName,
+  offsetIndexFileName,
+  type OpenFile,
+  segmentBases,
+  timeIndexFileName,
+  txnIndexFileName,
+} from '../storage/index.ts'
+
+/** Kafka's default of `segment.bytes`. */
+const MAX_SEGMENT_BYTES = 1024 ** 3
+
+/** A segment under a name that a loader removes, so that a crash leaves none half written. */
+interface Draft {
+  readonly base: bigint
+  readonly file: OpenFile
+  bytes: number
+}
+
+/** Writes the cluster's batches into a gap of a closed log. The segments get no indexes, which the next opening builds. */
+export class LostSegments {
+  readonly #dir: string
+  readonly #gapStart: bigint
+  readonly #epochs: readonly EpochEntry[]
+  readonly #drafts: Draft[] = []
+  /** The cluster has no records at some of the fetched offsets. */
+  skipsOffsets = false
+
+  constructor(dir: string, gapStart: bigint) {
+    this.#dir = dir
+    this.#gapStart = gapStart
+    const path = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
+    this.#epochs = ifReadable(() => LeaderEpochs.read(fs, path).entries) ?? []
+  }
+
+  /**
+   * Drafts segments of the batches from `from` on and below `to`, up to the first that is of another history.
+   * @returns the offset up to which the drafts have what the cluster has
+   */
+  async fetch(
+    batches: BatchFetcher,
+    { from, to }: { readonly from: bigint; readonly to: bigint },
+  ): Promise<bigint> {
+    let [next, end] = [from, to]
+    try {
+      for (let found = await batches.next(); found !== undefined; found = await batches.next()) {
+        if (found.kind !== 'batch') continue
+        if (found.error !== undefined) throw found.error
+        const { batch } = found
+        batch.ensureValid()
+        if (batch.baseOffset >= to) break
+        if (batch.lastOffset >= to || !this.#hadEpochOf(batch)) {
+          end = next
+          break
+        }
+        this.#append(batch.baseOffset < from ? batchFrom(batch, from) : batch, next)
+        this.skipsOffsets ||= (batch.count ?? Infinity) <= batch.lastOffset - next
+        next = batch.lastOffset + 1n
+      }
+      // An empty segment, as the cleaner leaves it, shows that the cluster lacks the last offsets too.
+      if (next < end) this.#begin(next)
+      this.skipsOffsets ||= next < end
+      for (const { file } of this.#drafts) file.sync()
+    } finally {
+      batches.close()
+      for (const { file } of this.#drafts) file.close()
+    }
+    return end
+  }
+
+  /** After an unclean election, the cluster has other records at the same offsets. */
+  #hadEpochOf({ lastOffset, partitionLeaderEpoch: epoch }: Batch): boolean {
+    const listed = this.#epochs.findLast(({ startOffset }) => startOffset <= lastOffset)
+    return epoch < 0 || listed === undefined || listed.epoch === epoch
+  }
+
+  #append({ buffer, lastOffset }: Batch, next: bigint): void {
+    const last = this.#drafts.at(-1)
+    const fits =
+      last !== undefined &&
+      last.bytes + buffer.length <= MAX_SEGMENT_BYTES &&
+      lastOffset - last.base <= MAX_OFFSET_DELTA
+    const draft = fits ? last : this.#begin(highest(next, lastOffset - BigInt(MAX_OFFSET_DELTA)))
+    draft.file.write(buffer, draft.bytes)
+    draft.bytes += buffer.length
+  }
+
+  #begin(base: bigint): Draft {
+    fs.remove(this.#draftPath(base))
+    const draft = { base, file: fs.open(this.#draftPath(base), 'create-new'), bytes: 0 }
+    this.#drafts.push(draft)
+    return draft
+  }
+
+  /** Makes the fetched segments part of the log. */
+  place(): void {
+    const dir = this.#dir
+    const [first] = this.#drafts
+    // A segment that was cut short still has indexes for the offsets that now follow it.
+    const before = segmentBases(fs, dir).findLast((base) => base < this.#gapStart)
+    if (before !== undefined && first?.base === this.#gapStart) this.#removeIndexes(before)
+    for (const { base } of this.#drafts) {
+      this.#removeIndexes(base)
+      fs.rename(this.#draftPath(base), join(dir, logFileName(base)))
+    }
+    fs.syncDirectory(dir)
+  }
+
+  #removeIndexes(base: bigint): void {
+    for (const nameOf of [offsetIndexFileName, timeIndexFileName, txnIndexFileName])
+      fs.remove(join(this.#dir, nameOf(base)))
+  }
+
+  #draftPath(base: bigint): string {
+    return join(this.#dir, logFileName(base) + CLEANED_SUFFIX)
+  }
+}

@@ -1,0 +1,144 @@
+import { cpSync, readFileSync, rmSync, truncateSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import Erase from '../../src/commands/erase.ts'
+import Info from '../../src/commands/info.ts'
+import Mirror from '../../src/commands/mirror.ts'
+import Recover from '../../src/commands/recover.ts'
+import Truncate from '../../src/commands/truncate.ts'
+import Verify from '../../src/commands/verify.ts'
+import { batchesIn } from '../../src/records/batches.ts'
+import { diskFileSystem, logFileName, segmentBases } from '../../src/storage/index.ts'
+import { copyFixture } from '../support/fixtures.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { logBytes, removeSegment } from '../support/folders/written-replicas.ts'
+import { adminOf } from '../support/follower.ts'
+import { addressOf, produce, source } from '../support/mirrored.ts'
+import { rootWith } from '../support/readers.ts'
+import { recordsIn } from '../support/restore.ts'
+import { runCommand, shellWords } from '../support/run-command.ts'
+import { succeeds } from '../support/succeeds.ts'
+
+const original = rootWith(temporaryFolder(), ['payments-0'])
+
+/** A mirror of a topic with transactions, in small segments. */
+async function mirrored(...flags: string[]) {
+  const served = copyFixture(original)
+  let broker = await source({ dir: served })
+  const root = temporaryFolder()
+  const night = () =>
+    runCommand(Mirror, [root, '--bootstrap-server', addressOf(broker), '--once', ...flags])
+  await night()
+  const dir = join(root, 'payments-0')
+  const bases = segmentBases(diskFileSystem, dir)
+  const baseOf = (at: number): bigint => bases.at(at) ?? expect.unreachable()
+  return {
+    ...{ root, dir, night, baseOf },
+    produce: (batches: number) => produce(broker, 'payments', batches),
+    logOf: (at: number) => join(dir, logFileName(baseOf(at))),
+    /** Runs a repair on the cluster's partition. */
+    repair: async (command: Parameters<typeof succeeds>[0], ...argv: string[]) => {
+      await broker.close()
+      await succeeds(command, join(served, 'payments-0'), '--yes', '--no-backup', ...argv)
+      broker = await source({ dir: served })
+    },
+    deleteBefore: async (offset: bigint) => {
+      const admin = await adminOf(addressOf(broker))
+      await admin.fetchTopicOffsets('payments')
+      const partitions = [{ partition: 0, offset: String(offset) }]
+      await admin.deleteTopicRecords({ topic: 'payments', partitions })
+    },
+  }
+}
+
+type Mirrored = Awaited<ReturnType<typeof mirrored>>
+
+async function stateOf(root: string) {
+  const { mirror, notes } = JSON.parse((await runCommand(Info, [root, '--json'])).stdout) as {
+    mirror: { topics: { lastGapTimestamp: number | null; lostOffsets?: unknown }[] }
+    notes: string[]
+  }
+  return { ...mirror.topics[0], notes: notes.join('\n') }
+}
+
+it.each<[string, (mirror: Mirrored) => void]>([
+  ['its first log', ({ logOf }) => rmSync(logOf(0))],
+  ['two middle segments', ({ logOf }) => [2, 3].forEach((at) => removeSegment(logOf(at)))],
+  [
+    'the end of a middle segment',
+    ({ logOf }) => truncateSync(logOf(1), [...batchesIn(readFileSync(logOf(1)))][0]?.sizeInBytes),
+  ],
+  ['its last log', ({ logOf }) => rmSync(logOf(-1))],
+  ['a directory', ({ dir }) => rmSync(dir, { recursive: true })],
+])('a mirror that has lost %s copies it again', async (_, harm) => {
+  const mirror = await mirrored('--keep=forever')
+  const { root, dir, night } = mirror
+  const [bytes, records] = [logBytes(dir), await recordsIn(dir)]
+  harm(mirror)
+  const { exitStatus, stderr } = await night()
+  expect(stderr).toContain('and copies them again')
+  expect(exitStatus).toBe(0)
+  expect(logBytes(dir)).toEqual(bytes)
+  expect(await recordsIn(dir)).toEqual(records)
+  await succeeds(Verify, root, '--fail-on=warning')
+  expect(await stateOf(root)).toMatchObject({ lastGapTimestamp: null })
+  expect(await night()).toMatchObject({ exitStatus: 0, stderr: '' })
+})
+
+it.each([0, 2])(
+  'records what the cluster no longer has of segment %i, and fails once',
+  async (at) => {
+    const { root, dir, night, baseOf, logOf, deleteBefore } = await mirrored('--keep=forever')
+    const [other, records] = [join(temporaryFolder(), 'payments-0'), await recordsIn(dir)]
+    cpSync(dir, other, { recursive: true })
+    await deleteBefore(baseOf(at + 1))
+    rmSync(logOf(at))
+    rmSync(logOf(at + 1))
+    const [firstOffset, lastOffset] = [Number(baseOf(at)), Number(baseOf(at + 1)) - 1]
+    const text = `has lost offsets ${firstOffset} to ${lastOffset} of payments-0, and could not`
+
+    const { exitStatus, stderr } = await night()
+    expect(stderr).toContain(text)
+    expect(exitStatus).toBe(3)
+    expect((await night()).exitStatus).toBe(0)
+    const state = await stateOf(root)
+    expect(state.lostOffsets).toMatchObject([{ partition: 0, firstOffset, lastOffset }])
+    expect(state.lastGapTimestamp).toBeTypeOf('number')
+    expect(state.notes).toContain(text)
+    expect(state.notes).not.toContain('before the mirror had caught up')
+
+    const hint = shellWords(/"kafkats recover ([^"]+)"/.exec(stderr)?.[1] ?? '')
+    await succeeds(Recover, ...hint.map((word) => (word === 'COPY' ? other : word)))
+    expect(await recordsIn(dir)).toEqual(records)
+  },
+)
+
+it('records no loss of what a plain mirror would have deleted', async () => {
+  const { root, night, baseOf, logOf, deleteBefore } = await mirrored()
+  await deleteBefore(baseOf(2) + 1n)
+  rmSync(logOf(2))
+  expect((await night()).exitStatus).toBe(0)
+  await succeeds(Verify, root)
+  expect(await stateOf(root)).toMatchObject({ lastGapTimestamp: null })
+})
+
+it('says that tombstones may be missing if the cluster has fewer records there', async () => {
+  const { root, night, baseOf, logOf, repair } = await mirrored('--keep=forever')
+  await repair(Erase, `--offset=${baseOf(1)}-${baseOf(1) + 9n}`)
+  rmSync(logOf(1))
+  expect((await night()).exitStatus).toBe(0)
+  await succeeds(Verify, root)
+  expect(await stateOf(root)).toMatchObject({ mayLackTombstones: true })
+})
+
+it('takes no records of another history for the lost ones', async () => {
+  const { night, baseOf, logOf, repair, produce } = await mirrored('--keep=forever')
+  await repair(Truncate, `--to-offset=${baseOf(1)}`)
+  produce(100)
+  rmSync(logOf(1))
+  const { exitStatus, stderr } = await night()
+  expect(stderr).toContain(
+    `lost offsets ${baseOf(1)} to ${baseOf(2) - 1n} of payments-0, and could`,
+  )
+  expect(exitStatus).toBe(3)
+})
