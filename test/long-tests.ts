@@ -7,7 +7,7 @@ export const LONG_TESTS = [
   '**/*.crash.test.ts',
   '**/*.property.test.ts',
   'commands/{damaged-side-files,every-damage,every-source,hostile-folders}.test.ts',
-  'commands/{backup-histories,cluster-histories,small-logs}.test.ts',
+  'commands/{backup-histories,cluster-histories,healthy-histories,small-logs}.test.ts',
   'commands/changing-log.test.ts',
   'sources/read/every-byte.test.ts',
   'operations/verify/{chunks,workers}.test.ts',

@@ -13,6 +13,7 @@ import { batchesIn } from '../../src/records/batches.ts'
 import { MAGIC_POSITION, RECORD_BATCH_OVERHEAD, SIZE_POSITION } from '../../src/records/layout.ts'
 import { diskFileSystem, logFileName, segmentBases } from '../../src/storage/index.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
+import { adopt } from '../../src/server/adopt/adopt.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { unpackedFixture } from '../support/folders/unpacked.ts'
 import { followPrintedHints } from '../support/folders/hints.ts'
@@ -20,6 +21,7 @@ import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { type Named, outcomeOf, READERS, Refusal, rootWith, runLine } from '../support/readers.ts'
 import { copyAsBroker } from '../support/folders/replicas.ts'
+import { newTarget } from '../support/restore.ts'
 
 /** Changes the bytes of a segment. @param starts the positions of its batches */
 type Harm = (bytes: Buffer, starts: readonly number[]) => Buffer
@@ -141,6 +143,17 @@ function harmed(which: 'first' | 'last', harm: Harm): string {
   return root
 }
 
+const statusOf = async (...words: string[]): Promise<number> =>
+  (await runLine(words.map(shellQuoted).join(' '))).exitStatus
+
+/** Expects the plan of a restore to have the status of `verify`, and returns that. */
+async function expectRestoreToAgree(root: string, topic = TOPIC): Promise<number> {
+  const { flags } = await newTarget()
+  const status = await statusOf('verify', root, '--topic', topic)
+  expect(await statusOf('restore', root, '--topic', topic, '--dry-run', ...flags)).toBe(status)
+  return status
+}
+
 describe.each(Object.entries(DAMAGES))('%s', (damage, [which, harm, reporters]) => {
   const root = harmed(which, harm)
   const before = folderState(root)
@@ -158,6 +171,8 @@ describe.each(Object.entries(DAMAGES))('%s', (damage, [which, harm, reporters]) 
     }
     expect(folderState(root)).toEqual(before)
   })
+
+  it('restore agrees with verify', () => expectRestoreToAgree(root))
 
   const cluster = temporaryFolder()
   copyAsBroker(root, join(cluster, 'broker1'), 1)
@@ -247,6 +262,11 @@ describe.each(Object.entries(LOSSES))('%s', async (loss, [change, offsets, repor
       expect(folderState(root)).toEqual(before)
     },
   )
+
+  it('restore, and recover from an intact copy', async () => {
+    expect(await expectRestoreToAgree(root)).toBe(3)
+    expect(await statusOf('recover', root, '--topic', TOPIC, '--from', intact, '--dry-run')).toBe(3)
+  })
 })
 
 const after = (command: string) =>
@@ -254,6 +274,12 @@ const after = (command: string) =>
     const run = await runLine(command.replace('DIR', shellQuoted(dir)))
     expect(run.exitStatus, run.output).toBe(0)
   })
+
+function adopted(fixture: string): string {
+  const root = temporaryFolder()
+  adopt([copyFixture(fixture)], root)
+  return root
+}
 
 /** Each gives a log directory and a topic from which offsets were removed on purpose. */
 const REMOVALS: Readonly<Record<string, () => Promise<readonly [string, string]>>> = {
@@ -270,6 +296,14 @@ const REMOVALS: Readonly<Record<string, () => Promise<readonly [string, string]>
     }),
     TOPIC,
   ],
+  'a broker that has halted while it deleted': async () => [
+    await changed((dir) => {
+      for (const path of filesOf(dir, 0n, /log$/)) renameSync(path, `${path}.deleted`)
+    }),
+    TOPIC,
+  ],
+  'compaction before an adoption without metadata': () =>
+    Promise.resolve([adopted('cleaner-mid/compacted-0'), 'compacted']),
   compaction: () => Promise.resolve([copyFixture('broker-4.1.0'), 'compacted']),
   DeleteRecords: () => Promise.resolve([copyFixture('broker-4.1.0'), 'trimmed']),
   tiering: () =>
@@ -279,8 +313,7 @@ const REMOVALS: Readonly<Record<string, () => Promise<readonly [string, string]>
     ]),
 }
 
-it.each(Object.entries(REMOVALS))('%s is no loss to any reader', async (_, make) => {
-  const [root, topic] = await make()
+async function expectNoLoss(root: string, topic: string): Promise<string> {
   for (const [name, reader] of Object.entries(READERS)) {
     if (!EDGE_READERS.split(' ').includes(name)) continue
     const named =
@@ -290,9 +323,31 @@ it.each(Object.entries(REMOVALS))('%s is no loss to any reader', async (_, make)
     const outcome = await outcomeOf(reader, named)
     expect(outcome, `${name}: ${String(outcome)}`).toBeTypeOf('number')
   }
-  expect(
-    (await runLine(`read ${shellQuoted(root)} --topic ${topic} --count`)).stderr,
-  ).not.toContain('lost')
+  expect(await expectRestoreToAgree(root, topic)).toBe(0)
+  return (await runLine(`read ${shellQuoted(root)} --topic ${topic} --count`)).stderr
+}
+
+it.each(Object.entries(REMOVALS))('%s is no loss to any reader', async (_, make) => {
+  expect(await expectNoLoss(...(await make()))).not.toContain('lost')
+})
+
+/** Each leaves offsets whose fate is unknown. */
+const DOUBTS: Readonly<Record<string, (dir: string) => Promise<unknown>>> = {
+  'a first segment that is gone since before the last load': (dir) => {
+    without(0n)(dir)
+    return statusOf('recover', dir)
+  },
+  'a segment that is gone beside an erasure': async (dir) => {
+    await statusOf('erase', dir, '--offset=500', '--yes', '--no-backup')
+    without(900n)(dir)
+  },
+}
+
+it.each(Object.entries(DOUBTS))('%s gets a note and fails no command', async (_, change) => {
+  const root = await changed(change)
+  expect(await expectNoLoss(root, TOPIC)).toContain('possibly lost')
+  const { stdout } = await runLine(`verify ${shellQuoted(root)}`)
+  expect(stdout.replace(/\s+/g, ' ')).toContain('possibly lost')
 })
 
 it.each(['read', 'export', 'stats', 'segments', 'dump', 'verify'])(
