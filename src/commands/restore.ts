@@ -15,6 +15,7 @@ import { InvalidArgumentError } from '../base/errors.ts'
 import type { ClusterRestore } from '../operations/cluster/restore/result.ts'
 import { newestBackup, restoreBackup } from '../operations/repair/undo.ts'
 import type { RepairResult } from '../operations/repair/result.ts'
+import { repairTarget } from '../operations/repair/target.ts'
 import { repairText } from '../render/repair/result.ts'
 import {
   absentTopicsText,
@@ -36,7 +37,7 @@ records. After an interruption the same command continues. See docs/mirror.md.
 Without it, undoes a repair. Commands that remove data back it up in a directory named kafkats-cut-TIME, inside the \
 partition directory or below --backup-dir. This command puts every byte back, including any damage, and then removes \
 the backup. It changes nothing if the backup is incomplete, or if the partition was written to after the repair. To \
-undo several repairs, restore the newest backup first.`
+undo several repairs, restore the newest backup first; a refusal names it.`
   static override examples = [
     {
       description: 'Restore all topics and offsets of a backup.',
@@ -89,7 +90,11 @@ undo several repairs, restore the newest backup first.`
       })
     }
     const options = this.optionsOf({ ...flags, 'no-backup': true })
-    const result = restoreBackup(args.backup, options)
+    const undone = restoreBackup(args.backup, options)
+    const isShorter = undone.segments > 0 && undone.logEndOffset < undone.logEndOffsetBefore
+    const result = isShorter
+      ? this.consequences.addTo(undone, repairTarget(undone.partition))
+      : undone
     this.print(repairText(result, this.layoutOf(flags)))
     if (result.isStillDamaged) this.setExitStatus(EXIT.corrupt)
     return result

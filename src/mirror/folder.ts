@@ -112,6 +112,7 @@ export class MirrorFolder {
       configOf: (topic) =>
         logProperties(topic, (store?.image ?? found)?.topicConfigs.get(topic), keeps),
       onLocked,
+      isMirror: true,
     })
     try {
       store = KraftMetadataStore.open(root)

@@ -2,6 +2,7 @@ import { basename } from 'node:path'
 import { type LeaderRange, PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'
 import { divergingEpochOf } from '../client/replica-fetcher/replica-fetch.ts'
 import { CorruptBatchError } from '../base/errors.ts'
+import { restoreCommand } from '../internal-topics/placement/mirror-directory.ts'
 import type { PartitionData } from '../protocol/messages/fetch-response.ts'
 import { batchesIn } from '../records/batches.ts'
 import { copyAside } from '../server/adopt/copy-partition.ts'
@@ -55,7 +56,7 @@ export class MirrorCopy extends PartitionCopy {
         const fromSegment = first?.baseOffset ?? 0n
         const aside = copyAside(log.dir, log.dir, { topicId, link: false, fromSegment })
         onNote(
-          `the cluster has lost offsets ${offset} to ${logEndOffset - 1n} of ${name}; the mirror keeps them in ${basename(aside)}`,
+          `the cluster has lost offsets ${offset} to ${logEndOffset - 1n} of ${name}; the mirror keeps them in ${basename(aside)}, and ${restoreCommand(aside, options.topic)} restores that`,
         )
       },
       onMissed: (offset, endOffset) => onNote(missedText(name, offset, endOffset)),

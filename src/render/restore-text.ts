@@ -85,17 +85,8 @@ export function restoredText(
     ...(before > 0 ? [`The cluster had ${plural(before, 'record')} already.`] : []),
     ...(compared ? ['The records in the cluster equal those of the source.'] : []),
   ]
-  const commands = [...groupBy(topics, retentionFlags)]
-    .filter(([flags]) => flags !== '')
-    .map(([flags, own]) =>
-      configsCommand(
-        connection,
-        own.map(({ topic }) => topic),
-        flags,
-        width,
-      ),
-    )
-  const advice = 'Retention is off, because it would delete old records at once. To turn it on:'
+  const advised = topics.filter((each) => retentionFlags(each) !== '')
+  const advice = [...groupBy(advised, ({ expiringRecords: count }) => count && count > 0).values()]
   const unknown = topics.filter(
     (each) =>
       !each.hasSourceConfigs && each.config['retention.ms'] === '-1' && retentionFlags(each) === '',
@@ -104,7 +95,7 @@ export function restoredText(
   return [
     wrap(sentences.join(' '), width),
     ...(unknown.length > 0 ? ['', wrap(warning, width)] : []),
-    ...(commands.length > 0 ? ['', wrap(advice, width), ...commands] : []),
+    ...advice.flatMap((own) => ['', ...retentionLines(own, connection, width)]),
   ].join('\n')
 }
 
@@ -116,6 +107,33 @@ export function absentTopicsText(
   if (names.length === 0) return ''
   const verb = names.length === 1 ? 'it is' : 'they are'
   return `\n${wrap(`The source has no partition of ${namesText(names)}, so ${verb} not restored.`, width)}`
+}
+
+/** @param topics those whose retention would delete records, or would not, or may */
+function retentionLines(
+  topics: readonly RestoredTopic[],
+  connection: readonly string[],
+  width: number,
+): string[] {
+  const namesOf = (own: readonly RestoredTopic[]): string[] => own.map(({ topic }) => topic)
+  const commands = Array.from(groupBy(topics, retentionFlags), ([flags, own]) =>
+    configsCommand(connection, namesOf(own), flags, width),
+  )
+  return [
+    wrap(`Retention is off for ${namesText(namesOf(topics))}. ${expiryText(topics)}`, width),
+    'To turn it on:',
+    ...commands,
+  ]
+}
+
+function expiryText(topics: readonly RestoredTopic[]): string {
+  if (topics[0]?.expiringRecords === null)
+    return 'The cluster does not tell its default, which may delete restored records at once.'
+  const count = topics.reduce((sum, { expiringRecords }) => sum + (expiringRecords ?? 0), 0)
+  if (count === 0) return 'The limits below delete none of the restored records now.'
+  const all = sumOf(topics, 'records')
+  const share = count === all ? 'all' : `up to ${formatCount(count)} of the`
+  return `The limits below would delete ${share} ${plural(all, 'restored record')} at once, so raise them if you need those.`
 }
 
 function retentionFlags({ retention, hasSourceConfigs }: RestoredTopic): string {

@@ -269,18 +269,34 @@ it('a served mirror treats the topics and groups of its clients as any broker do
   const { root } = await mirrored(Infinity)
   const kept = await newTarget({
     dir: root,
-    brokerConfig: { 'log.retention.check.interval.ms': '10', 'log.initial.task.delay.ms': '0' },
+    brokerConfig: {
+      ...SMALL.brokerConfig,
+      'log.retention.check.interval.ms': '10',
+      'log.initial.task.delay.ms': '0',
+    },
   })
   const admin = await adminOf(kept.bootstrap)
   const configEntries = [{ name: 'retention.ms', value: '1' }]
   await admin.createTopics({ topics: [{ topic: 'own' }, { topic: 'short', configEntries }] })
   for (const topic of ['own', 'short']) await kept.broker.seed(topic, [{ value: 'x' }])
   await expect.poll(() => kept.values('short')).toEqual([])
-  await admin.deleteTopicRecords({ topic: 'own', partitions: [{ partition: 0, offset: '1' }] })
+  await admin.deleteTopicRecords({ topic: 'own', partitions: await admin.fetchTopicOffsets('own') })
   await admin.deleteTopics({ topics: ['own'] })
   await kept.commit('new', 2n)
   await admin.deleteGroups(['new'])
   await expect(admin.deleteTopics({ topics: ['t'] })).rejects.toThrow()
   await expect(kept.purge('3')).rejects.toThrow()
   expect([await kept.values(), await kept.offsets()]).toEqual([VALUES, ['g 1']])
+})
+
+it('a second mirror is told of the first, and of a broker only if one serves the directory', async () => {
+  const { live, root } = await mirrored(0)
+  const stop = new AbortController()
+  const running = once(live.broker, root, { once: false, signal: stop.signal })
+  await expect.poll(() => readdirSync(root)).toContain('.lock')
+  await expect(once(live.broker, root)).rejects.toThrow('a mirror is running on')
+  stop.abort()
+  await running
+  await newTarget({ ...SMALL, dir: root })
+  await expect(once(live.broker, root)).rejects.not.toThrow('a mirror is running on')
 })

@@ -85,7 +85,9 @@ describe('a second run', () => {
     const second = await source({ dir })
     produce(second, 'orders', 1)
     const { notes } = await once(second, root)
-    expect(notes).toEqual([expect.stringMatching(/lost offsets 6 to 14 of orders-0; .*-stray$/)])
+    expect(notes).toEqual([
+      expect.stringMatching(/lost offsets 6 to 14 of orders-0; .*-stray, and "kafkats restore /),
+    ])
     expect(logsOf(join(root, 'orders-0'))).toEqual(logsOf(join(dir, 'orders-0')))
     const aside = readdirSync(root).filter((name) => name.endsWith('-stray'))
     expect(aside.length).toBe(1)

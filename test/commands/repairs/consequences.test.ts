@@ -128,3 +128,11 @@ it('names a group beyond a partition that is rebuilt from an older copy', async 
     'billing-kip848 is at offset 2000, beyond the new log end 450',
   )
 })
+
+it('names a group beyond the end that undoing a repair brings back', async () => {
+  const { dir } = torn('orders-none-0')
+  const from = shellQuoted(copyFixture('broker-4.1.0'))
+  const text = await succeeds(`recover ${shellQuoted(dir)} --from ${from} --json`)
+  const { backup } = JSON.parse(text) as { backup: string }
+  expect(await succeeds(`restore ${shellQuoted(backup)}`)).toContain('is at offset 2000, beyond')
+})

@@ -137,7 +137,8 @@ export async function planRestore(
   }
 }
 
-export function summaryOf({ source, target, partitions, configs }: TopicPlan): RestoredTopic {
+export function summaryOf(plan: TopicPlan): RestoredTopic {
+  const { source, target, partitions, configs, expiringRecords } = plan
   return {
     topic: target.name,
     sourceTopic: source.name,
@@ -147,6 +148,7 @@ export function summaryOf({ source, target, partitions, configs }: TopicPlan): R
     config: configs.after,
     hasSourceConfigs: source.configState === 'known',
     retention: retentionAdvice(configs),
+    expiringRecords,
     partitions: partitions.map(({ partition, records, recordsBefore, baseOffset }) => ({
       partition,
       records,

@@ -35,6 +35,8 @@ export interface RestoredTopic {
   readonly hasSourceConfigs: boolean
   /** The configs that turn retention on again, as far as they are known. Null stands for the brokers' default. */
   readonly retention: Readonly<Record<string, string | null>>
+  /** How many restored records that retention would now delete at most; null if a default of the brokers is unknown. */
+  readonly expiringRecords: number | null
   /** The partitions that the source has. */
   readonly partitions: readonly RestoredPartition[]
 }
