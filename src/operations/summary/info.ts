@@ -17,7 +17,7 @@ import { dumpEntries } from '../dump/entries.ts'
 import { EXPIRY_HINT } from '../../sources/hints.ts'
 import { dumpTarget, type DumpKind } from '../../sources/locate/file-target.ts'
 import { inspectLog } from '../../sources/locate/partition-log.ts'
-import type { FilePath, PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { type FilePath, logBytesOf, type PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source, TopicChoice } from '../../sources/locate/source.ts'
 import { topicSettings } from '../../sources/locate/topic-settings.ts'
 import { segmentFiles } from '../../sources/locate/segment-files.ts'
@@ -28,7 +28,6 @@ import { bytesToVerify } from '../verify/plan.ts'
 import { verify } from '../verify/run.ts'
 import { zooKeeperReleases } from '../verify/writer-era.ts'
 import { attempt } from '../../sources/attempt.ts'
-import { logBytesIn } from './log-bytes.ts'
 import { segmentStats } from './segment-stats.ts'
 import { bashQuoted, shellQuoted } from '../../base/text/shell-quoted.ts'
 import { livePartitions, needDataRoot } from '../../sources/locate/nodes.ts'
@@ -44,6 +43,7 @@ import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { checkTopicPlacement } from '../verify/topic-placement.ts'
 import { verifiedNodes } from '../verify/nodes.ts'
+import { onListing } from '../../sources/locate/live-partition.ts'
 
 /** Values of facts, by what they measure. */
 export type Fact =
@@ -87,7 +87,7 @@ export async function checkedInfoOf(
   options: OperationOptions = {},
   quote: Quote = bashQuoted,
 ): Promise<CheckedInfo> {
-  const { fs, chosenPaths: paths } = source
+  const { fs, chosenTargets: paths } = source
   options.signal?.throwIfAborted()
   const info = infoOf(source, BigInt(Date.now()), quote)
   const hasLogs = info.kind !== 'file' || info.facts['fileKind'] === 'log'
@@ -142,7 +142,7 @@ export function infoOf(
   let info: PathInfo
   if (only === undefined) info = nodeInfo(source, now, quote)
   else if (only.kind === 'file') info = fileInfo(only, wordsOf(source, quote))
-  else info = partitionInfo(only, wordsOf(source, quote), now)
+  else info = onListing(only, (listed) => partitionInfo(listed, wordsOf(source, quote), now))
   if (only?.kind !== 'file') info = withMirror(info, source, only)
   const shown = (text: string): string => source.shown(text)
   return { ...info, problems: info.problems.map(shown), notes: info.notes.map(shown) }
@@ -231,7 +231,7 @@ function nodeInfo(source: Source, now: bigint, quote: Quote): PathInfo {
       internalTopics: new Set(own.map(({ topic }) => topic)).size,
       partitions: partitions.length,
       internalPartitions: own.length,
-      bytes: readable.reduce((sum, partition) => sum + logBytesIn(partition.dir, fs), 0),
+      bytes: readable.reduce((sum, partition) => sum + logBytesOf(partition), 0),
       beingDeletedOrStray: others.map(({ name }) => name),
     },
     problems,

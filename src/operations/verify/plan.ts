@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
 import { type FileSystem, LOG_SUFFIX, offsetOfFileName } from '../../storage/index.ts'
 import { FindingReporter } from '../../sources/finding.ts'
@@ -58,8 +58,14 @@ export function planUnits(
     for (const each of partitionsOf(fileSystem, target)) planned.set(each.dir, each)
   }
   const filesOf = memoized((root: string) => new RootFiles(fileSystem, root, silent()))
-  const inRoot = (root: string | undefined, name: string): PartitionInRoot | undefined =>
-    root === undefined ? undefined : filesOf(root).of(name)
+  const inRoot = (
+    root: string | undefined,
+    name: string,
+    logs: readonly PlannedLog[],
+  ): PartitionInRoot | undefined =>
+    root === undefined
+      ? undefined
+      : filesOf(root).of({ name, logNames: logs.map(({ path }) => basename(path)) })
   const all = [...planned.values()]
   const share = all.reduce((sum, { bytes }) => sum + bytes, 0) / threads
   const isLarge = ({ bytes, isFile }: PlannedPartition): boolean =>
@@ -67,10 +73,10 @@ export function planUnits(
   return {
     partitions: all
       .filter((each) => !isLarge(each))
-      .map(({ dir, name, root }) => ({
+      .map(({ dir, name, root, logs }) => ({
         kind: 'partition',
         path: dir,
-        task: { dir, deep, root: inRoot(root, name) },
+        task: { dir, deep, root: inRoot(root, name, logs) },
       })),
     chunks: all.filter(isLarge).map(({ logs }) => planChunks(logs, { deep, chunkBytes })),
   }

@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { CorruptCheckpointError, StorageIoError } from '../../base/errors.ts'
 import {
   CheckpointNumberError,
@@ -11,6 +11,7 @@ import {
   LOG_START_OFFSET_CHECKPOINT_NAME,
   META_PROPERTIES_NAME,
   type MetaProperties,
+  offsetOfFileName,
   parsePartitionFolder,
   PARTITION_METADATA_NAME,
   readMetaProperties,
@@ -20,12 +21,7 @@ import {
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   topicIdIn,
 } from '../../storage/index.ts'
-import {
-  type FindingCode,
-  type FindingReporter,
-  RECOVER,
-  reportDenied,
-} from '../../sources/finding.ts'
+import { type FindingCode, FindingReporter, RECOVER, reportDenied } from '../../sources/finding.ts'
 import type { PartitionInRoot, PartitionReport } from './partition.ts'
 import { reportUnchecked } from './unchecked.ts'
 import { BEFORE_0_11, zooKeeperReleases } from './writer-era.ts'
@@ -40,6 +36,7 @@ import {
   metadataLogs,
   type MetadataLogs,
   nodesIn,
+  readableMetadata,
 } from '../../sources/start-checks/metadata-log.ts'
 import { checkStray, type PlacedRoot, strayHint } from '../../sources/start-checks/placement.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
@@ -48,6 +45,8 @@ import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { remoteOffsetsOf, tieringOf } from '../../internal-topics/placement/tiering.ts'
 import { remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
 import { expiryText, expiryTimeOf } from '../../sources/start-checks/expiry.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
 
 /** The directories of a log directory that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */
 const OWN_FOLDERS = ['remote-log-index-cache', CLEAN_SHUTDOWN_NAME, REPLACED_TOPICS_FOLDER]
@@ -88,6 +87,7 @@ export class RootFiles implements PlacedRoot {
   readonly #node: NodeLayout
   #siblings: Siblings | undefined
   #isForeign: boolean | undefined
+  #reread: { readonly files: string; readonly metadata: LoadedMetadata | undefined } | undefined
 
   /** @param named all log directories that were named */
   constructor(
@@ -174,7 +174,7 @@ export class RootFiles implements PlacedRoot {
   }
 
   /** What this root holds about a partition. */
-  of(partition: string): PartitionInRoot {
+  of({ name: partition, logNames }: Pick<PartitionPath, 'name' | 'logNames'>): PartitionInRoot {
     // A stop leaves the logs of deleted and stray partitions as they are, and since 4.4 the metadata log.
     const isClosed =
       this.wasClosed && setAside(partition) === undefined && partition !== METADATA_FOLDER
@@ -183,7 +183,12 @@ export class RootFiles implements PlacedRoot {
       cleanShutdown: this.wasClosed,
       logStartOffset: this.#logStarts.get(checkpointName(partition)),
       recoveryPoint: this.#recoveryPoints.get(checkpointName(partition)),
-      isTiered: remoteOffsetsOf(this.#node, join(this.dir, partition)) !== undefined,
+      isTiered:
+        remoteOffsetsOf(
+          this.#node,
+          join(this.dir, partition),
+          offsetOfFileName(logNames[0] ?? '') ?? 0n,
+        ) !== undefined,
       mayLackTimeIndexes: this.#olderReleases === BEFORE_0_11,
     }
   }
@@ -243,10 +248,12 @@ export class RootFiles implements PlacedRoot {
     this.#checkTopicId(report)
     if (!report.isEndKnown) return
     const name = checkpointName(partition)
-    const say = (code: FindingCode, name: string, offset: bigint, message: string): void => {
+    const say = (code: FindingCode, file: string, offset: bigint, message: string): void => {
+      // A running broker may have truncated the log, and written the checkpoint again.
+      if (this.#node.currentViewOf(resolve(this.dir)).checkpoint(file).get(name) !== offset) return
       this.#reporter.report(
         code,
-        { file: join(this.dir, name), offset },
+        { file: join(this.dir, file), offset },
         `${partition}: ${message}`,
       )
     }
@@ -284,9 +291,9 @@ export class RootFiles implements PlacedRoot {
     return tieringOf(this.#node, join(this.dir, partition)) !== undefined
   }
 
-  #checkRemote({ partition }: PartitionReport): void {
+  #checkRemote({ partition, firstBaseOffset = 0n }: PartitionReport): void {
     const dir = join(this.dir, partition)
-    const remote = remoteOffsetsOf(this.#node, dir)
+    const remote = remoteOffsetsOf(this.#node, dir, firstBaseOffset)
     if (remote === undefined) return
     this.#reporter.report(
       'K29-remote-not-checked',
@@ -317,6 +324,15 @@ export class RootFiles implements PlacedRoot {
   get #nodeMetadata(): LoadedMetadata | undefined {
     const { metadataDir, isMetadataElsewhere } = this.#node
     return metadataDir === undefined || isMetadataElsewhere ? undefined : this.#logs(metadataDir)
+  }
+
+  /** {@link #nodeMetadata}, which is read again whenever its files have changed. */
+  get #currentMetadata(): LoadedMetadata | undefined {
+    const { metadataDir = this.dir } = this.#node
+    const files = fingerprint(this.#fileSystem, join(metadataDir, METADATA_FOLDER))
+    if (this.#reread?.files !== files)
+      this.#reread = { files, metadata: readableMetadata(this.#fileSystem, metadataDir) }
+    return this.#reread.metadata
   }
 
   endOf(partition: string): bigint | undefined {
@@ -355,7 +371,19 @@ export class RootFiles implements PlacedRoot {
       const metadata = this.#nodeMetadata
       if (partition === METADATA_FOLDER || metadata === undefined) return
       if (this.#checkForeignMetadata()) return
-      checkStray(metadata, { dir, topicId }, this.meta?.nodeId, this.#reporter)
+      const isStrayIn = (loaded: LoadedMetadata | undefined): boolean => {
+        let isStray = false
+        const probe = new FindingReporter(() => (isStray = true))
+        if (loaded !== undefined) checkStray(loaded, { dir, topicId }, this.meta?.nodeId, probe)
+        return isStray
+      }
+      // A running broker may have created or deleted the topic since its metadata log was read.
+      if (
+        isStrayIn(metadata) &&
+        isStrayIn(this.#currentMetadata) &&
+        topicIdIn(this.#fileSystem, dir) === topicId
+      )
+        checkStray(metadata, { dir, topicId }, this.meta?.nodeId, this.#reporter)
       return
     }
     // The id of the metadata log is fixed, and formatting does not write it.

@@ -300,7 +300,7 @@ class VerifyRun {
     let findings: UnprovenFinding[] = []
     function* once(partition: ListedPartition): Generator<number, Walked, void> {
       const { fs, shown: dir, name } = partition
-      const task = { dir, deep, load, root: rootOf(partition)?.of(name) }
+      const task = { dir, deep, load, root: rootOf(partition)?.of({ name, logNames: fs.logNames }) }
       findings = []
       const reporter = new FindingReporter((finding, remedy) => findings.push({ finding, remedy }))
       const report = yield* verifyPartition(fs, task, reporter, ahead, watch?.(dir))
@@ -394,7 +394,7 @@ class VerifyRun {
       {
         dir,
         deep: false,
-        root: root?.of(partition.name),
+        root: root?.of(partition),
         onlySegment: isOfSegment ? baseOffset : kind === 'partition-metadata' ? -1n : undefined,
       },
       reporter,

@@ -53,7 +53,7 @@ export async function verifySource(
   const source = sourceToVerify(opened)
   if (source.topic !== undefined) source.noteAbsent()
   else source.noteReplacedTopics()
-  const { fs, chosenPaths: paths } = source
+  const { fs, chosenTargets: paths } = source
   const buckets = ownChecks ?? (mounted && (await import('./bucket.ts')).bucketChecks(mounted))
   let ok = true
   let taken: Promise<void> | undefined

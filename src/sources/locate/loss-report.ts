@@ -12,6 +12,7 @@ import {
   type PartitionPath,
   type ResolvedPath,
 } from './resolve-path.ts'
+import { onListing } from './live-partition.ts'
 
 type Named = Parameters<typeof lostPartitions>[0] & { readonly allReplicas: boolean }
 
@@ -29,9 +30,15 @@ export class LossReport {
   check(
     partition: PartitionPath,
     ask = (missing: MissingOffsets): readonly (Absence | undefined)[] => missing.within(),
-    missing?: MissingOffsets,
   ): void {
-    this.add(partition, ifReadable(() => ask(missing ?? new MissingOffsets(partition))) ?? [])
+    const judge = (): ReturnType<typeof ask> =>
+      onListing(
+        partition,
+        (listed) => ask(new MissingOffsets(listed)),
+        (absences) =>
+          absences.flatMap((each) => reportedPart(each)).map((each) => absenceText(each))[0],
+      )
+    this.add(partition, ifReadable(judge) ?? [])
   }
 
   add(partition: PartitionPath, absences: readonly (Absence | undefined)[]): void {

@@ -1,9 +1,10 @@
 import { basename, join, resolve } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import {
   type FileSystem,
+  hasLiveWriter,
   isLivePartitionFolder,
   topicIdIn,
   type TopicPartition,
@@ -82,7 +83,8 @@ export function lostPartitionsOf(
       const paths = placesOf(name, whereabouts.directory, { roots, node })
       return paths.find((path) => !path.hasLog && checkpointedEnd(path) > 0n) ?? []
     })
-  return [...gone, ...emptied].flatMap((path) => lossAt(path, node, cluster, present) ?? [])
+  const lost = [...gone, ...emptied].flatMap((path) => lossAt(path, node, cluster, present) ?? [])
+  return stillLost(lost, { roots, node })
 }
 
 /** The only replica of a partition, which is gone together with the checkpoints of its end. */
@@ -95,7 +97,7 @@ export interface VanishedPartition extends TopicPartition {
 
 /** Nothing names the offsets of these, so they fail only those who would start from the empty partition: `verify` and `restore`. */
 export function vanishedPartitionsOf({ roots, node }: NodePaths): VanishedPartition[] {
-  return node
+  const vanished = node
     .absentPartitions()
     .flatMap(({ name, topic, partition, whereabouts, hasOtherReplicas }) => {
       if (whereabouts.kind !== 'missing' || hasOtherReplicas) return []
@@ -110,6 +112,36 @@ export function vanishedPartitionsOf({ roots, node }: NodePaths): VanishedPartit
       )
       return found.slice(0, 1)
     })
+  return stillLost(vanished, { roots, node })
+}
+
+/** A running broker may have deleted, moved or created a partition since the metadata was read, so a loss is looked at a second time. */
+function stillLost<T extends { readonly path: PartitionPath }>(
+  lost: readonly T[],
+  { roots, node }: NodePaths,
+): T[] {
+  if (lost.length === 0) return []
+  const { fs } = node
+  const now = new NodeLayout(
+    roots.map(({ dir }) => dir),
+    { fs },
+  )
+  return lost.filter(({ path }) => {
+    const { name, topic, partition, dir, root } = path
+    const hasLogIn = (other: string): boolean =>
+      partitionPath(fs, join(other, name), name, now).hasLog
+    if (roots.some((other) => hasLogIn(other.dir))) return false
+    const [before, after] = [node, now].map((each) => each.topic(topic))
+    const isPlaced = after?.partitions.get(partition)?.replicas.includes(now.nodeId ?? -1) === true
+    if (
+      before !== undefined &&
+      now.metadata.found !== undefined &&
+      (before.topicId !== after?.topicId || !isPlaced)
+    )
+      return false
+    // Deleting a topic removes its recovery point at once, and its high watermark only later. It may be created again by then.
+    return rootStateOf(path)?.recoveryPoint !== undefined || !hasLiveWriter(fs, dir, root)
+  })
 }
 
 /** The paths at which an absent partition may belong. @param directory the log directory that it is assigned to, if that is known */

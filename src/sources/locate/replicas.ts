@@ -10,6 +10,7 @@ import { startAfterDeletions } from './known-deletions.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import { extentOf, type ReplicaExtent } from './replica-extent.ts'
 import type { PartitionPath } from './resolve-path.ts'
+import { onListing } from './live-partition.ts'
 
 /** A partition directory of a node. */
 export interface PlacedPartition {
@@ -132,7 +133,9 @@ export function lacksOffsets({ path, bytes }: Replica, rivals: readonly Replica[
   const { fs, dir } = path
   // The search would fetch the end of every segment in tiered storage.
   if (fs.mounts?.remotePartOf(dir) !== undefined) return false
-  const absent = new MissingOffsets(path).within().filter(({ where }) => where !== 'end')
+  const absent = onListing(path, (listed) => new MissingOffsets(listed).within()).filter(
+    ({ where }) => where !== 'end',
+  )
   if (absent.some(({ fate }) => fate === 'lost')) return true
   if (rivals.every((each) => each.bytes <= bytes)) return false
   const closed = segmentBases(fs, dir).slice(0, -1)
