@@ -186,7 +186,7 @@ function faultsOf(
   return faults
 }
 
-const STEP = Number(process.env['STEP'] ?? 97)
+const STEP = 97
 let runs = 0
 const work = temporaryFolder()
 const [home, out] = [join(work, 'home'), join(work, 'out', 'new')]

@@ -147,11 +147,7 @@ describe('a read gives the true records, or reports the damage', () => {
       const intact = readFileSync(path)
       const wrong: string[] = []
       for (let at = 0; at < intact.length; at++) {
-        const bits = process.env['ALL_BITS']
-          ? [0, 1, 2, 3, 4, 5, 6, 7]
-          : EXHAUSTIVE
-            ? [0, 1 + ((at + Math.abs(SEED)) % 7)]
-            : [(at + Math.abs(SEED)) % 8]
+        const bits = EXHAUSTIVE ? [0, 1 + ((at + Math.abs(SEED)) % 7)] : [(at + Math.abs(SEED)) % 8]
         const harms = [
           ...bits.map(
             (bit) =>
