@@ -96,7 +96,7 @@ each replica needs the same command. A topic with tiered storage is refused.`
     const options = { ...this.optionsOf(flags), acceptLoss: flags['accept-loss'] }
     const source = this.sourceOf(paths, flags, options)
     const targets = topicTargets(source)
-    source.noteAbsent()
+    source.reportLacks('partitions')
     this.noteLosses(targets)
     const onNote = (text: string): void => this.note(text)
     const reading = { decoded: await decodingOf(decodersOf(flags), onNote), onNote }

@@ -11,6 +11,7 @@ import { groupsText, groupText, resetText } from '../render/summary/groups.ts'
 import { resetFlags, resetRequestOf, topicChoicesOf } from '../cli/flags/reset-offsets.ts'
 import { offsetsCsv } from '../operations/groups/offsets-file.ts'
 import { type OffsetReset, resetOffsets } from '../operations/groups/reset-offsets.ts'
+import { notedNodeOf } from '../sources/locate/source.ts'
 
 export default class Groups extends RootCommand<readonly GroupSummary[] | OffsetReset> {
   static override summary = 'List consumer groups with their lag, or reset their offsets.'
@@ -83,7 +84,7 @@ and otherwise group,topic,partition,offset. Groups and rows that are left out ge
       source.requireOneNode()
       const made =
         connection === undefined
-          ? resetOffsets(source.notedNode(), request)
+          ? resetOffsets(notedNodeOf(source), request)
           : await (
               await import('../operations/cluster/reset-offsets.ts')
             ).resetOffsetsInCluster(connection, request, {

@@ -128,7 +128,7 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
   ): Promise<Result | readonly (Result | PartitionError)[]> {
     const { fs, paths } = source
     requireEmpty(fs, folder)
-    source.noteLeftOut()
+    source.reportLacks('batches')
     const all = repairTargets(source)
     const named = new Set(paths.map((path) => resolve(path)))
     const targets = all.filter(({ dir }) => named.has(dir) || isDamagedPartition(fs, dir))

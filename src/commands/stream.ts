@@ -81,8 +81,7 @@ An incomplete last batch counts as damage unless it is being written.`
     }
     const source = await this.open(argv, flags, { skipsDamage: false })
     const { partition, segment } = streamTargetOf(source)
-    source.noteDamage()
-    source.noteLeftOut()
+    source.reportLacks('batches')
     const plan = planStream(partition, {
       offset,
       maxBytes,

@@ -61,10 +61,8 @@ export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
     { inspect, absences = atBothEnds, onFound }: Inspection<F>,
   ): Promise<readonly PartitionOutcome<R>[]> {
     const outcomes: PartitionOutcome<R>[] = []
-    source.noteDamage()
-    source.noteAbsent()
+    source.reportLacks('records')
     const all = source.partitions()
-    source.checkLostLogs()
     const nameOf = rowNamer(
       source,
       all.map(({ shown }) => shown),

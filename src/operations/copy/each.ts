@@ -138,6 +138,5 @@ export function copiedSources(
   const isRenamed = others.length === 0 && !(only === METADATA_TOPIC && named.isList)
   const topic = isRenamed ? only : newTopic
   const source = newTopic === undefined ? named : named.with({ topic })
-  source.noteAbsent()
   return sourcesOf(source)
 }

@@ -48,9 +48,8 @@ export function redactSource(
   const redaction = new Redaction(options.secret)
   const logs = source.logs()
   for (const { partition, segment } of logs) if (segment !== undefined) source.noteWhole(partition)
-  source.noteLeftOut()
+  source.reportLacks('files')
   const partitions = logs.map(({ partition }) => partition)
-  source.checkLostLogs()
   for (const partition of partitions) source.losses.check(partition)
   // A redacted copy is meant to have the damage of its source.
   source.losses.tolerate()

@@ -40,8 +40,7 @@ export async function diffOf(
     throw new InvalidArgumentError('only one of the two paths has the chosen partition')
   const areRoots = a.kind === 'data-root' && b.kind === 'data-root'
   const pairs = areRoots ? replicaPairs(a, b) : [{ name: '', a: replicaAt(a), b: replicaAt(b) }]
-  source.noteDamage()
-  source.noteRemote()
+  source.reportLacks('replicas')
   const totalBytes = pairs.reduce((sum, pair) => sum + bytesOf(pair), 0)
   const partitions: PartitionDiff[] = []
   const failures: RootDiff['failures'][number][] = []

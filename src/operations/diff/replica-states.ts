@@ -61,7 +61,7 @@ export async function clusterDiffOf(
   const cluster = needCluster(whole)
   const chosen = chosenIn(cluster, whole)
   requireChosen(whole, chosen, source.paths.join(', '))
-  source.noteDamage()
+  source.reportLacks('metadata')
   for (const text of notesOn(cluster, chosen)) source.note(text)
   const totalBytes = chosen.reduce((sum, each) => sum + bytesOf(each), 0)
   const partitions: PartitionStates[] = []

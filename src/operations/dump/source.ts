@@ -2,7 +2,7 @@ import { dirname, resolve } from 'node:path'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { dataRootOf, type FileSystem, hasLiveWriter, LOG_SUFFIX } from '../../storage/index.ts'
 import { type DumpTarget, dumpTargetsIn, needDumpTarget } from '../../sources/locate/file-target.ts'
-import type { Source } from '../../sources/locate/source.ts'
+import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { type DecoderChoice, withDecoder } from '../../sources/read/decoder-choice.ts'
 import { dumpPieces, type FileDumpOptions, topicOf } from './file.ts'
 import type { DumpFormat } from './format.ts'
@@ -54,7 +54,10 @@ export function* dumpSource(
   }
   for (const path of logTargets) yield* orFailure(() => ofPath(path))
   // A path that cannot be resolved was reported above.
-  ifReadable(() => source.checkChosenLogs())
+  const chosen = ifReadable(() => source.chosen)
+  if (chosen !== undefined) ifReadable(() => source.reportLacks('files'))
+  for (const found of chosen ?? [])
+    for (const each of found.kind === 'file' ? [] : partitionsAt(found)) source.losses.check(each)
 }
 
 type BatchRange = Pick<FileDumpOptions, 'fromOffset' | 'onBatch'>

@@ -45,7 +45,7 @@ export function repairEach<O extends RepairOptions>(
   const { around = (run) => run(options.acceptLoss), consequences } = observers
   const settingsOf = topicSettings(options.fs)
   if (targets.length > 1) refuseRunningBrokers(targets, options)
-  source.noteAbsent(targets)
+  source.reportLacks('partitions', targets)
   const carrying = isList(paths, targets) ? carryingDryRun(options) : options
   const work = (target: PartitionPath): RepairResult | Promise<RepairResult> => {
     const config = settingsOf(target.dir, options.config).applied

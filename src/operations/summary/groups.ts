@@ -11,7 +11,12 @@ import {
 import { byTopicAndNumber, OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { KafkatsError } from '../../base/errors.ts'
-import { isChosen, type Source, type TopicChoice } from '../../sources/locate/source.ts'
+import {
+  isChosen,
+  notedNodeOf,
+  type Source,
+  type TopicChoice,
+} from '../../sources/locate/source.ts'
 import { passErrors, type SummaryOptions, walkToEnd } from '../../sources/operation.ts'
 import { decidedBatches } from '../../sources/outcomes/decided-batches.ts'
 import { memoized } from '../../base/collections/memoized.ts'
@@ -114,7 +119,7 @@ export async function listGroups(
   { groupIds, topics = [] }: OffsetChoice = {},
 ): Promise<readonly GroupSummary[]> {
   const { now = BigInt(Date.now()), onNote } = options
-  const found = await walkToEnd(groupsOf(source.notedNode(), now), options)
+  const found = await walkToEnd(groupsOf(notedNodeOf(source), now), options)
   for (const text of found.notes) onNote?.(source.shown(text))
   const { unreadable } = found
   if (unreadable > 0) {

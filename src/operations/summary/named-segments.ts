@@ -88,7 +88,7 @@ export function segmentsOfSource(source: Source): SegmentsOfSource {
     if (lacking !== undefined)
       throw new NotAPartitionError(`${lacking.shown} has no segments`, { file: lacking.shown })
   }
-  source.noteLeftOut()
+  source.reportLacks('files')
   const named = [...byFolder.values()]
   // A link that leads to a partition elsewhere gives a list too, and programs rely on the shape.
   const typed = resolve(paths[0] ?? '')
@@ -134,7 +134,6 @@ export async function sumEach<R>(
 ): Promise<SegmentSummaries<RowName & { readonly result: R }>> {
   const found = new Map<string, R>()
   let done = 0
-  source.checkLostLogs()
   for (const each of named) {
     const { partition, isWhole } = each
     function* once(

@@ -2,7 +2,6 @@ import { dirname, join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
 import { quorumOf } from '../../internal-topics/metadata/quorum.ts'
-import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { isDataRoot, topicIdIn } from '../../storage/index.ts'
@@ -76,11 +75,8 @@ function copiesIn(source: Source): readonly PartitionPath[] {
   const { fs, named } = source
   const isCopy = ({ name, dir, root }: PartitionPath): boolean =>
     name === METADATA_FOLDER || (root === undefined && topicIdIn(fs, dir) === METADATA_TOPIC_ID)
-  const roots = named
-    .filter((found) => found.kind !== 'partition' || !isCopy(found))
-    .map(needDataRoot)
-  for (const text of roots.flatMap(({ dir }) => metadataFileNotes(dir, fs))) source.note(text)
-  source.noteDamage()
+  for (const found of named) if (found.kind !== 'partition' || !isCopy(found)) needDataRoot(found)
+  source.reportLacks('metadata')
   let copies = named.flatMap(partitionsAt).filter(isCopy)
   // Whole log directories must be of one node or one cluster, and the metadata log of a node may be on a disk nearby.
   if (

@@ -10,7 +10,7 @@ import { placementNotes } from '../../internal-topics/placement/notes.ts'
 import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
 import type { LossReport } from '../../sources/locate/loss-report.ts'
-import { isChosen, type Source } from '../../sources/locate/source.ts'
+import { isChosen, notedNodeOf, type Source } from '../../sources/locate/source.ts'
 import {
   countedAfter,
   passErrors,
@@ -83,8 +83,8 @@ export async function listTopics(
 ): Promise<Pick<TopicsOfRoot, 'topics' | 'leftOut'>> {
   const { fast = false, internal = false, onNote } = options
   const isAll = source.topic === undefined
-  source.notedNode()
-  if (!isAll) source.noteAbsent()
+  notedNodeOf(source)
+  if (!isAll) source.reportLacks('partitions')
   const walk = topicsOf(source.chosenNode(), {
     count: !fast,
     internal: internal || !isAll,

@@ -51,8 +51,7 @@ export async function verifySource(
   const { deep = false, failOn = 'error', signal } = options
   const { mounted } = opened
   const source = sourceToVerify(opened)
-  if (source.topic !== undefined) source.noteAbsent()
-  else source.noteReplacedTopics()
+  source.reportLacks(source.topic === undefined ? 'directories' : 'partitions')
   const { fs, chosenTargets: paths } = source
   const buckets = ownChecks ?? (mounted && (await import('./bucket.ts')).bucketChecks(mounted))
   let ok = true

@@ -44,7 +44,7 @@ export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths 
       .filter(({ name }) => isLivePartitionFolder(name))
       .map((each) => each.shown)
   })
-  source.noteLeftOut()
+  source.reportLacks('batches')
   const named = new Set(dirs)
   const taken = source.replicas().filter(({ best }) => named.has(best?.path.shown ?? ''))
   const instead = replacementsOfDamaged(source, taken, acceptLoss)

@@ -1,21 +1,13 @@
-import { resolve } from 'node:path'
 import { groupBy } from '../../base/collections/group-by.ts'
 import { InvalidArgumentError, type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
-import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
-import { absenceNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import {
   type FileSystem,
   inStoredCase,
   parseFileName,
   type TopicPartition,
 } from '../../storage/index.ts'
-import { damageNotes } from './damage-notes.ts'
-import {
-  mirrorNotes,
-  replacedTopicNotes,
-} from '../../internal-topics/placement/mirror-directory.ts'
 import { findGonePartition, lostPartitions } from './lost-partitions.ts'
-import { groupByNode, needDataRoot, nodeOf, type NodePaths } from './nodes.ts'
+import { needDataRoot, nodeOf, type NodePaths } from './nodes.ts'
 import {
   currentPartitions,
   type DataRootPath,
@@ -39,6 +31,7 @@ import {
 import { type PartitionReplicas, takenPath } from './replicas.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { untilNoneMoves } from './live-partition.ts'
+import { LACKS, type SourceUse } from './lacks.ts'
 
 const MAX_LISTED = 10
 
@@ -297,14 +290,6 @@ export class Source implements TopicChoice {
     return { node: this.node().node, roots: [...roots.values()] }
   }
 
-  /** {@link node}, after a note on each of its files that is damaged and done without. */
-  notedNode(): NodePaths {
-    const found = this.node()
-    this.#noteAll(found.roots.flatMap(({ dir }) => metadataFileNotes(dir, this.fs)))
-    this.noteDamage()
-    return found
-  }
-
   /** A path, or a sentence that names paths, as the user would write them. */
   shown(text: string): string {
     return shownOn(this.fs, text)
@@ -319,26 +304,19 @@ export class Source implements TopicChoice {
     this.note(`this command works on the whole partition ${shown}, and not on one of its files`)
   }
 
-  /** Notes which files beside the logs are damaged, for those who do without them. */
-  noteDamage(): void {
-    const all = this.named.flatMap((found) =>
-      found.kind === 'data-root' ? found.partitions : partitionsAt(found),
-    )
-    this.#noteAll(damageNotes(all.filter((each) => isChosen(this, each))))
-  }
-
-  /** Notes which partitions the metadata log has and the named log directories lack, and what a mirror has set aside. */
-  noteAbsent(except: readonly PartitionPath[] = []): void {
-    const roots = this.named.filter((found) => found.kind === 'data-root')
-    const here = new Set([...roots.flatMap(currentPartitions), ...except].map(({ name }) => name))
-    const alone = roots.filter((root) => this.clusterOf(root) === undefined)
-    const absent = groupByNode(alone, this.fs)
-      .map(({ node }) => node)
-      .concat(this.clusters.map(({ layout }) => layout))
-      .flatMap((node) => node.absentPartitions())
-      .filter((each) => !here.has(each.name) && isChosen(this, each))
-    this.#noteAll(absenceNotes([...new Map(absent.map((each) => [each.name, each])).values()]))
-    this.#noteAll(roots.flatMap((root) => mirrorNotes(this.fs, root, this.topic)))
+  /**
+   * Notes what the source lacks for a use, and adds the partitions whose whole log is gone to {@link losses}.
+   * @param created partitions that the caller creates if they are absent
+   */
+  reportLacks(use: SourceUse, created: readonly PartitionPath[] = []): void {
+    const { notes, hasLostLogs } = LACKS[use]
+    const read = (): readonly PartitionPath[] =>
+      (this.allReplicas ? this.chosen : this.best())
+        .filter(({ kind }) => kind !== 'file')
+        .flatMap(partitionsAt)
+    const taken = { isChosen: (each: TopicPartition) => isChosen(this, each), read, created }
+    for (const notesOf of notes) this.#noteAll(notesOf(this, taken))
+    if (hasLostLogs) this.checkLostLogs()
   }
 
   /** What is proven to be lost of the chosen logs, as far as an operation has asked. */
@@ -346,35 +324,9 @@ export class Source implements TopicChoice {
     return this.#losses
   }
 
-  /** Adds the chosen partitions whose whole log is gone to {@link losses}. */
+  /** Adds the partitions whose whole log is gone to {@link losses}, for a command that chooses among them or asks after its work. */
   checkLostLogs(isWanted = (each: TopicPartition): boolean => isChosen(this, each)): void {
     this.losses.errors.push(...lostLogErrors(this, isWanted))
-  }
-
-  /** Adds what each chosen directory has lost to {@link losses}, for those who work on its files. */
-  checkChosenLogs(): void {
-    const whole = this.chosen.filter(({ kind }) => kind !== 'file').flatMap(partitionsAt)
-    this.checkLostLogs()
-    for (const each of whole) this.losses.check(each)
-  }
-
-  /** Notes the log directories inside a mirror, for those who take everything else of it. */
-  noteReplacedTopics(): void {
-    const roots = this.paths.map((shown) => ({ dir: resolve(shown), shown }))
-    this.#noteAll(roots.flatMap((root) => replacedTopicNotes(this.fs, root)))
-  }
-
-  /** Notes which offsets are only in remote storage. */
-  noteRemote(): void {
-    const taken = this.allReplicas ? this.chosen : this.best()
-    const partitions = taken.filter(({ kind }) => kind !== 'file').flatMap(partitionsAt)
-    this.#noteAll(remoteNotes(partitions, 'are left out'))
-  }
-
-  /** Notes the absent partitions and the remote offsets. */
-  noteLeftOut(): void {
-    this.noteAbsent()
-    this.noteRemote()
   }
 
   /** Those who work on files report a bad path themselves, and continue with the others. */
@@ -439,9 +391,20 @@ export class Source implements TopicChoice {
     if (this.topic === undefined || found.some(isWanted)) return
     if (this.#takesLost && lostPartitions(this, isWanted).length > 0) return
     const [lost] = lostLogErrors(this, isWanted)
-    if (lost !== undefined) throw lost
+    if (lost !== undefined) {
+      // It ends the command, and is not reported a second time.
+      this.losses.errors.length = 0
+      throw lost
+    }
     requireChosen(this, found, this.paths.join(', '))
   }
+}
+
+/** The node of a source, after the notes on what its metadata lacks. */
+export function notedNodeOf(source: Source): NodePaths {
+  const found = source.node()
+  source.reportLacks('metadata')
+  return found
 }
 
 export function isChosen({ topic, partition }: TopicChoice, found: TopicPartition): boolean {

@@ -5,7 +5,6 @@ import { countRecords } from './count.ts'
 import { type FilteredPartition, NO_FILTER, RecordFilter } from './filter.ts'
 import { type LatestOptions, latestSource } from './latest-source.ts'
 import { derivedSource, type RecordSource, sizeOfSources, sourcesOf } from './record-source.ts'
-import type { SearchThreads } from './search-threads.ts'
 
 /** Makes the records of partitions come decoded. */
 export type Decoding = (sources: readonly RecordSource[]) => readonly RecordSource[]
@@ -43,16 +42,16 @@ export class RecordSearch {
   /** {@link run} on the files of a source. With a filter, they are searched with all cores. */
   async runOnFiles<T>(source: Source, work: Work<T>): Promise<T> {
     if (this.#options.selection.filter === undefined || !source.allowsThreads)
-      return this.run(storedSources(source), work)
+      return this.run(sourcesOf(source), work)
     const { SearchThreads } = await import('./search-threads.ts')
     const threads = new SearchThreads({ totalBytes: () => sizeOfSources(stored) ?? 0 })
-    const stored = storedSources(source, threads)
+    const stored = sourcesOf(source, threads)
     return this.run(stored, work).finally(() => threads.close())
   }
 
   /** Yields the partitions of a source to a caller that sets the pace, and then issues the final notes. */
   *eachIn(source: Source): Generator<RecordSource, void, void> {
-    yield* this.sourcesOf(storedSources(source))
+    yield* this.sourcesOf(sourcesOf(source))
     this.noteFindings()
   }
 
@@ -76,13 +75,6 @@ export class RecordSearch {
     const { selection, onNote } = this.#options
     selection.filter?.noteFindings((text) => onNote(text, false))
   }
-}
-
-/** The partitions of a source, after notes on what is missing from it. */
-function storedSources(source: Source, threads?: SearchThreads): readonly RecordSource[] {
-  source.noteDamage()
-  source.noteAbsent()
-  return sourcesOf(source, threads)
 }
 
 function filteredSource(

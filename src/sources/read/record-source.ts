@@ -48,10 +48,10 @@ export function derivedSource(
   return { name, topic, partition, folder, sizeInBytes, backwardStarts, isBeingWritten, ...own }
 }
 
-/** The records of each chosen partition or segment. @param threads for searches in them */
+/** The records of each chosen partition or segment, after notes on what the source lacks. @param threads for searches in them */
 export function sourcesOf(source: Source, threads?: SearchThreads): RecordSource[] {
+  source.reportLacks('records')
   const logs = source.logs()
-  source.checkLostLogs()
   const replicaHint: ReplicaHint = (error) => source.replicaHint(error)
   return logs.map(({ partition, segment }) =>
     folderSource(partition, segment, threads, replicaHint),

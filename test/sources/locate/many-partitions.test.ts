@@ -109,9 +109,8 @@ describe('a log directory of many partitions', () => {
         { topic: 't0' },
       )
       expect(source.logs()).toHaveLength(1)
-      source.noteDamage()
-      source.noteLeftOut()
-      source.checkLostLogs()
+      source.reportLacks('records')
+      source.reportLacks('files')
       return calls
         .map(({ path }) => path)
         .filter((path) => /[/\\]t\d-0/.test(path))

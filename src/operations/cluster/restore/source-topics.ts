@@ -12,7 +12,7 @@ import { uncopiedDefaultNotes } from '../../../internal-topics/placement/topic-c
 import { type ConfigProperties, isValidTopicName, topicIdIn } from '../../../storage/index.ts'
 import type { NodePaths } from '../../../sources/locate/nodes.ts'
 import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
-import { requireChosen, Source } from '../../../sources/locate/source.ts'
+import { notedNodeOf, requireChosen, Source } from '../../../sources/locate/source.ts'
 
 export interface TopicSelection {
   /** All topics by default. */
@@ -48,7 +48,7 @@ export function namesRoots(source: Source): boolean {
 
 /** The log directories that are named, or that the named partitions are in. Undefined if they are in none. */
 export function nodeAroundSource(source: Source): NodePaths | undefined {
-  if (namesRoots(source)) return source.notedNode()
+  if (namesRoots(source)) return notedNodeOf(source)
   const roots = new Set(source.partitions().flatMap(({ root }) => root ?? []))
   return roots.size === 0 ? undefined : new Source(source.fs, [...roots]).node()
 }
@@ -130,7 +130,7 @@ export function sourceTopics(
     }
   })
   checkNames(topics, selection)
-  source.noteAbsent()
+  source.reportLacks('partitions')
   const former = topics.flatMap(({ name }) => around?.node.effectiveConfigsOf(name) ?? [])
   for (const text of uncopiedDefaultNotes(former)) source.note(text)
   const outcome = `are left out, and cannot be added afterwards. ${REMOTE_HINT}`
