@@ -346,6 +346,7 @@ const DOUBTS: Readonly<Record<string, (dir: string) => Promise<unknown>>> = {
 it.each(Object.entries(DOUBTS))('%s gets a note and fails no command', async (_, change) => {
   const root = await changed(change)
   expect(await expectNoLoss(root, TOPIC)).toContain('possibly lost')
+  expect(await statusOf('recover', root, '--from', copyFixture(root), '--dry-run')).toBe(0)
   const { stdout } = await runLine(`verify ${shellQuoted(root)}`)
   expect(stdout.replace(/\s+/g, ' ')).toContain('possibly lost')
 })

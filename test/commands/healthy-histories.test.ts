@@ -120,6 +120,8 @@ class HealthyHistory {
     const roots = this.#replicas.map((id) => join(cluster.dir, `broker${id}`))
     await this.#history.end()
     for (const root of [cluster.dir, ...roots]) await this.#check(root)
+    for (const root of roots.slice(1))
+      await this.#run('recover', root, '--topic=orders', '--from', cluster.dir, '--dry-run')
   }
 
   get #replicas(): number[] {

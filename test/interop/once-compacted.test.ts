@@ -3,6 +3,7 @@ import { ConfigResourceTypes, Partitioners } from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import Adopt from '../../src/commands/adopt.ts'
 import Mirror from '../../src/commands/mirror.ts'
+import Recover from '../../src/commands/recover.ts'
 import Verify from '../../src/commands/verify.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { logsOf, nth, removeSegment } from '../support/folders/written-replicas.ts'
@@ -64,6 +65,7 @@ test('a topic that was once compacted is intact in a later replica, its mirror a
 
   for (const id of [2, 1]) await cluster.broker(id).stop()
   const [replica, adopted] = [cluster.broker(2).root, temporaryFolder()]
+  await succeeds(Recover, replica, '--topic=t', '--from', cluster.broker(1).root, '--dry-run')
   await succeeds(Adopt, replica, '--topic=t', '--into', adopted)
   for (const root of [replica, backup, adopted]) {
     await succeeds(Verify, root)

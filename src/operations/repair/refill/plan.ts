@@ -52,7 +52,9 @@ export function planRefill(
       misplaced.map(({ batch }) => batch),
     )
   const examined = { log, former: log.former, survey, options }
-  const holes = holesOf(examined).filter((hole) => !isCutInBatch(hole, others))
+  const holes = holesOf(examined).filter(
+    (hole) => !isCutInBatch(hole, others) && !isOnlyDoubted(hole, others),
+  )
   const filler = new HoleFiller(examined, others, holes.filter(isDamage))
   const all = holes.filter(isDamage).map((hole) => {
     const fill = filler.fill(hole)
@@ -118,6 +120,12 @@ function rewindCleaner(fs: FileSystem, { dir }: Replica, fills: readonly Fill[])
 function firstOf(log: Replica, { from, to }: Pick<Hole, 'from' | 'to'>): PlacedBatch | undefined {
   const [first] = log.batches(from, to)
   return first
+}
+
+/** Offsets of unknown fate are filled where a source has some, but no source has to have them. */
+function isOnlyDoubted(hole: Hole, others: readonly Replica[]): boolean {
+  if (hole.absence?.fate !== 'unknown' || hole.end > hole.position) return false
+  return others.every((other) => firstOf(other, hole) === undefined)
 }
 
 /** A broker that truncates inside a batch removes all of it, and still closes the log at the offset that it was given. */
