@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { highest } from '../base/collections/highest.ts'
 import type { BatchFetcher } from '../client/batch-fetcher.ts'
-import { ifReadable } from '../internal-topics/placement/directories.ts'
+import { ifReadable } from '../base/machine-failure.ts'
 import type { Batch } from '../records/batch.ts'
 import { MAX_OFFSET_DELTA } from '../records/layout.ts'
 import {

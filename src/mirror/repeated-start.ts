@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { ifReadable } from '../internal-topics/placement/directories.ts'
+import { ifReadable } from '../base/machine-failure.ts'
 import type { Batch } from '../records/batch.ts'
 import { batchesIn } from '../records/batches.ts'
 import type { Log } from '../storage/index.ts'

@@ -2,7 +2,7 @@ import { basename, dirname } from 'node:path'
 import { CorruptBatchError, type KafkatsError } from '../base/errors.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { diskFileSystem, isFolder, parsePartitionFolder } from '../storage/index.ts'
-import { ifReadable } from '../internal-topics/placement/directories.ts'
+import { ifReadable } from '../base/machine-failure.ts'
 
 /** The flag of a hint that knows of no other replica. */
 export const FROM_ANY_REPLICA = '--from REPLICA'

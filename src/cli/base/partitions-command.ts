@@ -10,7 +10,7 @@ import { escapeLine } from '../../base/text/escape.ts'
 import type { ErrorJson, PartitionError } from '../../sources/error-json.ts'
 import { labelled, type RowName, rowNamer } from '../../operations/summary/row-names.ts'
 import { PartitionDeletedError, waitOnListing } from '../../sources/locate/live-partition.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 
 /** The result of one partition, or why it has none. */
 export type PartitionOutcome<R> = RowName & ({ readonly result: R } | { readonly error: ErrorJson })

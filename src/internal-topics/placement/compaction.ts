@@ -4,7 +4,7 @@ import {
   type FileSystem,
   MAX_CHECKPOINT_BYTES,
 } from '../../storage/index.ts'
-import { ifReadable } from './directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { type ConfigLayers, TopicConfigs } from './topic-configs.ts'
 
 /** What is known about the cleanup policy of a topic. */

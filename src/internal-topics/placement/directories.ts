@@ -1,5 +1,5 @@
 import { basename, dirname, join, relative, resolve } from 'node:path'
-import { isDataError } from '../../base/machine-failure.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import {
   type FileSystem,
   isFolder,
@@ -90,14 +90,4 @@ function* similarPaths(fs: FileSystem, path: string): Generator<readonly string[
 /** A name without its numbers, or without its last letter if it has none. */
 function stemOf(name: string): string {
   return /\d/.test(name) ? name.replace(/\d+/g, '') : name.slice(0, -1)
-}
-
-/** Undefined if a file cannot be read. What is wrong with it is for `verify` to report. */
-export function ifReadable<T>(read: () => T): T | undefined {
-  try {
-    return read()
-  } catch (error) {
-    if (isDataError(error)) return undefined
-    throw error
-  }
 }

@@ -13,7 +13,7 @@ import {
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   type RootState,
 } from '../../storage/index.ts'
-import { ifReadable } from './directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 
 const NO_OFFSETS: OffsetLookup = new Map<string, bigint>()
 

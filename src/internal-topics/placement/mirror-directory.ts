@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { groupBy } from '../../base/collections/group-by.ts'
 import { type Batch, NO_TIMESTAMP } from '../../records/batch.ts'
-import { ifReadable } from './directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { namesText } from './notes.ts'
 import {
   type FileSystem,

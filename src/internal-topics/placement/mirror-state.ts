@@ -1,7 +1,7 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { groupBy } from '../../base/collections/group-by.ts'
 import { type FileSystem, REPLACED_TOPICS_FOLDER } from '../../storage/index.ts'
-import { ifReadable } from './directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { MIRROR_NAME, readMirrorFile } from './mirror-directory.ts'
 import { namesText } from './notes.ts'
 

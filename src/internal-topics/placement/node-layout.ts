@@ -19,10 +19,10 @@ import type { PartitionState } from '../metadata/partition-state.ts'
 import { type ReadableMetadata, readReadableMetadata } from '../metadata/read-metadata-image.ts'
 import type { MetadataState, TopicState } from '../metadata/state.ts'
 import { cleanedTopics, type Compaction, compactionOf } from './compaction.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import {
   directoriesNear,
   partitionFoldersIn,
-  ifReadable,
   type LogDirectory,
   logDirectoryAt,
 } from './directories.ts'

@@ -8,7 +8,7 @@ import {
   segmentBases,
 } from '../../storage/index.ts'
 import type { ConfigValues } from '../metadata/image.ts'
-import { ifReadable } from './directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import type { NodeLayout } from './node-layout.ts'
 
 /** The two starts of a partition with tiered storage (KIP-405). The offsets from the first up to the second are only in remote storage. */

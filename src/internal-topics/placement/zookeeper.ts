@@ -8,7 +8,8 @@ import {
 import { readDamagedMetadata } from '../metadata/damaged-log.ts'
 import type { ReadableMetadata } from '../metadata/read-metadata-image.ts'
 import type { MetadataState } from '../metadata/state.ts'
-import { ifReadable, logDirectoryAt } from './directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { logDirectoryAt } from './directories.ts'
 
 /**
  * Whether the broker of a log directory takes its metadata from ZooKeeper. A migration to KRaft gives it a metadata log, which

@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import {
   findSegments,

@@ -1,5 +1,5 @@
 import { dirname, resolve } from 'node:path'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { dataRootOf, type FileSystem, hasLiveWriter, LOG_SUFFIX } from '../../storage/index.ts'
 import { type DumpTarget, dumpTargetsIn, needDumpTarget } from '../../sources/locate/file-target.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'

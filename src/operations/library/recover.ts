@@ -13,7 +13,7 @@ import type { RepairResult, RepairTarget } from '../repair/result.ts'
 import { onDisk } from '../repair/run.ts'
 import { startNotes } from '../repair/start-notes.ts'
 import { logBytesIn } from '../summary/log-bytes.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { checkedPaths } from './options.ts'
 import { type ReadingOptions, withSource } from './source.ts'
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { type FileSystem, readSnapshotFile, snapshotFileName } from '../../storage/index.ts'
 import {
   type ProducersAt,

@@ -5,7 +5,7 @@ import {
   TXN_INDEX_SUFFIX,
   type VerifiedLogs,
 } from '../../storage/index.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable, throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { type Absence, absenceText } from '../../sources/locate/absence.ts'
 import { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
@@ -17,7 +17,6 @@ import { RepairThreads } from './threads.ts'
 import { ValidFiles } from './valid-files.ts'
 import { withWriter } from './writer-pass.ts'
 import { refuseUnusableSnapshot } from './metadata-snapshots.ts'
-import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 
 export interface RecoverOptions extends RepairOptions {
   /** Offsets below it are trusted; by default the log directory's recovery point, else 0. */

@@ -1,6 +1,6 @@
 import { basename, dirname, join } from 'node:path'
 import { PartitionLockedError, StorageIoError } from '../../base/errors.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
 import { heldBySnapshot } from '../../sources/start-checks/metadata-files.ts'
 import { RepairRefusedError } from '../../sources/start-checks/refusal.ts'

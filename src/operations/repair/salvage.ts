@@ -1,6 +1,6 @@
 import { basename, join, resolve } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
-import { isDataError } from '../../base/machine-failure.ts'
+import { ifReadable, isDataError } from '../../base/machine-failure.ts'
 import { refuseStrangerInDataRoot } from '../../sources/locate/foreign-folder.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAX_OFFSET_DELTA, PARTITION_LEADER_EPOCH_POSITION } from '../../records/layout.ts'
@@ -19,7 +19,6 @@ import {
   SwapView,
 } from '../../storage/index.ts'
 import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import { soundSnapshots } from '../../sources/start-checks/metadata-files.ts'
 import { highest } from '../../base/collections/highest.ts'
 import type { Absence } from '../../sources/locate/absence.ts'

@@ -26,7 +26,7 @@ import {
   inStoredCase,
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
 import { refuseLinkOutOfRoot } from '../../sources/locate/links.ts'
 import { isUnfinished, settleRenames } from './interrupted.ts'

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import { logBytesOf, needLog, type PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { byTopicAndNumber, isKafkasOwn } from '../../internal-topics/internal-topics.ts'

@@ -20,7 +20,7 @@ import {
 import { passErrors, type SummaryOptions, walkToEnd } from '../../sources/operation.ts'
 import { decidedBatches } from '../../sources/outcomes/decided-batches.ts'
 import { memoized } from '../../base/collections/memoized.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import type { Absence } from '../../sources/locate/absence.ts'
 import { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
 import { attempt } from '../../sources/attempt.ts'

@@ -12,7 +12,7 @@ import {
   walkOnListing,
 } from '../../sources/locate/live-partition.ts'
 import type { Absence } from '../../sources/locate/absence.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { MissingOffsets, type SegmentEnds } from '../../sources/locate/missing-offsets.ts'
 import {
   type FilePath,

@@ -1,6 +1,6 @@
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import {

@@ -23,7 +23,7 @@ import { openSoundLog } from './sound-log.ts'
 import { unlessDeleted, walkOnListing } from '../../sources/locate/live-partition.ts'
 import type { Absence } from '../../sources/locate/absence.ts'
 import { addRate, newRate, type RateSums } from './stats-rate.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 
 export interface TopicSummary {
   readonly topic: string

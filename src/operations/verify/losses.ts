@@ -3,7 +3,7 @@ import { type FindingCode, type FindingReporter } from '../../sources/finding.ts
 import { type Absence, absenceText, reportedPart } from '../../sources/locate/absence.ts'
 import type { LogPlace } from '../../sources/locate/former-log.ts'
 import { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { parsePartitionFolder } from '../../storage/index.ts'
 import type { PartitionReport } from './partition.ts'
 

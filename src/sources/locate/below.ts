@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { type FileSystem, isDataRoot, parseFileName } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'

@@ -3,7 +3,7 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { type FileSystem, isDataRoot, parsePartitionFolder } from '../../storage/index.ts'
 import { refuseNewStranger } from './foreign-folder.ts'
 import { holdsLog, refuseVolume } from './below.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 
 /**
  * Throws InvalidArgumentError for a path that cannot be a log directory: a file, a volume with log directories further down, or the

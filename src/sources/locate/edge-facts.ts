@@ -2,7 +2,7 @@
 import { basename, join } from 'node:path'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import {
   type ConfigProperties,
   isLivePartitionFolder,

@@ -1,7 +1,7 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { countWhile } from '../../base/collections/count-while.ts'
 import { highest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import {
   checkpointedName,

@@ -1,9 +1,8 @@
 import { join, resolve } from 'node:path'
 import { NotAPartitionError, StorageIoError } from '../../base/errors.ts'
-import { isDataError } from '../../base/machine-failure.ts'
+import { ifReadable, isDataError } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import {
-  ifReadable,
   logDirectoryAt,
   mayBeOfOneNode,
   partitionFoldersIn,

@@ -1,7 +1,7 @@
 import { groupBy } from '../../base/collections/group-by.ts'
 import { highest } from '../../base/collections/highest.ts'
 import type { KafkatsError } from '../../base/errors.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { type Absence, absenceText, lossError, reportedPart } from './absence.ts'
 import type { ClusterPaths } from './cluster-paths.ts'
 import { lostPartitions, type PartitionFilter } from './lost-partitions.ts'

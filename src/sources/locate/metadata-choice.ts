@@ -4,7 +4,7 @@ import { METADATA_TOPIC, type MetadataLog } from '../../internal-topics/metadata
 import { readPiecedLog } from '../../internal-topics/metadata/pieced-log.ts'
 import { readReadableMetadata } from '../../internal-topics/metadata/read-metadata-image.ts'
 import type { ChosenMetadata } from '../../internal-topics/placement/cluster-layout.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { unlessRolledBack } from '../../internal-topics/placement/zookeeper.ts'
 import { topicIdIn } from '../../storage/index.ts'
 import { MetadataCopy, newestFirst } from './metadata-copy.ts'

@@ -1,5 +1,5 @@
 import { highest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { readAnyMetadataRecord } from '../../protocol/metadata-record.ts'
 import type { MetadataCopy } from './metadata-copy.ts'
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { BACKUP_MANIFEST_NAME, type FileSystem, LOG_SUFFIX } from '../../storage/index.ts'
 
 interface Place {

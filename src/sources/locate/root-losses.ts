@@ -1,5 +1,5 @@
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import type { FileSystem, TopicPartition } from '../../storage/index.ts'
 import type { Absence } from './absence.ts'
 import { lostLogs } from './loss-report.ts'

@@ -29,7 +29,7 @@ import {
   repeatNotes,
 } from './replica-notes.ts'
 import { type PartitionReplicas, takenPath } from './replicas.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { untilNoneMoves } from './live-partition.ts'
 import { LACKS, type SourceUse } from './lacks.ts'
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { CorruptObjectError } from '../../base/errors.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import {

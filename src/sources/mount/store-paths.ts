@@ -2,7 +2,7 @@
 import { statSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { InvalidArgumentError, NotAPartitionError } from '../../base/errors.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { type FileSystem, isDataRoot, isFolder, parseFileName } from '../../storage/index.ts'
 import { parseObjectName, WATERMARK_NAME } from '../tiered/object-names.ts'
 

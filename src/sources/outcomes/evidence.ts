@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { countUpTo } from '../../base/collections/count-while.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import {
   type ProducerSnapshotEntry,
   readSnapshotFile,

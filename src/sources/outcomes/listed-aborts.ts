@@ -3,7 +3,7 @@ import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { countUpTo, countWhile } from '../../base/collections/count-while.ts'
 import { groupBy } from '../../base/collections/group-by.ts'
 import { highest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import {
   ABORTED_TXN_BYTES,
   type AbortedTxn,

@@ -1,7 +1,7 @@
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { countWhile } from '../../base/collections/count-while.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { OffsetSpan } from '../locate/missing-offsets.ts'
 import { type OngoingTransaction, OpenTransactions, outcomeOf } from '../scan/open-transactions.ts'

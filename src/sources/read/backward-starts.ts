@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { countWhile } from '../../base/collections/count-while.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { logFileName, LogSegment, type SegmentContext } from '../../storage/index.ts'
 
 /** Reading fewer bytes than these saves less than another attempt costs. */

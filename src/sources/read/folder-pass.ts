@@ -14,7 +14,7 @@ import type { ReadEvent, SourcePass } from './record-pass.ts'
 import type { RecordWindow } from './record-window.ts'
 import { changeNote, deletedNote, removedNote } from './change-notes.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 
 /** A pass over one listing of a partition directory. */
 export interface ListedPass extends SourcePass {

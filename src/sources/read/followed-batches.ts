@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import type { ListedPartition } from '../locate/live-partition.ts'
 import type { SelectedBatch } from './record-pass.ts'

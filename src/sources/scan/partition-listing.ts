@@ -11,7 +11,7 @@ import {
   type OpenMode,
   osErrorCode,
 } from '../../storage/index.ts'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 
 /** The files that make up the log. A broker removes its other files, and replaces its checkpoints, without changing any record. */
 const OF_LOG = /^\d+\.(?:log|index|timeindex|txnindex|snapshot)(?:\.swap)?$/

@@ -1,6 +1,6 @@
 /** Looks at the first or the last batches of a segment, for those who do not walk it. */
 import { join } from 'node:path'
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { type FileSystem, logFileName, readingContext } from '../../storage/index.ts'
 import { believedHeaders } from './believed-headers.ts'
 import { endOfSegmentAt } from './segment-end.ts'

@@ -1,4 +1,4 @@
-import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'

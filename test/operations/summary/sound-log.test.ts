@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { ifReadable } from '../../../src/internal-topics/placement/directories.ts'
+import { ifReadable } from '../../../src/base/machine-failure.ts'
 import type { PartitionPath } from '../../../src/sources/locate/resolve-path.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
 import { segmentEndOf } from '../../../src/sources/scan/segment-probes.ts'

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { ifReadable } from '../../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../../base/machine-failure.ts'
 import { MIRROR_NAME } from '../../../internal-topics/placement/mirror-directory.ts'
 import type { ClusterPaths } from '../../../sources/locate/cluster-paths.ts'
 import { type IsrMembership, isrMembership } from '../../../sources/locate/isr.ts'

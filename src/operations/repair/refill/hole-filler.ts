@@ -1,6 +1,6 @@
 import { highest, lowest } from '../../../base/collections/highest.ts'
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
-import { ifReadable } from '../../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../../base/machine-failure.ts'
 import { targetCompaction } from '../compacted.ts'
 import type { OffsetRange } from '../offset-set.ts'
 import { Coverage } from './coverage.ts'

@@ -1,7 +1,7 @@
 /** Lists the places of a log that a repair may have to fill. */
 import { join } from 'node:path'
 import { highest } from '../../../base/collections/highest.ts'
-import { ifReadable } from '../../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../../base/machine-failure.ts'
 import { BACKUP_FOLDER_PREFIX, LOG_SUFFIX } from '../../../storage/index.ts'
 import type { Absence } from '../../../sources/locate/absence.ts'
 import { type FormerLog, offsetsOf } from '../../../sources/locate/former-log.ts'

@@ -1,5 +1,5 @@
 import { countWhile } from '../../../base/collections/count-while.ts'
-import { ifReadable } from '../../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../../base/machine-failure.ts'
 import type { Batch } from '../../../records/batch.ts'
 import { readEndTransactionMarker } from '../../../records/control-record.ts'
 import { OverlayFileSystem } from '../../../storage/index.ts'
