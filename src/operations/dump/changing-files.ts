@@ -6,6 +6,7 @@ import {
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { DumpPiece } from './file.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
+import { KafkatsError } from '../../base/errors.ts'
 
 /** A path or a file that could not be read. The others still are. */
 export interface DumpFailure {
@@ -17,15 +18,16 @@ export type Dumped = DumpPiece | DumpFailure
 
 /** A file, or the files of a segment. */
 export interface DumpItem {
-  readonly shown: string
   /** The file that has to be there, by its name. */
   readonly name: string
   readonly pieces: () => Iterable<Dumped>
+  /** The same once more, to be looked at and not shown. Without it, the item has made sure of its problems by itself. */
+  readonly again?: () => Iterable<Dumped>
 }
 
 /**
- * Dumps items of a partition that a broker may be changing. A problem that a change has caused becomes a note, and the dump
- * continues with a new listing.
+ * Dumps items of a partition that a broker may be changing. A problem of a changed file counts if a second look finds it
+ * too. Any other becomes a note, and the dump continues with a new listing.
  *
  * @param itemsOf gives what is still to be dumped of a listing, so it has to remember which items it has begun
  */
@@ -43,15 +45,17 @@ export function* dumpWhileChanging(
       if (live.mustRepeatAfter(listed, error)) return false
       throw error
     }
-    for (const { shown, name, pieces } of items) {
+    for (const { name, pieces, again } of items) {
       if (live.mustRepeat(listed)) return false
-      const hasChanged = (): boolean => listed.fs.hasChangedAmong([name])
+      let confirmed: ReadonlySet<string> | undefined
       for (const piece of orFailure(pieces)) {
-        if (
-          piece.kind === 'problem' &&
-          live.mustRepeat(listed, `${shown} ${messageOf(piece.error)}`, hasChanged)
-        )
-          return false
+        if (piece.kind === 'problem') {
+          if (again !== undefined && listed.fs.hasChangedAmong([name])) {
+            confirmed ??= problemsOf(again)
+            if (!confirmed.has(keyOf(piece))) listed.fs.outdate()
+          }
+          if (live.mustRepeat(listed)) return false
+        }
         yield piece
       }
     }
@@ -68,6 +72,16 @@ export function* dumpWhileChanging(
     if (error instanceof PartitionDeletedError) onNote(error.message)
     else yield { kind: 'problem', error }
   }
+}
+
+function problemsOf(pieces: () => Iterable<Dumped>): ReadonlySet<string> {
+  const keys = new Set<string>()
+  for (const piece of orFailure(pieces)) if (piece.kind === 'problem') keys.add(keyOf(piece))
+  return keys
+}
+
+function keyOf({ error }: DumpFailure): string {
+  return `${error instanceof KafkatsError ? error.position : ''} ${messageOf(error)}`
 }
 
 export function* orFailure<T>(work: () => Iterable<T>): Generator<T | DumpFailure, void, void> {

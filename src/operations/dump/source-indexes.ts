@@ -79,7 +79,6 @@ function segmentsToDump(
     segmentsIn(fs, shown)
       .filter(({ baseOffset }) => baseOffset > shownBase)
       .map((files) => ({
-        shown: files.log,
         name: basename(files.log),
         pieces: () => {
           const dump = dumpOf(fs, files)

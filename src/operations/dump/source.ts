@@ -8,10 +8,11 @@ import { dumpPieces, type FileDumpOptions, topicOf } from './file.ts'
 import type { DumpFormat } from './format.ts'
 import { type Dumped, type DumpItem, dumpWhileChanging, orFailure } from './changing-files.ts'
 import { type ResolvedPath, resolvePath } from '../../sources/locate/resolve-path.ts'
-import type { ListedPartition } from '../../sources/locate/live-partition.ts'
+import { type ListedPartition, PartitionDeletedError } from '../../sources/locate/live-partition.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import type { Batch } from '../../records/batch.ts'
 import { NotAPartitionError } from '../../base/errors.ts'
+import { isDamage } from '../../sources/read/damage.ts'
 
 export interface SourceDumpOptions extends Omit<FileDumpOptions, 'isBeingWritten'> {
   readonly decoder: DecoderChoice
@@ -52,12 +53,25 @@ export function* dumpSource(
         file: found.shown,
       })
   }
-  for (const path of logTargets) yield* orFailure(() => ofPath(path))
+  const isThere = (path: string | ResolvedPath): boolean => fs.exists(shownOf(path))
+  const existing = new Set(logTargets.filter(isThere))
+  for (const path of logTargets) {
+    for (const piece of orFailure(() => ofPath(path))) {
+      const isDeleted = piece.kind === 'problem' && existing.has(path) && !isThere(path)
+      if (isDeleted && !isDamage(piece.error))
+        source.note(new PartitionDeletedError({ shown: shownOf(path) }).message)
+      else yield piece
+    }
+  }
   // A path that cannot be resolved was reported above.
   const chosen = ifReadable(() => source.chosen)
   if (chosen !== undefined) ifReadable(() => source.reportLacks('files'))
   for (const found of chosen ?? [])
     for (const each of found.kind === 'file' ? [] : partitionsAt(found)) source.losses.check(each)
+}
+
+function shownOf(path: string | ResolvedPath): string {
+  return typeof path === 'string' ? path : path.shown
 }
 
 type BatchRange = Pick<FileDumpOptions, 'fromOffset' | 'onBatch'>
@@ -84,12 +98,12 @@ function filesToDump(
           target.name > lastName || (target === begun && (end?.nextOffset ?? 0n) > nextOffset),
       )
       .map((target) => ({
-        shown: target.path,
         name: target.name,
         pieces: () => {
           if (target.name > lastName) lastName = target.name
           return pieces(fs, target, isLog(target) ? { fromOffset, onBatch } : {})
         },
+        again: () => pieces(fs, target),
       }))
   }
 }

@@ -54,6 +54,8 @@ export class FolderPass implements SourcePass {
   #endOffset: bigint | undefined
   #topicId: string | undefined
   #isGone = false
+  /** Damage was delivered since the last batch, so that another pass would deliver it again. */
+  #isAfterDamage = false
   readonly #notes: ReadEvent[] = []
   /** What a pass has said is not said again by the next one. */
   readonly #said = new Set<string>()
@@ -85,8 +87,10 @@ export class FolderPass implements SourcePass {
         continue
       }
       // The events that belong to damage are still to come.
-      if (event?.kind !== 'damage') this.#nextOffset = pass.nextOffset
+      if (event?.kind === 'damage') this.#isAfterDamage = true
+      else this.#nextOffset = pass.nextOffset
       if (event?.kind === 'batch') {
+        this.#isAfterDamage = false
         this.#followed?.add(event)
         return event
       }
@@ -136,7 +140,7 @@ export class FolderPass implements SourcePass {
   /** Only a change of its own segment, or of the next one, can make an intact batch look damaged. */
   #mustRepeat(listed: ListedPartition, event: ReadEvent | undefined): boolean {
     const isFault = event?.kind === 'damage' || (event?.kind === 'tail' && !this.#followed)
-    if (!isFault) return this.#partition.mustRepeat(listed)
+    if (!isFault || this.#isAfterDamage) return this.#partition.mustRepeat(listed)
     const { file = '', position } = event.error
     return this.#partition.mustRepeat(listed, `${file} ${position}`, () => {
       const names = listed.fs.logNames

@@ -38,7 +38,7 @@ export class FollowedBatches {
 
   isLastIn(partition: ListedPartition): boolean {
     const last = this.#seen.at(-1)
-    return last === undefined || isThere(last, partition)
+    return last === undefined || isKept(last, partition)
   }
 
   /**
@@ -46,16 +46,19 @@ export class FollowedBatches {
    * @param isNew the directory was created again, so that it is read from its start if it has none of them
    */
   continuationIn(partition: ListedPartition, isNew: boolean): bigint {
-    const kept = this.#seen.findLast((batch) => isThere(batch, partition))
+    const kept = this.#seen.findLast((batch) => (isNew ? isThere : isKept)(batch, partition))
     if (kept === undefined) return isNew ? 0n : (this.#seen[0]?.baseOffset ?? this.nextOffset)
     return kept === this.#seen.at(-1) ? this.nextOffset : kept.lastOffset + 1n
   }
 }
 
 /** Batches of earlier segments are not looked for: retention and compaction change those, truncation has taken later ones. */
+function isKept(batch: SeenBatch, partition: ListedPartition): boolean {
+  return batch.segment < (partition.fs.logNames.at(-1) ?? '') || isThere(batch, partition)
+}
+
 function isThere({ segment, position, header }: SeenBatch, { fs, dir }: ListedPartition): boolean {
-  const newest = fs.logNames.at(-1) ?? ''
-  if (segment !== newest) return segment < newest
+  if (!fs.logNames.includes(segment)) return false
   const file = ifReadable(() => fs.current.open(join(dir, segment), 'read'))
   if (file === undefined) return false
   try {
