@@ -81,6 +81,7 @@ prints a list of objects, each with "partition".`
       connection === undefined
         ? await this.outcomes(source, {
             inspect: (partition) => inspectOffsets(partition, { timestamp: flags.timestamp }),
+            faultOf: ({ damage, isUnread }) => damage?.message ?? (isUnread ? 'unread' : undefined),
             absences: absencesFor,
             onFound: ({ isUnread }, { label }) => {
               if (isUnread) unread.add(label)

@@ -9,7 +9,11 @@ import { ReadingCommand } from './reading-command.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 import type { ErrorJson, PartitionError } from '../../sources/error-json.ts'
 import { labelled, type RowName, rowNamer } from '../../operations/summary/row-names.ts'
-import { PartitionDeletedError, waitOnListing } from '../../sources/locate/live-partition.ts'
+import {
+  type FaultOf,
+  PartitionDeletedError,
+  waitOnListing,
+} from '../../sources/locate/live-partition.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 
 /** The result of one partition, or why it has none. */
@@ -19,6 +23,8 @@ export type PartitionOutcome<R> = RowName & ({ readonly result: R } | { readonly
 interface Inspection<F> {
   /** It is repeated if a broker changes the partition meanwhile, so it must print nothing. */
   readonly inspect: (partition: PartitionPath) => F | Promise<F>
+  /** What a change may have caused, so that the inspection is repeated after one; by default its damage. */
+  readonly faultOf?: FaultOf<F>
   /** The missing offsets that bear on a result; by default those at the two ends of the log. */
   readonly absences?: (missing: MissingOffsets, found: F) => readonly (Absence | undefined)[]
   /** @param row.count of all partitions */
@@ -58,7 +64,12 @@ export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
   /** Asks each partition in turn. In a list, a failing partition does not stop the others. */
   protected async outcomes<F extends Inspected<R>>(
     source: Source,
-    { inspect, absences = atBothEnds, onFound }: Inspection<F>,
+    {
+      inspect,
+      faultOf = ({ damage }) => damage?.message,
+      absences = atBothEnds,
+      onFound,
+    }: Inspection<F>,
   ): Promise<readonly PartitionOutcome<R>[]> {
     const outcomes: PartitionOutcome<R>[] = []
     source.reportLacks('records')
@@ -80,7 +91,7 @@ export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
             )
             return { found, absent }
           },
-          ({ found }) => found.damage?.message,
+          ({ found }) => faultOf(found),
         )
         const { result, damage } = found
         onFound?.(found, { partition, label: row.partition, count: all.length })
