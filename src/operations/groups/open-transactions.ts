@@ -37,5 +37,5 @@ export function openTransactionText(
       : `${own === null ? "the producer's last transaction" : 'it'} was ${ended}`
   const loss = outcome === 'commit' && losesRecords ? ', but it has lost records' : ''
   const end = outcome === 'commit' && !losesRecords ? 'commit' : 'abort'
-  return `the transaction of producer ${producerId} is left without a marker, so ${stop}; ${fact}${loss}; ${when}, ${end} it with "${append} --${end}"`
+  return `the transaction of producer ${producerId} is left without a marker, so ${stop}; ${fact}${loss}; ${when}, ${end} it with "${append} --${end}"; no backup can be restored after that`
 }

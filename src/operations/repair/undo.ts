@@ -362,7 +362,7 @@ function refuseIfWritten(
     `${place.dir} was written to after ${manifest.time}, so the backup cannot be restored`,
     {
       file: join(place.dir, segment),
-      hint: 'nothing was changed; restore the backups of later repairs first, or see docs/repair.md on how to take single files out of the backup by hand',
+      hint: 'nothing was changed; docs/repair.md shows how to take single files out of the backup by hand. If a later repair wrote it, restore that backup first',
     },
   )
 }
