@@ -33,9 +33,12 @@ interface Line {
   readonly selects?: (record: Row) => boolean
 }
 
-const numbersIn = (text: string, pattern: RegExp): number[] =>
-  Array.from(text.matchAll(pattern), ([, n]) => Number(n))
-const printed = ({ stdout }: CommandRun): number[] => numbersIn(stdout, /"v(\d+)"/g)
+/** A record that has taken the place of a truncated one counts with a half, so that it is in order and is none of `RECORDS`. */
+const placeOf = (value: unknown): number =>
+  Number(String(value).slice(1)) + (String(value).startsWith('w') ? 0.5 : 0)
+const placesIn = (text: string): number[] =>
+  Array.from(text.matchAll(/"([vw]\d+)"/g), ([, value]) => placeOf(value))
+const printed = ({ stdout }: CommandRun): number[] => placesIn(stdout)
 const read = (flags: string, selects?: Line['selects']): Line => ({
   words: `read ROOTS --topic ${TOPIC} --json ${flags}`,
   offsetsOf: printed,
@@ -45,9 +48,9 @@ const read = (flags: string, selects?: Line['selects']): Line => ({
 async function copied(_: CommandRun, out: string): Promise<number[]> {
   const dir = join(out, PARTITION)
   if (!diskFileSystem.exists(dir)) return []
-  const run = await runCommand(await commandNamed('read'), [dir, '--template', '%o\\n'])
+  const run = await runCommand(await commandNamed('read'), [dir, '--json'])
   expect(run.exitStatus, run.output).toBe(0)
-  return numbersIn(run.stdout, /(\d+)/g)
+  return printed(run)
 }
 
 const LINES: readonly Line[] = [
@@ -64,14 +67,14 @@ const LINES: readonly Line[] = [
   { words: `redact ROOTS --topic ${TOPIC} --output OUT` },
   {
     words: `dump ROOTS --topic ${TOPIC} --format ndjson --print-data-log`,
-    // The files of a swap have some batches twice.
-    offsetsOf: (run) => [...new Set(printed(run))].sort((a, b) => a - b),
+    // Whole files are shown: those of a swap have some batches twice, and a truncated one has other batches at the same offsets.
+    offsetsOf: (run) => [...new Set(printed(run).filter(Number.isInteger))].sort((a, b) => a - b),
   },
   {
     words: `stream ROOTS --topic ${TOPIC} --to -`,
     offsetsOf: ({ stdoutBytes }) =>
       [...batchesIn(stdoutBytes)].flatMap((batch) =>
-        batch.isControl ? [] : Array.from(batch.records(), ({ offset }) => Number(offset)),
+        batch.isControl ? [] : Array.from(batch.records(), ({ value }) => placeOf(value)),
       ),
   },
   ...[
@@ -164,6 +167,10 @@ function stepping(
   }
 }
 
+function isRepeated(place: number, at: number, all: readonly number[]): boolean {
+  return Math.floor(place) <= Math.floor(all[at - 1] ?? -1)
+}
+
 /** What is wrong with the records that were delivered. */
 function faultsOf(
   offsets: readonly number[],
@@ -173,8 +180,7 @@ function faultsOf(
 ): string[] {
   const lacking = RECORDS.filter((record) => selects(record) && !offsets.includes(record.offset))
   const faults = []
-  if (offsets.some((offset, at) => offset <= (offsets[at - 1] ?? -1)))
-    faults.push(`not in order: ${offsets.join()}`)
+  if (offsets.some(isRepeated)) faults.push(`not in order: ${offsets.join()}`)
   if (lacking.some(({ offset }) => keeps(offset)))
     faults.push(`records are left out: ${offsets.join()}`)
   // Some of a range of removed records were delivered, so the reader had begun when the others went.
@@ -289,15 +295,15 @@ describe.each(Object.entries(CHANGES))('while a broker %s', (name, changeOf) => 
             notes += text
           },
           take: ({ source, records }) => {
-            for (const { offset } of records())
-              if (source?.topic === TOPIC) offsets.push(Number(offset))
+            for (const { value } of records())
+              if (source?.topic === TOPIC) offsets.push(placeOf(value))
             return true
           },
         })
       }
       pass.close()
       // After a truncation, the records that take the place of others are delivered too.
-      const again = offsets.findIndex((offset, at) => offset <= (offsets[at - 1] ?? -1))
+      const again = offsets.findIndex(isRepeated)
       const once = again >= 0 && notes.includes('was truncated') ? offsets.slice(0, again) : offsets
       return () => faultsOf(once, notes, change)
     })
@@ -309,7 +315,7 @@ describe.each(Object.entries(CHANGES))('while a broker %s', (name, changeOf) => 
       let notes = ''
       const roots = [join(home, 'd1'), join(home, 'd2')]
       for await (const record of readRecords(roots, { onNote: (text) => (notes += text) }))
-        if (record.topic === TOPIC) offsets.push(Number(record.offset))
+        if (record.topic === TOPIC) offsets.push(placeOf(record.value))
       return () => faultsOf(offsets, notes, change)
     })
   })

@@ -77,9 +77,9 @@ function planOnListing(
   startIn: (reader: RecordReader) => bigint,
 ): StreamPlan {
   const { maxBytes, onNote } = selection
-  const planned = (listed: ListedPartition): StreamPlan => ({
-    ...planOnce(listed, selection, startIn),
-    replan: ({ offset: from }, sentBytes) => {
+  const planned = (listed: ListedPartition): StreamPlan => {
+    const first = planOnce(listed, selection, startIn)
+    const replan: StreamPlan['replan'] = ({ offset: from }, sentBytes) => {
       if (!listed.fs.isOutdated) return undefined
       const rest = { ...selection, maxBytes: maxBytes && maxBytes - sentBytes }
       const plan = planOnListing({ ...listed, fs: listed.fs.current }, rest, (reader) =>
@@ -90,9 +90,12 @@ function planOnListing(
           ? deletedNote(listed, { from, to: plan.offset })
           : removedNote(listed, from)
       onNote?.(note.text)
-      return plan.offset < from ? { ...plan, ranges: [], bytes: 0 } : plan
-    },
-  })
+      // After a truncation, a new batch may hold offsets that were sent already.
+      const isBehind = plan.firstOffset < (sentBytes > 0 ? from : first.firstOffset)
+      return isBehind || plan.offset < from ? { ...plan, ranges: [], bytes: 0 } : plan
+    }
+    return { ...first, replan }
+  }
   try {
     return onListing(partition, planned, ({ end }) => end?.error.message)
   } catch (error) {

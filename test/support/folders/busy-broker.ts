@@ -177,7 +177,7 @@ function truncation(copied: readonly NumberedBatch[]): Change['steps'] {
     ),
     inFile(`${stem(6)}.log`, (path) => truncateSync(path, cut.get(`${stem(6)}.log`)?.length)),
     checkpointing('d1', ENDS, 8),
-    ...copied.flatMap((batch) => appending(6, batch)),
+    ...copied.flatMap((batch) => appending(6, { ...batch, isReplacement: true })),
     removeDeleted,
   ]
 }

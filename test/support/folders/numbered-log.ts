@@ -7,13 +7,15 @@ export interface NumberedBatch {
   readonly times: readonly number[]
   readonly transaction?: 'open' | 'COMMIT' | 'ABORT'
   readonly epoch?: number
+  /** It takes the place of truncated records, and its values begin with `w` to differ from theirs. */
+  readonly isReplacement?: boolean
 }
 
 export const FIRST_TIME = 1_700_000_000_000
 
 /** The key of a record is `k` and its offset, and its value `v` and its offset. */
 export function numberedBatch(
-  { at, times, transaction, epoch = 0 }: NumberedBatch,
+  { at, times, transaction, epoch = 0, isReplacement = false }: NumberedBatch,
   baseSequence = 0,
 ): Buffer {
   const producer = { producerId: 7n, producerEpoch: 0 }
@@ -32,7 +34,7 @@ export function numberedBatch(
   for (const [n, time] of times.entries())
     builder.append(BigInt(FIRST_TIME + time), {
       key: Buffer.from(`k${at + n}`),
-      value: Buffer.from(`v${at + n}`),
+      value: Buffer.from(`${isReplacement ? 'w' : 'v'}${at + n}`),
     })
   return builder.build() ?? Buffer.alloc(0)
 }
