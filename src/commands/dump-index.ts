@@ -82,7 +82,10 @@ are ignored.`
         total.damaged++
         setDamaged()
       }
-      if (format === 'kafka') return yield* dump.asKafka(kafkaFormat)
+      if (format === 'kafka') {
+        yield* dump.asKafka(kafkaFormat)
+        return
+      }
       const texts = format === 'text' ? indexText(dump, { width: 80 }) : indexNdjson(dump)
       for (const text of texts) yield { kind: 'text', text }
     }

@@ -1,5 +1,5 @@
 import { dirname, resolve } from 'node:path'
-import { KafkatsError, NotAPartitionError } from '../../base/errors.ts'
+import { type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import { findSegments, type SegmentFiles, segmentsIn } from '../../sources/locate/segment-files.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { countedAfter, type OperationOptions, walkToEnd } from '../../sources/operation.ts'
