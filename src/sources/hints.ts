@@ -3,6 +3,8 @@ import { CorruptBatchError, type KafkatsError } from '../base/errors.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { diskFileSystem, isFolder, parsePartitionFolder } from '../storage/index.ts'
 import { ifReadable } from '../base/machine-failure.ts'
+import { devNull } from 'node:os'
+import { hasWindowsShell } from '../base/platform/user.ts'
 
 /** The flag of a hint that knows of no other replica. */
 export const FROM_ANY_REPLICA = '--from REPLICA'
@@ -57,4 +59,10 @@ export function hintFor(file: string, hint: string): string {
 /** A copy of a partition may have any name. */
 function isDirectory(path: string): boolean {
   return ifReadable(() => isFolder(diskFileSystem, path)) === true
+}
+
+/** The command that writes the marker of a transaction, without its `--commit` or `--abort`. */
+export function markerCommand(dir: string, producerId: bigint, producerEpoch: number): string {
+  const noInput = hasWindowsShell() ? devNull : '/dev/null'
+  return `kafkats append ${shellQuoted(dir)} ${noInput} --transactional --producer-id ${producerId} --producer-epoch ${producerEpoch}`
 }

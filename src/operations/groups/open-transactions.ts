@@ -1,9 +1,7 @@
-import { devNull } from 'node:os'
-import { hasWindowsShell } from '../../base/platform/user.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { TransactionLeftOpen } from '../repair/result.ts'
 import type { CoordinatorView } from '../summary/transaction-coordinator.ts'
+import { markerCommand } from '../../sources/hints.ts'
 
 /** How the coordinator has ended its last transaction, by Kafka's names of its states. */
 const OUTCOMES: Readonly<Record<string, TransactionLeftOpen['outcome']>> = {
@@ -23,8 +21,7 @@ export function openTransactionText(
   when: string,
 ): string | undefined {
   if (own === null && coordinator?.isHanging === false) return undefined
-  const input = hasWindowsShell() ? devNull : '/dev/null'
-  const append = `kafkats append ${shellQuoted(shown)} ${input} --transactional --producer-id ${producerId} --producer-epoch ${producerEpoch}`
+  const append = markerCommand(shown, producerId, producerEpoch)
   const stop = `read_committed consumers cannot pass offset ${firstOffset}`
   if (own === null && coordinator === undefined) {
     return `the transaction of producer ${producerId} is open and may have lost its marker, so ${stop}; if "kafka-transactions.sh find-hanging" lists it in the running cluster, "kafka-transactions.sh abort" ends it, and hides its records`

@@ -1,4 +1,3 @@
-import { devNull } from 'node:os'
 import type {
   LastTransactions,
   OpenTransaction,
@@ -7,7 +6,7 @@ import type {
 import { formatCount, formatTime, renderTable } from '../table.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { hasWindowsShell } from '../../base/platform/user.ts'
+import { markerCommand } from '../../sources/hints.ts'
 
 /** What determines the last stable offset, the open transactions, and the last completed ones. */
 export function transactionsText(
@@ -77,12 +76,11 @@ function remedies(open: readonly OpenTransaction[], dir: string): string[] {
   if (open.some(({ markerOffset }) => markerOffset !== undefined)) {
     return [`${ENDED}\n  kafkats reindex ${path}`]
   }
-  const noInput = hasWindowsShell() ? devNull : '/dev/null'
   const aborts = open
     .filter(({ coordinator }) => coordinator?.isHanging === true)
     .map(
       ({ producerId, producerEpoch }) =>
-        `  kafkats append ${path} ${noInput} --transactional --producer-id ${producerId} --producer-epoch ${producerEpoch} --abort`,
+        `  ${escapeLine(markerCommand(dir, producerId, producerEpoch))} --abort`,
     )
   return aborts.length === 0 ? [] : [[HANGING, ...aborts].join('\n')]
 }
