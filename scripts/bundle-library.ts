@@ -10,7 +10,7 @@ export const MODULES_WITH_PACKAGES = [
   'client/key-stores',
   'formats/decode/avro',
   'formats/decode/protobuf',
-  'formats/decode/protobuf-imports',
+  'internal-topics/schemas/protobuf-imports',
   'sources/objects/inflater',
   'sources/objects/s3-client',
   'sources/objects/s3-listing',

@@ -38,3 +38,8 @@ export function randomUuid(): string {
     if (text !== ZERO_UUID && text !== ONE_UUID && !text.startsWith('-')) return text
   }
 }
+
+/** 16 bytes in the usual form with four hyphens. */
+export function uuidText(bytes: Buffer): string {
+  return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5')
+}

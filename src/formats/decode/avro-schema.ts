@@ -1,8 +1,8 @@
+import { uuidText } from '../../base/bytes/uuid.ts'
 import { decodeVarint } from '../../base/bytes/varint.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import { type ColumnType, JSON_TYPE, unifiedType } from './column-type.ts'
 import { decimalText } from './decimal-text.ts'
-import { uuidText } from './framing.ts'
 import { shortestFloat } from './shortest-float.ts'
 
 const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string'] as const

@@ -1,3 +1,4 @@
+import { uuidText } from '../../base/bytes/uuid.ts'
 import type { RecordHeader } from '../../records/record.ts'
 
 /**
@@ -57,9 +58,4 @@ function idOf(bytes: Buffer): { readonly schema: string; readonly rest: Buffer }
 
 export function isGuid(id: string): boolean {
   return id.length === GUID_LENGTH
-}
-
-/** 16 bytes in the usual form with four hyphens. */
-export function uuidText(bytes: Buffer): string {
-  return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5')
 }

@@ -8,7 +8,10 @@ import {
   type HttpResponse,
 } from '../../client/http-request.ts'
 import { isGuid } from './framing.ts'
-import { type RegisteredSchema, withReferences } from './registered-schemas.ts'
+import {
+  type RegisteredSchema,
+  withReferences,
+} from '../../internal-topics/schemas/registered-schemas.ts'
 import { SchemaRegistryError } from './registry-error.ts'
 import { type RegistryServer, registryServersOf } from './registry-urls.ts'
 import type { SchemaSource } from './schemas.ts'

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import { dirname, join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { SCHEMAS_PARTITION, SCHEMAS_TOPIC } from '../../internal-topics/internal-topics.ts'
@@ -7,24 +6,12 @@ import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { Source } from '../../sources/locate/source.ts'
 import { consume } from '../../sources/read/consume.ts'
 import { type RecordSource, sourcesOf } from '../../sources/read/record-source.ts'
-import { isGuid, uuidText } from './framing.ts'
-import {
-  contextOf,
-  type RegisteredSchema,
-  withoutContext,
-  withReferences,
-} from './registered-schemas.ts'
+import { isGuid } from './framing.ts'
+import type { SchemasRecord } from '../../internal-topics/schemas/records.ts'
+import { withReferences } from '../../internal-topics/schemas/registered-schemas.ts'
+import { chooseById, SchemaState } from '../../internal-topics/schemas/state.ts'
 import type { SchemaSource } from './schemas.ts'
 import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
-
-/** The value of a record whose key has the `keytype` SCHEMA. */
-interface StoredSchema extends RegisteredSchema {
-  readonly subject: string
-  readonly version: number
-  readonly id: number
-  /** The GUID in base64. */
-  readonly md5?: string | undefined
-}
 
 /** The partition with a registry's records, if a directory is one or is a log directory with one. */
 export function findSchemasPartition(dir: string): string | undefined {
@@ -52,7 +39,7 @@ export function schemasInTopic(
   onNote?: (text: string) => void,
 ): SchemaSource {
   const sources = sourcesOf(new Source(fs, [dir]))
-  let read: { readonly bytes: string; readonly schemas: Promise<StoredSchemas> } | undefined
+  let read: { readonly bytes: string; readonly schemas: Promise<SchemaState> } | undefined
   return async (id, subject) => {
     if (id === undefined) throw new InvalidArgumentError('it names no schema')
     // With --follow a registry may have added a schema since.
@@ -60,49 +47,47 @@ export function schemasInTopic(
     if (read?.bytes !== bytes) read = { bytes, schemas: readSchemas(sources, onNote) }
     const schemas = await read.schemas
     const found = isGuid(id)
-      ? [...schemas.values()].findLast((each) => guidOf(each) === id)
-      : byId(schemas, Number(id), subject)
+      ? schemas.withGuid(id).at(-1)
+      : chooseById(schemas.withId(Number(id)), subject)
     if (found === undefined)
       throw new InvalidArgumentError(`${dir} has no schema with the id ${id}`)
     return withReferences(found, (name, version) => {
-      const referred = schemas.get(keyOf(name, version))
+      const referred = schemas.findVersion(name, version)
       if (referred !== undefined) return referred
       throw new InvalidArgumentError(`${dir} has no version ${version} of the subject ${name}`)
     })
   }
 }
 
-/** By {@link keyOf}, the newest last. */
-type StoredSchemas = ReadonlyMap<string, StoredSchema>
-
-function keyOf(subject: string, version: number): string {
-  return `${version} ${contextOf(subject)}${withoutContext(subject)}`
-}
-
 async function readSchemas(
   sources: readonly RecordSource[],
   onNote: ((text: string) => void) | undefined,
-): Promise<StoredSchemas> {
-  const schemas = new Map<string, StoredSchema>()
+): Promise<SchemaState> {
+  const state = new SchemaState()
+  await eachSchemasRecord(
+    sources,
+    (record) => state.apply(record),
+    (text) => onNote?.(text),
+  )
+  return state
+}
+
+/** Reads the records of `_schemas`, also those after damage. */
+export async function eachSchemasRecord(
+  sources: readonly RecordSource[],
+  onRecord: (record: SchemasRecord) => void,
+  onNote: (text: string, isDamage: boolean) => void,
+): Promise<void> {
   for (const source of sources) {
     const pass = await source.open({})
     try {
       await consume(pass, source, {
         skipDamaged: true,
-        onNote: (text) => onNote?.(text),
+        onNote,
         yieldToEventLoop: () => undefined,
         take: (batch) => {
-          for (const { value, offset } of batch.records()) {
-            const stored = storedSchemaIn(value)
-            if (stored === undefined) continue
-            const key = keyOf(stored.subject, stored.version)
-            // A subject that was deleted for good starts at version 1 again, and its old ids stay in use.
-            const earlier = schemas.get(key)
-            if (earlier !== undefined && earlier.id !== stored.id)
-              schemas.set(String(offset), earlier)
-            schemas.delete(key)
-            schemas.set(key, stored)
-          }
+          for (const { key, value } of batch.records())
+            onRecord({ key: key && String(key), value: value && String(value) })
           return true
         },
       })
@@ -110,40 +95,4 @@ async function readSchemas(
       pass.close()
     }
   }
-  return schemas
-}
-
-/** Undefined for the registry's other records, such as its settings, and for tombstones. */
-function storedSchemaIn(value: Buffer | null): StoredSchema | undefined {
-  try {
-    const found = JSON.parse(String(value)) as Partial<StoredSchema> | null
-    const isSchema = typeof found?.schema === 'string' && typeof found.subject === 'string'
-    return isSchema ? (found as StoredSchema) : undefined
-  } catch {
-    return undefined
-  }
-}
-
-/** As a registry looks for an id: under the subject, in the default context first, and then under any subject. */
-function byId(schemas: StoredSchemas, id: number, subject: string): StoredSchema | undefined {
-  const all = [...schemas.values()].filter((each) => each.id === id)
-  const ofSubject = all.filter((each) => withoutContext(each.subject) === subject)
-  const likely = ofSubject.length > 0 ? ofSubject : all
-  const found = likely.findLast((each) => contextOf(each.subject) === '')
-  if (found !== undefined || new Set(likely.map(({ schema }) => schema)).size <= 1)
-    return found ?? likely[0]
-  const contexts = [...new Set(likely.map((each) => contextOf(each.subject)))].join(', ')
-  throw new InvalidArgumentError(`the id ${id} names different schemas in the contexts ${contexts}`)
-}
-
-/** A GUID is the MD5 of a schema and its references. That of a schema with metadata or rules is found only if it is stored. */
-function guidOf({ md5, schema, references }: StoredSchema): string {
-  if (typeof md5 === 'string') return uuidText(Buffer.from(md5, 'base64'))
-  const hash = createHash('md5').update(schema)
-  for (const { name, subject, version } of references ?? []) {
-    const int32 = Buffer.alloc(4)
-    int32.writeInt32BE(version)
-    hash.update(name).update(subject).update(int32)
-  }
-  return uuidText(hash.digest())
 }

@@ -2,15 +2,7 @@ import { existsSync, readdirSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { readTextFile } from '../../base/text/text-file.ts'
-
-/** A schema as text, with those that it refers to. */
-export interface Schema {
-  readonly text: string
-  /** `AVRO`, `PROTOBUF` or `JSON`, if a registry says so. */
-  readonly type?: string | undefined
-  /** By the names that the schema uses for them. */
-  readonly references: readonly { readonly name: string; readonly schema: Schema }[]
-}
+import type { Schema } from '../../internal-topics/schemas/registered-schemas.ts'
 
 /**
  * Finds the schema of an id; `undefined` asks for that of bytes that name none. Throws InvalidArgumentError if there is none, and

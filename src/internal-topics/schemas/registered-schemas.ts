@@ -1,5 +1,13 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
-import type { Schema } from './schemas.ts'
+
+/** A schema as text, with those that it refers to. */
+export interface Schema {
+  readonly text: string
+  /** `AVRO`, `PROTOBUF` or `JSON`, if a registry says so. */
+  readonly type?: string | undefined
+  /** By the names that the schema uses for them. */
+  readonly references: readonly { readonly name: string; readonly schema: Schema }[]
+}
 
 /** A schema as a registry gives it out, and as its topic `_schemas` holds it. */
 export interface RegisteredSchema {
@@ -16,7 +24,7 @@ export interface SchemaReference {
   readonly version: number
 }
 
-const MAX_REFERENCES = 1000
+export const MAX_REFERENCES = 1000
 
 /** The prefix of a subject that names its context; empty for the default context. */
 export function contextOf(subject: string): string {
@@ -26,6 +34,17 @@ export function contextOf(subject: string): string {
 
 export function withoutContext(subject: string): string {
   return subject.replace(/^:\.[^:]*:/, '')
+}
+
+/** A subject as it is stored. One that names no context is in the given one. */
+export function qualified(subject: string, context = ''): string {
+  const name = withoutContext(subject)
+  return (name === subject ? context : contextOf(subject)) + name
+}
+
+/** The name of the context with this prefix, such as `.staging`. */
+export function contextName(context: string): string {
+  return context.slice(1, -1) || '.'
 }
 
 /**
@@ -41,12 +60,12 @@ export function withReferences(
   const resolve = async (each: RegisteredSchema, context: string): Promise<Schema> => {
     const references: { name: string; schema: Schema }[] = []
     for (const { name, subject, version } of each.references ?? []) {
-      const qualified = subject.startsWith(':.') ? subject : context + subject
-      const key = `${version} ${qualified}`
+      const referred = subject.startsWith(':.') ? subject : context + subject
+      const key = `${version} ${referred}`
       let schema = found.get(key)
       if (schema === undefined) {
         if (left-- === 0) throw new InvalidArgumentError('a schema has too many references')
-        schema = await resolve(await versionOf(qualified, version), contextOf(qualified))
+        schema = await resolve(await versionOf(referred, version), contextOf(referred))
         found.set(key, schema)
       }
       references.push({ name, schema })

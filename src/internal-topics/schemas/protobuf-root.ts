@@ -1,0 +1,45 @@
+import type protobuf from 'protobufjs'
+import { builtInImport } from './protobuf-imports.ts'
+import type { Schema } from './registered-schemas.ts'
+
+/** Parses a schema and all that it imports into one root, whose types are resolved. */
+export async function protobufRoot(
+  schema: Schema,
+  library: typeof protobuf,
+): Promise<protobuf.IParserResult> {
+  const root = new library.Root()
+  /** Two files may import the same one. */
+  const isAdded = new Set<string>()
+  const imports = new Set<string>()
+  const parse = ({ text, references }: Schema): protobuf.IParserResult => {
+    for (const { name, schema: each } of references) {
+      if (isAdded.has(name)) continue
+      isAdded.add(name)
+      parse(each)
+    }
+    const parsed = library.parse(text, root, { keepCase: true })
+    for (const path of [...(parsed.imports ?? []), ...(parsed.weakImports ?? [])]) imports.add(path)
+    return parsed
+  }
+  const parsed = parse(schema)
+  // The loop also gets to what the built-in files import.
+  for (const path of imports) {
+    const builtIn = isAdded.has(path) ? undefined : await builtInImport(path, library)
+    if (typeof builtIn === 'string') parse({ text: builtIn, references: [] })
+    else if (builtIn !== undefined) addMissing(root.define('google.protobuf'), builtIn)
+  }
+  root.resolveAll()
+  return parsed
+}
+
+/** Some of the library's files have copies of the types that they import. */
+function addMissing(namespace: protobuf.Namespace, file: protobuf.INamespace): void {
+  const inside = (
+    outer: protobuf.INamespace | undefined,
+    name: string,
+  ): protobuf.INamespace | undefined => outer?.nested?.[name]
+  const types = inside(inside(file, 'google'), 'protobuf')?.nested ?? {}
+  namespace.addJSON(
+    Object.fromEntries(Object.entries(types).filter(([name]) => !namespace.get(name))),
+  )
+}
