@@ -28,8 +28,33 @@ export async function protobufRoot(
     if (typeof builtIn === 'string') parse({ text: builtIn, references: [] })
     else if (builtIn !== undefined) addMissing(root.define('google.protobuf'), builtIn)
   }
+  restoreMaps(root.resolveAll(), library)
   root.resolveAll()
   return parsed
+}
+
+/** A registry stores the map of a descriptor as a repeated message with `map_entry`, which the library would take for a list. */
+function restoreMaps(namespace: protobuf.Namespace, library: typeof protobuf): void {
+  for (const each of namespace.nestedArray)
+    if (each instanceof library.Namespace) restoreMaps(each, library)
+  if (!(namespace instanceof library.Type)) return
+  for (const { name, id, repeated, resolvedType: entry, options } of namespace.fieldsArray) {
+    if (!repeated || !(entry instanceof library.Type) || entry.getOption('map_entry') !== true)
+      continue
+    const { 1: key, 2: value } = entry.fieldsById
+    if (key === undefined || value === undefined || !(key.type in library.types.mapKey)) continue
+    const map = new library.MapField(
+      name,
+      id,
+      key.type,
+      value.resolvedType?.fullName ?? value.type,
+      options,
+    )
+    const order = { ...namespace.fields }
+    namespace.remove(namespace.get(name) ?? map).add(map)
+    // The field keeps its place among the members of a decoded value.
+    namespace.fields = { ...order, ...namespace.fields }
+  }
 }
 
 /** Some of the library's files have copies of the types that they import. */
