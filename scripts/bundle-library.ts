@@ -10,6 +10,7 @@ export const MODULES_WITH_PACKAGES = [
   'client/key-stores',
   'formats/decode/avro',
   'formats/decode/protobuf',
+  'internal-topics/schemas/json-drafts',
   'internal-topics/schemas/protobuf-imports',
   'sources/objects/inflater',
   'sources/objects/s3-client',
