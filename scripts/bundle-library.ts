@@ -12,6 +12,7 @@ export const MODULES_WITH_PACKAGES = [
   'formats/decode/protobuf',
   'internal-topics/schemas/json-drafts',
   'internal-topics/schemas/protobuf-imports',
+  'internal-topics/schemas/types/protobuf/schema',
   'sources/objects/inflater',
   'sources/objects/s3-client',
   'sources/objects/s3-listing',

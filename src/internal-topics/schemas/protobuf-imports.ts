@@ -67,6 +67,19 @@ const GOOGLE_TYPES: Readonly<Record<string, string>> = {
   timeofday: message('TimeOfDay', ...all('int32', 'hours minutes seconds nanos')),
 }
 
+/** The options in which Connect keeps docs, tags and the precision of decimals. */
+const META = [
+  `package confluent; ${importOf('descriptor')}`,
+  message('Meta', 'string doc', 'map<string, string> params', 'repeated string tags'),
+  ...Object.entries({
+    File: 'file',
+    Message: 'message',
+    Field: 'field',
+    Enum: 'enum',
+    EnumValue: 'enum_value',
+  }).map(([kind, name]) => `extend google.protobuf.${kind}Options { Meta ${name}_meta = 1088; }`),
+].join(' ')
+
 const DECIMAL = 'confluent/type/decimal.proto'
 const TEXTS: ReadonlyMap<string, string> = new Map([
   ...Object.entries(GOOGLE_TYPES).map(
@@ -81,8 +94,7 @@ const TEXTS: ReadonlyMap<string, string> = new Map([
     'confluent/type/variant.proto',
     `package confluent.type; ${message('Variant', 'bytes metadata', 'bytes value')}`,
   ],
-  // Its options do not change how a value is read.
-  ['confluent/meta.proto', importOf('descriptor')],
+  ['confluent/meta.proto', META],
 ])
 
 /** The files of `google/protobuf/` that the library has, but does not load by itself. */

@@ -1,0 +1,88 @@
+import { type Comparison, inField, type Problem, problem } from '../comparison.ts'
+import { printJson } from '../json-tree.ts'
+import { type AvroField, type AvroType, shortName, typeName } from './parse.ts'
+
+/** The other types that a reader's type reads. */
+const ALSO_READS: Readonly<Partial<Record<AvroType['kind'], readonly string[]>>> = {
+  long: ['int'],
+  float: ['int', 'long'],
+  double: ['int', 'long', 'float'],
+  string: ['bytes'],
+  bytes: ['string'],
+}
+
+/** Avro's schema resolution. @param field the name of the innermost field, for warnings */
+export function compareAvro(
+  reader: AvroType,
+  writer: AvroType,
+  comparison: Comparison,
+  field = 'the value',
+): Problem[] {
+  const compare = (own: AvroType, other: AvroType): Problem[] =>
+    compareAvro(own, other, comparison, field)
+  return comparison.once(reader, writer, () => {
+    if (writer.kind === 'union') return writer.branches.flatMap((branch) => compare(reader, branch))
+    if (reader.kind === 'union') {
+      const fitting = reader.branches.filter((branch) => matches(branch, writer, comparison))
+      // Decoders take the branch with the writer's full name, even if another would do.
+      const named = fitting.filter((branch) => typeName(branch) === typeName(writer))
+      return (
+        comparison.anyOf(named.length > 0 ? named : fitting, (branch) => compare(branch, writer)) ??
+        problem(`the reader's union has no branch for ${typeName(writer)}`)
+      )
+    }
+    if (!matches(reader, writer, comparison))
+      return problem(`${typeName(writer)} cannot be read as ${typeName(reader)}`)
+    if (logicalTypeOf(reader) !== logicalTypeOf(writer))
+      comparison.warnings.add(`the logical type or scale of ${field} has changed`)
+    if ('item' in reader && 'item' in writer) return compare(reader.item, writer.item)
+    if (reader.kind === 'fixed' && writer.kind === 'fixed' && reader.size !== writer.size)
+      return problem(
+        `the size of ${reader.name} is ${reader.size} for the reader and ${writer.size} for the writer`,
+      )
+    if (reader.kind === 'enum' && writer.kind === 'enum') {
+      comparison.spend(writer.symbols.size)
+      const fallback = reader.json.get('default')
+      const lacking = [...writer.symbols].filter((symbol) => !reader.symbols.has(symbol))
+      if (lacking.length === 0 || (typeof fallback === 'string' && reader.symbols.has(fallback)))
+        return []
+      return problem(
+        `the reader's enum ${reader.name} has no default, and lacks ${lacking.join(', ')}`,
+      )
+    }
+    if (reader.kind !== 'record' || writer.kind !== 'record') return []
+    return [...reader.fields.values()].flatMap((each) =>
+      inField(each.name, compareField(each, writer.fields, comparison)),
+    )
+  })
+}
+
+function compareField(
+  { name, aliases, type, json }: AvroField,
+  fields: ReadonlyMap<string, AvroField>,
+  comparison: Comparison,
+): Problem[] {
+  comparison.spend(1 + aliases.length)
+  const [written, other] = new Set([name, ...aliases].flatMap((each) => fields.get(each) ?? []))
+  if (written === undefined)
+    return json.has('default')
+      ? []
+      : problem('the writer lacks this field, and the reader has no default for it')
+  if (other !== undefined)
+    return problem(`both ${written.name} and ${other.name} of the writer match this field`)
+  return compareAvro(type, written.type, comparison, name)
+}
+
+/** Whether the types fit, whatever they contain. */
+function matches(reader: AvroType, writer: AvroType, comparison: Comparison): boolean {
+  comparison.spend(1 + ('name' in reader ? reader.aliases.length : 0))
+  if (reader.kind !== writer.kind) return ALSO_READS[reader.kind]?.includes(writer.kind) === true
+  if (!('name' in reader && 'name' in writer)) return true
+  return shortName(reader.name) === shortName(writer.name) || reader.aliases.includes(writer.name)
+}
+
+function logicalTypeOf({ json }: AvroType): string {
+  return json.has('logicalType')
+    ? printJson([json.get('logicalType') ?? null, json.get('scale') ?? null])
+    : ''
+}

@@ -1,0 +1,115 @@
+import { type Json, type JsonObject, printJson, sortedJson } from '../json-tree.ts'
+import {
+  type AvroField,
+  type AvroType,
+  isPrimitive,
+  type NamedType,
+  namespaceOf,
+  shortName,
+} from './parse.ts'
+
+/** All other members are properties. */
+const OF_TYPES = [
+  'type',
+  'name',
+  'namespace',
+  'doc',
+  'aliases',
+  'fields',
+  'symbols',
+  'size',
+  'items',
+  'values',
+]
+const OF_FIELDS = ['name', 'type', 'doc', 'default', 'order', 'aliases']
+
+type Member = readonly [name: string, value: Json | undefined]
+
+/**
+ * The text that Java's Avro prints, since a GUID is made from it.
+ * @param referenced these types appear only by their names
+ * @param normalize sorts properties and aliases
+ */
+export function printAvro(
+  root: AvroType,
+  referenced: ReadonlySet<NamedType>,
+  normalize: boolean,
+): string {
+  const printed = new Set<string>()
+  const properties = (json: JsonObject, reserved: readonly string[]): JsonObject => {
+    const own = new Map([...json].filter(([name]) => !reserved.includes(name)))
+    return normalize ? sortedJson(own) : own
+  }
+  const aliases = (names: readonly string[]): Member => [
+    'aliases',
+    names.length === 0 ? undefined : normalize ? names.toSorted() : [...names],
+  ]
+  const field = ({ name, type, json, aliases: names }: AvroField, namespace: string): Json => {
+    const order = textIn(json, 'order')?.toLowerCase()
+    return objectOf([
+      ['name', name],
+      ['type', tree(type, namespace)],
+      ['doc', textIn(json, 'doc')],
+      ['default', json.get('default')],
+      ['order', order === 'ascending' ? undefined : order],
+      aliases(names),
+      ...properties(json, OF_FIELDS),
+    ])
+  }
+  const definition = (type: NamedType, outer: string): Json => {
+    const { json, name } = type
+    const namespace = namespaceOf(name)
+    const own: Member[] =
+      type.kind === 'record'
+        ? [['fields', Array.from(type.fields.values(), (each) => field(each, namespace))]]
+        : (type.kind === 'enum' ? ['symbols', 'default'] : ['size']).map((each) => [
+            each,
+            json.get(each),
+          ])
+    const relative = (alias: string): string =>
+      namespace === '' || alias.includes('.') ? nameWithin(alias, namespace) : `.${alias}`
+    return objectOf([
+      ['type', json.get('type')],
+      ['name', shortName(name)],
+      ['namespace', namespace === outer ? undefined : namespace],
+      ['doc', textIn(json, 'doc')],
+      ...own,
+      ...properties(json, OF_TYPES),
+      aliases(type.aliases.map(relative)),
+    ])
+  }
+  const tree = (type: AvroType, namespace: string): Json => {
+    if (type.kind === 'union') return type.branches.map((each) => tree(each, namespace))
+    if ('name' in type) {
+      // A type without a namespace needs a dot only where a namesake would hide it.
+      const dot = !type.name.includes('.') && printed.has(`${namespace}.${type.name}`) ? '.' : ''
+      if (referenced.has(type) || printed.has(type.name))
+        return dot + nameWithin(type.name, namespace)
+      printed.add(type.name)
+      return definition(type, namespace)
+    }
+    const object = objectOf([
+      ['type', type.kind],
+      [
+        type.kind === 'map' ? 'values' : 'items',
+        'item' in type ? tree(type.item, namespace) : undefined,
+      ],
+      ...properties(type.json, OF_TYPES),
+    ])
+    return object.size === 1 ? type.kind : object
+  }
+  return printJson(tree(root, ''))
+}
+
+function nameWithin(name: string, namespace: string): string {
+  return namespaceOf(name) === namespace && !isPrimitive(shortName(name)) ? shortName(name) : name
+}
+
+function textIn(json: JsonObject, name: string): string | undefined {
+  const value = json.get(name)
+  return typeof value === 'string' ? value : undefined
+}
+
+function objectOf(members: readonly Member[]): JsonObject {
+  return new Map(members.filter((each): each is [string, Json] => each[1] !== undefined))
+}

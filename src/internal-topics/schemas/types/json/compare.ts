@@ -1,0 +1,186 @@
+import { RE2JS, RE2JSException } from 're2js'
+import { isTooLarge } from '../../../../base/text/pattern-size.ts'
+import { cannotJudge, type Comparison, inField, type Problem, problem } from '../comparison.ts'
+import { printJson } from '../json-tree.ts'
+import { type JsonNode, memberOf } from './parse.ts'
+import { EVERYTHING, NEWER, type Rules, type Shape, shapeOf, VALIDATING } from './shape.ts'
+import { compareValues, valueKey } from './values.ts'
+
+const NONE: ReadonlyMap<string, JsonNode> = new Map()
+
+/** Confluent's rules for JSON Schema. A keyword that they do not cover must be equal on both sides. */
+export function compareJson(reader: JsonNode, writer: JsonNode, comparison: Comparison): Problem[] {
+  return new JsonComparer(comparison, [reader, writer]).nodes(reader, writer)
+}
+
+class JsonComparer {
+  readonly #comparison: Comparison
+  readonly #roots: readonly [JsonNode, JsonNode]
+
+  constructor(comparison: Comparison, roots: readonly [JsonNode, JsonNode]) {
+    this.#comparison = comparison
+    this.#roots = roots
+  }
+
+  nodes(reader: JsonNode | undefined, writer: JsonNode | undefined): Problem[] {
+    return this.#shapes(shapeOf(reader), shapeOf(writer))
+  }
+
+  #shapes(reader: Shape, writer: Shape): Problem[] {
+    const comparison = this.#comparison
+    return comparison.once(reader, writer, () => {
+      if (reader === EVERYTHING) return []
+      if (reader.kind === 'rules' && writer.kind === 'rules') return this.#rules(reader, writer)
+      if (reader.kind === 'all') return reader.parts.flatMap((part) => this.#shapes(part, writer))
+      if (writer.kind === 'anyOf' || writer.kind === 'oneOf') {
+        if (reader.kind === 'oneOf' && writer.kind === 'anyOf' && writer.parts.length > 0) {
+          const isBranch = reader.parts.some((part) => this.#shapes(part, writer).length === 0)
+          return isBranch ? [] : problem('anyOf or a list of types cannot be read as oneOf')
+        }
+        return writer.parts.flatMap((part) => this.#shapes(reader, part))
+      }
+      const pairs = [
+        ...(reader.kind === 'rules' ? [] : reader.parts).map((part) => [part, writer] as const),
+        ...(writer.kind === 'rules' ? [] : writer.parts).map((part) => [reader, part] as const),
+      ]
+      comparison.spend(pairs.length)
+      // A refusal explains the branch that has the writer's type.
+      const rank = ([a, b]: readonly [Shape, Shape]): number =>
+        Number(a.kind === 'rules' && b.kind === 'rules' && a.type !== b.type)
+      pairs.sort((a, b) => rank(a) - rank(b))
+      return (
+        comparison.anyOf(pairs, (pair) => this.#shapes(...pair)) ??
+        problem('the writer allows this, and the reader does not')
+      )
+    })
+  }
+
+  #rules(reader: Rules, writer: Rules): Problem[] {
+    const isWidened = reader.type === 'number' && writer.type === 'integer'
+    if (reader.type !== undefined && reader.type !== writer.type && !isWidened) {
+      const written =
+        writer.type === undefined
+          ? 'the writer allows any type, which'
+          : `the type ${printJson(writer.type)}`
+      return problem(`${written} cannot be read as ${printJson(reader.type)}`)
+    }
+    const changed = [...reader.unjudged, ...writer.unjudged].find(
+      (keyword) => !this.#isSameKeyword(keyword, reader.node, writer.node),
+    )
+    if (changed !== undefined) return cannotJudge(`the keyword ${changed}`)
+    return [
+      ...compareValues(reader.keywords, writer.keywords, this.#comparison),
+      ...this.#properties(reader, writer),
+      ...inField(
+        'additionalProperties',
+        this.#rest(reader, writer, 'additionalProperties', 'unevaluatedProperties'),
+      ),
+      ...inField('items', this.#rest(reader, writer, 'items', 'unevaluatedItems')),
+    ]
+  }
+
+  /** The values that `keyword` covers for the writer fall to `unevaluated` for a reader without it. */
+  #rest(reader: Rules, writer: Rules, keyword: string, unevaluated: string): Problem[] {
+    const written = single(writer, keyword)
+    return this.nodes(single(reader, keyword) ?? (written && single(reader, unevaluated)), written)
+  }
+
+  #properties(reader: Rules, writer: Rules): Problem[] {
+    const [own, written] = [inner(reader, 'properties'), inner(writer, 'properties')]
+    const [required, wasRequired] = [requiredOf(reader), requiredOf(writer)]
+    this.#comparison.spend(own.size + written.size + required.size + wasRequired.size)
+    return [...new Set([...own.keys(), ...written.keys(), ...required])].flatMap((name) => {
+      const node = own.get(name)
+      const hasDefault = [node, node?.target].some(
+        (each) => memberOf(each?.json, 'default') !== undefined,
+      )
+      if (required.has(name) && !wasRequired.has(name) && !hasDefault)
+        return inField(name, problem('the reader requires this property and has no default for it'))
+      return inField(name, this.#property(name, reader, writer))
+    })
+  }
+
+  #property(name: string, reader: Rules, writer: Rules): Problem[] {
+    const [own, written] = [reader, writer].map((each) => inner(each, 'properties').get(name))
+    if ((own === undefined) === (written === undefined)) return this.nodes(own, written)
+    const patterned = this.#patterned(name, writer)
+    if (patterned === undefined) return cannotJudge('a property beside patternProperties')
+    // Both sides have the same patterns, and a matching one takes the place of additionalProperties.
+    const byPattern = this.#comparison.anyOf(patterned, (each) => this.nodes(own, each))
+    const [ownRest, writtenRest] = [reader, writer].map((each) =>
+      single(each, 'additionalProperties'),
+    )
+    const problems =
+      byPattern ??
+      this.nodes(own ?? ownRest ?? single(reader, 'unevaluatedProperties'), written ?? writtenRest)
+    if (problems.length === 0 || written !== undefined || shapeOf(writtenRest) !== EVERYTHING)
+      return problems
+    return problem(
+      'the writer\'s object lacks "additionalProperties": false, so its records may have any value here',
+    )
+  }
+
+  /** The schemas whose pattern matches a name; undefined if a pattern cannot be run in linear time. */
+  #patterned(name: string, rules: Rules): JsonNode[] | undefined {
+    const found: JsonNode[] = []
+    for (const [pattern, node] of inner(rules, 'patternProperties')) {
+      if (isTooLarge(pattern)) return undefined
+      try {
+        const compiled = RE2JS.compile(pattern)
+        this.#comparison.spend(pattern.length + compiled.programSize() * (name.length + 1))
+        if (compiled.matcher(name).find()) found.push(node)
+      } catch (error) {
+        if (error instanceof RE2JSException) return undefined
+        throw error
+      }
+    }
+    return found
+  }
+
+  #isSameKeyword(keyword: string, a: JsonNode, b: JsonNode): boolean {
+    const [own, other] = [memberOf(a.json, keyword), memberOf(b.json, keyword)]
+    if (own === undefined || other === undefined) return own === other
+    if (NEWER.includes(keyword) && a.draft !== b.draft) return false
+    if (keyword === '$ref' && a.target !== undefined) return this.#isSame(a.target, b.target)
+    const [ours, theirs] = [a.inner.get(keyword), b.inner.get(keyword)]
+    if (ours !== undefined) {
+      this.#comparison.spend(ours.size)
+      return (
+        ours.size === theirs?.size &&
+        [...ours].every(([name, each]) => this.#isSame(each, theirs.get(name)))
+      )
+    }
+    // A dynamic reference may lead anywhere in the schema.
+    const [reader, writer] = this.#roots
+    if (keyword.endsWith('Ref') && !(this.#isEqual(reader, writer) && this.#isSame(reader, writer)))
+      return false
+    return valueKey(own, this.#comparison) === valueKey(other, this.#comparison)
+  }
+
+  /** Whether two schemas differ only in annotations. */
+  #isSame(a: JsonNode, b: JsonNode | undefined): boolean {
+    if (b === undefined) return false
+    if (!(a.json instanceof Map && b.json instanceof Map)) return this.#isEqual(a, b)
+    const differences = (): Problem[] =>
+      [...VALIDATING].every((keyword) => this.#isSameKeyword(keyword, a, b))
+        ? []
+        : problem('they differ')
+    return this.#comparison.once(a, b, differences).length === 0
+  }
+
+  #isEqual(a: JsonNode, b: JsonNode): boolean {
+    return valueKey(a.json, this.#comparison) === valueKey(b.json, this.#comparison)
+  }
+}
+
+function inner({ node, keywords }: Rules, keyword: string): ReadonlyMap<string, JsonNode> {
+  return (keywords.has(keyword) ? node.inner.get(keyword) : undefined) ?? NONE
+}
+
+function single(rules: Rules, keyword: string): JsonNode | undefined {
+  return inner(rules, keyword).get('')
+}
+
+function requiredOf({ keywords }: Rules): ReadonlySet<string> {
+  return new Set([keywords.get('required')].flat().filter((name) => typeof name === 'string'))
+}

@@ -1,0 +1,37 @@
+import { memoized } from '../../../../base/collections/memoized.ts'
+import { InvalidInputError } from '../../../../base/errors.ts'
+import { type JsonDraft, validatorOf } from '../../json-drafts.ts'
+import { isRecord } from '../../records.ts'
+import type { Schema } from '../../registered-schemas.ts'
+import { printJson, sortedJson } from '../json-tree.ts'
+import type { ParsedSchema } from '../schema-type.ts'
+import { compareJson } from './compare.ts'
+import { type JsonNode, parseJsonSchema } from './parse.ts'
+
+/** The library would compare all pairs of an enum's values, and a repeated one does no harm. */
+const validators = memoized(async (draft: JsonDraft) =>
+  (await validatorOf(draft)).removeKeyword('uniqueItems'),
+)
+
+export function jsonSchema(
+  { text }: Schema,
+  referenced: Schema['references'],
+): ParsedSchema<JsonNode> {
+  const model = parseJsonSchema(text, referenced)
+  return {
+    model,
+    validate: () => validate(JSON.parse(text), model.draft),
+    text: (normalize) => printJson(normalize ? sortedJson(model.json) : model.json),
+    problemsReading: (writer, comparison) => compareJson(model, writer, comparison),
+  }
+}
+
+async function validate(schema: unknown, draft: JsonDraft): Promise<void> {
+  if (typeof schema === 'boolean') return
+  if (!isRecord(schema)) throw new InvalidInputError('it is neither an object nor a boolean')
+  delete schema['$schema']
+  const validator = await validators(draft)
+  if (validator.validateSchema(schema) === true) return
+  const reason = validator.errorsText(validator.errors?.slice(0, 1), { dataVar: '#' })
+  throw new InvalidInputError(`it does not comply with ${draft}: ${reason}`)
+}

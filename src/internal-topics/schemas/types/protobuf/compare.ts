@@ -1,0 +1,169 @@
+import { groupBy } from '../../../../base/collections/group-by.ts'
+import { cannotJudge, type Comparison, inField, type Problem, problem } from '../comparison.ts'
+import {
+  type Definition,
+  type Element,
+  type Field,
+  isEdition,
+  isMapEntry,
+  type Message,
+  type ProtoFile,
+  SCALARS,
+  type Scope,
+} from './model.ts'
+import { optionText } from './print.ts'
+
+/** A file with its messages by their names within the package. */
+export interface LinkedFile {
+  readonly file: ProtoFile
+  readonly messages: ReadonlyMap<string, Definition>
+}
+
+/** Confluent's rules for Protobuf. Groups, extensions and the features of editions must stay as they are. */
+export function compareProtobuf(
+  reader: LinkedFile,
+  writer: LinkedFile,
+  comparison: Comparison,
+): Problem[] {
+  const [own, written] = [reader.file.name, writer.file.name]
+  if (own !== written)
+    return problem(`the package is "${own}" for the reader and "${written}" for the writer`)
+  const ofFiles = compareFiles(reader.file, writer.file, comparison)
+  if (ofFiles.length > 0) return ofFiles
+  return comparison.once(reader, writer, () =>
+    [...writer.messages].flatMap(([name, definition]) => {
+      if (isMapEntry(definition.message)) return []
+      const found = reader.messages.get(name)
+      return inField(
+        name,
+        found
+          ? compareMessages(found, definition, comparison)
+          : problem('the reader lacks this message'),
+      )
+    }),
+  )
+}
+
+function compareFiles(reader: ProtoFile, writer: ProtoFile, comparison: Comparison): Problem[] {
+  if (reader.syntax !== writer.syntax && [reader, writer].some(isEdition))
+    return cannotJudge('the edition')
+  return comparison.once(reader, writer, () => compareScopes(reader, writer))
+}
+
+function compareScopes(reader: Scope, writer: Scope): Problem[] {
+  const extensions = (scope: Scope): string =>
+    scope.extends
+      .flatMap(({ type, fields }) =>
+        fields.map((field) => `${type.definition?.fullName} ${signatureOf(field)}`),
+      )
+      .sort()
+      .join()
+  const features = (scope: Scope): string =>
+    [
+      featuresOf(scope),
+      ...scope.enums
+        .filter(featuresOf)
+        .map((each) => each.name + featuresOf(each))
+        .sort(),
+    ].join()
+  if (extensions(reader) !== extensions(writer)) return cannotJudge('an extension')
+  return features(reader) === features(writer) ? [] : cannotJudge('a feature of the edition')
+}
+
+function compareMessages(own: Definition, written: Definition, comparison: Comparison): Problem[] {
+  const [{ message: reader, file: ownFile }, { message: writer, file: writtenFile }] = [
+    own,
+    written,
+  ]
+  // A built-in message is known only by its name.
+  if (!reader || !writer || !ownFile || !writtenFile)
+    return own.fullName === written.fullName
+      ? []
+      : problem(`${written.fullName.slice(1)} cannot be read as ${own.fullName.slice(1)}`)
+  return comparison.once(reader, writer, () => {
+    comparison.spend(reader.fields.length + writer.fields.length)
+    const [ours, theirs] = [byNumber(reader), byNumber(writer)]
+    const oneofs = new Set(reader.oneofs.map(({ name }) => name))
+    const ofField = (field: Field): Problem[] => {
+      const [a, b] = [ours.get(field.number), theirs.get(field.number)]
+      const isGroup = [a, b].some((each) => each?.declares?.kind === 'group')
+      if (isGroup && (a && signatureOf(a)) !== (b && signatureOf(b))) return cannotJudge('a group')
+      if (b?.oneof !== undefined && oneofs.has(b.oneof.name) && a?.oneof?.name !== b.oneof.name)
+        return problem(`the reader's oneof ${b.oneof.name} lacks this field`)
+      if (a !== undefined && b !== undefined) return compareFields(a, b, comparison)
+      if (featuresOf(field).includes('LEGACY_REQUIRED') || field.label === 'required')
+        return problem(`only the ${a ? 'reader' : 'writer'} has this required field`)
+      return []
+    }
+    return [
+      ...compareFiles(ownFile, writtenFile, comparison),
+      ...compareScopes(reader, writer),
+      ...[...new Map([...theirs, ...ours]).values()].flatMap((field) =>
+        inField(field.name, ofField(field)),
+      ),
+      ...joinedFields(reader, theirs),
+    ]
+  })
+}
+
+/** A oneof keeps only one value, so it cannot take fields that a writer may set together. */
+function joinedFields(reader: Message, written: ReadonlyMap<number, Field>): Problem[] {
+  return [...groupBy(reader.fields, ({ oneof }) => oneof?.name)].flatMap(([name, fields]) => {
+    const existing = fields.flatMap(({ number }) => written.get(number) ?? [])
+    if (name === undefined || new Set(existing.map((field) => field.oneof ?? field)).size <= 1)
+      return []
+    return inField(
+      name,
+      problem(
+        `this oneof joins fields that the writer may set together: ${existing.map((each) => each.name).join(', ')}`,
+      ),
+    )
+  })
+}
+
+function compareFields(reader: Field, writer: Field, comparison: Comparison): Problem[] {
+  const kind = kindOf(reader)
+  const [own, written] = [reader.type.definition, writer.type.definition]
+  if (featuresOf(reader) !== featuresOf(writer)) return cannotJudge('a feature of the edition')
+  if (kind !== kindOf(writer))
+    return problem(`${typeName(writer)} cannot be read as ${typeName(reader)}`)
+  if (own?.kind === 'message' && written !== undefined)
+    return compareMessages(own, written, comparison)
+  if (
+    kind === SCALARS.get('string') ||
+    !reader.label ||
+    !writer.label ||
+    reader.label === writer.label
+  )
+    return []
+  return problem(`the field is ${reader.label} for the reader and ${writer.label} for the writer`)
+}
+
+/** Fields of one kind read each other's values. */
+function kindOf(field: Field): string | undefined {
+  const { name, definition } = field.type
+  return definition?.kind === 'message'
+    ? `:${typeName(field)}`
+    : SCALARS.get(definition ? 'int32' : name)
+}
+
+function typeName({ type: { name, definition } }: Field): string {
+  return isMapEntry(definition?.message) ? 'a map' : (definition?.localName ?? name)
+}
+
+function signatureOf(field: Field): string {
+  const inner = field.declares?.message.fields.map(signatureOf).sort().join()
+  return `${field.number} ${field.label} ${typeName(field)} ${featuresOf(field)} {${inner}}`
+}
+
+function featuresOf({ options }: Element): string {
+  return options
+    .filter(({ name }) => /^features\b/.test(name))
+    .map(optionText)
+    .sort()
+    .join()
+}
+
+function byNumber({ fields }: Message): Map<number, Field> {
+  return new Map(fields.map((field) => [field.number, field]))
+}

@@ -1,0 +1,154 @@
+import { InvalidInputError } from '../../../../base/errors.ts'
+import { checkedName, checkLevel, StepBudget } from '../limits.ts'
+import {
+  type Definition,
+  isMapEntry,
+  type Message,
+  type ProtoFile,
+  SCALARS,
+  type Scope,
+  type TypeUse,
+} from './model.ts'
+
+/** A package, a message or an enum, with the names inside it. */
+interface Namespace {
+  readonly inner: Map<string, Namespace>
+  readonly outer?: Namespace
+  definition?: Definition
+}
+
+/** Resolves the names of types as a compiler does, and checks the messages. Its methods throw InvalidInputError. */
+export class Linker {
+  readonly #root: Namespace = { inner: new Map() }
+  readonly #budget = new StepBudget()
+
+  /** A built-in type gives way to a file's own, because some clients register the well-known imports too. */
+  define(definition: Definition): void {
+    const { fullName, file } = definition
+    const namespace = this.#namespace(fullName)
+    if (namespace.definition?.file === undefined) namespace.definition = definition
+    else if (file !== undefined)
+      throw new InvalidInputError(`${fullName.slice(1)} is defined twice`)
+  }
+
+  /**
+   * Adds a file after those that it imports.
+   * @param visible the files whose types it may use
+   * @returns its messages by their names within the package
+   */
+  link(file: ProtoFile, visible: ReadonlySet<ProtoFile>): Map<string, Definition> {
+    const prefix = file.name === '' ? '' : `.${file.name}`
+    const messages = new Map<string, Definition>()
+    const defineAll = (scope: Scope, outer: string): void => {
+      for (const each of [...scope.enums, ...scope.messages]) {
+        const [localName, message] = [outer + each.name, 'fields' in each ? each : undefined]
+        const definition: Definition = {
+          kind: message ? 'message' : 'enum',
+          fullName: `${prefix}.${localName}`,
+          localName,
+          message,
+          file,
+        }
+        this.define(definition)
+        if ('values' in each && each.values.length === 0)
+          throw new InvalidInputError(`the enum ${localName} has no value`)
+        if (message === undefined) continue
+        this.#check(message, file)
+        messages.set(localName, definition)
+        defineAll(message, `${localName}.`)
+      }
+    }
+    defineAll(file, '')
+    const resolve = (scope: Scope, fullName: string, uses: readonly TypeUse[]): void => {
+      const namespace = this.#namespace(fullName)
+      const extending = scope.extends
+        .flatMap((each) => [each, ...each.fields])
+        .map(({ type }) => type)
+      for (const use of [...uses, ...extending].filter(({ name }) => !SCALARS.has(name))) {
+        const found = this.#find(use.name, namespace)
+        if (found === undefined || (found.file !== undefined && !visible.has(found.file)))
+          throw new InvalidInputError(`the type ${use.name} is neither defined nor imported`)
+        use.definition = found
+      }
+    }
+    resolve(
+      file,
+      prefix,
+      file.services.flatMap(({ methods }) =>
+        methods.flatMap((each) => [each.request, each.response]),
+      ),
+    )
+    for (const { message, fullName } of messages.values())
+      if (message !== undefined)
+        resolve(
+          message,
+          fullName,
+          message.fields.map(({ type }) => type),
+        )
+    return messages
+  }
+
+  #namespace(fullName: string): Namespace {
+    const names = checkedName(fullName).split('.').slice(1)
+    // The package and the messages may each have all levels.
+    checkLevel(names.length / 2)
+    return names.reduce((outer, name) => {
+      const namespace = outer.inner.get(name) ?? { inner: new Map(), outer }
+      outer.inner.set(name, namespace)
+      return namespace
+    }, this.#root)
+  }
+
+  #find(name: string, from: Namespace): Definition | undefined {
+    const parts = name.split('.').filter(Boolean)
+    for (
+      let scope: Namespace | undefined = name.startsWith('.') ? this.#root : from;
+      scope;
+      scope = scope.outer
+    ) {
+      const found = parts.reduce<Namespace | undefined>(
+        (outer, part) => outer?.inner.get(part),
+        scope,
+      )
+      if (found?.definition !== undefined) return found.definition
+    }
+    return undefined
+  }
+
+  #check(message: Message, { syntax }: ProtoFile): void {
+    const { fields, oneofs, reserved, reservedNames } = message
+    const invalid = (text: string): InvalidInputError =>
+      new InvalidInputError(`the message ${message.name} ${text}`)
+    const names = new Set<string>()
+    const numbers = new Set<string>()
+    const forbidden = new Set(reservedNames)
+    this.#budget.spend(fields.length * reserved.length)
+    for (const { name } of [...fields, ...oneofs]) {
+      if (names.has(name)) throw invalid(`has the name ${name} twice`)
+      names.add(name)
+    }
+    for (const { name, number, label } of fields) {
+      if (numbers.has(`#${number}`)) throw invalid(`has the field number ${number} twice`)
+      numbers.add(`#${number}`)
+      if (
+        forbidden.has(name) ||
+        reserved.some(([first, last]) => number >= first && number <= last)
+      )
+        throw invalid(`has reserved the name or the number of its field ${name}`)
+      if (label === 'required' && syntax !== 'proto2')
+        throw invalid(`requires ${name}, which only proto2 allows`)
+    }
+    if (new Set(fields.flatMap(({ oneof }) => oneof ?? [])).size < oneofs.length)
+      throw invalid('has a oneof without a field')
+    if (!isMapEntry(message)) return
+    const key = fields.find(({ number }) => number === 1)?.type.name ?? ''
+    const isPair =
+      fields.length === 2 &&
+      numbers.has('#2') &&
+      message.messages.length + message.enums.length === 0
+    if (!isPair || !SCALARS.has(key) || ['bytes', 'float', 'double'].includes(key))
+      throw invalid(
+        'is the entry of a map, and needs a value and a key that is an integer, a bool or a string',
+      )
+  }
+}

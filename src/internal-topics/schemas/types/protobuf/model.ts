@@ -1,0 +1,113 @@
+/** A `.proto` file as it was written. protobufjs's own model loses labels and the order of nested messages, and cannot be printed. */
+
+export const MAX_FIELD_NUMBER = 2 ** 29 - 1
+export const MAX_ENUM_NUMBER = 2 ** 31 - 1
+
+/** The scalar types, each with the name of the group within which a field may change its type. */
+export const SCALARS: ReadonlyMap<string, string> = new Map(
+  [
+    'int32 int64 uint32 uint64 bool',
+    'sint32 sint64',
+    'string bytes',
+    'fixed32 sfixed32',
+    'fixed64 sfixed64',
+    'float',
+    'double',
+  ].flatMap((group) => group.split(' ').map((type) => [type, group] as const)),
+)
+
+/** A literal as it is printed, a list, or a message. */
+export type OptionValue = string | OptionValue[] | { readonly members: Option[] }
+
+export interface Option {
+  readonly name: string
+  readonly value: OptionValue
+}
+
+export interface Element {
+  readonly name: string
+  readonly options: Option[]
+}
+
+/** Both ends are included. */
+export type Range = readonly [first: number, last: number]
+
+export interface Reservations {
+  readonly reserved: Range[]
+  readonly reservedNames: string[]
+}
+
+/** What the name of a type stands for. */
+export interface Definition {
+  readonly kind: 'message' | 'enum'
+  /** With a leading dot. */
+  readonly fullName: string
+  /** Without the package. */
+  readonly localName: string
+  /** Undefined for an enum, and for a message of a built-in import. */
+  readonly message?: Message | undefined
+  readonly file?: ProtoFile | undefined
+}
+
+export interface TypeUse {
+  readonly name: string
+  /** Linking sets it, unless the type is a scalar. */
+  definition?: Definition
+}
+
+export interface Field extends Element {
+  readonly label: string | undefined
+  readonly type: TypeUse
+  readonly number: number
+  readonly oneof?: Element | undefined
+  /** The message that the field itself declares. It is also among the nested messages, where its position counts. */
+  readonly declares?: { readonly kind: 'map' | 'group'; readonly message: Message } | undefined
+}
+
+export interface Scope extends Element {
+  readonly messages: Message[]
+  readonly enums: Enum[]
+  readonly extends: { readonly type: TypeUse; readonly fields: Field[] }[]
+}
+
+export interface Message extends Scope, Reservations {
+  readonly fields: Field[]
+  readonly oneofs: Element[]
+  readonly extensionRanges: { readonly range: Range; readonly options: Option[] }[]
+}
+
+export interface Enum extends Element, Reservations {
+  readonly values: (Element & { readonly number: number })[]
+}
+
+export interface Method extends Element {
+  readonly request: TypeUse & { readonly isStream: boolean }
+  readonly response: TypeUse & { readonly isStream: boolean }
+}
+
+/** Its name is its package. */
+export interface ProtoFile extends Scope {
+  /** `proto2`, `proto3`, or an edition such as `2023`. */
+  readonly syntax: string
+  readonly imports: { readonly path: string; readonly modifier: string | undefined }[]
+  readonly services: (Element & { readonly methods: Method[] })[]
+}
+
+export function isEdition({ syntax }: Pick<ProtoFile, 'syntax'>): boolean {
+  return !syntax.startsWith('proto')
+}
+
+export function isMapEntry(message: Message | undefined): boolean {
+  return (
+    message?.options.some(({ name, value }) => name === 'map_entry' && value === 'true') === true
+  )
+}
+
+export function jsonName(field: string): string {
+  return field.replace(/_+(.?)/g, (_, letter: string) => letter.toUpperCase())
+}
+
+/** The name that a compiler gives to the entries of a map. */
+export function entryName(field: string): string {
+  return `${jsonName(`_${field}`)}Entry`
+}

@@ -1,0 +1,124 @@
+import type protobuf from 'protobufjs'
+import type { Option, OptionValue } from './model.ts'
+import { integerOf, quoted, unquoted } from './tokens.ts'
+
+/** A message as protobufjs converts it. */
+export type PlainMessage = Record<string, unknown>
+
+const NOT_FINITE = new Map([
+  ['inf', Infinity],
+  ['-inf', -Infinity],
+  ['nan', NaN],
+])
+
+/** The options that a descriptor has in a message such as `FieldOptions`. */
+export function readOptions(type: protobuf.Type, plain: PlainMessage = {}): Option[] {
+  return membersOf(type, plain, '(', ')').flatMap(({ name, value }): Option[] => {
+    if (Array.isArray(value)) return value.map((each) => ({ name, value: each }))
+    if (name !== 'features' || typeof value === 'string') return [{ name, value }]
+    return value.members.map((each) => ({
+      ...each,
+      name: `features.${each.name.replace(/^\[(.*)\]$/, '($1)')}`,
+    }))
+  })
+}
+
+function membersOf(type: protobuf.Type, plain: PlainMessage, open = '[', close = ']'): Option[] {
+  return type.fieldsArray
+    .filter(({ name }) => Object.hasOwn(plain, name))
+    .map((field) => {
+      const name = field.name.startsWith('.') ? open + field.name.slice(1) + close : field.protoName
+      const one = (each: unknown): OptionValue => {
+        const inner = messageOf(field)
+        return inner
+          ? { members: membersOf(inner, each as PlainMessage) }
+          : literalOf(field.type, each)
+      }
+      const value = plain[field.name]
+      if (!('keyType' in field))
+        return { name, value: Array.isArray(value) ? value.map(one) : one(value) }
+      const entries = Object.entries(value as PlainMessage).map(([key, each]) => ({
+        members: [
+          { name: 'key', value: literalOf(String(field.keyType), key) },
+          { name: 'value', value: one(each) },
+        ],
+      }))
+      return { name, value: entries }
+    })
+}
+
+function literalOf(type: string, value: unknown): string {
+  if (type === 'string' || type === 'bytes') return quoted(value as Buffer | string)
+  return [...NOT_FINITE].find(([, number]) => Object.is(number, value))?.[0] ?? String(value)
+}
+
+/**
+ * The reverse of {@link readOptions}. An option that no file defines is left out, since it has no number.
+ * @param scope the full name of the package or message in which the names of extensions are looked up
+ */
+export function writeOptions(
+  type: protobuf.Type,
+  options: readonly Option[],
+  scope: string,
+  into: PlainMessage = newPlain(),
+): PlainMessage {
+  for (const option of options) {
+    const [, first = '', rest = ''] = /^([([].*?[)\]]|\w+)\.?(.*)$/.exec(option.name) ?? []
+    const field = fieldOf(type, first, scope)
+    if (field === undefined) continue
+    const inner = messageOf(field)
+    const one = (value: OptionValue | undefined, before?: unknown): unknown =>
+      inner
+        ? writeOptions(inner, membersIn(value), scope, before as PlainMessage | undefined)
+        : scalarOf(field.type, value)
+    const value = rest === '' ? option.value : { members: [{ name: rest, value: option.value }] }
+    for (const each of Array.isArray(value) ? value : [value]) {
+      if ('keyType' in field) {
+        const [key, item] = ['key', 'value'].map(
+          (part) => membersIn(each).find(({ name }) => name === part)?.value,
+        )
+        const map = (into[field.name] ??= newPlain()) as PlainMessage
+        map[String(scalarOf(String(field.keyType), key))] = one(item)
+      } else if (field.repeated) ((into[field.name] ??= []) as unknown[]).push(one(each))
+      else into[field.name] = one(each, into[field.name])
+    }
+  }
+  return into
+}
+
+function fieldOf(type: protobuf.Type, name: string, scope: string): protobuf.Field | undefined {
+  if (/^\w/.test(name)) return type.fieldsArray.find(({ protoName }) => protoName === name)
+  const extension = name.slice(1, -1)
+  if (extension.startsWith('.')) return type.fields[extension]
+  const found = type.fields[`${scope}.${extension}`]
+  return (
+    found ??
+    (scope === '' ? undefined : fieldOf(type, name, scope.slice(0, scope.lastIndexOf('.'))))
+  )
+}
+
+function scalarOf(
+  type: string,
+  value: OptionValue | undefined,
+): Buffer | boolean | number | string {
+  const literal = typeof value === 'string' ? value : '""'
+  if (type === 'bool') return /^"?(t|1)/i.test(literal)
+  if (literal.startsWith('"'))
+    return type === 'bytes' ? unquoted(literal) : String(unquoted(literal))
+  if (type === 'float' || type === 'double') return NOT_FINITE.get(literal) ?? parseFloat(literal)
+  const integer = integerOf(literal)
+  return integer === undefined ? literal : type.endsWith('64') ? String(integer) : Number(integer)
+}
+
+function membersIn(value: OptionValue | undefined): Option[] {
+  return typeof value === 'object' && 'members' in value ? value.members : []
+}
+
+function messageOf({ resolvedType }: protobuf.Field): protobuf.Type | undefined {
+  return resolvedType !== null && 'fieldsArray' in resolvedType ? resolvedType : undefined
+}
+
+/** The names of its members come from a schema, so it inherits none. */
+function newPlain(): PlainMessage {
+  return Object.create(null) as PlainMessage
+}

@@ -1,0 +1,222 @@
+import {
+  type Element,
+  entryName,
+  type Enum,
+  type Field,
+  isEdition,
+  isMapEntry,
+  MAX_ENUM_NUMBER,
+  MAX_FIELD_NUMBER,
+  type Message,
+  type Method,
+  type Option,
+  type OptionValue,
+  type ProtoFile,
+  type Range,
+  type Reservations,
+  type Scope,
+  type TypeUse,
+} from './model.ts'
+import { quoted } from './tokens.ts'
+
+/**
+ * Prints a file without comments, in the layout of Confluent's registry. Each message keeps its position, because records name their
+ * type by it.
+ *
+ * @param normalize sorts fields, values, imports and options, qualifies types, and writes entries as maps. The file must be linked.
+ */
+export function printProto(file: ProtoFile, normalize = false): string {
+  return new ProtoPrinter(file, normalize).text()
+}
+
+class ProtoPrinter {
+  readonly #file: ProtoFile
+  readonly #normalize: boolean
+  readonly #lines: string[] = []
+  #indent = ''
+  /** An empty line is due before the next one. */
+  #isNewSection = false
+
+  constructor(file: ProtoFile, normalize: boolean) {
+    this.#file = file
+    this.#normalize = normalize
+  }
+
+  text(): string {
+    const file = this.#file
+    this.#line(`${isEdition(file) ? 'edition' : 'syntax'} = "${file.syntax}";`)
+    if (file.name !== '') this.#line(`package ${file.name};`)
+    this.#section(this.#sorted(file.imports, 'path'), ({ path, modifier }) =>
+      this.#line(`import ${modifier ? `${modifier} ` : ''}${quoted(path)};`),
+    )
+    this.#options(file)
+    this.#members(file, [], [])
+    this.#section(file.services, (service) =>
+      this.#block(`service ${service.name}`, () => {
+        this.#options(service)
+        this.#section(service.methods, (method) => this.#method(method))
+      }),
+    )
+    return `${this.#lines.join('\n')}\n`
+  }
+
+  #message(message: Message, head = `message ${message.name}`): void {
+    this.#block(head, () => {
+      this.#reserved(message, MAX_FIELD_NUMBER)
+      this.#options(message)
+      this.#members(message, this.#sorted(message.fields, 'number'), message.oneofs)
+      this.#section(message.extensionRanges, ({ range, options }) =>
+        this.#line(`extensions ${rangeText(range, MAX_FIELD_NUMBER)}${this.#inline(options)};`),
+      )
+    })
+  }
+
+  #members(scope: Scope, fields: readonly Field[], oneofs: readonly Element[]): void {
+    const own = new Set(scope.messages)
+    const shown = fields.map((field) => (this.#normalize ? asMap(field, own) : field))
+    const declared = new Set(
+      [...shown, ...scope.extends.flatMap((each) => each.fields)].map(
+        ({ declares }) => declares?.message,
+      ),
+    )
+    const waiting = scope.messages.toReversed()
+    // A map or a group takes a position too, so the messages before that position come before its field.
+    const messagesBefore = (next?: readonly Field[]): void => {
+      for (let count = next?.filter(({ declares }) => declares).length ?? Infinity; count > 0;) {
+        const message = waiting.pop()
+        if (message === undefined) return
+        if (declared.has(message)) count--
+        else this.#message(message)
+      }
+    }
+    const block = (head: string, members: readonly Field[], options: Option[] = []): void => {
+      messagesBefore(members)
+      this.#block(head, () => {
+        this.#options({ options })
+        this.#section(members, (field) => this.#field(field))
+      })
+    }
+    const byOneof = new Map([undefined, ...oneofs].map((oneof) => [oneof, new Array<Field>()]))
+    for (const field of shown) byOneof.get(field.oneof)?.push(field)
+    this.#section(byOneof.get(undefined) ?? [], (field) => {
+      messagesBefore([field])
+      this.#field(field)
+    })
+    this.#section(this.#sorted(oneofs, 'name'), (oneof) =>
+      block(`oneof ${oneof.name}`, byOneof.get(oneof) ?? [], oneof.options),
+    )
+    this.#section(scope.extends, (each) => block(`extend ${this.#type(each.type)}`, each.fields))
+    this.#isNewSection = true
+    messagesBefore()
+    for (const each of scope.enums) this.#enum(each)
+  }
+
+  #field({ name, label, type, number, options, declares }: Field): void {
+    const [head, tail] = [label ? `${label} ` : '', `= ${number}${this.#inline(options)}`]
+    if (declares === undefined) return this.#line(`${head}${this.#type(type)} ${name} ${tail};`)
+    const { kind, message } = declares
+    if (kind === 'group') return this.#message(message, `${head}group ${message.name} ${tail}`)
+    const types = this.#sorted(message.fields, 'number').map((each) => this.#type(each.type))
+    this.#line(`map<${types.join(', ')}> ${name} ${tail};`)
+  }
+
+  #enum(element: Enum): void {
+    this.#block(`enum ${element.name}`, () => {
+      this.#reserved(element, MAX_ENUM_NUMBER)
+      this.#options(element)
+      // The first value is the default, so it stays first.
+      const values = [
+        ...element.values.slice(0, 1),
+        ...this.#sorted(element.values.slice(1), 'number'),
+      ]
+      this.#section(values, ({ name, number, options }) =>
+        this.#line(`${name} = ${number}${this.#inline(options)};`),
+      )
+    })
+  }
+
+  #method(method: Method): void {
+    const [request, response] = [method.request, method.response].map(
+      (each) => `(${each.isStream ? 'stream ' : ''}${this.#type(each)})`,
+    )
+    const head = `rpc ${method.name} ${request} returns ${response}`
+    if (method.options.length === 0) this.#line(`${head};`)
+    else this.#block(head, () => this.#options(method))
+  }
+
+  #reserved({ reserved, reservedNames }: Reservations, max: number): void {
+    const ranges = this.#sorted(reserved, 0).map((range) => rangeText(range, max))
+    const names = reservedNames.map((name) =>
+      isEdition(this.#file) && /^[a-z_]\w*$/i.test(name) ? name : quoted(name),
+    )
+    if (this.#normalize) names.sort()
+    for (const list of [ranges, names])
+      if (list.length > 0) this.#line(`reserved ${list.join(', ')};`)
+  }
+
+  #options({ options }: Pick<Element, 'options'>): void {
+    this.#section(this.#sorted(options, 'name'), (option) =>
+      this.#line(`option ${optionText(option)};`),
+    )
+  }
+
+  #inline(options: readonly Option[]): string {
+    return options.length === 0
+      ? ''
+      : ` [${this.#sorted(options, 'name').map(optionText).join(', ')}]`
+  }
+
+  #type({ name, definition }: TypeUse): string {
+    return this.#normalize ? (definition?.fullName ?? name) : name
+  }
+
+  #sorted<T>(items: readonly T[], key: keyof T): readonly T[] {
+    return this.#normalize
+      ? items.toSorted((a, b) => Number(a[key] > b[key]) - Number(a[key] < b[key]))
+      : items
+  }
+
+  #section<T>(items: readonly T[], print: (item: T) => void): void {
+    this.#isNewSection = true
+    for (const item of items) print(item)
+  }
+
+  #block(head: string, printBody: () => void): void {
+    this.#line(`${head} {`)
+    const [outer, count] = [this.#indent, this.#lines.length]
+    this.#indent += '  '
+    printBody()
+    this.#indent = outer
+    this.#isNewSection = false
+    this.#lines.push(`${this.#lines.length === count ? this.#lines.pop() : outer}}`)
+  }
+
+  #line(text: string): void {
+    if (this.#isNewSection && !this.#lines.at(-1)?.endsWith('{'))
+      this.#lines.push(this.#indent.slice(2))
+    this.#isNewSection = false
+    this.#lines.push(this.#indent + text)
+  }
+}
+
+/** A field of written-out entries as a map, if a compiler would make the same entries of that. */
+function asMap(field: Field, nested: Set<Message>): Field {
+  const message = field.type.definition?.message
+  const isMap =
+    field.label === 'repeated' && message?.name === entryName(field.name) && isMapEntry(message)
+  return isMap && nested.delete(message) ? { ...field, declares: { kind: 'map', message } } : field
+}
+
+function rangeText([first, last]: Range, max: number): string {
+  return first === last ? `${first}` : `${first} to ${last === max ? 'max' : last}`
+}
+
+export function optionText({ name, value }: Option): string {
+  return `${name} = ${valueText(value)}`
+}
+
+function valueText(value: OptionValue): string {
+  if (typeof value === 'string') return value
+  if (Array.isArray(value)) return `[${value.map(valueText).join(', ')}]`
+  return `{${value.members.map((each) => `${each.name}: ${valueText(each.value)}`).join(', ')}}`
+}
