@@ -3,6 +3,7 @@ import type { ConfigProperties } from '../storage/index.ts'
 import type { Clock } from './scheduling/clock.ts'
 import type { Connection } from './network/connection.ts'
 import type { Endpoint } from './network/listener.ts'
+import type { SchemaRegistryOptions } from './registry/options.ts'
 import type { PartitionObserver } from './replicas/replica-manager.ts'
 import type { SaslOptions } from './security/authentication.ts'
 
@@ -63,6 +64,8 @@ export interface BrokerOptions {
   readonly backup?: boolean | undefined
   /** Created at the start if missing. */
   readonly topics?: Readonly<Record<string, InitialTopic | FirstTopic>> | undefined
+  /** Also serve Confluent's Schema Registry API from the topic `_schemas`, at `schemaRegistryUrl`. */
+  readonly schemaRegistry?: SchemaRegistryOptions | boolean | undefined
   /** The time that client quotas and the coordinators of groups and transactions go by; the machine's unless given. */
   readonly clock?: Clock | undefined
   /** Called with what a background task threw; the task runs again at its next time. Also for a TLS handshake that failed. */

@@ -18,7 +18,8 @@ import type { MarkerHold } from './transactions/completion.ts'
 import type { BrokerOptions } from './broker-options.ts'
 import type { BrokerParts } from './broker-parts.ts'
 import type { BoundListener } from './listen.ts'
-import { startSingleNode } from './start/single-node.ts'
+import type { RegistryStart } from './registry/start.ts'
+import { type ServedSource, startSingleNode } from './start/single-node.ts'
 import { LANES } from './scheduling/lanes.ts'
 import { TestFunctions } from './testing/test-functions.ts'
 import { DEFAULT_TIMEOUT_MS, type TestTarget } from './testing/test-target.ts'
@@ -189,7 +190,25 @@ export class Broker extends TestFunctions {
    * the background, or when a client asks for them.
    */
   static async start(options: BrokerOptions): Promise<Broker> {
-    return new Broker(await startSingleNode(options))
+    return Broker.startOn(undefined, options)
+  }
+
+  /**
+   * {@link start} on another file system, or on several log directories.
+   * @internal
+   */
+  static async startOn(
+    source: ServedSource | undefined,
+    options: BrokerOptions & RegistryStart,
+  ): Promise<Broker> {
+    const broker = new Broker(await startSingleNode(options, source))
+    try {
+      await broker.openSchemaRegistry(options)
+      return broker
+    } catch (error) {
+      await broker.close()
+      throw error
+    }
   }
 
   /** Answers the requests in progress, then flushes and closes everything, as a clean stop does. */
@@ -222,6 +241,7 @@ export class Broker extends TestFunctions {
     const closed = Promise.all([
       ...this.#listeners.map(({ listener }) => listener.close(CLOSE_GRACE_MS)),
       this.#metrics?.close(),
+      this.closeSchemaRegistry(),
       stopped,
     ])
     this.services.topics.close()

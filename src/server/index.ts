@@ -9,7 +9,6 @@ import type { ClusterOptions, ClusterTopic } from './test-cluster/options.ts'
 import { Broker } from './broker.ts'
 import type { BrokerOptions } from './broker-options.ts'
 import { BROKER_OPTION_TYPES, checkedOptions, FOREIGN_OPTIONS } from './start/option-types.ts'
-import { startSingleNode } from './start/single-node.ts'
 import { unappliedOptions, warnOfUnapplied } from './start/unapplied-options.ts'
 
 export {
@@ -35,6 +34,7 @@ export {
 } from './interceptors/intervention.ts'
 export type { Interception } from './interceptors/interceptors.ts'
 export type { Endpoint } from './network/listener.ts'
+export type { CompatibilityLevel, SchemaRegistryOptions } from './registry/options.ts'
 export type { SaslOptions } from './security/authentication.ts'
 export {
   formatScramVerifier,
@@ -90,7 +90,7 @@ export async function startBroker(given: StartOptions = {}): Promise<Broker> {
       },
     }
     // Nobody opens a temporary directory after a power loss, so it needs no fsync.
-    return Broker.of(await startSingleNode(own, { fs: unsyncedFileSystem, dirs: [temporary] }))
+    return await Broker.startOn({ fs: unsyncedFileSystem, dirs: [temporary] }, own)
   } catch (error) {
     remove()
     throw error

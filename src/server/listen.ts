@@ -7,6 +7,7 @@ import {
   UNAUTHENTICATED_BUDGET_BYTES,
   UNAUTHENTICATED_FRAME_BYTES,
 } from './security/authentication.ts'
+import { registryConnections } from './registry/options.ts'
 import type { BrokerOptions } from './broker-options.ts'
 
 export const DEFAULT_HOST = '127.0.0.1'
@@ -46,7 +47,9 @@ export async function listen(
   dispatcher: Pick<RequestDispatcher, 'dispatch'>,
   { count, perAddress, budget } = sharesOf(config, 1),
 ): Promise<Listener> {
-  const maxConnections = Math.min(config.number('max.connections'), descriptorShares().connections)
+  const { connections } = descriptorShares()
+  const reserved = options.schemaRegistry ? registryConnections(connections) : 0
+  const maxConnections = Math.min(config.number('max.connections'), connections - reserved)
   const listener: Listener = await Listener.open({
     host: options.host ?? DEFAULT_HOST,
     port: options.port ?? DEFAULT_PORT,

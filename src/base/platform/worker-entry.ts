@@ -5,6 +5,7 @@ import { IS_BUNDLED } from './packaged-files.ts'
 export const WORKERS = {
   pattern: 'server/groups/consumer/pattern-worker',
   preparation: 'storage/append/preparation-worker',
+  registry: 'server/registry/worker',
   s3: 'sources/objects/s3-worker',
   search: 'sources/read/search-worker',
   sendfile: 'storage/transfer/sendfile-worker',

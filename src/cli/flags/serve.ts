@@ -10,7 +10,13 @@ export const DEFAULT_LISTEN = '127.0.0.1:9092'
 export const FREE_PORT = '127.0.0.1:0'
 
 /** What a broker of a cluster has no use for. */
-export const SINGLE_NODE_FLAGS = ['read-only', 'adopt', 'release-version', 'topic'] as const
+export const SINGLE_NODE_FLAGS = [
+  'read-only',
+  'adopt',
+  'release-version',
+  'topic',
+  'schema-registry-port',
+] as const
 
 const addressFlag = Flags.custom<HostPort>({
   helpValue: 'HOST:PORT',
@@ -112,6 +118,14 @@ export const serveFlags = {
   'ready-file': Flags.string({
     summary: 'Write HOST:PORT to FILE when ready; FILE is removed at the end.',
     helpValue: 'FILE',
+  }),
+  'schema-registry-port': Flags.integer({
+    summary: 'Serve a Schema Registry on this port; 0 takes a free one.',
+    description:
+      'It has the host, the TLS and the users of the broker, and keeps its schemas in the topic _schemas. A command after "--" finds it in SCHEMA_REGISTRY_URL. docs/schema-registry.md explains its use.',
+    helpValue: 'N',
+    min: 0,
+    max: 65_535,
   }),
   metrics: addressFlag({
     summary: 'Serve /metrics for Prometheus, and /health, on this address.',

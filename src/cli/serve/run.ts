@@ -47,6 +47,8 @@ export async function runAnnounced(
   const endpoint = control && (await openControl(served, control))
   try {
     if (endpoint !== undefined) lines.tell(`control endpoint on ${endpoint.url}`)
+    const { schemaRegistryUrl } = served
+    if (schemaRegistryUrl !== undefined) lines.tell(`schema registry on ${schemaRegistryUrl}`)
     lines.stopWaiting()
     // A signal that follows the announcement at once must already stop the broker cleanly.
     const stopped = command === undefined ? stopSignal() : undefined
@@ -60,6 +62,7 @@ export async function runAnnounced(
     const env = {
       KAFKA_BOOTSTRAP_SERVERS: advertised,
       KAFKA_BROKERS: advertised,
+      ...(schemaRegistryUrl && { SCHEMA_REGISTRY_URL: schemaRegistryUrl }),
       ...(endpoint && { KAFKATS_CONTROL_URL: endpoint.url }),
     }
     process.exitCode = await runChild(command, env, (reason) => lines.tell(reason, 'error'))

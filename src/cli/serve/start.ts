@@ -4,7 +4,7 @@ import { BrokerUnreachableError, KafkatsError } from '../../base/errors.ts'
 import type { Broker, BrokerOptions, BrokerSettings } from '../../server/index.ts'
 import type { ServedSource } from '../../server/start/single-node.ts'
 import { reasonOf } from '../errors.ts'
-import { formatHostPort, parseHostPort } from '../../base/text/host-port.ts'
+import { formatHostPort, type HostPort, parseHostPort } from '../../base/text/host-port.ts'
 import type { LogLines } from '../log-lines.ts'
 import { parseConfig, parseFirstTopic } from '../flags/parse.ts'
 import { startError } from '../start-error.ts'
@@ -27,7 +27,7 @@ export async function startServed(
     readonly source: ServedSource | undefined
   },
 ): Promise<Broker> {
-  const { lines, onFatal } = options
+  const { lines, onFatal, source } = options
   const { listen = parseHostPort(options.listen), controllers, nodeId } = settings
   const common = {
     dir: flags.adopt ?? settings.dir,
@@ -67,20 +67,47 @@ export async function startServed(
     }
     const topics = (flags.topic ?? []).map(parseFirstTopic)
     const { Broker } = await import('../../server/index.ts')
-    const { startSingleNode } = await import('../../server/start/single-node.ts')
     const single: BrokerOptions = {
       ...common,
       nodeId,
+      schemaRegistry: schemaRegistryOf(flags),
       releaseVersion: flags['release-version'],
       readOnly: flags['read-only'],
       toEnd: flags['to-end'],
       acceptLoss: flags['accept-loss'],
       topics: Object.fromEntries(topics.map(({ name, ...topic }) => [name, topic])),
     }
-    return Broker.of(await startSingleNode(single, options.source))
+    const snapshot =
+      source && single.schemaRegistry
+        ? await (
+            await import('../../formats/decode/schemas-snapshot.ts')
+          ).schemasSnapshot(source.fs, source.dirs)
+        : undefined
+    return await Broker.startOn(source, {
+      ...single,
+      snapshot,
+      onLog: (line, level) => lines.say(line, level),
+    })
   } catch (error) {
-    throw startError(error, listen)
+    throw listenError(error, listen, flags)
   }
+}
+
+export function schemaRegistryOf({
+  'schema-registry-port': port,
+}: ServeFlags): BrokerOptions['schemaRegistry'] {
+  return port === undefined ? undefined : { port }
+}
+
+/** {@link startError} for whichever port is taken: that of any broker, or the registry's. */
+export function listenError(error: unknown, listen: HostPort, flags: ServeFlags): unknown {
+  const { port } = error as { readonly port?: number }
+  if (port === undefined) return startError(error, listen)
+  return startError(
+    error,
+    { ...listen, port },
+    port === flags['schema-registry-port'] ? '--schema-registry-port' : '--listen',
+  )
 }
 
 /** What the broker has to say while it runs. */

@@ -1,10 +1,9 @@
 import { type BrokerSettings, startCluster } from '../../server/index.ts'
 import { formatHostPort, parseHostPort } from '../../base/text/host-port.ts'
 import { parseConfig, parseFirstTopic } from '../flags/parse.ts'
-import { startError } from '../start-error.ts'
 import { type Announcement, removeAddressFiles, runAnnounced } from './run.ts'
 import type { ServeFlags } from './settings.ts'
-import { observersOf } from './start.ts'
+import { listenError, observersOf, schemaRegistryOf } from './start.ts'
 
 /** Runs `serve --brokers`: a test cluster, until a signal or the end of the command. */
 export async function serveTestCluster(
@@ -28,13 +27,12 @@ export async function serveTestCluster(
     port: listen.port,
     advertised: settings.advertise,
     allowAnonymous: settings.allowAnonymous,
+    schemaRegistry: schemaRegistryOf(flags),
     config: parseConfig(flags.config ?? []),
     topics: Object.fromEntries(topics.map(({ name, ...topic }) => [name, topic])),
     onLog: (line, level) => lines.tell(line, level),
   }).catch((error: unknown) => {
-    // It may be the port of any broker that is taken.
-    const { port = listen.port } = error as { readonly port?: number }
-    throw startError(error, { ...listen, port })
+    throw listenError(error, listen, flags)
   })
   options.onStarted()
   try {

@@ -25,6 +25,13 @@ export interface SchemasRecord {
   readonly value: string | null
 }
 
+/** All that can be read of a topic that does not change. */
+export interface SchemasSnapshot {
+  readonly records: readonly SchemasRecord[]
+  /** Why records are missing. */
+  readonly damage: string | undefined
+}
+
 /** One version of a subject. */
 export interface StoredSchema extends RegisteredSchema {
   readonly subject: string

@@ -23,6 +23,8 @@ export const LANES = {
   sweep: SCHEDULER.lane('sweep'),
   /** The next piece of a response to `/metrics`. */
   metrics: SCHEDULER.lane('metrics'),
+  /** Reads of `_schemas` for the schema registry's thread. */
+  registry: SCHEDULER.lane('registry'),
 
   // TLS and SASL
 

@@ -176,7 +176,8 @@ export class Authentication implements RequestGate {
     }
     const address = addressOf(connection)
     const mayTry = this.#attempts.mayTry(address) && token.length <= MAX_TOKEN_BYTES
-    const step = mayTry ? await this.#step(state, token, connection) : REFUSED
+    const hasLeft = (): boolean => connection.isClosed || connection.leaving.aborted
+    const step = mayTry ? await this.#step(state, token, address, hasLeft) : REFUSED
     switch (step.kind) {
       case 'challenge':
         return { errorCode: ERROR_CODES.NONE, errorMessage: null, authBytes: step.token }
@@ -202,13 +203,24 @@ export class Authentication implements RequestGate {
     }
   }
 
+  /**
+   * Checks a login by HTTP Basic, with the limits and the delay of PLAIN.
+   * @internal
+   */
+  async isPassword(user: string, password: string, address: string): Promise<boolean> {
+    const basic = { exchange: this.#users.basicExchange(), mechanism: 'PLAIN' } as const
+    const { kind } = await this.#step(basic, Buffer.from(`\0${user}\0${password}`), address)
+    if (kind !== 'done') await pause(FAILURE_DELAY_MS)
+    return kind === 'done'
+  }
+
   /** A password is tried only if the limits allow it at that moment, and a failure is counted before the next is tried. */
   async #step(
-    { exchange, mechanism }: Extract<State, { phase: 'exchange' }>,
+    { exchange, mechanism }: { readonly exchange: SaslExchange; readonly mechanism: SaslMechanism },
     token: Buffer,
-    connection: Connection,
+    address: string,
+    hasLeft = (): boolean => false,
   ): Promise<SaslStep> {
-    const address = addressOf(connection)
     const counted = async (): Promise<SaslStep> => {
       const step = await exchange.step(token)
       if (step.kind === 'failed') this.#attempts.failed(address, step.user)
@@ -219,8 +231,7 @@ export class Authentication implements RequestGate {
     const checks = mechanism === 'PLAIN' ? PLAIN_CHECKS : SCRAM_CHECKS
     for (let hasWaited = false; ; hasWaited = true) {
       const outcome = await checks.run(address, async () => {
-        const hasLeft = connection.isClosed || connection.leaving.aborted
-        if (hasLeft || !this.#attempts.mayTry(address)) return undefined
+        if (hasLeft() || !this.#attempts.mayTry(address)) return undefined
         const waitMs = hasWaited ? 0 : this.#attempts.waitMs(address, user)
         return waitMs === 0 ? counted() : waitMs
       })

@@ -120,6 +120,23 @@ export class Users {
       : new ScramExchange(mechanism, (name) => this.#verifierOf(name, mechanism))
   }
 
+  /**
+   * HTTP has no SCRAM, so its Basic scheme is PLAIN that also admits the users of the metadata.
+   * @internal
+   */
+  basicExchange(): SaslExchange {
+    return new PlainExchange((name, password) => {
+      const verifiers = Object.fromEntries(
+        MECHANISMS.map((each) => [each, this.#stored?.of(name, each)]),
+      )
+      return this.#isPassword(
+        name,
+        password,
+        Object.values(verifiers).some(Boolean) ? { name, verifiers } : undefined,
+      )
+    })
+  }
+
   /** One after the other, so that logins meanwhile do not wait for all. */
   async #makeVerifiers(): Promise<void> {
     for (const { name, password } of this.#usersOfScram.values()) {
@@ -139,8 +156,8 @@ export class Users {
   }
 
   /** Derives a key for every name, also if the password is known as it is. */
-  async #isPassword(name: string, password: string): Promise<boolean> {
-    const user = this.#users.get(name)
+  async #isPassword(name: string, password: string, stored?: SaslUser): Promise<boolean> {
+    const user = this.#users.get(name) ?? stored
     const { verifiers = {}, password: known } = user ?? this.#similar(name)
     const mechanism =
       (known === undefined ? MECHANISMS.find((each) => verifiers[each]) : undefined) ??

@@ -14,6 +14,7 @@ export type OptionType =
   /** Kafka's configs by name. Numbers and booleans are turned into strings. */
   | 'configs'
   | 'port'
+  | 'registry'
   | 'topics'
 
 type OptionTypes = Readonly<Record<string, OptionType>>
@@ -39,6 +40,7 @@ export const BROKER_OPTION_TYPES: Readonly<Record<keyof BrokerOptions, OptionTyp
   readOnly: 'boolean',
   releaseVersion: 'string',
   sasl: 'object',
+  schemaRegistry: 'registry',
   tls: 'object',
   toEnd: 'boolean',
   topics: 'topics',
@@ -49,6 +51,8 @@ const TOPIC_OPTION_TYPES: OptionTypes = {
   partitions: 'integer',
   replicationFactor: 'integer',
 }
+
+const REGISTRY_OPTION_TYPES: OptionTypes = { compatibility: 'string', port: 'port' }
 
 /** The fields without which an option of the type `object` would fail much later, and what it looks like. */
 const SHAPES: Readonly<
@@ -77,6 +81,7 @@ const EXPECTED: Readonly<Record<Exclude<OptionType, 'object'>, string>> = {
   function: 'a function',
   integer: 'a whole number',
   port: 'a port from 0 to 65535',
+  registry: 'true or { port, compatibility }',
   string: 'a string',
   topics: 'an object such as { orders: { partitions: 3 } }',
 }
@@ -147,6 +152,18 @@ function checkedValue(value: unknown, type: OptionType, name: string, owner: str
       return mapValues(value, (each, key) =>
         checkedOptions(each, `the topic ${key}`, TOPIC_OPTION_TYPES, FOREIGN_TOPIC_OPTIONS),
       )
+    case 'registry':
+      if (value === true) return value
+      if (
+        isObject(value) &&
+        Object.keys(value).every((key) => Object.hasOwn(REGISTRY_OPTION_TYPES, key))
+      )
+        return checkedOptions(value, name, REGISTRY_OPTION_TYPES)
+      // Programs pass objects that also hold their clients' settings, such as the URL of another registry.
+      process.emitWarning(`${owner} ignores ${name}, because it is not ${EXPECTED[type]}`, {
+        code: 'KAFKATS_UNKNOWN_OPTION',
+      })
+      return undefined
     case 'port': {
       // A port often comes from an environment variable.
       const port = typeof value === 'string' && /^\d+$/.test(value) ? Number(value) : value

@@ -38,6 +38,7 @@ import { FolderChangedError, openPlanned } from './open.ts'
 import { notedEnds, planStart, shortenedLogs } from './plan.ts'
 import { retentionNotes } from './retention.ts'
 import { openRest, runInBackground } from '../scheduling/background.ts'
+import { registryOptionsOf } from '../registry/options.ts'
 import { ProducerIdManager } from '../replicas/producer-id-manager.ts'
 import { loadMountedProducers } from '../replicas/background-scans.ts'
 import { ReplicaManager } from '../replicas/replica-manager.ts'
@@ -96,6 +97,8 @@ async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Pr
   refuseClusterDirectory(fs, options.dir)
   const startedAt = performance.now()
   await ensureFree({ host: options.host ?? DEFAULT_HOST, port: options.port ?? DEFAULT_PORT })
+  const registry = registryOptionsOf(options)
+  if (registry?.port) await ensureFree({ host: options.host ?? DEFAULT_HOST, port: registry.port })
   const { nodeId, releaseVersion, topics = {} } = options
   const level = releaseVersion === undefined ? undefined : levelOfRelease(releaseVersion)
   const disk = new UntouchedFileSystem(fs)

@@ -116,6 +116,7 @@ export class TestCluster extends TestFunctions {
       })
       cluster = new TestCluster(setup, dir, controller)
       await cluster.#startAll()
+      await cluster.openSchemaRegistry(setup)
       cluster.#reportUnapplied()
       return cluster
     } catch (error) {
@@ -333,6 +334,7 @@ export class TestCluster extends TestFunctions {
     // The replicas may be compared afterwards. One that does not catch up in time stays as it is.
     if (isKept) await this.settled({ timeoutMs: CLOSING_MS }).catch(() => undefined)
     this.#isClosed = true
+    await this.closeSchemaRegistry()
     // The test may have closed an isolated broker itself, whose controlled shutdown needs the controller.
     for (const { id } of this.#nodes) this.#network.reconnect(id)
     await Promise.all(this.#nodes.map(({ operations }) => operations))

@@ -13,6 +13,7 @@ import {
   type Intervention,
 } from '../interceptors/intervention.ts'
 import { isLoopback } from '../security/listener-rules.ts'
+import { hasPageHeaders, requestedHost } from '../security/web-pages.ts'
 import { formatHostPort, type HostPort } from '../../base/text/host-port.ts'
 import type { TestCluster } from './cluster.ts'
 import { type ClusterView, SingleBrokerView } from './single-broker.ts'
@@ -69,7 +70,7 @@ export class ControlEndpoint {
   }
 
   async #respond(request: IncomingMessage): Promise<readonly [status: number, body: unknown]> {
-    if (mayBeFromWebPage(request)) {
+    if (hasPageHeaders(request) || !isLoopback(requestedHost(request))) {
       const error = 'requests from web pages, and for hosts other than loopback, are refused'
       return [403, { error }]
     }
@@ -101,7 +102,12 @@ export class ControlEndpoint {
 
   #status(): object {
     const { bootstrapServers, brokers, partitions } = this.#view
-    return { bootstrapServers, brokers, partitions }
+    return {
+      bootstrapServers,
+      schemaRegistryUrl: this.#served.schemaRegistryUrl,
+      brokers,
+      partitions,
+    }
   }
 
   /** A route that returns nothing responds with the state of the whole cluster. */
@@ -201,21 +207,6 @@ export function checkControlAddress({ host }: HostPort): void {
   throw new InvalidArgumentError(`the control endpoint listens on loopback only, not on ${host}`, {
     hint: 'give an address such as 127.0.0.1:8080',
   })
-}
-
-/**
- * Browsers add one of these headers to every request that a page can make to another site. A page whose own
- * name was made to resolve to loopback has that name in `Host`.
- */
-function mayBeFromWebPage({ headers }: IncomingMessage): boolean {
-  const host = (headers.host ?? '').replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1')
-  const isTyped = (headers['sec-fetch-site'] ?? 'none') === 'none'
-  return (
-    headers.origin !== undefined ||
-    headers.referer !== undefined ||
-    !isTyped ||
-    !isLoopback(host.toLowerCase())
-  )
 }
 
 /** @returns undefined if the path is not that of the route */

@@ -1,6 +1,7 @@
 import { InvalidArgumentError, InvalidConfigError } from '../../base/errors.ts'
 import type { BrokerOptions, InitialTopic } from '../broker-options.ts'
 import { DEFAULT_HOST } from '../listen.ts'
+import { registryOptionsOf } from '../registry/options.ts'
 import { checkListener } from '../security/listener-rules.ts'
 import {
   BROKER_OPTION_TYPES,
@@ -27,6 +28,7 @@ export interface ClusterOptions extends Pick<
   | 'onFailure'
   | 'onTaskFailure'
   | 'sasl'
+  | 'schemaRegistry'
   | 'tls'
 > {
   /** How many brokers there are; 3 unless given. Their ids count from 1. */
@@ -68,6 +70,7 @@ const SHARED = [
   'onTaskFailure',
   'port',
   'sasl',
+  'schemaRegistry',
   'tls',
   'topics',
 ] as const
@@ -115,6 +118,7 @@ export function clusterSetupOf(given: ClusterOptions): ClusterSetup {
     isAdvertised: advertised !== undefined,
     hasUsers: sasl !== undefined,
   })
+  registryOptionsOf(options)
   for (const first of [port, advertised?.port ?? 0]) {
     if (Number(first) + brokers - 1 <= MAX_PORT) continue
     throw new InvalidArgumentError(`${brokers} brokers do not fit on the ports from ${first} on`)

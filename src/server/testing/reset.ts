@@ -36,10 +36,10 @@ export function topicsToRecreate({ topics, topicConfigs }: MetadataImage): NewTo
     )
 }
 
-/** See `TestFunctions.reset`. */
-export async function reset(target: TestTarget): Promise<void> {
+/** See `TestFunctions.reset`. @param kept a topic that stays as it is */
+export async function reset(target: TestTarget, kept?: string): Promise<void> {
   ensureWritable(target, 'reset')
-  const { initialTopics } = target
+  const initialTopics = target.initialTopics?.filter(({ name }) => name !== kept)
   if (initialTopics === undefined) {
     throw new InvalidArgumentError(
       'reset would delete topics that the directory had before this start',
@@ -57,7 +57,7 @@ export async function reset(target: TestTarget): Promise<void> {
   await target.removeFaults()
   await waitFor(target, () => runSteps(LANES.background, restoreConfigs(target, initialTopics)))
   await atEachBroker(abortTransactions)
-  await waitFor(target, () => restoreTopics(target, initialTopics))
+  await waitFor(target, () => restoreTopics(target, initialTopics, kept))
   // Records can only be deleted below the high watermark.
   await target.settled()
   await deleteRecords(target, initialTopics)
@@ -97,7 +97,11 @@ function* abortTransactions({ transactions }: BrokerServices): Steps<string | un
  * auto-create a topic in between.
  * @returns a sentence if it has to be tried again
  */
-function restoreTopics(target: TestTarget, initialTopics: readonly NewTopic[]): string | undefined {
+function restoreTopics(
+  target: TestTarget,
+  initialTopics: readonly NewTopic[],
+  kept: string | undefined,
+): string | undefined {
   for (const { metadata } of target.brokers()) {
     if (metadata instanceof ReopeningMetadataStore && metadata.isChanging)
       return 'a client is changing the metadata'
@@ -106,7 +110,7 @@ function restoreTopics(target: TestTarget, initialTopics: readonly NewTopic[]): 
   const wanted = new Map(initialTopics.map((topic) => [topic.name, topic]))
   for (const topic of [...topics.values()]) {
     const isUnchanged = wanted.get(topic.name)?.partitionCount === topic.partitions.length
-    if (isUnchanged || isInternalTopic(topic.name)) wanted.delete(topic.name)
+    if (isUnchanged || topic.name === kept || isInternalTopic(topic.name)) wanted.delete(topic.name)
     else runToCompletion(target.topics.deleteInSteps(topic, 'at once'))
   }
   for (const topic of wanted.values()) {

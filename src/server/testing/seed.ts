@@ -120,6 +120,7 @@ function batchesOf(records: readonly CheckedRecord[], { topic, log }: Partition)
     if (builder.uncompressedSize <= maxMessageBytes) continue
     throw new InvalidArgumentError(
       `a record takes ${builder.uncompressedSize} bytes, but max.message.bytes of ${topic} is ${maxMessageBytes}`,
+      { kafkaError: 'MESSAGE_TOO_LARGE' },
     )
   }
   return builders.flatMap((builder) => builder.build() ?? [])
@@ -131,7 +132,7 @@ async function append(
   timeoutMs: number,
 ): Promise<void> {
   const refused = (kafkaError: ErrorName, detail?: string): BrokerRefusedError =>
-    new BrokerRefusedError(`seeding ${partition.key} has failed: ${detail ?? kafkaError}`, {
+    new BrokerRefusedError(`appending to ${partition.key} has failed: ${detail ?? kafkaError}`, {
       kafkaError,
       hint: 'some of the records may have been written',
     })

@@ -1,6 +1,8 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
-import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { registryOptionsOf } from '../registry/options.ts'
+import type { RegistryStart, RunningRegistry } from '../registry/start.ts'
 import { runInBackground } from '../scheduling/background.ts'
 import { checkedOptions, shown } from '../start/option-types.ts'
 import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
@@ -18,8 +20,31 @@ const COORDINATOR_TOPICS = { group: OFFSETS_TOPIC, transaction: TRANSACTIONS_TOP
  * quotas do not apply to them. One that times out rejects with a BrokerUnreachableError that describes the last state.
  */
 export abstract class TestFunctions {
+  #registry: RunningRegistry | undefined
+
   /** @deprecated Only kafkats itself should use it. */
   protected abstract testTarget(): TestTarget
+
+  /** The URL that clients of the Schema Registry take; undefined without the option `schemaRegistry`. */
+  get schemaRegistryUrl(): string | undefined {
+    return this.#registry?.url
+  }
+
+  /**
+   * Loads and starts the registry if the options ask for one.
+   * @internal
+   */
+  protected async openSchemaRegistry(options: RegistryStart): Promise<void> {
+    const own = registryOptionsOf(options)
+    if (own === undefined) return
+    const { startRegistry } = await import('../registry/start.ts')
+    this.#registry = await startRegistry(this.testTarget(), own, options)
+  }
+
+  /** @internal */
+  protected closeSchemaRegistry(): Promise<void> | undefined {
+    return this.#registry?.close()
+  }
 
   /** Appends records to an existing topic, and resolves when the in-sync replicas have them. */
   async seed(topic: string, records: readonly SeedRecord[]): Promise<void> {
@@ -86,11 +111,12 @@ export abstract class TestFunctions {
    * Prepares for the next test: removes hooks, brings back brokers and preferred leaders, aborts open transactions, and
    * deletes all records and the groups without members. Only the topics of the start are left, with their first partitions
    * and configs. Their offsets continue, so clients can stay connected, unless a test has deleted a topic or added partitions.
-   * ACLs, users, quotas, broker configs and reassignments stay.
+   * ACLs, users, quotas, broker configs and reassignments stay. The Schema Registry loses its subjects, configs and modes, and its ids stay valid.
    * @throws InvalidArgumentError if the directory had topics before the start, whose records would be lost
    */
   async reset(): Promise<void> {
-    await reset(this.testTarget())
+    await reset(this.testTarget(), this.#registry && SCHEMAS_TOPIC)
+    await this.#registry?.reset()
   }
 }
 

@@ -26,6 +26,13 @@ const CIPHERS = `${DEFAULT_CIPHERS}:!kRSA`
  */
 const GROUPS = /^3\.[0-4]\./.test(process.versions.openssl) ? 'X25519:P-256:P-384:P-521' : 'auto'
 
+export const TLS_DEFAULTS: TlsOptions = {
+  handshakeTimeout: HANDSHAKE_MS,
+  ciphers: CIPHERS,
+  ecdhCurve: GROUPS,
+  secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
+}
+
 type OnFailure = (reason: string, address: string | undefined) => void
 
 /**
@@ -65,10 +72,7 @@ export class Handshakes {
     this.#mostBegun = mostBegun
     const server = createServer(
       {
-        handshakeTimeout: HANDSHAKE_MS,
-        ciphers: CIPHERS,
-        ecdhCurve: GROUPS,
-        secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
+        ...TLS_DEFAULTS,
         ...options,
         allowHalfOpen: true,
       },

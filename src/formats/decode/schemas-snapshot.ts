@@ -1,0 +1,28 @@
+import { join } from 'node:path'
+import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
+import type { SchemasRecord, SchemasSnapshot } from '../../internal-topics/schemas/records.ts'
+import { shownOn } from '../../sources/locate/resolve-path.ts'
+import { Source } from '../../sources/locate/source.ts'
+import { sourcesOf } from '../../sources/read/record-source.ts'
+import type { FileSystem } from '../../storage/index.ts'
+import { eachSchemasRecord } from './schemas-topic.ts'
+
+/** Reads `_schemas` as the decoders do, for a registry that serves it read-only. Undefined if none of the log directories has it. */
+export async function schemasSnapshot(
+  fs: FileSystem,
+  dirs: readonly string[],
+): Promise<SchemasSnapshot | undefined> {
+  const dir = dirs.map((each) => join(each, SCHEMAS_PARTITION)).find((each) => fs.exists(each))
+  if (dir === undefined) return undefined
+  const source = new Source(fs, [shownOn(fs, dir)])
+  const records: SchemasRecord[] = []
+  let damage: string | undefined
+  await eachSchemasRecord(
+    sourcesOf(source),
+    (record) => records.push(record),
+    (text, isDamage) => {
+      if (isDamage) damage ??= source.shown(text)
+    },
+  )
+  return { records, damage: damage ?? source.losses.errors[0]?.message }
+}

@@ -1,0 +1,50 @@
+import type { IncomingMessage } from 'node:http'
+import { messageOf } from '../../base/platform/system-errors.ts'
+import { isRecord, type Setting } from '../../internal-topics/schemas/records.ts'
+import { RegistryError } from './errors.ts'
+
+const MAX_BODY_BYTES = 1024 * 1024
+/** A web page can send none of these to another site, so a login that a browser remembers is of no use to it. */
+const MEDIA_TYPE = /^application\/(json|octet-stream|vnd\.schemaregistry(\.v1)?\+json) *(;|$)/i
+
+/** The most bytes that the body of a request can have. Refuses one that its headers rule out. */
+export function announcedBytes({ headers }: IncomingMessage): number {
+  if (
+    !MEDIA_TYPE.test(
+      headers['content-type'] ?? (headers.origin === undefined ? 'application/json' : ''),
+    )
+  )
+    throw new RegistryError(
+      'mediaType',
+      'the body needs the header "Content-Type: application/json"',
+    )
+  const bytes = Number(headers['content-length'] ?? MAX_BODY_BYTES)
+  if (bytes > MAX_BODY_BYTES) throw tooLarge()
+  return bytes
+}
+
+/** Reads a JSON object of at most `size` bytes, and leaves out its null members. */
+export async function readBody(request: IncomingMessage, size: number): Promise<Setting> {
+  const bytes = Buffer.allocUnsafe(size)
+  let length = 0
+  let json: unknown
+  try {
+    for await (const chunk of request.iterator({
+      destroyOnReturn: false,
+    }) as AsyncIterable<Buffer>) {
+      if (length + chunk.length > size) throw tooLarge()
+      length += chunk.copy(bytes, length)
+    }
+    json = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes.subarray(0, length)))
+  } catch (error) {
+    throw error instanceof RegistryError
+      ? error
+      : new RegistryError('badRequest', `the body is not JSON: ${messageOf(error)}`)
+  }
+  if (!isRecord(json)) throw new RegistryError('badRequest', 'the body is not a JSON object')
+  return Object.fromEntries(Object.entries(json).filter(([, value]) => value !== null))
+}
+
+function tooLarge(): RegistryError {
+  return new RegistryError('tooLarge', 'the body has more than 1 MiB')
+}

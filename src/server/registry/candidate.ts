@@ -1,0 +1,164 @@
+import { createHash } from 'node:crypto'
+import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
+import { nextTurn } from '../../base/platform/timers.ts'
+import {
+  isReference,
+  type Setting,
+  type StoredSchema,
+} from '../../internal-topics/schemas/records.ts'
+import {
+  contextOf,
+  MAX_REFERENCES,
+  qualified,
+  type RegisteredSchema,
+  type SchemaReference,
+  withReferences,
+} from '../../internal-topics/schemas/registered-schemas.ts'
+import { SchemaLimitError } from '../../internal-topics/schemas/types/limits.ts'
+import { parseSchema } from '../../internal-topics/schemas/types/parsed-schema.ts'
+import type { ParsedSchema } from '../../internal-topics/schemas/types/schema-type.ts'
+import { RegistryError } from './errors.ts'
+import { LATEST } from './lookups.ts'
+import { refuseUnsupported, settingOf } from './settings.ts'
+import type { Store } from './store.ts'
+
+/** The schema of a request. */
+export interface Candidate extends RegisteredSchema {
+  readonly subject: string
+  readonly schemaType: string
+  readonly references: readonly SchemaReference[]
+  /** The canonical text. */
+  readonly schema: string
+  readonly isNormalized: boolean
+  readonly parsed: ParsedSchema
+}
+
+/** Throws InvalidInputError for a schema that cannot be parsed. */
+export async function candidateOf(
+  store: Store,
+  subject: string,
+  body: Setting,
+  normalize: boolean,
+): Promise<Candidate> {
+  const { schema, schemaType: type = '', references: given = [] } = body
+  refuseUnsupported(body, ['metadata', 'ruleSet', 'schemaTagsToAdd', 'schemaTagsToRemove'])
+  if (typeof schema !== 'string' || schema.trim() === '' || typeof type !== 'string')
+    throw new RegistryError(
+      'invalidSchema',
+      'the body needs "schema" as a string, and "schemaType" too unless that is AVRO',
+    )
+  if (!Array.isArray(given) || !given.every(isReference))
+    throw new RegistryError(
+      'invalidSchema',
+      'each of the references needs a name, a subject and a version',
+    )
+  if (given.length > MAX_REFERENCES) throw tooManyReferences()
+  const isNormalized = normalize || settingOf(store, 'CONFIG', subject)['normalize'] === true
+  const references = given.map(({ name, subject: other, version }) => {
+    const latest =
+      version === LATEST
+        ? store.state.versionsOf(qualified(other, contextOf(subject))).at(-1)
+        : undefined
+    return { name, subject: other, version: latest?.version ?? version }
+  })
+  // A byte order mark comes along when a file is sent as it was saved.
+  const registered = { subject, schemaType: type || 'AVRO', references, schema: schema.trim() }
+  const parsed = await parseRegistered(store, registered)
+  return { ...registered, schema: parsed.text(isNormalized), isNormalized, parsed }
+}
+
+/** Throws InvalidInputError for what a new version may not have. An imported one may be old, and may refer to deleted versions. */
+export async function validateCandidate(
+  { state }: Store,
+  { subject, references, parsed }: Candidate,
+  isImported = false,
+): Promise<void> {
+  for (const each of references) {
+    const found = state.findVersion(qualified(each.subject, contextOf(subject)), each.version)
+    if (found !== undefined && state.isPresent(found) && (isImported || !found.deleted)) continue
+    throw new InvalidInputError(
+      `it refers to version ${each.version} of ${each.subject}, which is deleted`,
+    )
+  }
+  if (!isImported) await parsed.validate?.()
+}
+
+export async function parseRegistered(
+  { state }: Store,
+  registered: RegisteredSchema,
+): Promise<ParsedSchema> {
+  // A request may parse many versions, and other requests get a turn between them.
+  await nextTurn()
+  const schema = await withReferences(registered, (subject, version) => {
+    const found = state.findVersion(subject, version)
+    if (found !== undefined) return found
+    throw new InvalidInputError(
+      `it refers to version ${version} of ${subject}, which does not exist`,
+    )
+  }).catch((error: unknown) => {
+    throw error instanceof InvalidArgumentError ? tooManyReferences() : error
+  })
+  return parseSchema({ ...schema, type: typeOf(registered) })
+}
+
+export function typeOf({ schemaType }: RegisteredSchema): string {
+  return schemaType ?? 'AVRO'
+}
+
+/** The newest of the versions that is the same schema. Another registry may have printed it differently. */
+export async function findSame(
+  store: Store,
+  candidate: Candidate,
+  versions: readonly StoredSchema[],
+): Promise<StoredSchema | undefined> {
+  const references = referencesKey(candidate, candidate.isNormalized)
+  const hasSameReferences = (each: StoredSchema): boolean =>
+    referencesKey(each, candidate.isNormalized) === references
+  const ofType = versions.filter((each) => typeOf(each) === candidate.schemaType).reverse()
+  const equal = ofType.find((each) => each.schema === candidate.schema && hasSameReferences(each))
+  if (equal !== undefined) return equal
+  const digest = digestOf(candidate.schema)
+  for (const each of ofType) {
+    // Java's generated classes have their Avro schema with the referenced types written out.
+    const form = hasSameReferences(each) ? 'text' : 'resolved'
+    if (form === 'resolved' && candidate.references.length > 0) continue
+    if ((await storedDigest(store, each, form, candidate.isNormalized)) === digest) return each
+  }
+  return undefined
+}
+
+/** Without these, each registration would parse all versions of its subject. */
+const digests = new WeakMap<StoredSchema, Map<string, string>>()
+
+async function storedDigest(
+  store: Store,
+  stored: StoredSchema,
+  form: 'resolved' | 'text',
+  normalize: boolean,
+): Promise<string | undefined> {
+  const [known, key] = [digests.get(stored) ?? new Map<string, string>(), `${form} ${normalize}`]
+  try {
+    if (!known.has(key))
+      known.set(key, digestOf((await parseRegistered(store, stored))[form]?.(normalize) ?? ''))
+    digests.set(stored, known)
+  } catch (error) {
+    // A text that cannot be parsed is not the same as one that can.
+    if (!(error instanceof InvalidInputError)) throw error
+  }
+  return known.get(key)
+}
+
+function digestOf(text: string): string {
+  return createHash('sha256').update(text).digest('base64')
+}
+
+function referencesKey({ references, subject = '' }: RegisteredSchema, isSorted: boolean): string {
+  const keys = (references ?? []).map((each) =>
+    JSON.stringify([each.name, qualified(each.subject, contextOf(subject)), each.version]),
+  )
+  return (isSorted ? keys.sort() : keys).join()
+}
+
+function tooManyReferences(): SchemaLimitError {
+  return new SchemaLimitError(`the schema has more than ${MAX_REFERENCES} references`)
+}

@@ -1,0 +1,63 @@
+import { InvalidInputError } from '../../base/errors.ts'
+import type { StoredSchema } from '../../internal-topics/schemas/records.ts'
+import { Comparison } from '../../internal-topics/schemas/types/comparison.ts'
+import type { ParsedSchema } from '../../internal-topics/schemas/types/schema-type.ts'
+import { type Candidate, parseRegistered, typeOf } from './candidate.ts'
+import { shortened } from './errors.ts'
+import { settingOf } from './settings.ts'
+import type { Store } from './store.ts'
+
+export interface Verdict {
+  readonly level: string
+  /** Why the schema is incompatible; empty if it is compatible. */
+  readonly messages: readonly string[]
+  readonly warnings: ReadonlySet<string>
+}
+
+/** Compares a schema at its subject's level with the last of these versions, or with all of them, up to the first that it fails. */
+export async function judge(
+  store: Store,
+  candidate: Candidate,
+  versions: readonly StoredSchema[],
+): Promise<Verdict> {
+  const level = String(settingOf(store, 'CONFIG', candidate.subject)['compatibilityLevel'])
+  const compared = level === 'NONE' ? [] : versions.slice(level.endsWith('_TRANSITIVE') ? 0 : -1)
+  const warnings = new Set<string>()
+  const reading = (reader: ParsedSchema, writer: ParsedSchema, what: string): string[] => {
+    const comparison = new Comparison()
+    const problems = reader.problemsReading(writer.model, comparison)
+    for (const each of comparison.warnings) warnings.add(each)
+    return problems.map(({ path, text }) => `${what}${path && ` at ${path.slice(1)}`}: ${text}`)
+  }
+  const against = async (stored: StoredSchema): Promise<string[]> => {
+    const name = `version ${stored.version}`
+    if (typeOf(stored) !== candidate.schemaType)
+      return [`${name} is ${typeOf(stored)}, and the new schema is ${candidate.schemaType}`]
+    let old: ParsedSchema
+    try {
+      old = await parseRegistered(store, stored)
+    } catch (error) {
+      if (!(error instanceof InvalidInputError)) throw error
+      return [`kafkats cannot judge ${name}: ${error.message}`]
+    }
+    return [
+      ...(level.startsWith('FORWARD')
+        ? []
+        : reading(candidate.parsed, old, `the new schema cannot read ${name}`)),
+      ...(level.startsWith('BACKWARD')
+        ? []
+        : reading(old, candidate.parsed, `${name} cannot read the new schema`)),
+    ]
+  }
+  for (const stored of compared.reverse()) {
+    const messages = await against(stored)
+    if (messages.length > 0) return { level, messages: messages.map(shortened), warnings }
+  }
+  // Damage may hide a version or a stricter level.
+  return {
+    level,
+    warnings,
+    messages:
+      store.damage === undefined ? [] : [`kafkats cannot judge it, because ${store.damage}`],
+  }
+}

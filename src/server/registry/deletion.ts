@@ -1,0 +1,105 @@
+import type { SchemasChange, StoredSchema } from '../../internal-topics/schemas/records.ts'
+import { contextOf } from '../../internal-topics/schemas/registered-schemas.ts'
+import { RegistryError } from './errors.ts'
+import { LATEST, referrersOf, versionOf, versionsOf } from './lookups.ts'
+import { writableMode } from './settings.ts'
+import type { Decision, Store } from './store.ts'
+
+const SETTINGS = ['CONFIG', 'MODE'] as const
+const SOFTLY_FIRST = 'must first be deleted without permanent=true'
+const ALREADY = 'is deleted already; permanent=true removes it for good'
+
+export function deleteVersion(
+  store: Store,
+  subject: string,
+  version: number,
+  isPermanent: boolean,
+): Decision {
+  const found = versionOf(store, subject, version, isPermanent || version !== LATEST)
+  const name = `version ${found.version} of ${subject}`
+  if (!isPermanent && found.deleted)
+    throw new RegistryError('versionIsDeleted', `${name} ${ALREADY}`)
+  ensureDeletable(store, subject, [found], isPermanent)
+  if (isPermanent && !found.deleted)
+    throw new RegistryError('versionIsLive', `${name} ${SOFTLY_FIRST}`)
+  return {
+    result: found.version,
+    changes: isPermanent
+      ? removal(store, subject, [found])
+      : [{ type: 'SCHEMA', schema: { ...found, deleted: true } }],
+  }
+}
+
+export function deleteSubject(store: Store, subject: string, isPermanent: boolean): Decision {
+  const versions = versionsOf(store, subject, true).filter(({ deleted }) => isPermanent || !deleted)
+  if (versions.length === 0)
+    throw new RegistryError('subjectIsDeleted', `the subject ${subject} ${ALREADY}`)
+  ensureDeletable(store, subject, versions, isPermanent)
+  if (isPermanent && versions.some(({ deleted }) => !deleted))
+    throw new RegistryError('subjectIsLive', `the subject ${subject} ${SOFTLY_FIRST}`)
+  return {
+    result: versions.map(({ version }) => version),
+    changes: isPermanent ? removal(store, subject, versions) : softDeletion(versions),
+  }
+}
+
+/** Deletes all subjects softly, so that the ids which clients have cached stay valid, and removes all configs and modes. */
+export function deleteAll({ state }: Store): Decision<void> {
+  const settings = SETTINGS.flatMap((type) =>
+    Array.from(state.settings[type].keys(), (subject) => ({ type, subject, setting: undefined })),
+  )
+  return {
+    result: undefined,
+    changes: [
+      ...state.subjects.flatMap((each) => softDeletion(state.versionsOf(each))),
+      ...settings,
+    ],
+  }
+}
+
+export function tombstoneOf({ subject, version }: StoredSchema): SchemasChange {
+  return { type: 'TOMBSTONE', subject, version }
+}
+
+function ensureDeletable(
+  store: Store,
+  subject: string,
+  versions: readonly StoredSchema[],
+  isPermanent: boolean,
+): void {
+  writableMode(store, subject)
+  const leaving = new Set(versions)
+  for (const each of versions) {
+    const user = referrersOf(store, each, isPermanent).find((other) => !leaving.has(other))
+    if (user === undefined) continue
+    throw new RegistryError(
+      'referenced',
+      `version ${user.version} of ${user.subject} refers to version ${each.version} of ${subject}`,
+    )
+  }
+}
+
+function softDeletion(versions: readonly StoredSchema[]): SchemasChange[] {
+  return versions
+    .slice(-1)
+    .map(({ subject, version }) => ({ type: 'DELETE_SUBJECT', subject, version }))
+}
+
+/** A subject's config and mode go with its last version. */
+function removal(
+  { state }: Store,
+  subject: string,
+  versions: readonly StoredSchema[],
+): SchemasChange[] {
+  const isLast = versions.length === state.versionsOf(subject, true).length
+  const settings = SETTINGS.filter((type) => isLast && state.settings[type].has(subject))
+  // Compaction would remove every trace of the highest id, and the next start would give it to another schema.
+  const hasHighest = versions.some(({ id }) => id === state.highestIds.get(contextOf(subject)))
+  return [
+    ...(hasHighest
+      ? [{ type: 'NOOP', highestIds: Object.fromEntries(state.highestIds) } as const]
+      : []),
+    ...versions.map(tombstoneOf),
+    ...settings.map((type) => ({ type, subject, setting: undefined })),
+  ]
+}

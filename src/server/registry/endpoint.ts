@@ -1,0 +1,130 @@
+import { once } from 'node:events'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import type { AddressInfo, Socket } from 'node:net'
+import { InvalidInputError } from '../../base/errors.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
+import { SchemaLimitError } from '../../internal-topics/schemas/types/limits.ts'
+import type { Access } from './access.ts'
+import { announcedBytes, readBody } from './body.ts'
+import { RegistryError } from './errors.ts'
+import { RegistryRequest } from './request.ts'
+import { routeOf } from './routes.ts'
+import type { Store } from './store.ts'
+
+const MEDIA_TYPE = 'application/vnd.schemaregistry.v1+json'
+const IDLE_MS = 120_000
+const TIMEOUTS = {
+  headersTimeout: 10_000,
+  requestTimeout: 30_000,
+  keepAliveTimeout: IDLE_MS,
+  connectionsCheckingInterval: 1000,
+}
+/** While the requests and responses under way hold this much, further large ones are refused. */
+const MAX_HELD_BYTES = 64 * 1024 * 1024
+const LARGE_BYTES = 16 * 1024
+/** Those of clients that have left count too, until their work is done. */
+const MAX_REQUESTS = 4096
+/** How many requests a connection may send without waiting for their responses. */
+const MAX_PIPELINED = 16
+
+/** The registry's HTTP server. It ends with its thread. */
+export class RegistryEndpoint {
+  readonly #store: Store
+  readonly #access: Access
+  readonly #pipelines = new WeakMap<Socket, { count: number; last: Promise<void> }>()
+  #requests = 0
+  #heldBytes = 0
+
+  constructor(store: Store, access: Access) {
+    this.#store = store
+    this.#access = access
+  }
+
+  /** Resolves to the bound port, or rejects with the system's error. */
+  async listen(): Promise<number> {
+    const { host, port, tls, maxConnections } = this.#store.setup
+    const server = tls
+      ? (await import('node:https')).createServer({ ...TIMEOUTS, ...tls })
+      : createServer(TIMEOUTS)
+    server.maxConnections = maxConnections
+    server.timeout = IDLE_MS
+    server.on('request', (request: IncomingMessage, response: ServerResponse) =>
+      this.#enqueue(request, response),
+    )
+    await once(server.listen({ host, port }), 'listening')
+    server.on('error', (error: Error) => this.#store.warn(error.message))
+    return (server.address() as AddressInfo).port
+  }
+
+  /** The requests of a connection are served one after the other. */
+  #enqueue(request: IncomingMessage, response: ServerResponse): void {
+    const { socket } = request
+    const pipeline = this.#pipelines.get(socket) ?? { count: 0, last: Promise.resolve() }
+    if (pipeline.count >= MAX_PIPELINED || this.#requests >= MAX_REQUESTS)
+      return void socket.destroy()
+    this.#pipelines.set(socket, pipeline)
+    pipeline.count++
+    this.#requests++
+    pipeline.last = pipeline.last.then(async () => {
+      if (!socket.destroyed) await this.#serve(request, response)
+      pipeline.count--
+      this.#requests--
+    })
+  }
+
+  async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const closed = new Promise((resolve) => response.once('close', resolve))
+    let held = 0
+    const hold = (bytes: number): number => {
+      if (bytes > LARGE_BYTES && held === 0 && this.#heldBytes > MAX_HELD_BYTES)
+        throw new RegistryError('busy', 'too many large requests are under way; try again')
+      held += bytes
+      this.#heldBytes += bytes
+      return bytes
+    }
+    let text: string
+    try {
+      const result = await this.#run(request, hold)
+      text = typeof result === 'string' ? result : JSON.stringify(result)
+      hold(text.length)
+    } catch (error) {
+      const { status, code, message } = this.#refusalOf(error)
+      text = JSON.stringify({ error_code: code, message })
+      response.statusCode = status
+      if (status === 401)
+        response.setHeader('www-authenticate', 'Basic realm="kafkats", charset="UTF-8"')
+    }
+    const { accept = '' } = request.headers
+    const isPlain = accept.includes('application/json') && !accept.includes(MEDIA_TYPE)
+    response.setHeader('content-type', isPlain ? 'application/json' : MEDIA_TYPE)
+    response.setHeader('x-content-type-options', 'nosniff').end(text)
+    // Many clients read the response only after they have sent their whole body.
+    request.resume()
+    await closed
+    this.#heldBytes -= held
+  }
+
+  async #run(incoming: IncomingMessage, hold: (bytes: number) => number): Promise<unknown> {
+    const { method = '', url = '' } = incoming
+    const user = await this.#access.userOf(incoming)
+    const request = new RegistryRequest(url)
+    const { run, operation } = routeOf(method, request)
+    await this.#access.authorize(incoming, user, operation)
+    if (method === 'POST' || method === 'PUT')
+      request.body = await readBody(incoming, hold(announcedBytes(incoming)))
+    await this.#store.catchUp()
+    return run(this.#store, request)
+  }
+
+  #refusalOf(error: unknown): RegistryError {
+    if (error instanceof RegistryError) return error
+    if (error instanceof SchemaLimitError) return new RegistryError('tooLarge', error.message)
+    if (error instanceof InvalidInputError)
+      return new RegistryError('invalidSchema', `the schema is invalid: ${error.message}`)
+    // Types that refer to each other by name can form a chain that is longer than the stack.
+    if (error instanceof RangeError)
+      return new RegistryError('tooLarge', `it is too deep or too large: ${error.message}`)
+    this.#store.warn(`a request has failed: ${messageOf(error)}`)
+    return new RegistryError('internal', messageOf(error))
+  }
+}

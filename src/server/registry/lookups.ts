@@ -1,0 +1,118 @@
+/** Finds versions by their subject, id or GUID, and says why there is none. */
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import type { StoredSchema } from '../../internal-topics/schemas/records.ts'
+import {
+  contextName,
+  contextOf,
+  withoutContext,
+} from '../../internal-topics/schemas/registered-schemas.ts'
+import { chooseById } from '../../internal-topics/schemas/state.ts'
+import { RegistryError } from './errors.ts'
+import { hasContent } from './settings.ts'
+import type { Store } from './store.ts'
+
+export const LATEST = -1
+
+/** After damage it is unknown whether something is absent. */
+export function notFound(
+  { damage }: Store,
+  code: 'noSchema' | 'noSubject' | 'noVersion',
+  what: string,
+): RegistryError {
+  if (damage === undefined) return new RegistryError(code, `${what} was not found`)
+  return new RegistryError('store', `${what} is unknown, because ${damage}`)
+}
+
+export function versionNumber(text: string): number {
+  if (text.toLowerCase() === 'latest' || text === '-1') return LATEST
+  if (/^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= MAX_INT32) return Number(text)
+  throw new RegistryError(
+    'invalidVersion',
+    `a version is "latest" or a number from 1 to ${MAX_INT32}, not ${text}`,
+  )
+}
+
+export function versionsOf(store: Store, subject: string, withDeleted: boolean): StoredSchema[] {
+  const versions = store.state.versionsOf(subject, withDeleted)
+  if (versions.length === 0) throw notFound(store, 'noSubject', `the subject ${subject}`)
+  return versions
+}
+
+export function versionOf(
+  store: Store,
+  subject: string,
+  version: number,
+  withDeleted: boolean,
+): StoredSchema {
+  // A backup serves permanently deleted ids, so it also serves the versions that these refer to.
+  const stored =
+    store.setup.readOnly && withDeleted ? store.state.findVersion(subject, version) : undefined
+  if (stored !== undefined && store.state.referringTo(stored).length > 0) return stored
+  return among(store, versionsOf(store, subject, withDeleted), subject, version)
+}
+
+export function among(
+  store: Store,
+  versions: readonly StoredSchema[],
+  subject: string,
+  version: number,
+): StoredSchema {
+  const found = versions.findLast((each) => version === LATEST || each.version === version)
+  if (found === undefined) throw notFound(store, 'noVersion', `version ${version} of ${subject}`)
+  return found
+}
+
+export function versionWithId(store: Store, id: string, subject: string): StoredSchema {
+  const versions = /^\d+$/.test(id) ? served(store, store.state.withId(Number(id))) : []
+  // Another context's schema must not stand in for one that is lost.
+  const asked =
+    store.damage === undefined
+      ? subject
+      : `:${contextName(contextOf(subject))}:${withoutContext(subject)}`
+  try {
+    const found = chooseById(versions, asked)
+    if (found !== undefined) return found
+  } catch (error) {
+    throw error instanceof InvalidArgumentError
+      ? new RegistryError('noSchema', error.message)
+      : error
+  }
+  throw notFound(store, 'noSchema', `the schema ${id}`)
+}
+
+export function versionWithGuid(store: Store, guid: string): StoredSchema {
+  const found = served(store, store.state.withGuid(guid.toLowerCase())).findLast(hasKnownGuid)
+  if (found === undefined) throw notFound(store, 'noSchema', `the schema ${guid}`)
+  return found
+}
+
+/** The versions that are in the context of a subject, without those that were deleted permanently. */
+export function inContextOf(
+  { state }: Store,
+  subject: string,
+  versions: readonly StoredSchema[],
+): StoredSchema[] {
+  return versions.filter(
+    (each) => state.isPresent(each) && contextOf(each.subject) === contextOf(subject),
+  )
+}
+
+export function referrersOf(
+  { state }: Store,
+  version: StoredSchema,
+  withDeleted: boolean,
+): StoredSchema[] {
+  return state
+    .referringTo(version)
+    .filter((each) => state.isPresent(each) && (withDeleted || !each.deleted))
+}
+
+export function hasKnownGuid({ md5, metadata, ruleSet }: StoredSchema): boolean {
+  return typeof md5 === 'string' || !hasContent([metadata, ruleSet])
+}
+
+/** A backup's records may have been written with a schema that was deleted permanently. */
+function served({ state, setup }: Store, versions: StoredSchema[]): StoredSchema[] {
+  return setup.readOnly ? versions : versions.filter(state.isPresent)
+}

@@ -1,0 +1,140 @@
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
+import { guidOf, type Setting, type StoredSchema } from '../../internal-topics/schemas/records.ts'
+import { contextOf, withoutContext } from '../../internal-topics/schemas/registered-schemas.ts'
+import { type Candidate, candidateOf, findSame, validateCandidate } from './candidate.ts'
+import { judge } from './compatibility.ts'
+import { tombstoneOf } from './deletion.ts'
+import { RegistryError, shortened } from './errors.ts'
+import { hasKnownGuid, inContextOf, referrersOf } from './lookups.ts'
+import { writableMode } from './settings.ts'
+import type { Decision, Store } from './store.ts'
+
+/** The id and the version that a request asks for. */
+interface Wanted {
+  readonly id: number | undefined
+  readonly version: number | undefined
+}
+
+/** Returns the subject's live version that is this schema, and adds one if there is none. */
+export async function register(
+  store: Store,
+  subject: string,
+  body: Setting,
+  normalize: boolean,
+): Promise<StoredSchema> {
+  if (withoutContext(subject) === '' || /\p{Cc}/u.test(subject))
+    throw new RegistryError('invalidSubject', 'a subject needs a name without control characters')
+  const wanted = { id: numberIn(body, 'id', 0), version: numberIn(body, 'version', 1) }
+  const findLive = (candidate: Candidate): Promise<StoredSchema | undefined> => {
+    const isWanted = ({ id, version }: StoredSchema): boolean =>
+      (wanted.id ?? id) === id && (wanted.version ?? version) === version
+    return findSame(store, candidate, store.state.versionsOf(subject).filter(isWanted))
+  }
+  // A producer whose schema is known waits for no write, and needs no mode that allows one.
+  const known = await findLive(await candidateOf(store, subject, body, normalize))
+  if (known !== undefined) return known
+  return store.write(async () => {
+    // The writes before this one may have changed what the schema refers to.
+    const candidate = await candidateOf(store, subject, body, normalize)
+    const result = await findLive(candidate)
+    return result === undefined ? addVersion(store, candidate, wanted) : { result }
+  })
+}
+
+async function addVersion(
+  store: Store,
+  candidate: Candidate,
+  wanted: Wanted,
+): Promise<Decision<StoredSchema>> {
+  const { subject, schemaType } = candidate
+  const [{ state }, context] = [store, contextOf(subject)]
+  const isImport = writableMode(store, subject) === 'IMPORT'
+  if (isImport !== (wanted.id !== undefined))
+    throw new RegistryError(
+      'notPermitted',
+      `a body needs an id in the mode IMPORT, and may have none otherwise; ${subject} is ${isImport ? '' : 'not '}in that mode`,
+    )
+  await validateCandidate(store, candidate, isImport)
+  const versions = state.versionsOf(subject, true)
+  const next = (versions.at(-1)?.version ?? 0) + 1
+  const { version = next } = wanted
+  if (!isImport && version !== next)
+    throw new RegistryError(
+      'invalidSchema',
+      `the next version of ${subject} is ${next}, not ${version}`,
+    )
+  if (
+    versions.some(
+      (each) =>
+        each.version === version && (!each.deleted || referrersOf(store, each, true).length > 0),
+    )
+  )
+    throw new RegistryError('notPermitted', `${subject} has another version ${version} already`)
+  if (!isImport) await ensureCompatible(store, candidate)
+
+  const holders = inContextOf(
+    store,
+    subject,
+    wanted.id === undefined
+      ? [...state.withGuid(guidOf(candidate)), ...versions].filter(hasKnownGuid)
+      : state.withId(wanted.id),
+  )
+  const same = await findSame(store, candidate, holders)
+  if (isImport && same === undefined && holders.length > 0)
+    throw new RegistryError('notPermitted', `the id ${wanted.id} names another schema`)
+  const id = wanted.id ?? same?.id ?? (state.highestIds.get(context) ?? 0) + 1
+  if (Math.max(id, version) > MAX_INT32)
+    throw new RegistryError('notPermitted', `ids and versions end at ${MAX_INT32}`)
+  // Confluent's registry drops a version whose id it knows with another text.
+  const { schema, references } = same ?? candidate
+  const result = {
+    subject,
+    version,
+    id,
+    schemaType,
+    references: references?.length ? references : undefined,
+    schema,
+    deleted: false,
+  }
+  // As there, the new version takes the place of deleted ones with its id.
+  const replaced = versions.filter(
+    (each) =>
+      each.id === id &&
+      each.deleted &&
+      each.version < version &&
+      referrersOf(store, each, true).length === 0,
+  )
+  const newContext = state.contexts.has(context)
+    ? []
+    : [{ type: 'CONTEXT', context, exists: true } as const]
+  return {
+    result,
+    changes: [...newContext, { type: 'SCHEMA', schema: result }, ...replaced.map(tombstoneOf)],
+  }
+}
+
+async function ensureCompatible(store: Store, candidate: Candidate): Promise<void> {
+  const { subject } = candidate
+  const { level, messages, warnings } = await judge(
+    store,
+    candidate,
+    store.state.versionsOf(subject),
+  )
+  if (messages.length > 0)
+    throw new RegistryError(
+      'incompatible',
+      `the schema is incompatible with ${subject} at the level ${level}: ${messages.join('; ')}`,
+    )
+  if (warnings.size > 0)
+    store.warn(
+      shortened(`a new version of ${subject} is compatible, but ${[...warnings].join(', and ')}`),
+    )
+}
+
+/** Clients send a number below `least` for none. */
+function numberIn(body: Setting, name: string, least: number): number | undefined {
+  const { [name]: value = -1 } = body
+  if (typeof value !== 'number' || !Number.isInteger(value))
+    throw new RegistryError('badRequest', `${name} must be a whole number`)
+  return value < least ? undefined : value
+}

@@ -1,0 +1,259 @@
+/** Confluent's REST API. A route returns what is sent as JSON, or a string that is sent as it is. */
+import { InvalidInputError } from '../../base/errors.ts'
+import { guidOf, type StoredSchema } from '../../internal-topics/schemas/records.ts'
+import {
+  contextName,
+  contextOf,
+  withoutContext,
+} from '../../internal-topics/schemas/registered-schemas.ts'
+import { SchemaLimitError } from '../../internal-topics/schemas/types/limits.ts'
+import { SCHEMA_TYPES } from '../../internal-topics/schemas/types/parsed-schema.ts'
+import { candidateOf, findSame, parseRegistered, typeOf, validateCandidate } from './candidate.ts'
+import { judge } from './compatibility.ts'
+import { deleteSubject, deleteVersion } from './deletion.ts'
+import { RegistryError, shortened } from './errors.ts'
+import {
+  among,
+  hasKnownGuid,
+  inContextOf,
+  LATEST,
+  notFound,
+  referrersOf,
+  versionOf,
+  versionsOf,
+  versionWithGuid,
+  versionWithId,
+} from './lookups.ts'
+import { register } from './registration.ts'
+import type { RegistryRequest } from './request.ts'
+import { deleteSetting, getSetting, putConfig, putMode } from './settings.ts'
+import type { Store } from './store.ts'
+
+type Run = (store: Store, request: RegistryRequest) => unknown
+
+/** A prefix that begins with this one matches in every context. */
+const ANY_CONTEXT = ':*:'
+
+const READS: Readonly<Record<string, Run>> = {
+  'GET /': () => ({}),
+  'GET /associations/resources/ID': () => [],
+  'GET /associations/resources/NAMESPACE/NAME': () => [],
+  'GET /associations/subjects/SUBJECT': () => [],
+  'GET /contexts': ({ state }, request) =>
+    request.page(Array.from(state.contexts, contextName).sort()),
+  'GET /config[/SUBJECT]': (store, request) =>
+    getSetting(store, 'CONFIG', request.subject, request.flag('defaultToGlobal')),
+  'GET /mode[/SUBJECT]': (store, request) =>
+    getSetting(store, 'MODE', request.subject, request.flag('defaultToGlobal')),
+
+  'GET /schemas': (store, request) => {
+    const versions = listed(store, request, '').flatMap((each) =>
+      each.slice(request.flag('latestOnly') ? -1 : 0),
+    )
+    return request.page(versions).map(versionBody)
+  },
+  'GET /schemas/types': () => SCHEMA_TYPES,
+  'GET /schemas/guids/ID': async (store, request) =>
+    formatted(store, request, versionWithGuid(store, request.id)),
+  'GET /schemas/ids/ID': async (store, request) => {
+    const found = ofId(store, request)
+    const maxId = request.flag('fetchMaxId')
+      ? store.state.highestIds.get(contextOf(found.subject))
+      : undefined
+    return { ...(await formatted(store, request, found)), maxId }
+  },
+  'GET /schemas/ids/ID/schema': async (store, request) =>
+    (await formatted(store, request, ofId(store, request))).schema,
+  'GET /schemas/ids/ID/subjects': (store, request) =>
+    request.page([...new Set(usesOfId(store, request).map(({ subject }) => subject))]),
+  'GET /schemas/ids/ID/versions': (store, request) =>
+    request.page(usesOfId(store, request).map(({ subject, version }) => ({ subject, version }))),
+
+  'GET /subjects': (store, request) => {
+    const subjects = listed(store, request, ANY_CONTEXT).filter(
+      (each) => !request.flag('deletedOnly') || each.every(({ deleted }) => deleted),
+    )
+    return request.page(subjects.flatMap(([first]) => first?.subject ?? []))
+  },
+  'GET /subjects/SUBJECT/versions': (store, request) => {
+    const versions = versionsOf(store, request.subject, withDeleted(request))
+    return request.page(
+      versions
+        .filter(({ deleted }) => deleted || !request.flag('deletedOnly'))
+        .map(({ version }) => version),
+    )
+  },
+  'GET /subjects/SUBJECT/versions/VERSION': (store, request) =>
+    formatted(store, request, ofPath(store, request)),
+  'GET /subjects/SUBJECT/versions/VERSION/schema': async (store, request) =>
+    (await formatted(store, request, ofPath(store, request))).schema,
+  'GET /subjects/SUBJECT/versions/VERSION/referencedby': (store, request) => {
+    const users = referrersOf(
+      store,
+      versionOf(store, request.subject, request.version, request.version !== LATEST),
+      false,
+    )
+    return request.page([...new Set(users.map(({ id }) => id))].sort((a, b) => a - b))
+  },
+  'POST /subjects/SUBJECT': async (store, request) => {
+    const { subject, body } = request
+    const versions = versionsOf(store, subject, withDeleted(request))
+    const found = await findSame(
+      store,
+      await candidateOf(store, subject, body, request.flag('normalize')),
+      versions,
+    )
+    if (found === undefined)
+      throw notFound(store, 'noSchema', `a version of ${subject} with this schema`)
+    return formatted(store, request, found)
+  },
+
+  'POST /compatibility/subjects/SUBJECT/versions': (store, request) =>
+    compatibility(store, request, store.state.versionsOf(request.subject)),
+  'POST /compatibility/subjects/SUBJECT/versions/VERSION': (store, request) => {
+    const { subject, version } = request
+    const versions = store.state.versionsOf(subject)
+    return compatibility(
+      store,
+      request,
+      version === LATEST ? versions.slice(-1) : [among(store, versions, subject, version)],
+    )
+  },
+}
+
+const WRITES: Readonly<Record<string, Run>> = {
+  'POST /subjects/SUBJECT/versions': async (store, request) => {
+    const version = await register(store, request.subject, request.body, request.flag('normalize'))
+    return { ...(await formatted(store, request, version)), subject: undefined }
+  },
+  'DELETE /subjects/SUBJECT': (store, request) =>
+    store.write(() => deleteSubject(store, request.subject, request.flag('permanent'))),
+  'DELETE /subjects/SUBJECT/versions/VERSION': (store, request) =>
+    store.write(() =>
+      deleteVersion(store, request.subject, request.version, request.flag('permanent')),
+    ),
+  'PUT /config[/SUBJECT]': (store, { subject, body }) =>
+    store.write(() => putConfig(store, subject, body)),
+  'DELETE /config[/SUBJECT]': (store, { subject }) =>
+    store.write(() => deleteSetting(store, 'CONFIG', subject)),
+  'PUT /mode[/SUBJECT]': (store, request) =>
+    store.write(() => putMode(store, request.subject, request.body, request.flag('force'))),
+  'DELETE /mode[/SUBJECT]': (store, { subject }) =>
+    store.write(() => deleteSetting(store, 'MODE', subject)),
+}
+
+const ROUTES = Object.entries({ ...READS, ...WRITES }).flatMap(([name, run]) =>
+  [...new Set([name.replace(/\[.*/, ''), name.replace(/[[\]]/g, '')])].map((form) => {
+    const [method, ...pattern] = form.split(/[ /]/).filter(Boolean)
+    return { method, pattern, run, operation: name in WRITES ? 'write' : 'read' } as const
+  }),
+)
+
+/** The route of a request, with the operation on `_schemas` that its user needs the right to. */
+export function routeOf(
+  method: string,
+  request: RegistryRequest,
+): { readonly run: Run; readonly operation: 'read' | 'write' } {
+  const fitting = ROUTES.filter(({ pattern }) => request.fits(pattern))
+  const route = fitting.find((each) => each.method === (method === 'HEAD' ? 'GET' : method))
+  if (route !== undefined) return route
+  if (fitting.length === 0)
+    throw new RegistryError('noRoute', 'the schema registry has no such path')
+  throw new RegistryError(
+    'noMethod',
+    `this path takes ${fitting.map((each) => each.method).join(', ')}, and not ${method}`,
+  )
+}
+
+function withDeleted(request: RegistryRequest): boolean {
+  return request.flag('deleted') || request.flag('deletedOnly')
+}
+
+function ofPath(store: Store, request: RegistryRequest): StoredSchema {
+  return versionOf(store, request.subject, request.version, withDeleted(request))
+}
+
+function ofId(store: Store, request: RegistryRequest): StoredSchema {
+  return versionWithId(store, request.id, request.subjectIn('subject') ?? '')
+}
+
+function usesOfId(store: Store, request: RegistryRequest): StoredSchema[] {
+  const { id, subject } = ofId(store, request)
+  return inContextOf(store, subject, store.state.withId(id)).filter(
+    ({ deleted }) => !deleted || withDeleted(request),
+  )
+}
+
+/** The versions of each subject that `subjectPrefix` selects. */
+function listed(
+  { state }: Store,
+  request: RegistryRequest,
+  defaultPrefix: string,
+): StoredSchema[][] {
+  const prefix = request.subjectIn('subjectPrefix') ?? defaultPrefix
+  const start = withoutContext(prefix).replace(/^:\*:/, '')
+  return state.subjects
+    .filter((each) => prefix.startsWith(ANY_CONTEXT) || contextOf(each) === contextOf(prefix))
+    .filter((each) => withoutContext(each).startsWith(start))
+    .map((each) => state.versionsOf(each, withDeleted(request)))
+}
+
+function versionBody(stored: StoredSchema): StoredSchema & { readonly guid: string | undefined } {
+  const { subject, version, id, references, metadata, ruleSet, schema, deleted } = stored
+  return {
+    ...{
+      subject,
+      version,
+      id,
+      guid: hasKnownGuid(stored) ? guidOf(stored) : undefined,
+      schemaType: typeOf(stored),
+    },
+    references: references?.length ? references : undefined,
+    ...{
+      metadata: metadata ?? undefined,
+      ruleSet: ruleSet ?? undefined,
+      schema,
+      deleted: deleted || undefined,
+    },
+  }
+}
+
+/** A version with its schema in the form that `format` asks for. */
+async function formatted(
+  store: Store,
+  request: RegistryRequest,
+  stored: StoredSchema,
+): Promise<StoredSchema> {
+  const format = ({ AVRO: 'resolved', PROTOBUF: 'serialized' } as const)[typeOf(stored)]
+  if (format === undefined || format !== request.text('format')?.toLowerCase())
+    return versionBody(stored)
+  const parsed = await parseRegistered(store, stored)
+  return { ...versionBody(stored), schema: (await parsed[format]?.()) ?? stored.schema }
+}
+
+async function compatibility(
+  store: Store,
+  request: RegistryRequest,
+  versions: readonly StoredSchema[],
+): Promise<object> {
+  const isVerbose = request.flag('verbose')
+  try {
+    const candidate = await candidateOf(
+      store,
+      request.subject,
+      request.body,
+      request.flag('normalize'),
+    )
+    await validateCandidate(store, candidate)
+    const { messages } = await judge(store, candidate, versions)
+    return { is_compatible: messages.length === 0, messages: isVerbose ? messages : undefined }
+  } catch (error) {
+    // As in Confluent's registry, the messages also explain an invalid schema.
+    if (!isVerbose || !(error instanceof InvalidInputError) || error instanceof SchemaLimitError)
+      throw error
+    return {
+      is_compatible: false,
+      messages: [shortened(`the schema is invalid: ${error.message}`)],
+    }
+  }
+}

@@ -1,0 +1,131 @@
+/** Configs and modes. The empty subject stands for the global ones, and a context's prefix for that context's. */
+import { isRecord, type Setting, type SettingType } from '../../internal-topics/schemas/records.ts'
+import { contextOf } from '../../internal-topics/schemas/registered-schemas.ts'
+import { RegistryError } from './errors.ts'
+import { COMPATIBILITY_LEVELS } from './options.ts'
+import type { Decision, Store } from './store.ts'
+
+/** As in Confluent's registry, the global settings are those of the default context, and this context has those of all. */
+const ALL_CONTEXTS = ':.__GLOBAL:'
+const MODES = ['READWRITE', 'READONLY', 'READONLY_OVERRIDE', 'IMPORT']
+const UNSUPPORTED_CONFIGS = [
+  'alias',
+  'compatibilityGroup',
+  'compatibilityPolicy',
+  'defaultMetadata',
+  'defaultRuleSet',
+  'overrideMetadata',
+  'overrideRuleSet',
+  'validateFields',
+]
+
+/** The config or mode that applies to a subject. */
+export function settingOf({ state, setup }: Store, type: SettingType, subject: string): Setting {
+  if (type === 'MODE' && setup.readOnly) return { mode: 'READONLY' }
+  const layers = [ALL_CONTEXTS, contextOf(subject), subject].map((each) =>
+    state.settings[type].get(each),
+  )
+  const first: Setting =
+    type === 'MODE' ? { mode: 'READWRITE' } : { compatibilityLevel: setup.compatibility }
+  return layers.reduce<Setting>(
+    (outer, own) => (outer['mode'] === 'READONLY_OVERRIDE' ? outer : { ...outer, ...own }),
+    first,
+  )
+}
+
+export function getSetting(
+  store: Store,
+  type: SettingType,
+  subject: string,
+  defaultsToGlobal: boolean,
+): Setting {
+  if (defaultsToGlobal || hasSetting(store, type, subject)) return settingOf(store, type, subject)
+  throw new RegistryError(type === 'MODE' ? 'noMode' : 'noConfig', lackText(type, subject))
+}
+
+/** Returns the subject's mode, unless it forbids changes. */
+export function writableMode(store: Store, subject: string): 'IMPORT' | 'READWRITE' {
+  const { mode } = settingOf(store, 'MODE', subject)
+  if (mode === 'READWRITE' || mode === 'IMPORT') return mode
+  throw new RegistryError(
+    'notPermitted',
+    `the mode of ${subject || 'the registry'} is ${String(mode)}`,
+  )
+}
+
+export function putConfig(store: Store, subject: string, body: Setting): Decision {
+  const { compatibility: given, normalize } = body
+  const compatibility =
+    given === undefined ? given : choice(given, COMPATIBILITY_LEVELS, 'invalidLevel')
+  if (normalize !== undefined && typeof normalize !== 'boolean')
+    throw new RegistryError('badRequest', 'normalize must be true or false')
+  refuseUnsupported(body, UNSUPPORTED_CONFIGS)
+  writableMode(store, subject)
+  const old = store.state.settings.CONFIG.get(subject)
+  const setting = {
+    ...old,
+    compatibilityLevel: compatibility ?? old?.['compatibilityLevel'],
+    normalize: normalize ?? old?.['normalize'],
+  }
+  return { result: { compatibility, normalize }, changes: [{ type: 'CONFIG', subject, setting }] }
+}
+
+export function putMode(store: Store, subject: string, body: Setting, isForced: boolean): Decision {
+  const mode = choice(body['mode'], MODES, 'invalidMode')
+  if (mode === 'IMPORT' && !isForced && settingOf(store, 'MODE', subject)['mode'] !== mode) {
+    const isCovered = (each: string): boolean =>
+      [each, contextOf(each), ALL_CONTEXTS].includes(subject)
+    const used = store.state.subjects.find(
+      (each) => isCovered(each) && store.state.versionsOf(each).length > 0,
+    )
+    if (used !== undefined)
+      throw new RegistryError(
+        'notPermitted',
+        `IMPORT needs force=true, because ${used} has versions`,
+      )
+  }
+  return { result: { mode }, changes: [{ type: 'MODE', subject, setting: { mode } }] }
+}
+
+export function deleteSetting(store: Store, type: SettingType, subject: string): Decision {
+  if (!hasSetting(store, type, subject))
+    throw new RegistryError('noSubject', lackText(type, subject))
+  if (type === 'CONFIG') writableMode(store, subject)
+  return {
+    result: settingOf(store, type, subject),
+    changes: [{ type, subject, setting: undefined }],
+  }
+}
+
+/** A client that sends rules relies on them, so they are refused and not ignored. */
+export function refuseUnsupported(body: Setting, names: readonly string[]): void {
+  const given = names.find((name) => hasContent(body[name]))
+  if (given !== undefined)
+    throw new RegistryError('notPermitted', `kafkats does not support ${given}`)
+}
+
+export function hasContent(value: unknown): boolean {
+  return isRecord(value) || Array.isArray(value)
+    ? Object.values(value).some(hasContent)
+    : Boolean(value)
+}
+
+function hasSetting({ state }: Store, type: SettingType, subject: string): boolean {
+  return subject === '' || subject === ALL_CONTEXTS || state.settings[type].has(subject)
+}
+
+function lackText(type: SettingType, subject: string): string {
+  return `the subject ${subject} has no ${type.toLowerCase()} of its own`
+}
+
+function choice(
+  given: unknown,
+  choices: readonly string[],
+  code: 'invalidLevel' | 'invalidMode',
+): string {
+  if (typeof given === 'string' && choices.includes(given.toUpperCase())) return given.toUpperCase()
+  throw new RegistryError(
+    code,
+    `${JSON.stringify(given ?? null)} is not one of ${choices.join(', ')}`,
+  )
+}

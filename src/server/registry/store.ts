@@ -1,0 +1,126 @@
+import { asBuffer } from '../../base/bytes/views.ts'
+import { SerialQueue } from '../../base/concurrency/serial-queue.ts'
+import { isDataError } from '../../base/machine-failure.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
+import { SCHEMAS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { type SchemasChange, writeChange } from '../../internal-topics/schemas/records.ts'
+import { SchemaState } from '../../internal-topics/schemas/state.ts'
+import type { BrokerCalls, RegistrySetup, TopicPiece, TopicPosition } from './calls.ts'
+import { RegistryError } from './errors.ts'
+
+/** A request's response, and what must be written before it is sent. */
+export interface Decision<Result = unknown> {
+  readonly result: Result
+  readonly changes?: readonly SchemasChange[]
+}
+
+/** The state that follows `_schemas`. It changes only by records that were read from there. */
+export class Store {
+  readonly setup: RegistrySetup
+  state = new SchemaState()
+  /** Why the state may lack schemas. */
+  damage: string | undefined
+  readonly #broker: BrokerCalls
+  readonly #reads = new SerialQueue()
+  readonly #writes = new SerialQueue()
+  /** A read that has not begun, and so serves every request that arrives until then. */
+  #nextRead: Promise<string | undefined> | undefined
+  #position: TopicPosition = { history: '', offset: 0n }
+  #hasReachedEnd = false
+
+  constructor(broker: BrokerCalls, setup: RegistrySetup) {
+    this.#broker = broker
+    this.setup = setup
+    for (const record of setup.snapshot?.records ?? []) this.state.apply(record)
+    this.#noteDamage(setup.snapshot?.damage)
+  }
+
+  warn(text: string): void {
+    void this.#broker.warn(text).catch(() => undefined)
+  }
+
+  /** Applies what is committed by now. While the topic has no leader, the state that was last read to the end stays in use. */
+  async catchUp(): Promise<void> {
+    const failure = await this.#read()
+    if (failure !== undefined && !this.#hasReachedEnd) throw storeError(failure)
+  }
+
+  /** Writes take turns. Each decides on all records before it, and resolves when its own are committed. */
+  write<Result>(decide: () => Decision<Result> | Promise<Decision<Result>>): Promise<Result> {
+    if (this.setup.readOnly)
+      throw new RegistryError('notPermitted', 'the broker is read-only, so the mode is READONLY')
+    return this.#writes.enqueue(async () => {
+      const failure = await this.#broker.prepareWrite().then(() => this.#read(), messageOf)
+      // Damage may hide an id, or a version that a new one must be compatible with.
+      if (failure !== undefined || this.damage !== undefined)
+        throw storeError(failure ?? this.damage)
+      const { result, changes = [] } = await decide()
+      if (changes.length === 0) return result
+      const refusal = await this.#broker
+        .append(changes.map(writeChange))
+        .catch((error: unknown) => {
+          throw storeError(error)
+        })
+      if (refusal !== undefined) throw new RegistryError('tooLarge', refusal)
+      if ((await this.#read()) !== undefined) this.#hasReachedEnd = false
+      return result
+    })
+  }
+
+  /** @returns why the end was not reached */
+  async #read(): Promise<string | undefined> {
+    if (this.setup.snapshot !== undefined) return undefined
+    return (this.#nextRead ??= this.#reads.enqueue(async () => {
+      this.#nextRead = undefined
+      // Requests that are under way must not see a new state before it is whole.
+      let [state, position] = [this.state, this.#position]
+      for (;;) {
+        const piece = await this.#broker.read(position).catch(messageOf)
+        if (typeof piece === 'string') return piece
+        if (
+          piece.position.history !== position.history ||
+          piece.position.offset < position.offset
+        ) {
+          state = new SchemaState()
+          this.damage = undefined
+          this.#hasReachedEnd = false
+        }
+        await this.#apply(piece, state)
+        position = piece.position
+        if (piece.isLast) this.state = state
+        if (state === this.state) this.#position = position
+        this.#hasReachedEnd ||= piece.isLast
+        if (piece.isLast) return undefined
+      }
+    }))
+  }
+
+  async #apply({ batches, damage }: TopicPiece, state: SchemaState): Promise<void> {
+    this.#noteDamage(damage)
+    if (batches.length === 0) return
+    // The start need not wait for the codecs.
+    const { batchAt } = await import('../../records/batches.ts')
+    for (const bytes of batches) {
+      try {
+        const batch = batchAt(asBuffer(bytes))
+        batch.ensureValid()
+        if (batch.isControl) continue
+        for (const { key, value } of batch.records())
+          state.apply({ key: key && String(key), value: value && String(value) })
+      } catch (error) {
+        if (!isDataError(error)) throw error
+        this.#noteDamage(error.message)
+      }
+    }
+  }
+
+  #noteDamage(reason: string | undefined): void {
+    if (reason === undefined || this.damage !== undefined) return
+    this.damage = `${SCHEMAS_TOPIC} is incomplete: ${reason}`
+    this.warn(this.damage)
+  }
+}
+
+function storeError(reason: unknown): RegistryError {
+  return new RegistryError('store', messageOf(reason))
+}

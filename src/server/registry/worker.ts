@@ -1,0 +1,18 @@
+/** The registry's thread. */
+import { type MessagePort, workerData } from 'node:worker_threads'
+import { Access } from './access.ts'
+import { type BrokerCalls, connect, type RegistrySetup } from './calls.ts'
+import { deleteAll } from './deletion.ts'
+import { RegistryEndpoint } from './endpoint.ts'
+import { Store } from './store.ts'
+
+const { setup, port } = workerData as { readonly setup: RegistrySetup; readonly port: MessagePort }
+
+const broker: BrokerCalls = connect(port, {
+  listen: async () => {
+    await store.catchUp()
+    return new RegistryEndpoint(store, new Access(broker, setup)).listen()
+  },
+  reset: () => store.write(() => deleteAll(store)),
+})
+const store: Store = new Store(broker, setup)
