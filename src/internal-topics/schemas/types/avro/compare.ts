@@ -1,3 +1,4 @@
+import { groupBy } from '../../../../base/collections/group-by.ts'
 import { type Comparison, inField, type Problem, problem } from '../comparison.ts'
 import { printJson } from '../json-tree.ts'
 import { type AvroField, type AvroType, shortName, typeName } from './parse.ts'
@@ -23,7 +24,9 @@ export function compareAvro(
   return comparison.once(reader, writer, () => {
     if (writer.kind === 'union') return writer.branches.flatMap((branch) => compare(reader, branch))
     if (reader.kind === 'union') {
-      const fitting = reader.branches.filter((branch) => matches(branch, writer, comparison))
+      const fitting = namesakesIn(reader.branches, writer).filter((branch) =>
+        matches(branch, writer, comparison),
+      )
       // Decoders take the branch with the writer's full name, even if another would do.
       const named = fitting.filter((branch) => typeName(branch) === typeName(writer))
       return (
@@ -71,6 +74,27 @@ function compareField(
   if (other !== undefined)
     return problem(`both ${written.name} and ${other.name} of the writer match this field`)
   return compareAvro(type, written.type, comparison, name)
+}
+
+const indexes = new WeakMap<
+  readonly AvroType[],
+  ReadonlyMap<string, readonly { readonly branch: AvroType }[]>
+>()
+
+/** The branches that have the writer's short name, or no name like it. A union of events can have thousands. */
+function namesakesIn(branches: readonly AvroType[], writer: AvroType): AvroType[] {
+  const namesOf = (type: AvroType): string[] =>
+    'name' in type ? [type.name, ...type.aliases].map(shortName) : ['']
+  const index =
+    indexes.get(branches) ??
+    groupBy(
+      branches.flatMap((branch) => namesOf(branch).map((name) => ({ name, branch }))),
+      ({ name }) => name,
+    )
+  indexes.set(branches, index)
+  return (
+    index.get('name' in writer ? shortName(writer.name) : '')?.map(({ branch }) => branch) ?? []
+  )
 }
 
 /** Whether the types fit, whatever they contain. */

@@ -102,18 +102,18 @@ class AvroParser {
   }
 }
 
-function namedType(named: Named): NamedType {
-  const { json, name } = named
+function namedType({ json, name, aliases }: Named): NamedType {
   if (json.get('type') === 'enum') {
     const list = listIn(json, 'symbols', (each) => typeof each === 'string')
     const symbols = new Set(list)
     if (symbols.size < list.length) throw new InvalidInputError(`${name} has a symbol twice`)
-    return { ...named, kind: 'enum', symbols }
+    return { json, name, aliases, kind: 'enum', symbols }
   }
-  if (json.get('type') !== 'fixed') return { ...named, kind: 'record', fields: new Map() }
+  if (json.get('type') !== 'fixed')
+    return { json, name, aliases, kind: 'record', fields: new Map() }
   const size = member(json, 'size')
   if (size instanceof JsonNumber && /^\d{1,9}$/.test(size.text))
-    return { ...named, kind: 'fixed', size: Number(size.text) }
+    return { json, name, aliases, kind: 'fixed', size: Number(size.text) }
   throw new InvalidInputError(`the size of ${name} is not a number of bytes`)
 }
 
