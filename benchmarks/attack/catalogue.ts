@@ -4,6 +4,7 @@ import { DISK_ATTACKS } from './disk.ts'
 import { FETCH_ATTACKS } from './fetch.ts'
 import { METADATA_ATTACKS } from './metadata.ts'
 import { PRODUCE_ATTACKS } from './produce.ts'
+import { REGISTRY_ATTACKS } from './registry.ts'
 import { REPLICATION_ATTACKS } from './replication.ts'
 import { REQUEST_MEMORY_ATTACKS } from './request-memory.ts'
 import { RESPONSE_MEMORY_ATTACKS } from './response-memory.ts'
@@ -22,6 +23,7 @@ export const SCENARIOS: readonly Attack[] = Object.entries({
   coordinators: COORDINATOR_ATTACKS,
   disk: DISK_ATTACKS,
   replication: REPLICATION_ATTACKS,
+  registry: REGISTRY_ATTACKS,
 }).flatMap(([subject, attacks]) =>
   attacks.map((attack) => ({ ...attack, name: `${subject}/${attack.name}` })),
 )

@@ -53,7 +53,7 @@ async function measureIn(
     const earlier = await start({ ...scenario, readOnly: false }, work)
     await scenario.beforeKill(earlier.port, join(work, 'root')).finally(earlier.kill)
   }
-  const { port, metricsPort = 0, pid, report, kill } = await start(scenario, work)
+  const { port, httpPort = 0, pid, report, kill } = await start(scenario, work)
   const flags = (['sasl', 'tls', 'readOnly'] as const)
     .filter((name) => scenario[name])
     .map((name) => `--${name}`)
@@ -65,7 +65,7 @@ async function measureIn(
     const signal = AbortSignal.timeout(MAX_SCENARIO_MS)
     await Promise.all([client, attacker].map((child) => once(child, 'message', { signal })))
     await report()
-    attacker.send([port, metricsPort])
+    attacker.send([port, httpPort])
     const late = { outcome: `not over after ${MAX_SCENARIO_MS / 1000} s`, hasFailed: true }
     const end = await Promise.race([
       once(attacker, 'message').then(([sent]) => sent as ScenarioEnd),

@@ -75,8 +75,8 @@ if (values.help) {
   await inTemporaryDirectory(async (work) => {
     const settings = { 'log.cleaner.backoff.ms': '500' }
     const plain = chosen.filter(
-      ({ sasl, tls, metrics, readOnly, cluster }) =>
-        ![sasl, tls, metrics, readOnly, cluster].some(Boolean),
+      ({ sasl, tls, metrics, registry, readOnly, cluster }) =>
+        ![sasl, tls, metrics, registry, readOnly, cluster].some(Boolean),
     )
     const start = kafka(await kafkaInstallation(await classPath(), work, { settings }))
     await measureAll(plain, { title: 'Kafka', start })

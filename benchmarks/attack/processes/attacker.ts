@@ -19,14 +19,14 @@ const scenario = SCENARIOS.find(({ name }) => name === wanted)
 if (scenario === undefined) throw new Error(`there is no scenario ${wanted}`)
 process.on('disconnect', () => process.exit())
 process.send?.('ready')
-const [[port, metricsPort]] = (await once(process, 'message')) as [[number, number]]
+const [[port, httpPort]] = (await once(process, 'message')) as [[number, number]]
 const { PRIORITY_LOW } = constants.priority
 const priority = Math.min(PRIORITY_LOW, getPriority() + PRIORITY_LOW)
 // On Linux each thread has its own.
 for (const thread of scenario.startsBrokers ? [] : readdirSync('/proc/self/task')) {
   setPriority(Number(thread), priority)
 }
-const end = await scenario.run(port, root, metricsPort).then(
+const end = await scenario.run(port, root, httpPort).then(
   (outcome) => ({ outcome, hasFailed: false }),
   (error: unknown) => ({ outcome: messageOf(error), hasFailed: true }),
 )

@@ -27,7 +27,7 @@ export interface LoopReport {
 /** A broker to attack. */
 export interface Target {
   readonly port: number
-  readonly metricsPort?: number | undefined
+  readonly httpPort?: number | undefined
   readonly pid: number
   /** Since the last call; undefined for a Kafka. */
   readonly report: () => Promise<LoopReport | undefined>
@@ -40,13 +40,14 @@ export type Start = (scenario: Scenario, work: string) => Promise<Target>
 /** `kafkats serve` as a user starts it. @param build a folder after `npm run build` */
 export function kafkats(build: string, options: { readonly profile: boolean }): Start {
   return async (scenario, work) => {
-    const { sasl, tls, metrics, readOnly, cluster, retentionCheckMs } = scenario
-    const metricsPort = metrics === true ? await freePort() : undefined
+    const { sasl, tls, metrics, registry, readOnly, cluster, retentionCheckMs } = scenario
+    const httpPort = metrics === true || registry === true ? await freePort() : undefined
     const flags = ['--listen', '127.0.0.1:0', '--broker-config', 'log.cleaner.backoff.ms=500']
     if (readOnly === true) flags.push('--read-only', '--to-end')
     if (retentionCheckMs !== undefined)
       flags.push('--broker-config', `log.retention.check.interval.ms=${retentionCheckMs}`)
-    if (metrics === true) flags.push('--metrics', `127.0.0.1:${metricsPort}`)
+    if (metrics === true) flags.push('--metrics', `127.0.0.1:${httpPort}`)
+    if (registry === true) flags.push('--schema-registry-port', `${httpPort}`)
     if (sasl === true) {
       writeFileSync(join(work, 'users'), 'alice:secret\n', { mode: 0o600 })
       flags.push('--sasl-users', join(work, 'users'), '--allow-cleartext-passwords')
@@ -76,7 +77,7 @@ export function kafkats(build: string, options: { readonly profile: boolean }): 
     }
     return {
       port: Number((await nextLine()).split(':').at(-1)),
-      metricsPort,
+      httpPort,
       pid: child.pid ?? 0,
       report: async () => {
         child.kill('SIGUSR2')
