@@ -88,7 +88,13 @@ function useLibrary(env: NodeJS.ProcessEnv, modules: string, cwd: string): void 
     assert((await verify(process.argv[1], { threads: 2 })).ok)
     const output = process.argv[1] + '/../../orders.parquet'
     assert((await exportRecords(process.argv[1], { output, where: 'qty > 3' })).records > 0)
-    await (await startBroker()).close()`
+    const broker = await startBroker({ schemaRegistry: true })
+    for (const [schemaType, schema] of [['AVRO', '"int"'], ['JSON', '{}'], ['PROTOBUF', 'message A {}']]) {
+      const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ schemaType, schema }) }
+      const response = await fetch(broker.schemaRegistryUrl + '/subjects/' + schemaType + '/versions?format=serialized', request)
+      assert.equal(response.status, 200, await response.text())
+    }
+    await broker.close()`
   const argv = [
     '--no-warnings',
     '--input-type=module',

@@ -12,6 +12,7 @@ describe('the pages on tests', () => {
   it.each([
     ['test-broker.md', 'orders'],
     ['test-broker.md', 'failover'],
+    ['schema-registry.md', 'registry'],
     ['reconciliation.md', 'reconciliation'],
   ])('%s shows the example %s, which runs beside this test', (name, example) => {
     const code = readFileSync(new URL(`${example}.example.test.ts`, import.meta.url), 'utf8')

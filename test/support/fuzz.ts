@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 
 /** Checks a property, and with `FUZZ_SECONDS` repeats that with the following seeds for so much CPU time. */
-export async function fuzz<T>(property: fc.IProperty<T>, numRuns: number): Promise<void> {
+export async function fuzz<T>(property: fc.IRawProperty<T>, numRuns: number): Promise<void> {
   const start = process.cpuUsage()
   let { seed = 1 } = fc.readConfigureGlobal()
   do {
-    fc.assert(property, { seed: seed++, numRuns })
+    await fc.assert(property, { seed: seed++, numRuns })
     await new Promise((resolve) => setImmediate(resolve))
   } while (process.cpuUsage(start).user < Number(process.env['FUZZ_SECONDS'] ?? 0) * 1e6)
 }

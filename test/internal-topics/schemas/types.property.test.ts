@@ -1,0 +1,233 @@
+import avsc from 'avsc'
+import fc from 'fast-check'
+import { readFileSync } from 'node:fs'
+import { describe, expect, it } from 'vitest'
+import { InvalidInputError } from '../../../src/base/errors.ts'
+import { messagesOf } from '../../../src/formats/decode/protobuf-indexes.ts'
+import { Comparison } from '../../../src/internal-topics/schemas/types/comparison.ts'
+import { parseSchema } from '../../../src/internal-topics/schemas/types/parsed-schema.ts'
+import { fuzz } from '../../support/fuzz.ts'
+
+/** A schema is built from a list of choices, so that changing one of them gives a related schema. */
+const choices = fc.array(fc.noBias(fc.nat(2519)), { minLength: 150, maxLength: 150 })
+const chooser = (list) => {
+  let at = 0
+  return (...options) => options[(list[at++] ?? 0) % options.length]
+}
+
+function avroOf(list) {
+  const pick = chooser(list)
+  const names = []
+  const named = (type) => {
+    const name = `${pick('a', 'a.b')}.T${names.length}`
+    names.push(name)
+    return { type, name, ...pick({}, { doc: 'é "' }, { z: 1, 7: [null] }) }
+  }
+  const record = (depth) => ({
+    ...named('record'),
+    fields: ['p', 'q', 'r'].flatMap((name) => {
+      const field = { name, type: plain(depth + 1) }
+      const nullable = { name, type: ['null', field.type] }
+      const rare =
+        typeof field.type === 'string' ? [[], { ...field, name: `${name}2`, aliases: [name] }] : []
+      return pick(field, nullable, { ...nullable, default: null }, ...rare)
+    }),
+  })
+  const plain = (depth) =>
+    pick(
+      () => pick('int', 'long', 'float', 'double'),
+      () => pick('string', 'bytes', 'boolean'),
+      () => ({
+        ...named('enum'),
+        symbols: pick(['A'], ['A', 'B'], ['C', 'A']),
+        ...pick({}, { default: 'A' }),
+      }),
+      () => ({ ...named('fixed'), size: pick(1, 2) }),
+      () => ({ type: 'array', items: [pick('int', 'long', 'string'), pick(...names)] }),
+      ...(depth < 3
+        ? [() => record(depth), () => ({ type: 'map', values: plain(depth + 1) })]
+        : []),
+    )()
+  return JSON.stringify(record(0))
+}
+
+function protobufOf(list) {
+  const pick = chooser(list)
+  const syntax = pick('proto2', 'proto3')
+  let count = 0
+  const type = () => pick('int32', 'string', 'M0', '.p.M0', 'google.protobuf.Duration')
+  const tail = () =>
+    `f_${++count} = ${pick(count, 999 - count)}${pick('', ' [deprecated=true]', " [json_name='\\x41\\n']")};`
+  const member = (depth) =>
+    pick(
+      () =>
+        `${pick('optional', 'repeated', syntax === 'proto2' ? 'required' : '')} ${type()} ${tail()}`,
+      () => `map<${pick('string', 'sint64')}, ${type()}> ${tail()}`,
+      () => `oneof o${count} { ${type()} ${tail()} ${type()} ${tail()} }`,
+      () => `enum E${++count} { A${count} = 0; B${count} = -1; } // a comment\n`,
+      () => `reserved ${1000 + ++count}; reserved "r${count}";`,
+      ...(depth < 3 ? [() => message(depth + 1)] : []),
+    )()
+  const message = (depth) =>
+    `message M${depth && ++count} { ${[1, 2, 3, 4].map(() => member(depth)).join(' ')} }`
+  return `syntax="${syntax}"; package p; import "google/protobuf/duration.proto"; ${message(0)} ${message(1)}`
+}
+
+function jsonOf(list) {
+  const pick = chooser(list)
+  const schema = (depth) =>
+    pick(
+      () => pick(true, false, {}, { $ref: '#' }, { enum: ['é\n', 1.5, { b: 1, a: [] }] }),
+      () => ({
+        type: pick('number', ['null', 'integer']),
+        [pick('minimum', 'multipleOf')]: pick(0.5, 1e21),
+      }),
+      ...(depth < 3
+        ? [
+            () => ({
+              properties: { b: schema(depth + 1), 404: schema(depth + 1) },
+              required: pick([], ['b']),
+            }),
+            () => ({ [pick('items', 'not', 'additionalProperties')]: schema(depth + 1) }),
+            () => ({ [pick('oneOf', 'anyOf', 'allOf')]: [schema(depth + 1), schema(depth + 1)] }),
+          ]
+        : []),
+    )()
+  return JSON.stringify({ $id: 'urn:a', properties: { a: schema(0) } }, null, pick(0, 1))
+}
+
+const parse = (type, text) => parseSchema({ type, text, references: [] })
+const reads = (reader, writer) =>
+  reader.problemsReading(writer.model, new Comparison()).length === 0
+
+async function expectStable(type, schema) {
+  for (const normalize of [false, true]) {
+    const again = await parse(type, schema.text(normalize))
+    expect(again.text(normalize)).toBe(schema.text(normalize))
+    expect([reads(again, schema), reads(schema, again)]).toEqual([true, true])
+  }
+}
+
+const ALL = readFileSync(new URL('../../interop/serve/registry/all.proto', import.meta.url), 'utf8')
+const PIECES =
+  `{ } [ ] < > ( ) " ' \\ , : ; . = - /* // \n 0 1e999 null true __proto__ group map option max 😀`.split(
+    ' ',
+  )
+const edits = fc.array(
+  fc.noBias(fc.tuple(fc.nat(), fc.nat(2), fc.oneof(fc.nat(), fc.constantFrom('', ...PIECES)))),
+  { minLength: 1, maxLength: 2 },
+)
+
+/** Replaces tokens with others of the text, or with pieces of syntax. */
+function edited(text, list, token) {
+  const tokens = text.match(token)
+  for (const [at, count, piece] of list)
+    tokens.splice(
+      at % tokens.length,
+      count,
+      typeof piece === 'number' ? tokens[piece % tokens.length] : piece,
+    )
+  return tokens.join('')
+}
+
+const refused = (error) => {
+  if (!(error instanceof InvalidInputError)) throw error
+}
+
+async function expectStableOrRefused(type, text) {
+  const schema = await parse(type, text).catch(refused)
+  const isValid = await (async () => schema && ((await schema.validate?.()) ?? true))().catch(
+    refused,
+  )
+  if (isValid) await expectStable(type, schema)
+}
+
+describe.each([
+  ['AVRO', choices.map(avroOf)],
+  ['JSON', choices.map(jsonOf)],
+  ['PROTOBUF', fc.oneof(choices.map(protobufOf), fc.constant(ALL))],
+])('%s', (type, texts) => {
+  it('a printed schema parses to itself', () =>
+    fc.assert(
+      fc.asyncProperty(texts, async (text) => {
+        const schema = await parse(type, text)
+        await schema.validate?.()
+        await expectStable(type, schema)
+      }),
+    ))
+
+  it('a changed text is refused, or parses to itself too', { timeout: 0 }, () =>
+    fuzz(
+      fc.asyncProperty(texts, fc.array(edits, { minLength: 10 }), async (text, lists) => {
+        for (const list of lists)
+          await expectStableOrRefused(type, edited(text, list, /\w+|\s+|[^]/g))
+      }),
+      50,
+    ),
+  )
+})
+
+it('a changed descriptor is refused, or parses to itself too', { timeout: 0 }, async () => {
+  const bytes = atob(await (await parse('PROTOBUF', ALL)).serialized())
+  const change = (at, byte) =>
+    Buffer.from(bytes, 'latin1')
+      .fill(byte, at, at + 1)
+      .toString('base64')
+  const check = (at, byte) => expectStableOrRefused('PROTOBUF', change(at, byte))
+  await fuzz(fc.asyncProperty(fc.noBias(fc.nat(bytes.length - 1)), fc.nat(255), check), 50)
+})
+
+it('messages keep their positions in the printed text and through a descriptor', () =>
+  fc.assert(
+    fc.asyncProperty(choices.map(protobufOf), async (text) => {
+      const schema = await parse('PROTOBUF', text)
+      const normalized = (await parse('PROTOBUF', await schema.serialized())).text(true)
+      expect(normalized).toBe(schema.text(true))
+      for (const each of [schema.text(), normalized])
+        expect(messagesOf(each)).toEqual(messagesOf(text))
+    }),
+  ))
+
+function valueOf(type, pick) {
+  const some = (inner) => pick([], [0], [0, 1]).map(() => valueOf(inner, pick))
+  if (type.fields)
+    return Object.fromEntries(type.fields.map((field) => [field.name, valueOf(field.type, pick)]))
+  if (type.itemsType) return some(type.itemsType)
+  if (type.valuesType) return { ...some(type.valuesType) }
+  if (type.types) {
+    const branch = pick(...type.types)
+    return branch.typeName === 'null' ? null : { [branch.branchName]: valueOf(branch, pick) }
+  }
+  const values = [0, -77, 2 ** 40, 1.5, true, 'é', 'A', 'B', 'C', Buffer.of(65), Buffer.of(66, 67)]
+  return pick(...values.filter((value) => type.isValid(value)))
+}
+
+it('a reader that is called compatible decodes random records', async () => {
+  // Avro matches names without their namespaces, and the library does not.
+  const typeOf = (text) =>
+    avsc.Type.forSchema(JSON.parse(text.replaceAll('"a.b.', '"a.')), { wrapUnions: true })
+  const changes = fc.array(fc.noBias(fc.tuple(fc.nat(15), fc.nat(2519))), {
+    minLength: 1,
+    maxLength: 3,
+  })
+  await fc.assert(
+    fc.asyncProperty(
+      choices,
+      changes,
+      fc.array(choices, { minLength: 3, maxLength: 3 }),
+      async (list, changed, records) => {
+        const [written, read] = [list, { ...list, ...Object.fromEntries(changed) }].map(avroOf)
+        fc.pre(read !== written && reads(await parse('AVRO', read), await parse('AVRO', written)))
+        const [writer, reader] = [typeOf(written), typeOf(read)]
+        const resolver = reader.createResolver(writer)
+        for (const each of records)
+          expect(
+            reader.isValid(
+              reader.fromBuffer(writer.toBuffer(valueOf(writer, chooser(each))), resolver),
+            ),
+          ).toBe(true)
+      },
+    ),
+    { numRuns: 300 },
+  )
+})

@@ -1,0 +1,200 @@
+import { describe, expect, it } from 'vitest'
+import { Comparison } from '../../../src/internal-topics/schemas/types/comparison.ts'
+import { parseSchema } from '../../../src/internal-topics/schemas/types/parsed-schema.ts'
+
+const schemaOf = (type, given, referenced = {}) => ({
+  type,
+  text: typeof given === 'string' ? given : JSON.stringify(given),
+  references: Object.entries(referenced).map(([name, each]) => ({
+    name,
+    schema: schemaOf(type, each),
+  })),
+})
+
+async function parsed(...given) {
+  const schema = await parseSchema(schemaOf(...given))
+  await schema.validate?.()
+  return schema
+}
+
+/** The strictest level at which the new schema may follow the old one. */
+function levelOf(old, next) {
+  const reads = (reader, writer) =>
+    Number(reader.problemsReading(writer.model, new Comparison()).length === 0)
+  expect([reads(old, old), reads(next, next)]).toEqual([1, 1])
+  return ['NONE', 'BACKWARD', 'FORWARD', 'FULL'][reads(next, old) + 2 * reads(old, next)]
+}
+
+const compares = (type) => async (level, old, next) =>
+  expect(levelOf(await parsed(type, old), await parsed(type, next))).toBe(level)
+const refuses = (type) => (message, schema) => expect(parsed(type, schema)).rejects.toThrow(message)
+
+describe('Avro', () => {
+  const record = (field, name = 'R', more = {}) => ({
+    type: 'record',
+    name,
+    fields: [{ name: 'a', type: 'int', ...field }],
+    ...more,
+  })
+  const symbols = (text, more = {}) => ({ type: 'enum', name: 'E', symbols: [...text], ...more })
+
+  it.each([
+    ['BACKWARD', '"int"', '["null","double"]'],
+    ['FULL', '"string"', '"bytes"'],
+    ['NONE', record({}), record({ name: 'b' })],
+    ['BACKWARD', record({}), record({ name: 'b', aliases: ['a'] })],
+    ['FULL', record({}, 'x.R'), record({}, 'y.R')],
+    ['BACKWARD', record({}, 'x.R'), record({}, 'x.S', { aliases: ['R'] })],
+    ['NONE', record({}, 'x.R'), record({}, 'y.S', { aliases: ['R'] })],
+    ['BACKWARD', record({ type: ['int', 'R'] }), record({ type: ['R', 'long'] })],
+    ['FORWARD', symbols('AB'), symbols('A')],
+    ['FULL', symbols('AB'), symbols('A', { default: 'A' })],
+    ['NONE', { type: 'fixed', name: 'F', size: 1 }, { type: 'fixed', name: 'F', size: 2 }],
+  ])('%s: %j becomes %j', compares('AVRO'))
+
+  it.each([
+    ['"a-b" in R is not a name', record({ name: 'a-b' })],
+    ['default of R.a', record({ default: 2 ** 31 })],
+    ['default of E', symbols('A', { default: 'B' })],
+    ['Gone is not defined', record({ type: 'Gone' })],
+    ['R is defined twice', record({ type: record({}) })],
+    ['has int twice', ['int', { type: 'int', logicalType: 'date' }]],
+  ])('refuses with: %s', refuses('AVRO'))
+
+  it("prints Java's text, with exact numbers", async () => {
+    const schema = await parsed(
+      'AVRO',
+      '{"z":1,"1":1.50,"fields":[{"default":9223372036854775807,"type":["x.R","long"],"name":"a"}],"name":"x.R","type":"record"}',
+    )
+    const head =
+      '{"type":"record","name":"R","namespace":"x","fields":[{"name":"a","type":["R","long"],"default":9223372036854775807}]'
+    expect([schema.text(), schema.text(true)]).toEqual([
+      `${head},"z":1,"1":1.50}`,
+      `${head},"1":1.50,"z":1}`,
+    ])
+  })
+
+  it('compares a wide union in few steps, and ends any comparison after a million', async () => {
+    const wide = await parsed(
+      'AVRO',
+      Array.from({ length: 1100 }, (_, i) => record({}, `R${i}`)),
+    )
+    expect(levelOf(wide, wide)).toBe('FULL')
+    const namesakes = await parsed(
+      'AVRO',
+      Array.from({ length: 1100 }, (_, i) => record({}, `n${i}.R`)),
+    )
+    expect(() => levelOf(namesakes, namesakes)).toThrow('a million steps')
+  })
+})
+
+describe('Protobuf', () => {
+  const three = (body) => `syntax = "proto3"; message M { ${body} }`
+  const two = (body) => `message M { ${body} }`
+  const entry =
+    'repeated AEntry a = 1; message AEntry { option map_entry = true; string key = 1; int64 value = 2; }'
+
+  it.each([
+    ['FULL', three('int32 a = 1; bytes b = 2;'), three('E c = 1; enum E { Z = 0; }')],
+    ['NONE', three('int32 a = 1;'), three('sint32 a = 1;')],
+    ['NONE', three('optional int32 a = 1;'), three('repeated int32 a = 1;')],
+    ['BACKWARD', three(''), three('message N {}')],
+    ['NONE', two(''), `package p; ${two('')}`],
+    ['NONE', two(''), two('required string a = 1;')],
+    ['FULL', three('map<string, int32> a = 1;'), three(entry)],
+    ['NONE', three('map<string, string> a = 1;'), three(entry)],
+    ['BACKWARD', three('oneof o { bool a = 1; }'), three('oneof o { bool a = 1; bool b = 2; }')],
+    ['FORWARD', three('bool a = 1; bool b = 2;'), three('oneof o { bool a = 1; bool b = 2; }')],
+    ['NONE', two('optional group G = 1 {}'), two('optional G g = 1; message G {}')],
+    ['NONE', two('extensions 5;'), two('extensions 5; extend M { optional bool a = 5; }')],
+    [
+      'NONE',
+      `edition = "2023"; ${two('M a = 1;')}`,
+      `edition = "2023"; ${two('M a = 1 [features.message_encoding = DELIMITED];')}`,
+    ],
+  ])('%s: %s becomes %s', compares('PROTOBUF'))
+
+  it.each([
+    ['line 2 needs ";"', three('\nbool a = 1')],
+    ['number 1 twice', three('bool a = 1; bool b = 1;')],
+    ['has reserved', three('reserved 1 to 3; bool a = 2;')],
+    ['neither defined nor imported', three('google.protobuf.Timestamp a = 1;')],
+    ['not among the references', 'import "gone.proto";'],
+    ['nor a descriptor', 'nonsense'],
+  ])('refuses with: %s', refuses('PROTOBUF'))
+
+  it('compares the messages of references', async () => {
+    const using = (type) =>
+      parsed('PROTOBUF', 'import "m.proto"; message A { optional M m = 1; }', {
+        'm.proto': three(`${type} a = 1;`),
+      })
+    expect(levelOf(await using('bool'), await using('string'))).toBe('NONE')
+  })
+
+  it("keeps Connect's options in a descriptor", async () => {
+    const option = '[(confluent.field_meta) = {doc: "é\\n", params: [{key: "scale", value: "2"}]}]'
+    const schema = await parsed(
+      'PROTOBUF',
+      `import "confluent/meta.proto"; ${two(`optional bytes a = 1 ${option};`)}`,
+    )
+    expect((await parsed('PROTOBUF', await schema.serialized())).text()).toContain(option)
+  })
+})
+
+describe('JSON Schema', () => {
+  const [text, integer] = [{ type: 'string' }, { type: 'integer' }]
+  const open = (properties, more = {}) => ({ type: 'object', properties, ...more })
+  const closed = (properties, more = {}) =>
+    open(properties, { additionalProperties: false, ...more })
+  const patterns = { patternProperties: { '^x-': text } }
+  const unevaluated = {
+    $schema: 'https://json-schema.org/draft/2020-12/schema',
+    unevaluatedProperties: false,
+  }
+  const negated = (a) => ({ not: { $ref: '#/definitions/a' }, definitions: { a } })
+  const four = { $schema: 'http://json-schema.org/draft-04/schema#', minimum: 0 }
+
+  it.each([
+    ['FORWARD', open({}), open({ a: text })],
+    ['BACKWARD', closed({}), closed({ a: text, constructor: text })],
+    ['FORWARD', closed({ a: text }), closed({ a: text }, { required: ['a'] })],
+    ['BACKWARD', closed({}), closed({ a: { default: 0 } }, { required: ['a'] })],
+    ['BACKWARD', integer, { type: ['null', 'number'] }],
+    ['BACKWARD', { oneOf: [text, integer] }, { anyOf: [text, integer] }],
+    ['BACKWARD', '{"maximum":9007199254740992}', '{"maximum":9007199254740993}'],
+    ['BACKWARD', { multipleOf: 0.3 }, { multipleOf: 0.1 }],
+    ['BACKWARD', { multipleOf: 100 }, { multipleOf: 25 }],
+    ['BACKWARD', '{"enum":[10]}', '{"enum":[10.0,2]}'],
+    ['FORWARD', four, { ...four, exclusiveMinimum: true }],
+    ['BACKWARD', closed({}, patterns), closed({ a: integer }, patterns)],
+    ['FORWARD', closed({}, patterns), closed({ 'x-a': { ...text, maxLength: 1 } }, patterns)],
+    ['NONE', open({ a: text }, unevaluated), open({}, unevaluated)],
+    ['NONE', negated(text), negated(integer)],
+    ['FULL', negated(text), negated({ ...text, title: 'A' })],
+    ['BACKWARD', closed({ next: { $ref: '#' } }), closed({ next: { $ref: '#' }, a: text })],
+    [
+      'BACKWARD',
+      closed({}, { anyOf: [{ minProperties: 1 }, text] }),
+      closed({ a: text }, { anyOf: [{ minProperties: 1 }, text] }),
+    ],
+    ['NONE', { $ref: '#' }, text],
+  ])('%s: %j becomes %j', compares('JSON'))
+
+  it.each([
+    ['#/type must be', { type: 'text' }],
+    ['does not comply with draft-04', { ...four, exclusiveMinimum: 1 }],
+    ['#/gone is neither', { $ref: '#/gone' }],
+    ['neither an object', [text]],
+  ])('refuses with: %s', refuses('JSON'))
+
+  it('follows a pointer into a reference that has the same $id', async () => {
+    const $id = 'https://shop.example/order.json'
+    const using = (a) =>
+      parsed(
+        'JSON',
+        { $id, $ref: 'a.json#/x/b', x: { a: text } },
+        { 'a.json': { $id, x: { a, b: { $ref: '#/x/a' } } } },
+      )
+    expect(levelOf(await using(integer), await using({ type: 'number' }))).toBe('BACKWARD')
+  })
+})

@@ -1,0 +1,231 @@
+import { describe, expect, it } from 'vitest'
+import { startBroker } from '../../../src/server/index.ts'
+import { atEndOfFile } from '../../support/cleanup.ts'
+import { processWarnings } from '../../support/process-warnings.ts'
+import { avro, optional, refusal, registryAt } from '../../support/server/registry.ts'
+
+const broker = await startBroker({ schemaRegistry: true })
+atEndOfFile(() => broker.close())
+const ask = registryAt(broker.schemaRegistryUrl)
+const add = (subject, body) => ask(`POST /subjects/${subject}/versions`, body)
+const proto = (text) => ({ schemaType: 'PROTOBUF', schema: `syntax = "proto3"; ${text}` })
+
+describe('a schema', () => {
+  it('has one id and one GUID in all subjects, however it is spelled', async () => {
+    const { id, guid } = await add('a%2Fb', avro('Draft'))
+    // Confluent's registry 8.3.1 gives this GUID.
+    expect(guid).toBe('15174220-3e1c-225f-8822-f7196121fd8e')
+    const schema =
+      '\ufeff{ "fields": [{"type": {"type": "long"}, "name": "id"}], // a comment\r\n"name": "Draft", "type": "record" }'
+    expect(await add('copy', { schema, metadata: null })).toMatchObject({ id, version: 1 })
+    expect(await ask('POST /subjects/a%2Fb', { schema })).toMatchObject({ id, subject: 'a/b' })
+    expect(await ask(`GET /schemas/guids/${guid}`)).toMatchObject(avro('Draft'))
+    expect(await ask(`GET /schemas/ids/${id}/subjects`)).toEqual(['a/b', 'copy'])
+    expect(await ask('GET /subjects/copy/versions/-1/schema')).toMatchObject({ name: 'Draft' })
+  })
+
+  it('gets an id of its own among writers at the same time', async () => {
+    const bodies = Array.from({ length: 40 }, (_, i) => avro('Race', optional(`f${i % 20}`)))
+    const added = await Promise.all(bodies.map((body) => add('race', body)))
+    expect(new Set(added.map(({ id }) => id)).size).toBe(20)
+    expect(await ask('GET /subjects/race/versions?offset=18')).toEqual([19, 20])
+    for (const [i, { id }] of added.entries())
+      expect(await ask(`GET /schemas/ids/${id}`)).toMatchObject(bodies[i])
+  })
+
+  it('is found by its descriptor if the subject normalizes', async () => {
+    await ask('PUT /config/carts', { normalize: true })
+    const { id } = await add(
+      'carts',
+      proto('message A { B b = 2; map<string, B> m = 1; message B {} }'),
+    )
+    const { schema } = await ask(`GET /schemas/ids/${id}?format=serialized`)
+    expect(await ask('POST /subjects/carts', { schemaType: 'PROTOBUF', schema })).toMatchObject({
+      id,
+    })
+  })
+
+  it('keeps the text and the id that another registry gave it', async () => {
+    const stored = { subject: 'theirs', version: 4, id: 900, ...proto('message Theirs{ }') }
+    await broker.seed('_schemas', [{ key: '{"keytype":"SCHEMA"}', value: JSON.stringify(stored) }])
+    const body = proto('message Theirs {}')
+    expect(await add('theirs', body)).toMatchObject({ id: 900, version: 4 })
+    await ask('DELETE /subjects/theirs')
+    expect(await add('theirs', body)).toMatchObject({ id: 900, version: 5, schema: stored.schema })
+  })
+
+  it('pins and protects what it refers to', async () => {
+    await add('money', avro('Money'))
+    const references = [{ name: 'Money', subject: 'money', version: -1 }]
+    const body = { ...avro('Bill', { name: 'total', type: 'Money' }), references }
+    const bill = await add('bills', body)
+    expect(bill.references[0].version).toBe(1)
+    expect(await ask('GET /subjects/money/versions/1/referencedby')).toEqual([bill.id])
+    const { schema } = await ask(`GET /schemas/ids/${bill.id}?format=resolved`)
+    expect(await ask('POST /subjects/bills', { schema })).toMatchObject({ id: bill.id })
+    expect(await ask('DELETE /subjects/money')).toMatchObject(refusal(42206))
+    await ask('DELETE /subjects/bills')
+    expect(await ask('DELETE /subjects/money')).toEqual([1])
+    expect(await ask('DELETE /subjects/money?permanent=true')).toMatchObject(refusal(42206))
+    expect(await add('bills', { ...body, references: bill.references })).toMatchObject(
+      refusal(42201),
+    )
+  })
+})
+
+describe('compatibility', () => {
+  const [required, text, number] = [{}, { default: '' }, { type: 'int', default: 0 }].map(
+    (more) => [{ name: 'zip', type: 'string', ...more }],
+  )
+  const histories = [
+    [[], required],
+    [required, []],
+    [[], text, required],
+    [required, text, []],
+    [text, [], number],
+  ]
+
+  it.each([
+    ['NONE', '11111'],
+    ['BACKWARD', '01111'],
+    ['BACKWARD_TRANSITIVE', '01010'],
+    ['FORWARD', '10111'],
+    ['FORWARD_TRANSITIVE', '10100'],
+    ['FULL', '00111'],
+    ['FULL_TRANSITIVE', '00000'],
+  ])('at %s', async (compatibility, expected) => {
+    for (const [i, history] of histories.entries()) {
+      const [subject, last] = [compatibility + i, avro('R', ...history.at(-1))]
+      for (const fields of history.slice(0, -1)) await add(subject, avro('R', ...fields))
+      await ask(`PUT /config/${subject}`, { compatibility })
+      const isTaken = expected[i] === '1'
+      expect(await ask(`POST /compatibility/subjects/${subject}/versions`, last)).toEqual({
+        is_compatible: isTaken,
+      })
+      expect(await add(subject, last)).toMatchObject(
+        isTaken
+          ? { version: history.length }
+          : { error_code: 40901, message: expect.stringContaining('at zip:') },
+      )
+    }
+  })
+
+  it('is not claimed with a stored version that cannot be parsed', async () => {
+    const value = JSON.stringify({
+      subject: 'odd',
+      version: 1,
+      id: 2000,
+      schema: '{"type":"Gone"}',
+    })
+    await broker.seed('_schemas', [{ key: 'odd', value }])
+    expect(await ask('GET /schemas/ids/2000/schema')).toEqual({ type: 'Gone' })
+    expect((await add('odd', avro('R'))).message).toContain('cannot judge version 1')
+  })
+
+  it('ignores the scale of a decimal, with a warning', async () => {
+    const warnings = processWarnings()
+    for (const scale of [2, 3])
+      await add(
+        'prices',
+        avro('P', {
+          name: 'net',
+          type: { type: 'bytes', logicalType: 'decimal', precision: 9, scale },
+        }),
+      )
+    expect(await ask('GET /subjects/prices/versions')).toEqual([1, 2])
+    expect(warnings).toEqual([expect.stringContaining('scale of net')])
+  })
+})
+
+it('a deletion is soft first, and then permanent', async () => {
+  const { id } = await add('old', avro('Old'))
+  await add('old', avro('Old', optional('a')))
+  await ask('PUT /config/old', { compatibility: 'full' })
+  for (const [line, expected] of [
+    ['DELETE /subjects/old/versions/1?permanent=true', 40407],
+    ['DELETE /subjects/old/versions/1', 1],
+    ['DELETE /subjects/old/versions/1', 40406],
+    ['GET /subjects/old/versions/1', 40402],
+    ['DELETE /subjects/old?permanent=True', 40405],
+    ['DELETE /subjects/old', [2]],
+    ['DELETE /subjects/old', 40404],
+    ['GET /subjects?subjectPrefix=old', []],
+    ['GET /subjects?subjectPrefix=old&deleted=true', ['old']],
+    [`GET /schemas/ids/${id}`, expect.objectContaining(avro('Old'))],
+    ['DELETE /subjects/old?permanent=true', [1, 2]],
+    [`GET /schemas/ids/${id}`, 40403],
+    ['GET /config/old', 40408],
+  ]) {
+    const answer = await ask(line)
+    expect(answer.error_code ?? answer, line).toEqual(expected)
+  }
+})
+
+it('modes forbid changes, and import ids', async () => {
+  const { id } = await add('modes', avro('M'))
+  expect(await add('modes', { ...avro('N'), id: 5000 })).toMatchObject(refusal(42205))
+  await ask('PUT /mode/modes', { mode: 'READONLY' })
+  expect(await add('modes', avro('M'))).toMatchObject({ id })
+  expect(await add('modes', avro('M', optional('a')))).toMatchObject(refusal(42205))
+  expect(await ask('PUT /mode/modes', { mode: 'IMPORT' })).toMatchObject(refusal(42205))
+  await ask('PUT /mode/modes?force=true', { mode: 'IMPORT' })
+  for (const wrong of [{}, { id }, { id: 5000, version: 1 }, { id: 2 ** 31 }])
+    expect(await add('modes', { ...avro('N'), ...wrong })).toMatchObject(refusal(42205))
+  expect(await add('modes', { ...avro('N'), id: 5000, version: 7 })).toMatchObject({
+    id: 5000,
+    version: 7,
+  })
+  expect(await ask('DELETE /mode/modes')).toEqual({ mode: 'IMPORT' })
+  expect(await add('modes', avro('N', optional('a')))).toMatchObject({ id: 5001, version: 8 })
+})
+
+it('a context has its own ids and config', async () => {
+  await add('plain', avro('Plain'))
+  expect(await add(':.qa:plain', avro('Qa'))).toMatchObject({ id: 1 })
+  expect(await ask('GET /contexts/.qa/schemas/ids/1')).toMatchObject(avro('Qa'))
+  expect(await ask('GET /schemas/ids/1')).not.toMatchObject(avro('Qa'))
+  expect(await ask('GET /contexts/.none/schemas/ids/1')).toMatchObject(refusal(40403))
+  expect(await ask('GET /contexts')).toEqual(['.', '.qa'])
+  expect(await ask('GET /contexts/.qa/subjects')).toEqual([':.qa:plain'])
+  await ask('PUT /contexts/.qa/config', { compatibility: 'NONE' })
+  expect(await add(':.qa:plain', avro('Other'))).toMatchObject({ id: 2 })
+  expect(await add(':.:plain', avro('Other'))).toMatchObject(refusal(40901))
+})
+
+const nested = (levels, open, inner = '') => open.repeat(levels) + inner + '}'.repeat(levels)
+const NEW = 'POST /subjects/refused/versions'
+
+it.each([
+  [404, 'GET /nothing'],
+  [405, 'PUT /subjects'],
+  [400, 'GET /subjects/%ff/versions'],
+  [40401, 'GET /subjects/refused/versions'],
+  [40409, 'GET /mode/refused'],
+  [42202, 'GET /subjects/refused/versions/0'],
+  [42203, 'PUT /config', { compatibility: 'SOME' }],
+  [42204, 'PUT /mode', {}],
+  [42208, 'POST /subjects/a%0Ab/versions', avro('R')],
+  [400, NEW, '{"schema":'],
+  [42201, NEW, { schema: { type: 'string' } }],
+  [42201, NEW, { schemaType: 'JSON', schema: `{"$ref":"${broker.schemaRegistryUrl}/"}` }],
+  [42205, NEW, { ...avro('R'), ruleSet: { domainRules: [{ name: 'encrypt' }] } }],
+  [42209, NEW, { schema: ' '.repeat(1024 * 1024) }],
+  [42209, NEW, { schema: `{"type":"int","a":"${'x'.repeat(1024 * 1024 - 50)}"}` }],
+  [42209, NEW, { schema: nested(257, '{"type":"array","items":', '"int"') }],
+  [42209, NEW, { schemaType: 'JSON', schema: nested(20_000, '{"not":', '{}') }],
+  [42209, NEW, proto(nested(257, 'message A {'))],
+  [
+    42209,
+    NEW,
+    { schema: '"int"', references: Array(1001).fill({ name: 'a', subject: 'a', version: 1 }) },
+  ],
+])('%i answers %s (%#)', async (code, line, body?) => {
+  expect(await ask(line, body)).toMatchObject(refusal(code))
+  expect(await ask('GET /subjects?subjectPrefix=refused')).toEqual([])
+})
+
+it('a schema at the limit of levels is taken and compared', async () => {
+  for (const type of ['"int"', '"long"'])
+    await add('deep', { schema: nested(256, '{"type":"array","items":', type) })
+  expect(await ask('GET /subjects/deep/versions')).toEqual([1, 2])
+})
