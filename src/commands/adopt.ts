@@ -28,6 +28,9 @@ export default class Adopt extends ReadingCommand<PrintedAdoption> {
 read. ROOT is created if it is missing, and no broker may be running on it. Use this to convert the log directory \
 of a Kafka with ZooKeeper, or those of a cluster, of which the best replicas are taken. Consumer groups are kept.
 
+Kafka starts on ROOT only if its node.id is that of ROOT, and its release is not older. The command prints both, and \
+the cluster id. A ROOT that is formatted already keeps them.
+
 Directories that end in -stray or -delete are adopted if you name them, which brings back a topic that was deleted \
 by mistake. For a topic with tiered storage, only the local segments are copied.
 
@@ -68,6 +71,16 @@ adopted unless you give --accept-loss. A partition that a broker could not load 
       summary: 'Format a new log directory for this release of Kafka [default: 4.4].',
       helpValue: 'RELEASE',
     }),
+    'node-id': Flags.integer({
+      summary: "Format a new log directory for the broker's node.id [default: 1].",
+      helpValue: 'N',
+      min: 0,
+      max: 2_147_483_647,
+    }),
+    'cluster-id': Flags.string({
+      summary: 'Format a new log directory for this cluster [default: a random id].',
+      helpValue: 'ID',
+    }),
     'accept-loss': Flags.boolean({
       summary: 'Adopt damaged partitions even if valid records after the damage are lost.',
       helpGroup: 'SAFETY',
@@ -91,6 +104,8 @@ adopted unless you give --accept-loss. A partition that a broker could not load 
             config: parseConfig(flags.config ?? []),
             link: flags.link,
             releaseVersion: flags['release-version'],
+            nodeId: flags['node-id'],
+            clusterId: flags['cluster-id'],
             acceptLoss,
             onNote: (text) => this.note(text),
           },

@@ -5,6 +5,11 @@ import { wrap } from './wrap.ts'
 /** What `adopt` returns, as far as it is shown. */
 export interface ShownAdoption {
   readonly root: string
+  readonly node?: {
+    readonly nodeId: number
+    readonly clusterId: string
+    readonly releaseVersion: string
+  }
   readonly topics: readonly {
     readonly topic: string
     readonly topicId: string
@@ -22,7 +27,7 @@ export interface ShownAdoption {
 }
 
 /** The adopted partitions, and what is left to the user. */
-export function adoptionText({ topics, partitions }: ShownAdoption, width: number): string {
+export function adoptionText({ node, topics, partitions }: ShownAdoption, width: number): string {
   const ids = new Map(topics.map(({ topic, topicId }) => [topic, topicId]))
   const table = renderTable({
     head: ['partition', 'log start', 'log end', 'topic id'],
@@ -53,6 +58,11 @@ export function adoptionText({ topics, partitions }: ShownAdoption, width: numbe
       ? []
       : [
           `Retention is off for ${plural(kept.length, 'topic')}. Set retention.ms when old records may be deleted.`,
+        ]),
+    ...(node === undefined
+      ? []
+      : [
+          `The log directory is for Kafka ${node.releaseVersion} or later, with node.id=${node.nodeId} and the cluster id ${node.clusterId}.`,
         ]),
   ]
   return [table, '', ...notes.map((note) => wrap(note, width))].join('\n')

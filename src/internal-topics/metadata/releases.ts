@@ -119,6 +119,14 @@ export function levelOfRelease(release: string): number {
   })
 }
 
+/** The shortest text for which {@link levelOfRelease} gives a level; undefined for a level that is unknown. */
+export function releaseOfLevel(level: number | undefined): string | undefined {
+  const name = level === undefined ? undefined : LEVELS[level - OLDEST_LEVEL]
+  if (name === undefined) return undefined
+  const release = name.replace(/-.*/, '')
+  return levelOfRelease(release) === level ? release : name
+}
+
 /** @throws UnsupportedReleaseError for a level whose records may have another shape */
 export function ensureWritableLevel(level: number, file: string): void {
   if (level >= OLDEST_LEVEL && level <= NEWEST_LEVEL) return

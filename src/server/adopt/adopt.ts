@@ -5,7 +5,7 @@ import { InvalidArgumentError, PartitionLockedError } from '../../base/errors.ts
 import { rightFolderName } from '../../internal-topics/folder-name.ts'
 import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { readMetadataImage } from '../../internal-topics/metadata/read-metadata-image.ts'
-import { levelOfRelease } from '../../internal-topics/metadata/releases.ts'
+import { releaseOfLevel } from '../../internal-topics/metadata/releases.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   type ConfigProperties,
@@ -14,6 +14,7 @@ import {
   isLivePartitionFolder,
   LOG_SUFFIX,
   LogManager,
+  META_PROPERTIES_NAME,
   parseLogConfig,
   readRootCheckpoint,
   replaceFile,
@@ -23,7 +24,6 @@ import {
 import { partitionCountOf } from '../metadata/coordinator-topics.ts'
 import { carefulConfig, producerIdAbove } from '../metadata/folder-image.ts'
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
-import { planMetadata } from '../metadata/plan.ts'
 import { CHECKPOINTS, type Source, type SourceOptions, sourcesOf } from './source.ts'
 import { type OnRefused, tryLogs } from './trial.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
@@ -37,6 +37,8 @@ import {
 } from '../../internal-topics/placement/topic-configs.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { StagedCopies } from './staged-copies.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import { olderSourceNotes, plannedLevel, wantedNode } from './node.ts'
 
 export interface AdoptOptions {
   /** Settings of all adopted topics, before what is known of them. */
@@ -45,6 +47,10 @@ export interface AdoptOptions {
   readonly link?: boolean | undefined
   /** The release of Kafka whose metadata.version a new root gets; default: the newest. */
   readonly releaseVersion?: string | undefined
+  /** The `node.id` of a new root; default: 1. An existing root must have it. */
+  readonly nodeId?: number | undefined
+  /** The cluster id of a new root; default: a random one. An existing root must have it. */
+  readonly clusterId?: string | undefined
   /** Adopt a partition without the valid records that recovery removes because they follow damage. */
   readonly acceptLoss?: boolean | undefined
   /** Receives what is damaged of the metadata of the partitions, and done without. */
@@ -75,8 +81,18 @@ export interface AdoptedTopic {
   readonly hadUnknownConfig: boolean
 }
 
+/** What a Kafka must match to start on a log directory. */
+export interface AdoptingNode {
+  readonly nodeId: number
+  readonly clusterId: string
+  /** The oldest release of Kafka that starts on it, as `--release-version` takes it. */
+  readonly releaseVersion: string
+}
+
 export interface Adoption {
   readonly root: string
+  /** Absent if nothing was adopted. */
+  readonly node?: AdoptingNode
   readonly topics: readonly AdoptedTopic[]
   readonly partitions: readonly AdoptedPartition[]
 }
@@ -108,12 +124,12 @@ export function* adoptInSteps(
   root: string,
   options: AdoptOptions & Pick<SourceOptions, 'clusters' | 'logStarts'>,
 ): Steps<Adoption> {
-  const { link = false, releaseVersion } = options
-  const level = releaseVersion === undefined ? undefined : levelOfRelease(releaseVersion)
+  const { link = false } = options
+  const wanted = wantedNode(options)
   const named = sourcesOf(fs, dirs, options)
   if (named.length === 0) throw new InvalidArgumentError('there is no partition to adopt')
   ensureWholeNode(root, new NodeLayout([root], { fs: diskFileSystem }), false)
-  planMetadata(root, { level })
+  const level = plannedLevel(root, wanted)
   const image = readMetadataImage(root)
   for (const source of named) ensureOwnTopic(source, root, image)
   const planned = planTopics(named, image, options)
@@ -157,7 +173,7 @@ export function* adoptInSteps(
     })
     const [failure] = logs.offline.values()
     if (failure !== undefined) throw failure.error
-    store = KraftMetadataStore.open(root, { level })
+    store = KraftMetadataStore.open(root, wanted)
     store.apply(changesFor(topics, logs, store.image))
     const partitions = sources.map(({ name, dir }) => ({
       ...adoptedPartition(name, fs.mounts?.shown(dir) ?? dir, logs),
@@ -165,7 +181,16 @@ export function* adoptInSteps(
     }))
     store.close()
     logs.close({ brokerEpoch: store.brokerEpoch })
-    return { root, topics: topics.map(withoutSources), partitions }
+    const { nodeId, clusterId } = store.image
+    const node = { nodeId, clusterId, releaseVersion: releaseOfLevel(level) ?? String(level) }
+    const notes = [
+      ...guessedCountNotes(topics, store.image),
+      ...(namesBefore?.has(META_PROPERTIES_NAME) === true || wanted.level !== undefined
+        ? []
+        : olderSourceNotes(sources, level)),
+    ]
+    for (const text of notes) options.onNote?.(text)
+    return { root, node, topics: topics.map(withoutSources), partitions }
   } catch (error) {
     store?.abandon()
     logs?.abandon()
@@ -176,6 +201,20 @@ export function* adoptInSteps(
       removeNew(root, namesBefore)
     throw error
   }
+}
+
+/** Without metadata the highest partition gives the count, and a gap below it shows that the sources are not the whole topic. */
+function guessedCountNotes(topics: readonly PlannedTopic[], image: MetadataImage): string[] {
+  const partial = topics.flatMap(({ topic, hadUnknownConfig, sources }) => {
+    const count = image.topics.get(topic)?.partitions.length ?? 0
+    return hadUnknownConfig && sources.length < count
+      ? `${topic} (${sources.length} of ${count})`
+      : []
+  })
+  if (partial.length === 0) return []
+  return [
+    `only some partitions of ${namesText(partial)} were adopted, and the others are empty; the number of partitions is a guess, and it decides where keys go`,
+  ]
 }
 
 /** @param namesBefore undefined if the directory itself is new */

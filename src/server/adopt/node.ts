@@ -1,0 +1,55 @@
+/** The ids and the release of the log directory that an adoption writes. */
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import {
+  levelOfRelease,
+  METADATA_VERSION_FEATURE,
+  releaseOfLevel,
+} from '../../internal-topics/metadata/releases.ts'
+import { type MetadataPlanOptions, planMetadata } from '../metadata/plan.ts'
+import type { Source } from './source.ts'
+
+type WantedNode = Pick<MetadataPlanOptions, 'nodeId' | 'clusterId' | 'level'>
+
+/** @throws InvalidArgumentError for an id or a release that no Kafka has */
+export function wantedNode(
+  options: Omit<WantedNode, 'level'> & { readonly releaseVersion?: string | undefined },
+): WantedNode {
+  const { nodeId, clusterId, releaseVersion } = options
+  if (nodeId !== undefined && !(Number.isInteger(nodeId) && nodeId >= 0 && nodeId <= MAX_INT32))
+    throw new InvalidArgumentError(`the node id ${nodeId} is not an integer from 0 to ${MAX_INT32}`)
+  // Kafka 4 takes any text as a cluster id, and some containers have one that is no UUID.
+  if (clusterId !== undefined && !/^[!-~]+$/.test(clusterId)) {
+    throw new InvalidArgumentError(`${JSON.stringify(clusterId)} is not a cluster id`, {
+      hint: 'the meta.properties of a log directory has it as cluster.id',
+    })
+  }
+  const level = releaseVersion === undefined ? undefined : levelOfRelease(releaseVersion)
+  return { nodeId, clusterId, level }
+}
+
+/**
+ * The level of metadata.version that a log directory has or gets.
+ * @throws as {@link planMetadata}, and InvalidArgumentError for a directory of another cluster
+ */
+export function plannedLevel(root: string, wanted: WantedNode): number {
+  const { identity, level } = planMetadata(root, wanted)
+  if (identity.clusterId === (wanted.clusterId ?? identity.clusterId)) return level
+  throw new InvalidArgumentError(
+    `${root} belongs to cluster ${identity.clusterId}, not to cluster ${wanted.clusterId}`,
+    { file: root, hint: '--cluster-id applies only to a new directory' },
+  )
+}
+
+/** A sentence for sources whose own Kafka may be too old for a level; none for others. */
+export function olderSourceNotes(sources: readonly Source[], level: number): string[] {
+  const levels = new Set(
+    sources.flatMap(({ from }) => from.image?.features.get(METADATA_VERSION_FEATURE) ?? []),
+  )
+  const oldest = Math.min(level, ...levels)
+  const release = releaseOfLevel(oldest)
+  if (oldest === level || release === undefined) return []
+  return [
+    `the partitions come from Kafka ${release}, which starts only on a directory that was adopted with --release-version ${release}`,
+  ]
+}
