@@ -259,6 +259,15 @@ export class NodeLayout {
   }
 
   /**
+   * The partitions of the named directories if no metadata log says which others there are; otherwise none.
+   * @internal
+   */
+  partitionsWithoutMetadata(): readonly TopicPartition[] {
+    if (this.#state() !== undefined) return []
+    return [...this.#here().keys()].flatMap((name) => parsePartitionFolder(name) ?? [])
+  }
+
+  /**
    * The names of the partition directories that a broker does not serve: it has set them aside, or will at its next start because
    * the metadata log does not place them on this node.
    *

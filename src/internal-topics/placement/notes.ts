@@ -2,14 +2,19 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { AbsentPartition, NodeLayout, Whereabouts } from './node-layout.ts'
 import { remoteOffsetsOf, type Tiering } from './tiering.ts'
 import { basename } from 'node:path'
+import { partitionFolderName, type TopicPartition } from '../../storage/index.ts'
+import { byTopicAndNumber } from '../internal-topics.ts'
 
 /** The sentences with which commands and the broker say what a log directory does not hold. */
 
 const MAX_NAMED = 8
 
-/** Such as `orders-1, orders-3 and prices-0`; of a long list the first ones, and how many more there are. */
-export function namesText(names: readonly string[]): string {
-  const more = names.length - MAX_NAMED
+/**
+ * Such as `orders-1, orders-3 and prices-0`; of a long list the first ones, and how many more there are.
+ * @param count of the whole list, if `names` is only its beginning
+ */
+export function namesText(names: readonly string[], count = names.length): string {
+  const more = count - MAX_NAMED
   const shown = more > 1 ? [...names.slice(0, MAX_NAMED), `${more} more`] : names
   return shown.length < 2 ? shown.join('') : `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}`
 }
@@ -45,6 +50,25 @@ export function absenceNotes(absent: readonly AbsentPartition[]): readonly strin
   })
 }
 
+/** A sentence on the gaps in the numbers of some partitions; none without a gap. Kafka numbers those of a topic from 0. */
+export function gapNotes(partitions: readonly TopicPartition[]): readonly string[] {
+  const names: string[] = []
+  let count = 0
+  let previous: TopicPartition | undefined
+  for (const each of partitions.toSorted(byTopicAndNumber)) {
+    const first = previous?.topic === each.topic ? previous.partition + 1 : 0
+    count += Math.max(0, each.partition - first)
+    for (let n = first; n < each.partition && names.length <= MAX_NAMED; n++)
+      names.push(partitionFolderName(each.topic, n))
+    previous = each
+  }
+  if (count === 0) return []
+  const [are, them] = count === 1 ? ['is', 'it'] : ['are', 'them']
+  return [
+    `the partition numbers show that at least ${namesText(names, count)} ${are} not here; other brokers or log directories may have ${them}`,
+  ]
+}
+
 /** A sentence on the stray partitions of a node; none if it has none. */
 function strayNotes(node: NodeLayout): readonly string[] {
   const names = node.strayPartitions()
@@ -69,7 +93,11 @@ export const REMOTE_HINT = '--remote LOCATION reads the remote records from thei
 
 /** What the named log directories of a node lack, and what they have that Kafka does not serve, one sentence each. */
 export function placementNotes(node: NodeLayout): readonly string[] {
-  return [...absenceNotes(node.absentPartitions()), ...strayNotes(node)]
+  return [
+    ...absenceNotes(node.absentPartitions()),
+    ...gapNotes(node.partitionsWithoutMetadata()),
+    ...strayNotes(node),
+  ]
 }
 
 /**
