@@ -79,7 +79,8 @@ exits with 3 if something would change.`
     const isIdGiven = flags['node-id'] !== undefined || flags['cluster-id'] !== undefined
     const rootOf = isIdGiven
       ? ({ dir }: RepairTarget): string | undefined => dataRootOf(diskFileSystem, dir)
-      : (target: RepairTarget): string | undefined => rootWithoutIdentity(target)
+      : (target: RepairTarget): string | undefined =>
+          rootWithoutIdentity(target, diskFileSystem, identity)
     for (const root of new Set(targets.flatMap((target) => rootOf(target) ?? []))) {
       ensureIdentity(diskFileSystem, root, identity)
     }
@@ -121,7 +122,9 @@ async function identitySources(
   const roots = paths.map((path, i) =>
     named[i]?.kind === 'data-root' ? path : dirname(resolve(path)),
   )
-  const isNeeded = targets.some((target) => rootWithoutIdentity(target, fs, ids) !== undefined)
+  const isNeeded = targets.some(
+    (target) => rootWithoutIdentity(target, fs, { ids, roots }) !== undefined,
+  )
   if (!isNeeded) return { ids, roots }
   const { identityFromLog, nodesFromLog } = await import('../operations/repair/ids-from-log.ts')
   const identityOf = (root: string): IdentityInLog | undefined =>

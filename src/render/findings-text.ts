@@ -1,4 +1,4 @@
-import { formatBytes, formatCount, formatDuration, plural } from './format.ts'
+import { formatBytes, formatCount, formatDuration, plural, sentence } from './format.ts'
 import { paint, type Style } from './color.ts'
 import { isAtLeast, type Finding, type Severity } from '../sources/finding.ts'
 import { caveatsText, notesText } from './notes-text.ts'
@@ -6,6 +6,7 @@ import { wrap, wrapHint } from './wrap.ts'
 import { basename } from 'node:path'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import { escapeLine } from '../base/text/escape.ts'
+import type { VerifiedRoot } from '../operations/verify/source.ts'
 
 export interface PrintedVerification {
   readonly partitions: number
@@ -44,7 +45,7 @@ export function findingsText(
     /** The path that was checked, if it is only one. */
     readonly base?: string | undefined
     /** A whole log directory was checked: say whether a broker starts on it, which needs the metadata log too. */
-    readonly root?: { readonly hasMetadata: boolean; readonly nodeCount?: number } | undefined
+    readonly root?: VerifiedRoot | undefined
     /** For partitions that were named by themselves: their metadata log was at hand. */
     readonly knowsTopics?: boolean | undefined
   } = {},
@@ -69,7 +70,9 @@ export function findingsText(
       : caveatsText(result.findings, width)
   const partitions = result.partitions > 1 ? partitionVerdicts(result, color) : ''
   const start = options.root === undefined ? '' : startVerdict(result.findings, options.root)
-  const after = [start, lostPartitions(result.findings)].filter((each) => each !== '')
+  const after = [start, kraftVerdict(options.root), lostPartitions(result.findings)].filter(
+    (each) => each !== '',
+  )
   return `${text}${partitions}${summaryLine(result, width)}\n${verdict(result.findings, color)}\n${after.map((each) => `${wrap(each, width)}\n`).join('')}`
 }
 
@@ -173,7 +176,7 @@ function summaryLine(result: PrintedVerification, width: number): string {
 /** Empty if the verdict says it already, if something could not be read, or if it depends on the node's role or release. */
 function startVerdict(
   findings: readonly Finding[],
-  { hasMetadata, nodeCount = 1 }: { readonly hasMetadata: boolean; readonly nodeCount?: number },
+  { hasMetadata, nodeCount = 1, zooKeeper }: VerifiedRoot,
 ): string {
   if (findings.some(({ severity, code }) => severity === 'fatal' || code === UNREADABLE)) {
     return ''
@@ -182,15 +185,27 @@ function startVerdict(
     findings.some(({ code }) => codes.includes(code))
   if (has('K31-metadata-history', 'K32-voters-behind'))
     return 'Do not start these nodes: their metadata logs disagree.'
-  if (has('K33-metadata-refused', 'K35-config-too-old')) return ''
+  if (has('K33-metadata-refused', 'K35-config-too-old', 'K37-no-broker-id', 'K38-maybe-duplicate'))
+    return ''
   const isLossy = findings.some(({ severity }) => severity === 'error')
   if (nodeCount > 1) {
     return `Each of these ${nodeCount} nodes can start on its own log directories${isLossy ? ', but records may be lost' : ''}.`
   }
-  if (isLossy) return 'A broker can start on this log directory, but it may lose records.'
-  return hasMetadata
-    ? 'A broker can start on this log directory.'
-    : 'A broker can start on this log directory if its metadata log is in another one.'
+  const starts = `A broker ${zooKeeper === undefined ? '' : 'with ZooKeeper '}can start on this log directory`
+  if (isLossy) return `${starts}, but it may lose records.`
+  return hasMetadata || zooKeeper !== undefined
+    ? `${starts}.`
+    : `${starts} if its metadata log is in another one.`
+}
+
+/** Empty if the verdict is that of KRaft already. */
+function kraftVerdict(root: VerifiedRoot | undefined): string {
+  if (root?.zooKeeper === undefined) return ''
+  const { isCertain, warning } = root.zooKeeper
+  const doubt = isCertain
+    ? ''
+    : ' If this is a disk of a KRaft node after all, it needs its meta.properties: verify it together with the other log directories of that node.'
+  return `This verdict holds for Kafka with ZooKeeper. ${sentence(warning)}${doubt}`
 }
 
 /** Empty if no partition is lost. */

@@ -72,6 +72,8 @@ const SALVAGE: Cure = {
   hint: 'copy all that can be read with "kafkats recover --salvage DIR"',
   by: 'replica',
 }
+const DUPLICATE_HINT =
+  'compare the two with "kafkats diff", and move the one that is behind out of the log directory'
 const PERMISSION_HINT =
   'give it the same owner and permissions as the files beside it, or run this command as a user who may read it'
 /** What to do about a damaged snapshot of the metadata. */
@@ -213,9 +215,7 @@ export const FINDING_KINDS = {
   'K12-modified-in-future': info(),
   'K13-set-aside': info(),
   'K14-older-writer': info(),
-  'K15-duplicate-partition': fatal(
-    'compare the two with "kafkats diff", and move the one that is behind out of the log directory',
-  ),
+  'K15-duplicate-partition': fatal(DUPLICATE_HINT),
   'K16-quorum-state': fatal(
     'restore the file from a backup; if the cluster has a single node, you can remove it',
   ),
@@ -238,6 +238,9 @@ export const FINDING_KINDS = {
   'K33-metadata-refused': warning(),
   'K34-topic-config': fatal(),
   'K35-config-too-old': info(),
+  'K36-no-meta-properties': info(),
+  'K37-no-broker-id': warning(),
+  'K38-maybe-duplicate': info(DUPLICATE_HINT),
   'K40-replica-lost': error(REBUILD_HINT),
   'K41-maybe-in-sync': warning(REBUILD_HINT),
   'R1-remote-gap': error(),

@@ -25,6 +25,7 @@ export {
   readMetaProperties,
   readProperties,
   writeMetaProperties,
+  writeZooKeeperMetaProperties,
 } from './checkpoints/meta-properties.ts'
 export { parseProperties } from './config/properties.ts'
 export {

@@ -21,6 +21,8 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** The directory of the metadata log in a log directory. */
 export const METADATA_FOLDER = '__cluster_metadata-0'
+/** Formatting for KRaft writes this file into each log directory. */
+export const BOOTSTRAP_NAME = 'bootstrap.checkpoint'
 export const METADATA_TOPIC = '__cluster_metadata'
 
 /** Every cluster's `__cluster_metadata` has this id. Kafka: common/Uuid.METADATA_TOPIC_ID */

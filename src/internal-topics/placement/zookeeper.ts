@@ -1,27 +1,89 @@
 import { join } from 'node:path'
 import {
+  CLEAN_SHUTDOWN_NAME,
   type FileSystem,
   isCheckpointedFolder,
+  META_PROPERTIES_NAME,
   parsePartitionFolder,
+  readProperties,
   topicIdIn,
 } from '../../storage/index.ts'
 import { readDamagedMetadata } from '../metadata/damaged-log.ts'
 import type { ReadableMetadata } from '../metadata/read-metadata-image.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import { logDirectoryAt } from './directories.ts'
+import { directoriesNear, logDirectoryAt } from './directories.ts'
+import { BOOTSTRAP_NAME, METADATA_FOLDER } from '../metadata/log.ts'
+
+const MAX_MARKER_BYTES = 4096
+
+/** Where a broker takes its metadata from. It is `unknown` if `meta.properties` is lost, and no other file shows KRaft. */
+export type MetadataMode = 'zookeeper' | 'kraft' | 'unknown'
+
+interface ModeFacts {
+  /** Other log directories of the node. */
+  readonly beside?: readonly string[] | undefined
+  /** By default what can be read of the node's metadata log. */
+  readonly state?: MetadataState | undefined
+}
 
 /**
- * Whether the broker of a log directory takes its metadata from ZooKeeper. A migration to KRaft gives it a metadata log, which
- * stays after a rollback. Its `meta.properties` keeps version 0 even after the migration, so its registration decides.
- *
- * @param state by default what can be read of the directory's own metadata log
+ * Decides whether a log directory is ZooKeeper's or KRaft's. A migration to KRaft gives a broker a metadata log, which stays after
+ * a rollback. Its `meta.properties` keeps version 0 even after the migration, so its registration decides.
  */
+export function metadataModeOf(
+  fs: FileSystem,
+  root: string,
+  { beside = [], state }: ModeFacts = {},
+): MetadataMode {
+  const named = [root, ...beside]
+  const written = named.map((dir) => formattedFor(fs, dir)).find((mode) => mode !== undefined)
+  if (written === 'kraft') return written
+  const own = logDirectoryAt(fs, root)
+  const hasLog = (dir: string): boolean => has(fs, dir, METADATA_FOLDER)
+  const withLog =
+    named.find(hasLog) ??
+    directoriesNear(fs, [own])
+      .map(({ path }) => path)
+      .find(hasLog)
+  const known =
+    state ??
+    (withLog === undefined ? undefined : ifReadable(() => readDamagedMetadata(fs, withLog)))
+  const brokers = [...(known?.brokers.values() ?? [])].filter(
+    ({ brokerId }) => brokerId === (own.meta?.nodeId ?? brokerId),
+  )
+  if (brokers.length > 0)
+    return brokers.every((each) => each.isMigratingZkBroker) ? 'zookeeper' : 'kraft'
+  if (written !== undefined) return written
+  const showsKraft = (dir: string): boolean =>
+    has(fs, dir, BOOTSTRAP_NAME) || hasBrokerEpoch(fs, dir)
+  return withLog !== undefined || named.some(showsKraft) ? 'kraft' : 'unknown'
+}
+
+/** Whether {@link metadataModeOf} is known to be `zookeeper`. */
 export function isOfZooKeeper(fs: FileSystem, root: string, state?: MetadataState): boolean {
-  const { version, nodeId } = logDirectoryAt(fs, root).meta ?? {}
-  if (version !== 0 || nodeId === undefined) return false
-  const known = state ?? ifReadable(() => readDamagedMetadata(fs, root))
-  return known?.brokers.get(nodeId)?.isMigratingZkBroker ?? true
+  return metadataModeOf(fs, root, { state }) === 'zookeeper'
+}
+
+/** Even a damaged `meta.properties` may show who wrote it, because the two versions have other names for the node's id. */
+function formattedFor(fs: FileSystem, root: string): MetadataMode | undefined {
+  if (!has(fs, root, META_PROPERTIES_NAME)) return undefined
+  const properties = ifReadable(() => readProperties(fs, join(root, META_PROPERTIES_NAME)))
+  if (properties === undefined) return undefined
+  const version = properties.get('version')
+  if (version !== '1' && properties.has('broker.id')) return 'zookeeper'
+  return version === '1' || properties.has('node.id') ? 'kraft' : undefined
+}
+
+/** A broker with ZooKeeper leaves the marker of a clean stop empty, or writes the epoch -1. */
+function hasBrokerEpoch(fs: FileSystem, root: string): boolean {
+  if (!has(fs, root, CLEAN_SHUTDOWN_NAME)) return false
+  const marker = ifReadable(() => fs.readFile(join(root, CLEAN_SHUTDOWN_NAME), MAX_MARKER_BYTES))
+  return /"brokerEpoch":\d/.test(marker?.toString() ?? '')
+}
+
+function has(fs: FileSystem, root: string, name: string): boolean {
+  return ifReadable(() => fs.exists(join(root, name))) === true
 }
 
 /**

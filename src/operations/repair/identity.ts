@@ -9,18 +9,21 @@ import {
   META_PROPERTIES_NAME,
   readMetaProperties,
   writeMetaProperties,
+  writeZooKeeperMetaProperties,
 } from '../../storage/index.ts'
 import {
   hasPartitions,
   idsHint,
   metaProblem,
   namedIds,
+  zooKeeperIdsHint,
 } from '../../sources/start-checks/data-root.ts'
-import { commonId, idsBeside } from '../../sources/start-checks/log-directories.ts'
+import { commonId, idsBeside, modeAmong } from '../../sources/start-checks/log-directories.ts'
 import { shownPath, type RepairTarget } from './result.ts'
 import type { RebuiltSideFiles } from './side-files.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 
 /** The ids of a node and its cluster that the user has named. */
 interface GivenIds {
@@ -54,24 +57,33 @@ export interface IdentitySources {
 export function rootWithoutIdentity(
   { dir }: RepairTarget,
   fs: FileSystem = diskFileSystem,
-  given: GivenIds = {},
+  sources: IdentitySources = {},
 ): string | undefined {
   const parent = dirname(dir)
   // Of a copy there may be the partition directories alone.
   const isRoot = isDataRoot(fs, parent) || fs.exists(join(parent, METADATA_FOLDER))
-  return isRoot && identityProblem(fs, parent, given) !== undefined ? parent : undefined
+  return isRoot && identityProblem(fs, parent, sources) !== undefined ? parent : undefined
 }
 
-function identityProblem(fs: FileSystem, root: string, given: GivenIds = {}): string | undefined {
+function identityProblem(
+  fs: FileSystem,
+  root: string,
+  { ids: given = {}, roots }: IdentitySources,
+): string | undefined {
   const path = join(root, META_PROPERTIES_NAME)
-  if (!fs.exists(path)) return 'it is missing'
-  const isKraft = fs.exists(join(root, METADATA_FOLDER))
+  const isKraft = (): boolean => modeAmong(fs, root, roots) === 'kraft'
+  // A broker with ZooKeeper writes the file itself.
+  if (!fs.exists(path))
+    return (given.nodeId ?? given.clusterId) !== undefined || isKraft()
+      ? 'it is missing'
+      : undefined
   const damage = corruptionOf(fs, path, readMetaProperties)
   if (damage !== undefined) return damage
   const { nodeId = given.nodeId, clusterId = given.clusterId } = namedIds(fs, root)
   if (nodeId !== (given.nodeId ?? nodeId)) return `it names node ${nodeId}`
   if (clusterId !== (given.clusterId ?? clusterId)) return `it names cluster ${clusterId}`
-  return metaProblem(readMetaProperties(fs, path), isKraft)
+  const meta = readMetaProperties(fs, path)
+  return metaProblem(meta, meta.clusterId === undefined && isKraft())
 }
 
 /**
@@ -87,12 +99,26 @@ export function rebuildMetaProperties(
     readonly now: bigint
   },
 ): void {
-  const root = rootWithoutIdentity(target, overlay, options.ids)
+  const root = rootWithoutIdentity(target, overlay, options)
   if (root === undefined) return
-  const { nodeId, clusterId, directoryId, inLog } = knownIds(overlay, root, options)
-  if (nodeId === undefined || clusterId === undefined) return
+  const { nodeId, clusterId, directoryId, inLog, isKraft } = knownIds(overlay, root, options)
+  if (nodeId === undefined) return
   const path = join(root, META_PROPERTIES_NAME)
-  const reason = identityProblem(overlay, root, options.ids) ?? ''
+  const reason = identityProblem(overlay, root, options) ?? ''
+  if (!isKraft) {
+    writeZooKeeperMetaProperties(
+      overlay,
+      path,
+      { nodeId, clusterId, directoryId },
+      Number(options.now),
+    )
+    rebuilt.set(path, {
+      file: shownPath(target, path),
+      message: `the file is rebuilt (${reason}) for broker ${nodeId}, in version 0, which Kafka with ZooKeeper needs`,
+    })
+    return
+  }
+  if (clusterId === undefined) return
   const identity = { nodeId, clusterId, directoryId: directoryId ?? randomUuid() }
   writeMetaProperties(overlay, path, identity, Number(options.now))
   const node = nodeId === inLog?.nodeId ? `node ${nodeId} of the metadata log` : `node ${nodeId}`
@@ -111,13 +137,16 @@ interface KnownIds {
   readonly clusterId: string | undefined
   readonly directoryId: string | undefined
   readonly inLog: IdentityInLog | undefined
+  /** Otherwise the broker gets the cluster id from ZooKeeper. */
+  readonly isKraft: boolean
 }
 
 function knownIds(fs: FileSystem, root: string, sources: IdentitySources): KnownIds {
   const { ids, identityOf, roots = [] } = sources
   const named = namedIds(fs, root)
   const beside = idsBeside(fs, root, roots)
-  const inLog = identityOf?.(root)
+  const isKraft = modeAmong(fs, root, roots) === 'kraft'
+  const inLog = isKraft ? identityOf?.(root) : undefined
   const nodeId = ids?.nodeId ?? inLog?.nodeId ?? named.nodeId ?? commonId(beside, 'nodeId')
   const placed = nodeId === undefined ? undefined : inLog?.directoryOf(nodeId)
   const isTaken = beside.some(({ directoryId }) => directoryId === placed)
@@ -127,6 +156,7 @@ function knownIds(fs: FileSystem, root: string, sources: IdentitySources): Known
       ids?.clusterId ?? named.clusterId ?? commonId(beside, 'clusterId') ?? inLog?.clusterId,
     directoryId: named.directoryId ?? (isTaken ? undefined : placed),
     inLog,
+    isKraft,
   }
 }
 
@@ -156,7 +186,10 @@ export function ensureIdentity(fs: FileSystem, root: string, sources: IdentitySo
     const isElsewhere = beside.some((other) => other.nodeId === nodeId)
     if (named.nodeId !== undefined && named.nodeId !== nodeId && !isElsewhere) {
       const problem = `--node-id ${nodeId}: ${META_PROPERTIES_NAME} still names node ${named.nodeId}`
-      refuse(problem, replace('node.id'))
+      refuse(
+        problem,
+        replace(logDirectoryAt(fs, root).meta?.version === 0 ? 'broker.id' : 'node.id'),
+      )
     }
   }
   if (clusterId === undefined || named.clusterId === undefined) return
@@ -175,19 +208,21 @@ export function withoutIdentity(
   root: string,
   sources: IdentitySources,
 ): CorruptCheckpointError | undefined {
-  const problem = isDataRoot(fs, root) ? identityProblem(fs, root) : undefined
+  const problem = isDataRoot(fs, root) ? identityProblem(fs, root, sources) : undefined
   if (problem === undefined) return undefined
-  const { nodeId, clusterId } = knownIds(fs, root, sources)
-  const missing = [nodeId === undefined && 'node', clusterId === undefined && 'cluster']
+  const { nodeId, clusterId, isKraft } = knownIds(fs, root, sources)
+  const missing = [nodeId === undefined && 'node', isKraft && clusterId === undefined && 'cluster']
   const ids = missing.filter((each) => each !== false).join(' and ')
   if (ids === '' && hasPartitions(fs, root)) return undefined
   const reason = ids === '' ? 'there is no partition' : `no file there has the ${ids}`
   return new CorruptCheckpointError(
-    `a broker does not start on ${root}: ${META_PROPERTIES_NAME} cannot be rebuilt (${problem}), because ${reason}`,
+    `${isKraft ? 'a broker does not start on ' : ''}${root}: ${META_PROPERTIES_NAME} cannot be rebuilt (${problem}), because ${reason}`,
     {
       file: join(root, META_PROPERTIES_NAME),
       // What was given has to be given again.
-      hint: idsHint(fs, root, knownIds(fs, root, { ...sources, ids: undefined })),
+      hint: isKraft
+        ? idsHint(fs, root, knownIds(fs, root, { ...sources, ids: undefined }))
+        : zooKeeperIdsHint(root),
     },
   )
 }

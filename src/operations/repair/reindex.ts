@@ -4,7 +4,7 @@ import {
   missingTopicIdHint,
   salvageHint,
 } from '../../sources/start-checks/remedy.ts'
-import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
+import { metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
 import { isRefusal, RepairRefusedError } from '../../sources/start-checks/refusal.ts'
 import { tryLoading } from '../../sources/start-checks/trial.ts'
 import { WITHOUT_LOG_START } from '../../sources/finding.ts'
@@ -463,11 +463,12 @@ function withoutMetadata(
   { topicIdOf }: TopicIds,
 ): readonly RepairFinding[] {
   const root = dataRootOf(fs, target.dir)
-  if (root === undefined || !needsTopicId(target, fs) || isOfZooKeeper(fs, root)) return []
+  if (root === undefined || !needsTopicId(target, fs) || metadataModeOf(fs, root) !== 'kraft')
+    return []
   return [
     {
       file: join(target.shown, PARTITION_METADATA_NAME),
-      message: `the file stays missing, because no other file has the topic id, so a broker would rename the directory as a stray partition: ${missingTopicIdHint(fs, target.shown, topicIdOf)}`,
+      message: `the file stays missing, because no other file has the topic id, so a broker would rename the directory as a stray partition: ${missingTopicIdHint(fs, target.shown, topicIdOf, undefined, target.node?.metadata.found?.state)}`,
     },
   ]
 }

@@ -44,6 +44,7 @@ import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-
 import { checkTopicPlacement } from '../verify/topic-placement.ts'
 import { verifiedNodes } from '../verify/nodes.ts'
 import { onListing } from '../../sources/locate/live-partition.ts'
+import { metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
 
 /** Values of facts, by what they measure. */
 export type Fact =
@@ -195,6 +196,7 @@ function nodeInfo(source: Source, now: bigint, quote: Quote): PathInfo {
     .flatMap((root) => root.partitions)
     .filter(({ name }) => !isLivePartitionFolder(name))
   const own = partitions.filter(({ topic }) => isKafkasOwn(topic))
+  const mode = metadataModeOf(fs, dir, { state: found?.state })
   const isBroker = meta !== undefined
   // Kafka leaves no marker in a directory that has only the metadata log.
   const wasClosed = (cluster ?? source.node()).roots
@@ -223,7 +225,8 @@ function nodeInfo(source: Source, now: bigint, quote: Quote): PathInfo {
       clusterId: meta?.clusterId ?? null,
       nodeId: cluster === undefined ? (meta?.nodeId ?? null) : null,
       ...(cluster !== undefined && { nodeIds: cluster.layout.nodeIds.map(String) }),
-      kafkaRelease: zooKeeperReleases(fs, dir, meta) ?? null,
+      kafkaRelease:
+        mode === 'zookeeper' ? (zooKeeperReleases(fs, dir, { mode, meta }) ?? null) : null,
       metadataVersion: level === undefined ? null : levelName(level),
       isRunning: mayRun ? null : isRunning,
       closedCleanly: wasClosed,

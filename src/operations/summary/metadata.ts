@@ -15,6 +15,7 @@ import {
 import type { NodePaths } from '../../sources/locate/nodes.ts'
 import { isChosen, requireChosen, type TopicChoice } from '../../sources/locate/source.ts'
 import type { Quorum } from '../../internal-topics/metadata/quorum.ts'
+import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 
 /** The metadata of a cluster, from a log directory or from its controllers. */
 export interface ClusterMetadata {
@@ -123,7 +124,7 @@ function withoutMetadata(dir: string, fs: FileSystem): InvalidArgumentError {
   const [owner, hint] =
     version === undefined
       ? ['', ASK_CONTROLLERS]
-      : version === 0
+      : isOfZooKeeper(fs, dir)
         ? [`: it belongs to broker ${nodeId} of a cluster with ZooKeeper`, LIST_TOPICS]
         : [
             `: it belongs to broker ${nodeId} of a cluster whose controllers keep that log`,

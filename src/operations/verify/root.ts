@@ -28,7 +28,7 @@ import { BEFORE_0_11, zooKeeperReleases } from './writer-era.ts'
 import { missingTopicIdHint } from '../../sources/start-checks/remedy.ts'
 import { type Siblings, siblingsOn } from '../../sources/locate/topic-ids.ts'
 import { metaProblem } from '../../sources/start-checks/data-root.ts'
-import { identityHint, rootsOfNode } from '../../sources/start-checks/log-directories.ts'
+import { identityHint, modeAmong, rootsOfNode } from '../../sources/start-checks/log-directories.ts'
 import {
   type LoadedMetadata,
   loadedNode,
@@ -47,6 +47,8 @@ import { remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
 import { expiryText, expiryTimeOf } from '../../sources/start-checks/expiry.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
+import type { MetadataMode } from '../../internal-topics/placement/zookeeper.ts'
+import { kraftWarning } from '../../sources/start-checks/adopt-hint.ts'
 
 /** The directories of a log directory that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */
 const OWN_FOLDERS = ['remote-log-index-cache', CLEAN_SHUTDOWN_NAME, REPLACED_TOPICS_FOLDER]
@@ -71,6 +73,9 @@ export class RootFiles implements PlacedRoot {
   folders: readonly string[] = []
   /** Paths of the partition directories with a topic id that were checked. */
   readonly replicas: string[] = []
+  /** Paths of those without one, which only a broker with ZooKeeper loads. */
+  readonly replicasWithoutId: string[] = []
+  readonly #mode: MetadataMode
   readonly #fileSystem: FileSystem
   readonly #reporter: FindingReporter
   readonly #recoveryPoints: ReadonlyMap<string, bigint>
@@ -82,8 +87,9 @@ export class RootFiles implements PlacedRoot {
   readonly #expired: string[] = []
   /** Names of the checkpoints that this user may not read. */
   readonly #denied = new Set<string>()
-  #withoutTopicId = 0
   readonly #logs: MetadataLogs
+  /** The named log directories of the node. */
+  readonly #disks: readonly string[]
   readonly #node: NodeLayout
   #siblings: Siblings | undefined
   #isForeign: boolean | undefined
@@ -98,7 +104,8 @@ export class RootFiles implements PlacedRoot {
     logs = metadataLogs(fileSystem),
   ) {
     this.#logs = logs
-    this.#node = loadedNode(fileSystem, [dir, ...rootsOfNode(fileSystem, dir, named)], logs)
+    this.#disks = [dir, ...rootsOfNode(fileSystem, dir, named)]
+    this.#node = loadedNode(fileSystem, this.#disks, logs)
     this.dir = dir
     this.#fileSystem = fileSystem
     this.#reporter = reporter
@@ -108,8 +115,11 @@ export class RootFiles implements PlacedRoot {
     this.#highWatermarks = this.#read(REPLICATION_OFFSET_CHECKPOINT_NAME)
     this.#cleaned = this.#read(CLEANER_OFFSET_CHECKPOINT_NAME)
     this.isBrokers = isDataRoot(fileSystem, dir)
+    this.#mode = modeAmong(fileSystem, dir, named)
     this.meta = this.#readMeta(named)
-    this.#olderReleases = zooKeeperReleases(fileSystem, dir, this.meta)
+    this.#olderReleases = this.isBrokers
+      ? zooKeeperReleases(fileSystem, dir, { mode: this.#mode, meta: this.meta })
+      : undefined
   }
 
   #read(name: string): ReadonlyMap<string, bigint> {
@@ -149,7 +159,7 @@ export class RootFiles implements PlacedRoot {
 
   #readMeta(roots: readonly string[]): MetaProperties | undefined {
     const path = join(this.dir, META_PROPERTIES_NAME)
-    const isKraft = this.#fileSystem.exists(join(this.dir, METADATA_FOLDER))
+    const isKraft = this.#mode === 'kraft'
     const say = (problem: string): void =>
       this.#reporter.report(
         'K10-meta-properties',
@@ -158,13 +168,27 @@ export class RootFiles implements PlacedRoot {
         identityHint(this.#fileSystem, this.dir, roots),
       )
     if (!this.#fileSystem.exists(path)) {
-      if (this.isBrokers) say('No readable meta.properties files found')
+      if (!this.isBrokers) return undefined
+      if (isKraft) say('No readable meta.properties files found')
+      else
+        this.#reporter.report(
+          'K36-no-meta-properties',
+          { file: path },
+          'the file is missing; a broker with ZooKeeper writes it again, and needs its former broker.id in its config',
+        )
       return undefined
     }
     try {
       const meta = readMetaProperties(this.#fileSystem, path)
       const problem = metaProblem(meta, isKraft)
-      if (problem !== undefined) say(problem)
+      if (!isKraft && meta.nodeId === undefined) {
+        this.#reporter.report(
+          'K37-no-broker-id',
+          { file: path },
+          'the file has no broker.id; Kafka 3.9 with ZooKeeper adds it, but older releases may not start',
+          identityHint(this.#fileSystem, this.dir, roots),
+        )
+      } else if (problem !== undefined) say(problem)
       return problem === undefined ? meta : undefined
     } catch (error) {
       if (!(error instanceof CorruptCheckpointError || error instanceof StorageIoError)) throw error
@@ -358,7 +382,7 @@ export class RootFiles implements PlacedRoot {
       'K27-foreign-metadata',
       { file: join(this.dir, METADATA_FOLDER) },
       `the metadata log lists none of the ${ids.length} partitions here, so a broker would rename all of them as strays`,
-      metadataCure(this.dir, [], undefined),
+      metadataCure(this.#fileSystem, this.dir, [], undefined),
     )
     return true
   }
@@ -389,8 +413,8 @@ export class RootFiles implements PlacedRoot {
     // The id of the metadata log is fixed, and formatting does not write it.
     if (partition === METADATA_FOLDER || this.#fileSystem.exists(path)) return
     // Topics of ZooKeeper's time have ids since 2.8, and then not all.
-    if (this.#olderReleases !== undefined) {
-      this.#withoutTopicId++
+    if (this.#mode !== 'kraft') {
+      this.replicasWithoutId.push(dir)
       return
     }
     this.#reporter.report(
@@ -403,6 +427,7 @@ export class RootFiles implements PlacedRoot {
           dir,
           (_, topic) => this.#node.topic(topic)?.topicId,
           (this.#siblings ??= siblingsOn(this.#fileSystem)),
+          this.#nodeMetadata?.state,
         ),
     )
   }
@@ -476,8 +501,8 @@ export class RootFiles implements PlacedRoot {
   }
 
   #sayReleases(): void {
-    if (this.#olderReleases === undefined) return
-    const without = this.#withoutTopicId
+    if (this.#mode !== 'zookeeper') return
+    const without = this.replicasWithoutId.length
     const ids =
       without === 0
         ? ''
@@ -486,6 +511,7 @@ export class RootFiles implements PlacedRoot {
       'K14-older-writer',
       { file: join(this.dir, META_PROPERTIES_NAME) },
       `the log directory was written by Kafka ${this.#olderReleases} with ZooKeeper${ids}`,
+      kraftWarning(this.#fileSystem, this.#disks),
     )
   }
 }

@@ -38,7 +38,6 @@ import { HeaderCheck } from '../../sources/scan/header-check.ts'
 import { ROOT_FILE_NAMES, RootFiles } from './root.ts'
 import { checkBootstrap } from '../../sources/start-checks/metadata-files.ts'
 import {
-  BOOTSTRAP_NAME,
   checkClusterFiles,
   checkTwins,
   sharedIdHint,
@@ -50,7 +49,7 @@ import {
   readableMetadata,
 } from '../../sources/start-checks/metadata-log.ts'
 import { checkPlacement } from '../../sources/start-checks/placement.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { BOOTSTRAP_NAME, METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { groupBy } from '../../base/collections/group-by.ts'
@@ -459,7 +458,9 @@ class VerifyRun {
       // A broker may have moved a partition to a log directory that was checked later.
       const isThere = (dir: string): boolean =>
         roots.length === 1 || this.#options.fileSystem.exists(dir)
-      checkTwins(roots.flatMap(({ replicas }) => replicas).filter(isThere), this.#reporter)
+      const withoutId = roots.flatMap((root) => root.replicasWithoutId)
+      const replicas = [...roots.flatMap((root) => root.replicas), ...withoutId]
+      checkTwins(replicas.filter(isThere), this.#reporter, new Set(withoutId))
     }
     const brokers = disks.filter((root) => root.isBrokers)
     for (const roots of isOneBroker ? [brokers] : brokers.map((root) => [root])) {

@@ -4,7 +4,6 @@ import { isDeepStrictEqual } from 'node:util'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { isDataRoot } from '../../storage/index.ts'
 import { type Finding, isAtLeast } from '../../sources/finding.ts'
-import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import type { OpenedSource } from '../../sources/mount/open-source.ts'
 import { type OperationOptions, walkToEnd } from '../../sources/operation.ts'
@@ -18,6 +17,8 @@ import { verifyInThreads } from './threads.ts'
 import { checkTopicPlacement } from './topic-placement.ts'
 import { verifiedNodes } from './nodes.ts'
 import { checkMetadataCopies } from './metadata-copies.ts'
+import { modeAmong } from '../../sources/start-checks/log-directories.ts'
+import { kraftWarning } from '../../sources/start-checks/adopt-hint.ts'
 
 const CHECKED_APART =
   'the log directories are copies or belong to different clusters, so each is checked by itself; one broker cannot start with all of them'
@@ -88,19 +89,35 @@ function sourceToVerify(source: Source): Source {
   return whole.topic === undefined ? whole : whole.with({ takesLost: true })
 }
 
+/** What the verdict on whole log directories depends on, beside the findings. */
+export interface VerifiedRoot {
+  readonly hasMetadata: boolean
+  readonly nodeCount?: number
+  /** Set if the directories were judged by the rules of a broker with ZooKeeper. */
+  readonly zooKeeper?: { readonly isCertain: boolean; readonly warning: string }
+}
+
 /** Undefined unless whole log directories of a broker are checked, and not only copied partitions, on which none starts. */
-export function verifiedRoot(
-  opened: Source,
-): { readonly hasMetadata: boolean; readonly nodeCount: number } | undefined {
+export function verifiedRoot(opened: Source): VerifiedRoot | undefined {
   const source = sourceToVerify(opened)
   const { fs, named, topic } = source
   const areRoots = named.every((each) => each.kind === 'data-root' && isDataRoot(fs, each.dir))
   if (!areRoots || topic !== undefined) return undefined
-  // With ZooKeeper there was no metadata log.
-  const hasMetadata = named.some(
-    ({ shown }) => fs.exists(join(shown, METADATA_FOLDER)) || isOfZooKeeper(fs, shown),
+  const roots = named.map(({ shown }) => shown)
+  const nodes = verifiedNodes(source) ?? [roots]
+  const modes = new Map(
+    nodes.flatMap((disks) => disks.map((dir) => [dir, modeAmong(fs, dir, disks)])),
   )
-  return { hasMetadata, nodeCount: verifiedNodes(source)?.length ?? 1 }
+  const older = roots.filter((dir) => modes.get(dir) !== 'kraft')
+  const isCertain = older.some((dir) => modes.get(dir) === 'zookeeper')
+  return {
+    // With ZooKeeper there was no metadata log.
+    hasMetadata: isCertain || roots.some((dir) => fs.exists(join(dir, METADATA_FOLDER))),
+    nodeCount: nodes.length,
+    ...(older.length > 0 && {
+      zooKeeper: { isCertain, warning: source.shown(kraftWarning(fs, older)) },
+    }),
+  }
 }
 
 /** Whether the metadata log knows the topic of each named partition. A lost segment is then an error, and not only a gap. */

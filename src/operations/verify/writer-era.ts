@@ -7,6 +7,7 @@ import {
   PARTITION_METADATA_NAME,
 } from '../../storage/index.ts'
 import type { PartitionFiles } from './folder.ts'
+import type { MetadataMode } from '../../internal-topics/placement/zookeeper.ts'
 
 /**
  * Releases of Kafka that wrote directories with less in them than today's, and how to recognize them. docs/formats/releases.md
@@ -16,19 +17,19 @@ import type { PartitionFiles } from './folder.ts'
 export const BEFORE_0_11 = '0.10 or older'
 
 /**
- * The releases that can have written a log directory last, if ZooKeeper held its metadata; undefined for a root of KRaft, and
- * for a directory without `meta.properties`.
+ * The releases that can have written a log directory last, if ZooKeeper held its metadata; undefined for a root of KRaft.
  */
 export function zooKeeperReleases(
   fileSystem: FileSystem,
   root: string,
-  meta: MetaProperties | undefined,
+  { mode, meta }: { readonly mode: MetadataMode; readonly meta: MetaProperties | undefined },
 ): string | undefined {
-  if (meta === undefined || meta.version !== 0) return undefined
+  if (mode === 'kraft') return undefined
   // 2.4 began to write the cluster's id there, 0.11 the checkpoint.
-  if (meta.clusterId !== undefined) return '2.4 to 3.9'
+  if (meta?.clusterId !== undefined) return '2.4 to 3.9'
   const hasLogStarts = fileSystem.exists(join(root, LOG_START_OFFSET_CHECKPOINT_NAME))
-  return hasLogStarts ? '0.11 to 2.3' : BEFORE_0_11
+  if (!hasLogStarts) return BEFORE_0_11
+  return meta === undefined ? '0.11 to 3.9' : '0.11 to 2.3'
 }
 
 /**

@@ -3,7 +3,7 @@ import { isDataError } from '../../base/machine-failure.ts'
 import { formatUuid, isReservedUuid, parseUuid } from '../../base/bytes/uuid.ts'
 import { QUORUM_STATE_NAME, readQuorumState } from '../../internal-topics/metadata/quorum-state.ts'
 import { rightFolderName } from '../../internal-topics/folder-name.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { BOOTSTRAP_NAME, METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import {
   checkpointedName,
   corruptionOf,
@@ -25,15 +25,14 @@ import { type FindingReporter, reportDenied } from '../finding.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { checkTopicConfigs } from './metadata-configs.ts'
+import { adoptNodeCommand } from './adopt-hint.ts'
 
 /** What keeps a broker from starting on a log directory, apart from its partitions. */
-
-export const BOOTSTRAP_NAME = 'bootstrap.checkpoint'
 
 /**
  * Why a broker does not start with a `meta.properties` that can be read; undefined if it does.
  *
- * @param isKraft the metadata is in the log directory: brokers that had it in ZooKeeper knew no cluster.id before 2.4
+ * @param isKraft brokers with ZooKeeper knew no cluster.id before 2.4
  * Kafka: MetaPropertiesVersion.fromNumber, MetaProperties.Builder, MetaPropertiesEnsemble.verify, KafkaRaftServer.initializeLogDirs
  */
 export function metaProblem(meta: MetaProperties, isKraft: boolean): string | undefined {
@@ -64,7 +63,7 @@ export function namedIds(fs: FileSystem, root: string): Partial<Identity> {
   const path = join(root, META_PROPERTIES_NAME)
   if (!fs.exists(path) || corruptionOf(fs, path, readProperties) !== undefined) return {}
   const properties = readProperties(fs, path)
-  const nodeId = parseInt32(properties.get('node.id') ?? '')
+  const nodeId = parseInt32(properties.get('node.id') ?? properties.get('broker.id') ?? '')
   // Brokers compare its text, and what Kafka's own examples have is another text for the same bytes.
   const clusterId = properties.get('cluster.id') ?? ''
   const directoryId = parseUuid(properties.get('directory.id') ?? '')
@@ -74,6 +73,11 @@ export function namedIds(fs: FileSystem, root: string): Partial<Identity> {
     ...(directoryId !== undefined &&
       !isReservedUuid(directoryId) && { directoryId: formatUuid(directoryId) }),
   }
+}
+
+/** What to do about a damaged `meta.properties` where nothing shows KRaft. */
+export function zooKeeperIdsHint(root: string): string {
+  return `remove the file, and a broker with ZooKeeper writes it again with the broker.id of its config; "kafkats reindex ${shellQuoted(root)} --node-id N --cluster-id ID" writes it too`
 }
 
 /**
@@ -128,7 +132,7 @@ export function checkClusterFiles(
   if (root.metadata !== undefined) {
     checkMetadataFiles(fs, metadata, reporter)
     const node = { dir, nodeId: root.meta?.nodeId }
-    checkMetadataLog(root.metadata, node, reporter)
+    checkMetadataLog(fs, root.metadata, node, reporter)
     checkTopicConfigs(root.metadata, node, reporter)
   }
   checkBootstrap(fs, join(dir, BOOTSTRAP_NAME), reporter)
@@ -138,10 +142,15 @@ export function checkClusterFiles(
  * Reports partitions that one broker has twice: in two log directories, as `orders-0` and `orders-00`, or as `orders-0` beside
  * the directory that is to take its place.
  *
- * @param folders of live and future replicas that have a topic id; one without is set aside as stray
+ * @param folders of the live and future replicas that a broker loads
+ * @param withoutId those of them that have no topic id, and so may be in a backup or of another cluster
  * Kafka: LogManager.loadLog, LogManager.recoverAbandonedFutureLogs
  */
-export function checkTwins(folders: readonly string[], reporter: FindingReporter): void {
+export function checkTwins(
+  folders: readonly string[],
+  reporter: FindingReporter,
+  withoutId: ReadonlySet<string> = new Set(),
+): void {
   const known = new Map<string, string>()
   for (const path of folders) {
     const folder = parsePartitionFolder(basename(path))
@@ -156,11 +165,10 @@ export function checkTwins(folders: readonly string[], reporter: FindingReporter
     const other = keys.map((key) => known.get(key)).find((found) => found !== undefined)
     for (const key of keys) known.set(key, path)
     if (other === undefined) continue
-    reporter.report(
-      'K15-duplicate-partition',
-      { file: path },
-      `a broker does not start (Duplicate log directories): ${other} is the same partition`,
-    )
+    const problem = `a broker does not start (Duplicate log directories): ${other} is the same partition`
+    if (withoutId.has(path) || withoutId.has(other))
+      reporter.report('K38-maybe-duplicate', { file: path }, `if log.dirs has both, ${problem}`)
+    else reporter.report('K15-duplicate-partition', { file: path }, problem)
   }
 }
 
@@ -184,7 +192,7 @@ export function sharedIdHint(fs: FileSystem, folders: readonly string[], topicId
   }
   return roots.length === 1 && fs.exists(join(root, METADATA_FOLDER))
     ? `one of them is a copy: move its directories out of the log directory; "kafkats adopt DIR --into ${shellQuoted(root)}" then takes them back with a topic id of their own`
-    : `one of them is a copy: "kafkats adopt ${roots.map(shellQuoted).join(' ')} --into NEW" makes a log directory in which each has an id of its own`
+    : `one of them is a copy: ${adoptNodeCommand(fs, roots)} makes a log directory in which each has an id of its own`
 }
 
 /** Whether recovery would remove valid records of a partition. */

@@ -132,7 +132,7 @@ function insteadOfMetadata(fs: FileSystem, dir: string, recovered: LoadTrial): I
   if (held !== undefined && isDamageHeld(fs, dir, held)) return { replica: snapshotHint(dir, held) }
   const root = dirname(dir)
   const { voters = [] } = loadMetadata(fs, root) ?? {}
-  const cure = metadataCure(root, voters, namedIds(fs, root).nodeId)
+  const cure = metadataCure(fs, root, voters, namedIds(fs, root).nodeId)
   const isLossy = recovered.refusal !== undefined || recovered.lost.records > 0
   return { replica: cure, ...(isLossy && { recover: cure, reindex: cure }) }
 }

@@ -8,8 +8,9 @@ import {
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { FindingReporter } from '../finding.ts'
-import { type Identity, idsHint, namedIds } from './data-root.ts'
+import { type Identity, idsHint, namedIds, zooKeeperIdsHint } from './data-root.ts'
 import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
+import { type MetadataMode, metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
 
 /** Log directories that are named together can be the log directories of one node, which have the ids of the node in common. */
 
@@ -57,6 +58,15 @@ export function rootsOfNode(
   )
 }
 
+/** {@link metadataModeOf} a log directory, by all that were named with it. */
+export function modeAmong(
+  fs: FileSystem,
+  root: string,
+  roots: readonly string[] = [],
+): MetadataMode {
+  return metadataModeOf(fs, root, { beside: rootsBeside(fs, root, roots) })
+}
+
 /** A node has each partition once, and so the metadata log. @param folders the names in each log directory */
 function areOfOneNode(folders: readonly (readonly string[])[]): boolean {
   const names = folders.flat().filter((name) => parsePartitionFolder(name) !== undefined)
@@ -80,6 +90,7 @@ export function identityHint(fs: FileSystem, root: string, roots: readonly strin
   if (commonId(named, 'nodeId') !== undefined && commonId(named, 'clusterId') !== undefined) {
     return `${command} rebuilds it with the ids from the node's other log directories`
   }
+  if (metadataModeOf(fs, root, { beside }) !== 'kraft') return zooKeeperIdsHint(root)
   return all.some((dir) => fs.exists(join(dir, METADATA_FOLDER)))
     ? `${command} rebuilds it from the metadata log, or says which ids it needs`
     : idsHint(fs, root)

@@ -29,6 +29,7 @@ import { newestSnapshot, problemWith, readRecords } from './metadata-files.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
+import { adoptNodeCommand } from './adopt-hint.ts'
 
 /** What a broker knows when it has loaded the metadata log of a log directory. */
 export interface LoadedMetadata {
@@ -210,6 +211,7 @@ export function topicIdsInLogs(fs: FileSystem): TopicIdSource {
  * @param nodeId of the log directory: a node that is no controller fetches again what it lacks
  */
 export function checkMetadataLog(
+  fs: FileSystem,
   { state, voters, gap, failure, isFailureLast }: LoadedMetadata,
   root: { readonly dir: string; readonly nodeId: number | undefined },
   reporter: FindingReporter,
@@ -217,7 +219,7 @@ export function checkMetadataLog(
   // What is wrong with a snapshot is said of the snapshot.
   if (failure?.file?.endsWith(KRAFT_SNAPSHOT_SUFFIX) === true) return
   const { dir, nodeId = voters[0] } = root
-  const cure = metadataCure(dir, voters, nodeId)
+  const cure = (): string => metadataCure(fs, dir, voters, nodeId)
   const lacksVersion = gap !== undefined && !state.features.has(METADATA_VERSION_FEATURE)
   const reason = failure?.message ?? (lacksVersion ? 'Unknown metadata version' : undefined)
   const isController = nodeId === undefined || voters.length === 0 || voters.includes(nodeId)
@@ -229,7 +231,7 @@ export function checkMetadataLog(
       `a broker does not start, because it cannot apply the metadata: ${reason}`,
       isFailureLast && gap === undefined
         ? `"kafkats truncate ${shellQuoted(join(dir, METADATA_FOLDER))} --to-offset ${shellQuoted(String(offset))}" removes the record and all later changes; do so on every node that has the record`
-        : cure,
+        : cure(),
     )
   } else if (gap !== undefined) {
     const { file, position, offset, end } = gap
@@ -237,7 +239,7 @@ export function checkMetadataLog(
       'K23-metadata-gap',
       { file, position, offset },
       `part of the metadata log is missing, and no snapshot covers it: ${offsetsAre(offset, end - 1n, 'gone')}`,
-      cure,
+      cure(),
     )
   } else if (failure !== undefined) {
     const { file = join(dir, METADATA_FOLDER), position, offset } = failure
@@ -256,6 +258,7 @@ export function checkMetadataLog(
  * @param root the log directory as the user named it
  */
 export function metadataCure(
+  fs: FileSystem,
   root: string,
   voters: readonly number[],
   nodeId: number | undefined,
@@ -263,5 +266,5 @@ export function metadataCure(
   const hasOthers = nodeId === undefined ? voters.length > 1 : voters.some((id) => id !== nodeId)
   return hasOthers
     ? `move ${join(root, METADATA_FOLDER)} away: the node fetches the log again from the other controllers`
-    : `restore ${METADATA_FOLDER} from a backup; without one, "kafkats adopt ${shellQuoted(root)} --into NEW" makes a new log directory of the partitions`
+    : `restore ${METADATA_FOLDER} from a backup; without one, ${adoptNodeCommand(fs, [root])} makes a new log directory of the partitions`
 }

@@ -17,6 +17,7 @@ import { type LoadedMetadata, loadedNode, type MetadataLogs, topicsOf } from './
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { AbsentPartition, NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { absenceNotes } from '../../internal-topics/placement/notes.ts'
+import { adoptPartitionCommand } from './adopt-hint.ts'
 
 /** A log directory, as far as its metadata decides which partitions it has. */
 export interface PlacedRoot {
@@ -67,7 +68,7 @@ export function checkStray(
     'K24-not-in-metadata',
     { file: dir },
     `a broker would rename the directory as a stray partition, because the metadata log ${where}`,
-    `to keep its records, copy them to a new log directory with "kafkats adopt ${shellQuoted(dir)} --into NEW"`,
+    `to keep its records, copy them to a new log directory with ${adoptPartitionCommand(dir, metadata.state)}`,
   )
 }
 
@@ -82,7 +83,7 @@ export function strayHint(
 ): string {
   const right = metadata && rightFolderName(basename(dir), topicId, topicsOf(metadata))
   if (right === undefined) {
-    return `to keep its records, copy them to a new log directory with "kafkats adopt ${shellQuoted(dir)} --into NEW"`
+    return `to keep its records, copy them to a new log directory with ${adoptPartitionCommand(dir, metadata?.state)}`
   }
   const root = dirname(dir)
   return `its records belong to another topic: rename it to ${right}, and then run "kafkats adopt ${shellQuoted(join(root, right))} --into ${shellQuoted(root)}"`
@@ -104,7 +105,9 @@ export function checkPlacement(
   const [first] = roots
   const dirs = roots.map(({ dir }) => dir)
   const loaded = loadedNode(fs, dirs, logs)
-  if (first === undefined || loaded.nodeId === undefined) return
+  // Only a metadata log needs the node's id to tell which partitions belong here.
+  if (first === undefined || (loaded.nodeId === undefined && loaded.metadataDir !== undefined))
+    return
   const isLoaded =
     loaded.metadataDir !== undefined && logs(loaded.metadataDir)?.failure === undefined
   // What was read of a damaged metadata log may be outdated.

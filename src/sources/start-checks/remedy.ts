@@ -19,6 +19,8 @@ import {
 } from '../locate/topic-ids.ts'
 import { topicIdsInLogs } from './metadata-log.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { adoptPartitionCommand } from './adopt-hint.ts'
+import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 
 /**
  * What to do about a partition that a broker does not load.
@@ -80,18 +82,20 @@ export function directRemedyFor(fs: FileSystem, refusal: KafkatsError): string |
  * What to do about a `partition.metadata` that is missing.
  *
  * @param shown the partition directory as the user named it
+ * @param state the metadata of its node
  */
 export function missingTopicIdHint(
   fs: FileSystem,
   shown: string,
   topicIdOf?: TopicIdSource,
   siblings?: Siblings,
+  state?: MetadataState,
 ): string {
   const { overlay } = withTopicId(fs, shown, topicIdOf, siblings)
   if (overlay.exists(join(resolve(shown), PARTITION_METADATA_NAME))) {
     return `"kafkats reindex ${shellQuoted(shown)}" writes it`
   }
-  return `"kafkats reindex ${shellQuoted(shown)} --topic-id ID" writes it, and "kafka-topics.sh --describe" shows the id; if no cluster has the topic, "kafkats adopt ${shellQuoted(shown)} --into NEW" gives it one`
+  return `"kafkats reindex ${shellQuoted(shown)} --topic-id ID" writes it, and "kafka-topics.sh --describe" shows the id; if no cluster has the topic, ${adoptPartitionCommand(shown, state)} gives it one`
 }
 
 /** Whether `reindex` finds the topic id of a partition whose `partition.metadata` cannot be read. */

@@ -14,6 +14,6 @@ export function strayProblem(fs: FileSystem, root: string): string | undefined {
   if (strays.length === 0) return undefined
   const [only, ...others] = strays
   const which = others.length === 0 ? only : `${strays.length} partitions`
-  const cure = metadataCure(root, voters, namedIds(fs, root).nodeId)
+  const cure = metadataCure(fs, root, voters, namedIds(fs, root).nodeId)
   return `a broker will rename ${which} of ${root} as strays, because the metadata log does not list them; ${cure}`
 }

@@ -69,15 +69,37 @@ export function writeMetaProperties(
   },
   nowMs: number,
 ): void {
-  const lines = [
-    '#',
-    `#${javaDate(nowMs)}`,
+  writeLines(fileSystem, path, nowMs, [
     `node.id=${properties.nodeId}`,
     `directory.id=${escapeProperty(properties.directoryId)}`,
     'version=1',
     `cluster.id=${escapeProperty(properties.clusterId)}`,
-  ]
-  replaceFile(fileSystem, path, Buffer.from(`${lines.join('\n')}\n`, 'latin1'))
+  ])
+}
+
+/** {@link writeMetaProperties} with version 0, the only one with which a broker of ZooKeeper starts. */
+export function writeZooKeeperMetaProperties(
+  fileSystem: FileSystem,
+  path: string,
+  { nodeId, clusterId, directoryId }: Omit<MetaProperties, 'version'> & { readonly nodeId: number },
+  nowMs: number,
+): void {
+  writeLines(fileSystem, path, nowMs, [
+    `broker.id=${nodeId}`,
+    ...(directoryId === undefined ? [] : [`directory.id=${escapeProperty(directoryId)}`]),
+    'version=0',
+    ...(clusterId === undefined ? [] : [`cluster.id=${escapeProperty(clusterId)}`]),
+  ])
+}
+
+function writeLines(
+  fileSystem: FileSystem,
+  path: string,
+  nowMs: number,
+  lines: readonly string[],
+): void {
+  const text = ['#', `#${javaDate(nowMs)}`, ...lines, ''].join('\n')
+  replaceFile(fileSystem, path, Buffer.from(text, 'latin1'))
 }
 
 /** As `Date.toString` of a JVM in UTC: `Sat Nov 21 02:33:23 UTC 2026`. */
