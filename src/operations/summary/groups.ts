@@ -65,6 +65,8 @@ export interface GroupOffset {
    */
   readonly problem:
     'orphaned' | 'expired' | 'deleted-records' | 'elsewhere' | 'uncommitted' | WithoutRecords | null
+  /** The log ends before the offset, so a consumer is reset, or skips records once the log has grown. */
+  readonly isBeyondLogEnd?: true
 }
 
 export interface GroupMember {
@@ -362,6 +364,7 @@ function shareOffset(
     lastStableOffset: end?.lastStableOffset ?? null,
     lag: isKnown ? end.highWatermark - startOffset - BigInt(deliveryCompleteCount) : null,
     problem,
+    ...(end !== undefined && startOffset > end.logEndOffset && { isBeyondLogEnd: true }),
   }
 }
 
@@ -396,6 +399,7 @@ function groupOffset(
     lastStableOffset: end?.lastStableOffset ?? null,
     lag: readable === null ? null : readable - offset,
     problem,
+    ...(end !== undefined && offset > end.logEndOffset && { isBeyondLogEnd: true }),
   }
 }
 

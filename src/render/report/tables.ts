@@ -1,7 +1,7 @@
 import type { Report, TopicRow } from '../../operations/report/collect.ts'
 import type { GroupSummary } from '../../operations/summary/groups.ts'
 import { formatBytes, formatCount, formatMinute, formatTime, plural } from '../format.ts'
-import { PROBLEMS } from '../summary/groups.ts'
+import { BEYOND_END, PROBLEMS } from '../summary/groups.ts'
 import { steps } from './charts.ts'
 import { type Content, type Html, markup } from './html.ts'
 
@@ -134,7 +134,7 @@ function groupDetails({ groupId, offsets, members }: GroupSummary): Html {
     each.logEndOffset ?? '',
     each.lag === null ? '' : barCell(formatCount(each.lag), Number(each.lag), most),
     formatTime(each.commitTimestamp),
-    each.problem === null ? '' : PROBLEMS[each.problem],
+    each.isBeyondLogEnd === true ? BEYOND_END : each.problem === null ? '' : PROBLEMS[each.problem],
   ])
   const columns = [
     { title: 'Partition' },

@@ -110,6 +110,9 @@ export const PROBLEMS: Readonly<Record<NonNullable<GroupOffset['problem']>, stri
   uncommitted: 'not committed yet: what a member has left to read there is not in the lag',
 }
 
+export const BEYOND_END =
+  'beyond the log end: a consumer is reset or skips new records, unless another replica is longer; --reset-offsets moves the group back'
+
 const MAX_NAMED = 3
 
 /** Whether a transaction is open between the offset and the log end. */
@@ -123,6 +126,7 @@ const HELD = 'at or before an open transaction, which consumers of committed rec
 /** A line for each kind and group; for a kind that many groups have, one that names the first. */
 function problemsText(groups: readonly GroupSummary[], width = 80): string[] {
   const kinds: readonly (readonly [string, (offset: GroupOffset) => boolean])[] = [
+    [BEYOND_END, ({ isBeyondLogEnd }) => isBeyondLogEnd === true],
     [HELD, isHeld],
     ...Object.entries(PROBLEMS).map(
       ([problem, text]) => [text, (offset: GroupOffset) => offset.problem === problem] as const,

@@ -168,5 +168,6 @@ function offsetOf(
     lastStableOffset: at?.(LAST_STABLE).offset ?? null,
     lag: ofShare === undefined ? lag : ofShare,
     problem,
+    ...(lag !== null && lag < 0n && { isBeyondLogEnd: true }),
   }
 }
