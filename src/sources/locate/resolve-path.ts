@@ -59,7 +59,7 @@ export interface PartitionPath {
   readonly namedPaths: readonly string[]
   /** Why this user may not list the directory; undefined if that is allowed. */
   readonly denial: StorageIoError | undefined
-  /** Replaces the checkpointed log start, because other replicas show that the records below it were deleted. */
+  /** Replaces the checkpointed log start, because other replicas show a later one, or because a deleted segment is read. */
   readonly keptStartOffset?: bigint
 }
 
@@ -209,7 +209,9 @@ export function segmentOf({ name, shown }: FilePath): bigint {
   if (name.endsWith(LOG_SUFFIX) && segment !== undefined) return segment
   const reason = name.endsWith(LOG_SUFFIX)
     ? 'its name does not begin with a base offset'
-    : 'it holds no records'
+    : name.includes(`${LOG_SUFFIX}.`)
+      ? 'its name is neither OFFSET.log nor OFFSET.log.deleted'
+      : 'it holds no records'
   throw new NotAPartitionError(`${shown} is not a segment: ${reason}`, {
     file: shown,
     hint: '"kafkats dump" prints such files',

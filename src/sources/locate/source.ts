@@ -11,6 +11,7 @@ import { needDataRoot, nodeOf, type NodePaths } from './nodes.ts'
 import {
   currentPartitions,
   type DataRootPath,
+  type FilePath,
   needLog,
   type PartitionPath,
   type ResolvedPath,
@@ -32,6 +33,7 @@ import { type PartitionReplicas, takenPath } from './replicas.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { untilNoneMoves } from './live-partition.ts'
 import { LACKS, type SourceUse } from './lacks.ts'
+import { isDeletedSegment, undeletedLog } from './deleted-segment.ts'
 
 const MAX_LISTED = 10
 
@@ -201,16 +203,16 @@ export class Source implements TopicChoice {
     return this.partition === undefined && this.named.every(({ kind }) => kind === 'data-root')
   }
 
-  /** Worker threads open files on the disk, so they cannot help with a bucket or an archive. */
+  /** Worker threads open files on the disk, so they cannot help with a bucket, an archive or a deleted segment. */
   get allowsThreads(): boolean {
-    return this.fs.mounts === undefined
+    return this.fs.mounts === undefined && !this.named.some(isDeletedSegment)
   }
 
-  /** The chosen logs, those of each path in the order of topics and numbers. A file must be the `.log` of a segment. */
+  /** The chosen logs, those of each path in the order of topics and numbers. A file must be the `.log` or `.log.deleted` of a segment. */
   logs(): readonly NamedLog[] {
     const logs = this.best().flatMap((found): NamedLog[] =>
       found.kind === 'file'
-        ? [{ partition: found.partition, segment: segmentOf(found) }]
+        ? [logOfFile(found)]
         : withLogs(found).map((partition) => ({ partition, segment: undefined })),
     )
     this.#requireAmong(logs.map(({ partition }) => partition))
@@ -441,6 +443,12 @@ export function requireChosen(
 export function partitionsAt(found: ResolvedPath): readonly PartitionPath[] {
   if (found.kind === 'data-root') return currentPartitions(found)
   return [found.kind === 'file' ? found.partition : found]
+}
+
+function logOfFile(file: FilePath): NamedLog {
+  return isDeletedSegment(file)
+    ? undeletedLog(file)
+    : { partition: file.partition, segment: segmentOf(file) }
 }
 
 /** Only a partition that is named by itself must have a log. */
