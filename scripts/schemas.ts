@@ -27,6 +27,7 @@ const MODES: Readonly<Record<string, { readonly flag: string; readonly type: Reg
   groups: { flag: '--reset-offsets', type: /^OffsetReset$/ },
   metadata: { flag: '--bootstrap-server', type: /^MetadataSummary<null>$/ },
   restore: { flag: '--bootstrap-server', type: /^ClusterRestore$/ },
+  retain: { flag: '--topic', type: /^RetentionList$|\[\]$/ },
   topics: { flag: '--bootstrap-server', type: /^readonly ListedTopic\[\]$/ },
 }
 

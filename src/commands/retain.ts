@@ -1,3 +1,4 @@
+import { Args } from '@oclif/core'
 import { PartitionRepairCommand } from '../cli/base/repair-command.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import {
@@ -6,8 +7,28 @@ import {
   type RetentionPass,
   retentionSettings,
 } from '../operations/repair/retain.ts'
+import {
+  dueTargets,
+  ensureRoomForBackups,
+  keepsSpace,
+  planRetention,
+  retainTarget,
+  type RetentionOutcome,
+  type RetentionTarget,
+  retentionTargets,
+} from '../operations/repair/retain-all.ts'
+import { topicFlags } from '../cli/flags/topic.ts'
+import { eachPartition } from '../operations/repair/each.ts'
+import type { RepairOptions } from '../operations/repair/run.ts'
+import type { TextLength } from '../render/repair/result.ts'
+import { retentionText } from '../render/repair/retention.ts'
+import type { PartitionError } from '../sources/error-json.ts'
+import type { Source } from '../sources/locate/source.ts'
 
-export default class Retain extends PartitionRepairCommand<RetentionPass> {
+type RetentionList = readonly (RetentionOutcome | PartitionError)[]
+
+export default class Retain extends PartitionRepairCommand<RetentionPass, RetentionList> {
+  static override strict = false
   static override summary = 'Remove the segments that exceed the retention limits.'
   static override description = `Runs retention once, as a broker does. It removes whole segments from the start of \
 the log if they lie below the log start offset, exceed retention.bytes, or have no record newer than retention.ms. \
@@ -20,8 +41,13 @@ because it could delete data that you meant to keep. Without a cleanup.policy, t
 cleaner-offset-checkpoint and the internal topics of Kafka, Connect, Streams and the schema registry; \
 --config cleanup.policy=delete overrides that.
 
+For log directories or several partitions, the command shows what each topic frees, the largest first, and asks once \
+in a terminal. It leaves compacted, internal and tiered topics untouched, whatever --config says. A topic that you \
+name with --topic is treated like its partition directories. --json then prints a list.
+
 The removed segments are backed up in kafkats-cut-TIME inside the partition directory. No disk space is freed until \
-you delete that backup, unless you give --no-backup. In a log directory, the command updates \
+you delete that backup, unless you give --no-backup or a --backup-dir on another disk. With either, the command \
+needs no free space. In a log directory, the command updates \
 log-start-offset-checkpoint.`
   static override examples = [
     {
@@ -33,15 +59,73 @@ log-start-offset-checkpoint.`
       command:
         '<%= config.bin %> retain data/orders-0 --config retention.ms=86400000 --now 2026-01-02T00:04:00Z',
     },
+    {
+      description: 'Show what each topic would free if its partitions kept 100 KB.',
+      command:
+        '<%= config.bin %> retain data --config retention.bytes=100000 --no-backup --dry-run',
+    },
   ]
-  static override flags = cutFlags
+  static override args = {
+    dir: Args.string({
+      description: 'Partition directories, or log directories.',
+      required: true,
+      ignoreStdin: true,
+    }),
+  }
+  static override flags = { ...topicFlags, ...cutFlags }
 
-  override async run(): Promise<RetentionPass> {
-    const { args, flags } = await this.parse(Retain)
+  override async run(): Promise<RetentionPass | RetentionList> {
+    const { args, argv, flags } = await this.parse(Retain)
+    const options = this.optionsOf(flags)
+    const source = this.sourceOf(argv, flags, options)
+    if (argv.length > 1 || source.chosen[0]?.kind === 'data-root')
+      return this.#retainAll(source, options, this.layoutOf(flags))
     return this.repairOne(args.dir, flags, {
       refuse: refuseTieredRetention,
       settings: retentionSettings,
       repair: retainPartition,
     })
+  }
+
+  async #retainAll(
+    source: Source,
+    options: RepairOptions,
+    length: TextLength,
+  ): Promise<RetentionList> {
+    const text = (list: RetentionList, isQuestion = false): string =>
+      retentionText(
+        list.flatMap((each) => ('error' in each ? [] : each)),
+        { ...length, isQuestion, keepsSpace: keepsSpace(options) },
+      )
+    const targets = retentionTargets(source, options)
+    const results = await this.#each(source, targets, (target) => planRetention(target, options))
+    const due = dueTargets(targets, results)
+    if (!options.dryRun && due.length > 0) {
+      ensureRoomForBackups(due, options)
+      const plans = [...results.values()]
+      if (options.acceptLoss !== true && !(await this.confirms(text(plans, true)))) return plans
+      const done = await this.#each(source, due, (target) =>
+        retainTarget(target, { ...options, acceptLoss: true }),
+      )
+      for (const [partition, result] of done) results.set(partition, result)
+    }
+    this.print(text([...results.values()]))
+    return [...results.values()]
+  }
+
+  /** @returns the result of each partition, by its path */
+  async #each(
+    { paths }: Source,
+    targets: readonly RetentionTarget[],
+    work: (target: RetentionTarget) => RetentionOutcome,
+  ): Promise<Map<string, RetentionList[number]>> {
+    const told = (target: RetentionTarget): RetentionOutcome => {
+      const outcome = work(target)
+      return 'spared' in outcome ? outcome : this.consequences.addTo(outcome, target)
+    }
+    const results = await this.printFailures((observers) =>
+      eachPartition(paths, targets, told, observers),
+    )
+    return new Map([results].flat().map((each) => [each.partition, each]))
   }
 }

@@ -128,10 +128,13 @@ interface PartitionRepair<R> {
 }
 
 /**
- * `truncate`, `compact` and `retain`: exactly one partition directory. Its topic's settings come from the metadata log of the data
- * root, and `--config` goes before them.
+ * `truncate`, `compact` and `retain` on one partition directory. Its topic's settings come from the metadata log of the data
+ * root, and `--config` goes before them. `L` is the result of a command that also takes a list of partitions.
  */
-export abstract class PartitionRepairCommand<R extends RepairResult> extends RepairCommand<R> {
+export abstract class PartitionRepairCommand<
+  R extends RepairResult,
+  L = never,
+> extends RepairCommand<R | L> {
   static override args = {
     dir: Args.string({ description: 'A partition directory.', required: true, ignoreStdin: true }),
   }

@@ -33,6 +33,16 @@ export interface RetentionPass extends RepairResult {
   readonly segmentsRemoved: number
 }
 
+export function knowsRetention(config: ConfigProperties): boolean {
+  return LIMITS.some((name) => config[name] !== undefined)
+}
+
+export function unknownRetention(): InvalidArgumentError {
+  return new InvalidArgumentError("the topic's retention is not known, so nothing may be deleted", {
+    hint: 'give it with --config cleanup.policy=…, retention.ms=… or retention.bytes=…; the log directory has none for the topic',
+  })
+}
+
 /**
  * The settings of a retention pass: a limit that is not known does not apply, because Kafka's default of seven days
  * would delete data that the user did not mean to delete.
@@ -41,14 +51,7 @@ export interface RetentionPass extends RepairResult {
  */
 export function retentionSettings(target: RepairTarget, options: RepairOptions): ConfigProperties {
   const { config } = options
-  if (LIMITS.every((name) => config[name] === undefined)) {
-    throw new InvalidArgumentError(
-      "the topic's retention is not known, so nothing may be deleted",
-      {
-        hint: 'give it with --config cleanup.policy=…, retention.ms=… or retention.bytes=…; the log directory has none for the topic',
-      },
-    )
-  }
+  if (!knowsRetention(config)) throw unknownRetention()
   const settings = {
     'cleanup.policy': config['cleanup.policy'] ?? protectionOf(target, options)?.policy ?? 'delete',
     'retention.ms': config['retention.ms'] ?? '-1',

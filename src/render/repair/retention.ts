@@ -1,0 +1,112 @@
+import { basename } from 'node:path'
+import { groupBy } from '../../base/collections/group-by.ts'
+import { escapeLine } from '../../base/text/escape.ts'
+import type { RetentionOutcome, SparedPartition } from '../../operations/repair/retain-all.ts'
+import type { RetentionPass } from '../../operations/repair/retain.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import { parsePartitionFolder } from '../../storage/index.ts'
+import { formatBytes, formatCount, plural } from '../format.ts'
+import { renderTable } from '../table.ts'
+import { wrap } from '../wrap.ts'
+import { repairText, type TextLength } from './result.ts'
+
+const SPARED: Readonly<Record<SparedPartition['spared'], string>> = {
+  'within-limits': 'Within their limits',
+  'no-limit': 'Without a known limit, which --config sets',
+  compacted: 'Spared as compacted',
+  internal: 'Spared as internal',
+  tiered: 'Spared as tiered',
+  'set-aside': 'Spared as stray or moving',
+}
+
+interface RetentionLayout extends TextLength {
+  /** The backups are in the partition directories. */
+  readonly keepsSpace: boolean
+}
+
+/** What each topic frees, the largest first, and why the others free nothing. */
+export function retentionText(
+  outcomes: readonly RetentionOutcome[],
+  layout: RetentionLayout,
+): string {
+  const { width = 80, isVerbose = false } = layout
+  const passes = outcomes.flatMap((each) => ('spared' in each ? [] : each))
+  const byTopic = groupBy(passes, topicOf)
+  const spared = outcomes
+    .filter((each) => 'spared' in each)
+    .filter((each) => each.spared !== 'within-limits' || !byTopic.has(topicOf(each)))
+  const reasons = Array.from(
+    groupBy(spared, (each) => each.spared),
+    ([why, all]) => `${SPARED[why]}: ${namesText([...new Set(all.map(topicOf))])}.`,
+  )
+  const parts = [
+    ...passes
+      .filter((each) => isVerbose || needsAttention(each))
+      .map((each) => repairText(each, { ...layout, isQuestion: true }).trimEnd()),
+    passes.length === 0 ? '' : tableOf(byTopic, width),
+    ...[reasons, closingLines(passes, layout)].map((lines) =>
+      lines.map((line) => wrap(line, width)).join('\n'),
+    ),
+  ]
+  return `${parts.filter((part) => part !== '').join('\n\n')}\n`
+}
+
+function topicOf({ partition }: RetentionOutcome): string {
+  return parsePartitionFolder(basename(partition))?.topic ?? basename(partition)
+}
+
+/** Whether more happens than that old segments go: recovery cuts the log, or a finding concerns the whole partition. */
+function needsAttention(pass: RetentionPass): boolean {
+  return (
+    (pass.recordsRemoved ?? 0) > 0 ||
+    pass.logEndOffset !== pass.logEndOffsetBefore ||
+    pass.findings.some(({ file }) => file === pass.partition)
+  )
+}
+
+function sumOf(passes: readonly RetentionPass[], key: 'bytesRemoved' | 'segmentsRemoved'): number {
+  return passes.reduce((sum, each) => sum + each[key], 0)
+}
+
+function tableOf(byTopic: ReadonlyMap<string, readonly RetentionPass[]>, width: number): string {
+  const limits = ['retention.ms', 'retention.bytes']
+  return renderTable({
+    head: ['topic', 'frees', 'segments', ...limits],
+    align: ['left', 'right', 'right', 'right', 'right'],
+    rows: [...byTopic]
+      .sort(([, a], [, b]) => sumOf(b, 'bytesRemoved') - sumOf(a, 'bytesRemoved'))
+      .map(([topic, passes]) => [
+        escapeLine(topic),
+        formatBytes(sumOf(passes, 'bytesRemoved')),
+        formatCount(sumOf(passes, 'segmentsRemoved')),
+        ...limits.map((name) =>
+          [...new Set(passes.map(({ settings }) => settings[name]))].join(', '),
+        ),
+      ]),
+    width,
+  })
+}
+
+function closingLines(
+  passes: readonly RetentionPass[],
+  { keepsSpace, isQuestion = false }: RetentionLayout,
+): string[] {
+  const [first] = passes
+  if (first === undefined) return ['No segment is removed.']
+  const what = `${formatBytes(sumOf(passes, 'bytesRemoved'))} from ${plural(passes.length, 'partition')}`
+  if (first.dryRun === true) {
+    return [
+      `${isQuestion ? '' : 'Nothing was touched. '}This would remove ${what}.`,
+      ...(keepsSpace
+        ? ['The backups would keep that space; --no-backup or --backup-dir frees it.']
+        : []),
+    ]
+  }
+  return [
+    `Removed ${what}.`,
+    ...(first.backup === null
+      ? []
+      : [`Each has a backup that "kafkats restore" puts back, such as ${first.backup}`]),
+    ...(keepsSpace ? ['No space is freed until you delete these backups.'] : []),
+  ]
+}
