@@ -9,7 +9,7 @@ import { topicFlags } from '../cli/flags/topic.ts'
 import type { Source } from '../sources/locate/source.ts'
 import { recoverPartition } from '../operations/repair/recover.ts'
 import { refillEach } from '../operations/repair/refill/sources.ts'
-import type { RepairResult } from '../operations/repair/result.ts'
+import { hasWork, type RepairResult } from '../operations/repair/result.ts'
 import { salvagedName, salvagePartition, type SalvageResult } from '../operations/repair/salvage.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
 import { startNotes } from '../operations/repair/start-notes.ts'
@@ -20,6 +20,11 @@ import type { PartitionError } from '../sources/error-json.ts'
 import { eachPartition, repairEach } from '../operations/repair/each.ts'
 import { requireEmpty } from '../sources/locate/new-partitions.ts'
 import { type PartitionPath, rootStateOf } from '../sources/locate/resolve-path.ts'
+import { withConsent } from '../cli/question.ts'
+import { planRevival, type RevivalPlan } from '../operations/repair/quorum/plan.ts'
+import { type QuorumRevival, reviveQuorum } from '../operations/repair/quorum/revive.ts'
+import { revivalText } from '../render/repair/quorum.ts'
+import type { TextLength } from '../render/repair/result.ts'
 
 type Result = RepairResult | SalvageResult
 
@@ -44,6 +49,10 @@ exits with 3. With --accept-loss it then repairs the rest, and keeps every intac
 --salvage DIR leaves the source unchanged. It copies every valid batch, before and after the damage, to a new \
 partition in DIR and reports what is missing. For a log directory, it copies the partitions in which verify finds \
 errors or warnings.
+
+--only-voter revives a dynamic KRaft quorum that has lost its majority. Stop all nodes, name the log directory of a \
+controller, and give --from the log directory or __cluster_metadata-0 of every other node. The controller gets the \
+newest copy, and becomes the only voter. If partitions are newer than that copy, the repair needs --accept-loss.
 
 --json prints one object for a single partition, and a list for a log directory or several paths. A dry run \
 exits with 3 if it finds damage; routine cleanup that a broker does at every startup does not count.`
@@ -85,6 +94,10 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
       helpValue: 'DIR',
       exclusive: ['backup-dir', 'no-backup', 'accept-loss', 'recovery-point'],
     }),
+    'only-voter': Flags.boolean({
+      summary: 'Make this node the only voter of its dynamic quorum instead.',
+      exclusive: ['salvage', 'recovery-point', 'topic'],
+    }),
     ...topicFlags,
     ...cutFlags,
     'remote-key': remoteFlags['remote-key'],
@@ -92,16 +105,18 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
     'no-sign-request': remoteFlags['no-sign-request'],
   }
 
-  override async run(): Promise<Result | readonly (Result | PartitionError)[]> {
+  override async run(): Promise<Result | QuorumRevival | readonly (Result | PartitionError)[]> {
     const { argv, flags } = await this.parse(Recover)
 
     const { salvage: folder, from } = flags
     const options = { ...this.optionsOf(flags), recoveryPoint: flags['recovery-point'] }
     // No broker repairs from a copy, so a script has no behaviour of Kafka's to rely on and must agree to a loss itself.
-    if (from !== undefined) options.acceptLoss = flags['accept-loss']
+    if (from !== undefined || flags['only-voter']) options.acceptLoss = flags['accept-loss']
     const source = this.sourceOf(argv, { ...flags, takesLost: from !== undefined }, options)
     if (folder !== undefined) return this.#salvage(source, folder, options)
     const copies = from && (await this.open(from, flags, { skipsDamage: false }))
+    if (flags['only-voter'])
+      return this.#revive(planRevival(source, copies, options), options, this.layoutOf(flags))
     const results = await this.printRepairs(
       options,
       this.layoutOf(flags),
@@ -118,6 +133,21 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
     else source.losses.tolerate()
     for (const text of startNotes(source, results)) this.note(text)
     return results
+  }
+
+  async #revive(
+    plan: RevivalPlan,
+    options: RepairOptions,
+    layout: TextLength,
+  ): Promise<QuorumRevival> {
+    const result = await withConsent(
+      options.acceptLoss,
+      'Revive the quorum with this metadata?',
+      (acceptLoss) => reviveQuorum(plan, { ...options, acceptLoss }),
+    )
+    this.print(revivalText(result, layout))
+    if (options.dryRun && hasWork(result)) this.setExitStatus(EXIT.corrupt)
+    return result
   }
 
   /** Of a log directory the damaged partitions are copied, of partition directories all. */

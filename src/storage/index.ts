@@ -73,6 +73,7 @@ export type {
 export {
   isFolder,
   readWhole,
+  copyInto,
   makeDurableDirectory,
   replaceFile,
   restoreModified,
@@ -114,6 +115,7 @@ export {
   snapshotFileName,
   STRAY_FOLDER_SUFFIX,
   SWAP_SUFFIX,
+  TMP_SUFFIX,
   TIME_INDEX_SUFFIX,
   timeIndexFileName,
   TXN_INDEX_SUFFIX,

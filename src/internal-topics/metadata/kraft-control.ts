@@ -8,7 +8,7 @@ import {
   type LeaderChangeMessage,
 } from '../../protocol/messages/leader-change-message.ts'
 import { KRAFT_VERSION_RECORD } from '../../protocol/messages/kraft-version-record.ts'
-import { VOTERS_RECORD } from '../../protocol/messages/voters-record.ts'
+import { type Voter, VOTERS_RECORD } from '../../protocol/messages/voters-record.ts'
 import { ProtocolReader } from '../../protocol/reader.ts'
 import { ProtocolWriter } from '../../protocol/writer.ts'
 import { ZERO_UUID } from '../../base/bytes/uuid.ts'
@@ -131,6 +131,21 @@ export function leaderChangeBatch(place: BatchPlace, leaderId: number): Buffer {
   const writer = new ProtocolWriter()
   LEADER_CHANGE_MESSAGE.write(writer, message, MESSAGE_VERSION)
   return controlBatch(place, [[TYPE.leaderChange, Buffer.from(writer.view())]])
+}
+
+/** The batch that makes one node the whole dynamic quorum. */
+export function onlyVoterBatch(
+  place: BatchPlace,
+  voter: Omit<Voter, 'kRaftVersionFeature'>,
+): Buffer {
+  const kRaftVersionFeature = { minSupportedVersion: 0, maxSupportedVersion: 1 }
+  const writer = new ProtocolWriter()
+  VOTERS_RECORD.write(
+    writer,
+    { version: 0, voters: [{ ...voter, kRaftVersionFeature }] },
+    MESSAGE_VERSION,
+  )
+  return controlBatch(place, [[TYPE.voters, Buffer.from(writer.view())]])
 }
 
 /** What the first batch of a snapshot says. */

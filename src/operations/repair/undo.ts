@@ -6,13 +6,15 @@ import {
   BACKUP_UNFINISHED_NAME,
   type BackupEntry,
   type BackupManifest,
+  checkpointedName,
+  type CheckpointedOffsets,
+  compareBackups,
+  copyInto,
   dataRootOf,
   DELETED_SUFFIX,
   ensureNoBroker,
   type FileSystem,
-  type CheckpointedOffsets,
-  checkpointedName,
-  compareBackups,
+  inStoredCase,
   LOG_SUFFIX,
   markUnfinished,
   offsetOfFileName,
@@ -23,7 +25,6 @@ import {
   RECOVERY_POINT_CHECKPOINT_NAME,
   ROOT_CHECKPOINTS,
   RootSession,
-  inStoredCase,
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
@@ -45,7 +46,6 @@ import { updateCheckpoint } from './writer-pass.ts'
 import { writtenSince } from './written-since.ts'
 
 const MAX_MANIFEST_BYTES = 64 * 1024 * 1024
-const COPY_BYTES = 1024 * 1024
 /** This empty file is in a backup that stays after its undoing, so that older backups do not wait for it. */
 const RESTORED_NAME = 'restored'
 const CANNOT_CREATE = ['EACCES', 'EPERM', 'EROFS', 'ENOSPC', 'EDQUOT']
@@ -398,7 +398,7 @@ function refuseOutOfOrder(
 }
 
 /** The backups that are still to be restored. */
-function backupsIn(fs: FileSystem, parent: string): Backup[] {
+export function backupsIn(fs: FileSystem, parent: string): Backup[] {
   return fs
     .list(parent)
     .filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
@@ -484,26 +484,6 @@ function restoreFile(fs: FileSystem, dir: string, backupDir: string, file: KeptF
     target.sync()
   } finally {
     target.close()
-  }
-}
-
-function copyInto(
-  fs: FileSystem,
-  path: string,
-  target: ReturnType<FileSystem['open']>,
-  position: number,
-): void {
-  const source = fs.open(path, 'read')
-  try {
-    const buffer = Buffer.allocUnsafe(COPY_BYTES)
-    for (let at = 0; ;) {
-      const read = source.read(buffer, 0, buffer.length, at)
-      if (read === 0) return
-      target.write(buffer.subarray(0, read), position + at)
-      at += read
-    }
-  } finally {
-    source.close()
   }
 }
 

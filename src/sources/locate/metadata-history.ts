@@ -56,7 +56,7 @@ export function findConflict(
 }
 
 /** The ids of the topics that a copy creates from an offset on. */
-function* topicsCreated(copy: MetadataCopy, offset: bigint): Generator<string, void, void> {
+export function* topicsCreated(copy: MetadataCopy, offset: bigint): Generator<string, void, void> {
   for (const batch of copy.batchesFrom(offset)) {
     for (const { value } of batch.isControl ? [] : batch.records()) {
       const record = value === null ? undefined : readAnyMetadataRecord(value).record

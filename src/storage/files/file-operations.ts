@@ -7,6 +7,8 @@ import { nextTurn } from '../../base/platform/timers.ts'
 import { TMP_SUFFIX } from './names.ts'
 import type { FileSystem, FolderEntries, OpenFile } from './file-system.ts'
 
+const COPY_BYTES = 1024 * 1024
+
 /**
  * Replaces a small file so that a crash leaves the old content or the new, never a mixture: writes `<path>.tmp`,
  * makes it durable, renames it over the target and makes the directory durable.
@@ -71,6 +73,22 @@ export async function replaceFileAside(
     await old?.closeAside?.()
   }
   return true
+}
+
+/** Writes all bytes of the file at `path` into an open one, which may be of another file system. */
+export function copyInto(fs: FileSystem, path: string, target: OpenFile, position: number): void {
+  const source = fs.open(path, 'read')
+  try {
+    const buffer = Buffer.allocUnsafe(COPY_BYTES)
+    for (let at = 0; ;) {
+      const read = source.read(buffer, 0, buffer.length, at)
+      if (read === 0) return
+      target.write(buffer.subarray(0, read), position + at)
+      at += read
+    }
+  } finally {
+    source.close()
+  }
 }
 
 /** Creates a directory and those above it that are missing, so that all their names outlive a power loss. */

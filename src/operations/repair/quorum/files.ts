@@ -1,0 +1,140 @@
+/** The files of a revived metadata log are made in memory, and then put on the disk whole, one by one. */
+import { basename, join } from 'node:path'
+import { onlyVoterBatch } from '../../../internal-topics/metadata/kraft-control.ts'
+import { METADATA_TOPIC_ID } from '../../../internal-topics/metadata/log.ts'
+import {
+  QUORUM_STATE_NAME,
+  writeQuorumState,
+} from '../../../internal-topics/metadata/quorum-state.ts'
+import {
+  copyInto,
+  type FileChange,
+  type FileSystem,
+  KRAFT_SNAPSHOT_SUFFIX,
+  LOG_SUFFIX,
+  logFileName,
+  type OverlayFileSystem,
+  parseFileName,
+  TMP_SUFFIX,
+} from '../../../storage/index.ts'
+import type { RepairOptions } from '../run.ts'
+import { withWriter } from '../writer-pass.ts'
+import { damagedCopy, type RevivalPlan } from './plan.ts'
+import { CorruptBatchError } from '../../../base/errors.ts'
+
+/** Gives the node the best copy, the voters record and its `quorum-state`. @returns the log start offset */
+export function draftRevival(
+  fs: OverlayFileSystem,
+  plan: RevivalPlan,
+  options: RepairOptions,
+): bigint {
+  const {
+    target,
+    best,
+    voter,
+    epoch,
+    log: { endOffset, snapshotOffset = 0n },
+  } = plan
+  if (best.path !== target) takeBestCopy(fs, plan)
+  const logStartOffset = withWriter(
+    fs,
+    target,
+    options,
+    ({ log }) => {
+      // A node that has just fetched a snapshot may not have emptied its log yet.
+      if (log.logEndOffset < snapshotOffset) log.truncateFullyAndStartAt(snapshotOffset)
+      if (log.logEndOffset !== endOffset) {
+        const message = `recovery ends it at offset ${log.logEndOffset} instead of ${endOffset}`
+        throw damagedCopy(best, new CorruptBatchError(message, { file: best.path.dir }))
+      }
+      if (!plan.isOnlyVoter) {
+        // In a segment of its own, the record arrives with one rename.
+        if (log.segments.at(-1)?.baseOffset !== endOffset) log.roll()
+        const place = { baseOffset: endOffset, epoch, timestamp: options.now }
+        log.appendAsFollower(
+          onlyVoterBatch(place, {
+            voterId: voter.id,
+            voterDirectoryId: voter.directoryId,
+            endpoints: voter.listeners,
+          }),
+        )
+      }
+      return log.logStartOffset
+    },
+    { create: true, cleanShutdown: false, topicId: METADATA_TOPIC_ID },
+  )
+  writeQuorumState(fs, join(target.dir, QUORUM_STATE_NAME), {
+    version: 1,
+    leaderId: -1,
+    leaderEpoch: epoch,
+    voters: [],
+  })
+  return logStartOffset
+}
+
+function takeBestCopy(fs: OverlayFileSystem, { target, best: { path: from } }: RevivalPlan): void {
+  for (const name of fs.list(target.dir))
+    if (parseFileName(name) !== undefined) fs.remove(join(target.dir, name))
+  for (const name of from.fs.list(from.dir)) {
+    if (parseFileName(name)?.suffix !== '') continue
+    const path = join(from.dir, name)
+    fs.place(join(target.dir, name), {
+      size: from.fs.stat(path)?.size ?? 0,
+      open: () => from.fs.open(path, 'read'),
+    })
+  }
+}
+
+/**
+ * Makes the changes of a draft. After a crash the log is the beginning of one history, and names the new voter only if all its
+ * segments and snapshots are there.
+ */
+export function writeRevival(
+  fs: FileSystem,
+  draft: FileSystem,
+  changes: readonly FileChange[],
+  { target, best, log }: RevivalPlan,
+): void {
+  const stageOf = ({ path }: FileChange): number => {
+    const name = basename(path)
+    if (name === QUORUM_STATE_NAME) return 3
+    if (name === logFileName(log.endOffset)) return 1
+    return name.endsWith(LOG_SUFFIX) || name.endsWith(KRAFT_SNAPSHOT_SUFFIX) ? 0 : 2
+  }
+  // What an interrupted run has left under these names must not be taken for the new files.
+  const isLeftover = ({ path }: FileChange): boolean => path.endsWith(TMP_SUFFIX)
+  for (const { path } of changes.filter(isLeftover)) fs.remove(path)
+  const ordered = changes
+    .filter((each) => !isLeftover(each))
+    .sort((a, b) => stageOf(a) - stageOf(b))
+  const written = ordered.filter(({ sizeAfter }) => sizeAfter !== undefined)
+  // A disk that is too full is noticed before anything has changed.
+  try {
+    for (const { path } of written) copyAcross(draft, fs, path)
+  } catch (error) {
+    for (const { path } of written) fs.remove(path + TMP_SUFFIX)
+    throw error
+  }
+  for (const { path, sizeAfter, keptBytes } of ordered.toReversed()) {
+    const isReplaced =
+      best.path !== target && keptBytes === 0 && basename(path) !== QUORUM_STATE_NAME
+    if (sizeAfter === undefined || isReplaced) fs.remove(path)
+  }
+  fs.syncDirectory(target.dir)
+  for (const { path } of written) {
+    fs.rename(path + TMP_SUFFIX, path)
+    fs.syncDirectory(target.dir)
+  }
+}
+
+/** Writes a file of the draft durably under its temporary name. */
+function copyAcross(draft: FileSystem, fs: FileSystem, path: string): void {
+  fs.remove(path + TMP_SUFFIX)
+  const file = fs.open(path + TMP_SUFFIX, 'create-new')
+  try {
+    copyInto(draft, path, file, 0)
+    file.sync()
+  } finally {
+    file.close()
+  }
+}

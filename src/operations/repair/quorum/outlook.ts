@@ -1,0 +1,89 @@
+import { join } from 'node:path'
+import { ifReadable } from '../../../base/machine-failure.ts'
+import { METADATA_TOPIC } from '../../../internal-topics/metadata/log.ts'
+import type { PartitionState } from '../../../internal-topics/metadata/partition-state.ts'
+import { isrMembership } from '../../../sources/locate/isr.ts'
+import { topicsCreated } from '../../../sources/locate/metadata-history.ts'
+import { currentPartitions, type PartitionPath } from '../../../sources/locate/resolve-path.ts'
+import { knownEpochs } from '../../../sources/scan/header-check.ts'
+import { CLEAN_SHUTDOWN_NAME, partitionFolderName, topicIdIn } from '../../../storage/index.ts'
+import type { RevivalPlan } from './plan.ts'
+import { byTopicAndNumber } from '../../../internal-topics/internal-topics.ts'
+
+/** What becomes of the partitions when a cluster starts with the chosen metadata. */
+export interface PartitionOutlook {
+  /** Directories that their broker will rename as strays. */
+  readonly strays: readonly string[]
+  /** Directories whose topic or last leader epoch is newer than the metadata. */
+  readonly newerThanMetadata: readonly string[]
+  /** The names of partitions that no broker at hand is certain to lead. */
+  readonly mayLackLeader: readonly string[]
+}
+
+/** A partition directory of a broker. */
+interface Replica {
+  readonly path: PartitionPath
+  readonly nodeId: number | undefined
+  readonly wasClosed: boolean
+}
+
+export function partitionOutlook(plan: RevivalPlan): PartitionOutlook {
+  const { topics } = plan.log.state
+  const former = formerTopicIds(plan)
+  const strays: string[] = []
+  const newerThanMetadata: string[] = []
+  const led = new Set<PartitionState>()
+  for (const replica of replicasIn(plan)) {
+    const {
+      path: { fs, dir, shown, partition },
+      nodeId,
+    } = replica
+    const topicId = topicIdIn(fs, dir)
+    const topic = topics.get(topicId ?? '')
+    const state = topic?.partitions.get(partition)
+    if (state === undefined) {
+      strays.push(shown)
+      if (topic !== undefined || (topicId !== undefined && !former.has(topicId)))
+        newerThanMetadata.push(shown)
+      continue
+    }
+    if ((knownEpochs(fs, dir).at(-1)?.epoch ?? 0) > state.leaderEpoch) newerThanMetadata.push(shown)
+    if (nodeId !== undefined && !state.replicas.includes(nodeId)) strays.push(shown)
+    else if (canLead(replica, state)) led.add(state)
+  }
+  const mayLackLeader = [...topics.values()]
+    .flatMap(({ name, partitions }) =>
+      [...partitions].flatMap(([number, state]) =>
+        led.has(state) ? [] : { topic: name, partition: number },
+      ),
+    )
+    .sort(byTopicAndNumber)
+    .map(({ topic, partition }) => partitionFolderName(topic, partition))
+  return { strays, newerThanMetadata, mayLackLeader }
+}
+
+function replicasIn({ roots }: RevivalPlan): readonly Replica[] {
+  return roots.flatMap((root) => {
+    const { fs, nodeId } = root.node
+    const wasClosed = fs.exists(join(root.dir, CLEAN_SHUTDOWN_NAME))
+    return currentPartitions(root)
+      .filter(({ topic }) => topic !== METADATA_TOPIC)
+      .map((path) => ({ path, nodeId, wasClosed }))
+  })
+}
+
+/** A controller takes a broker that has crashed out of the ISR and the eligible replicas. */
+function canLead({ nodeId, wasClosed }: Replica, state: PartitionState): boolean {
+  return state.replicas.length === 1 || (wasClosed && isrMembership(state, [])(nodeId) === 'in')
+}
+
+/** The topics that the chosen history is known to have had. One that it lacks now was deleted, and is not newer. */
+function formerTopicIds({ choice, best }: RevivalPlan): ReadonlySet<string> {
+  const states = choice.copies.flatMap((copy) =>
+    choice.conflicts.has(copy) ? [] : (copy.contents.log?.state ?? []),
+  )
+  return new Set([
+    ...states.flatMap(({ topics, removedTopics }) => [...topics.keys(), ...removedTopics.keys()]),
+    ...(ifReadable(() => [...topicsCreated(best, 0n)]) ?? []),
+  ])
+}

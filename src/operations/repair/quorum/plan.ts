@@ -1,0 +1,214 @@
+import { join } from 'node:path'
+import { CorruptBatchError, InvalidArgumentError, type KafkatsError } from '../../../base/errors.ts'
+import { ifReadable } from '../../../base/machine-failure.ts'
+import { shellQuoted } from '../../../base/text/shell-quoted.ts'
+import {
+  METADATA_FOLDER,
+  type MetadataLog,
+  readMetadataLog,
+} from '../../../internal-topics/metadata/log.ts'
+import { quorumOf, type QuorumVoter } from '../../../internal-topics/metadata/quorum.ts'
+import {
+  QUORUM_STATE_NAME,
+  readQuorumState,
+} from '../../../internal-topics/metadata/quorum-state.ts'
+import { logDirectoryAt } from '../../../internal-topics/placement/directories.ts'
+import { MetadataChoice } from '../../../sources/locate/metadata-choice.ts'
+import { clusterIdOf, copiesIn, withCopiesBelow } from '../../../sources/locate/metadata-copies.ts'
+import type { MetadataCopy } from '../../../sources/locate/metadata-copy.ts'
+import { needDataRoot, nodeOf } from '../../../sources/locate/nodes.ts'
+import {
+  type DataRootPath,
+  type PartitionPath,
+  partitionPath,
+  resolvePath,
+} from '../../../sources/locate/resolve-path.ts'
+import type { Source } from '../../../sources/locate/source.ts'
+import { RepairRefusedError } from '../../../sources/start-checks/refusal.ts'
+import { ensureNoBroker, META_PROPERTIES_NAME, parseFileName } from '../../../storage/index.ts'
+import type { RepairOptions } from '../run.ts'
+import { refuseRunningBrokers } from '../target.ts'
+import { highest } from '../../../base/collections/highest.ts'
+
+/** Lost voters that return can elect a leader among themselves, and must not reach the epoch of the new quorum. */
+const EPOCH_MARGIN = 1000
+
+const FORMAT_HINT =
+  'name the log directory of a controller, or format a new one with "kafka-storage.sh format --standalone" and the old cluster id, and give this one with --from'
+
+export interface OnlyVoter extends QuorumVoter {
+  readonly directoryId: string
+}
+
+/** With which metadata a node becomes the only voter. */
+export interface RevivalPlan {
+  /** The node's metadata log, whose directory may be missing. */
+  readonly target: PartitionPath
+  readonly voter: OnlyVoter
+  readonly choice: MetadataChoice
+  readonly best: MetadataCopy
+  /** The contents of `best`. */
+  readonly log: MetadataLog
+  /** All log directories that are at hand. */
+  readonly roots: readonly DataRootPath[]
+  /** The node has the best copy, and that names it alone. */
+  readonly isOnlyVoter: boolean
+  /** The last epoch of the log after the repair. */
+  readonly epoch: number
+}
+
+/**
+ * Ranks the copies of the metadata, and changes nothing. Throws PartitionLockedError for a running node, RepairRefusedError if the
+ * best copy is damaged, and InvalidArgumentError for another cluster, a static quorum, or a node that cannot be a voter.
+ */
+export function planRevival(
+  source: Source,
+  from: Source | undefined,
+  options: RepairOptions,
+): RevivalPlan {
+  const { fs } = source
+  const { roots: named, node } = nodeOf(source.named, fs)
+  const root = named.find(({ dir }) => dir === (node.metadataDir ?? dir))
+  if (root === undefined) {
+    throw new InvalidArgumentError(`the metadata log of this node is in ${node.metadataDir}`, {
+      hint: 'name that log directory too',
+    })
+  }
+  const target = partitionPath(
+    fs,
+    join(root.dir, METADATA_FOLDER),
+    join(root.shown, METADATA_FOLDER),
+    node,
+  )
+  refuseRunningBrokers([target], options)
+  const others = from && withCopiesBelow(from)
+  const nearby = node.nearbyDirectories.map((dir) => needDataRoot(resolvePath(dir, fs)))
+  const all = [...(others?.named ?? []), ...nearby, ...named].filter(
+    (found) => found.kind === 'data-root',
+  )
+  const roots = [...new Map(all.map((each) => [each.dir, each])).values()]
+  const choice = new MetadataChoice([target, ...otherCopies(others, target)], roots)
+  clusterIdOf(choice, 'a new controller must be formatted with the old cluster id')
+  const { best, log } = soundBest(choice, target)
+  const { kind, voters } = quorumOf(log)
+  if (kind === 'static') throw staticQuorum(best, target)
+  const voter = voterAt(root, log)
+  const isOnlyVoter = best.path === target && voters.every((each) => isSame(each, voter))
+  const epoch = isOnlyVoter
+    ? log.lastEpoch
+    : Math.max(...choice.copies.map(highestEpoch)) + EPOCH_MARGIN
+  return { target, voter, choice, best, log, roots, isOnlyVoter, epoch }
+}
+
+function otherCopies(others: Source | undefined, target: PartitionPath): readonly PartitionPath[] {
+  if (others === undefined) return []
+  const copies = copiesIn(others)
+  if (copies.length === 0) {
+    throw new InvalidArgumentError(others.shown(`${others.paths.join(', ')} has no metadata log`), {
+      hint: `give --from the log directory that holds ${METADATA_FOLDER}, or a copy of that`,
+    })
+  }
+  // A running node may still get newer metadata. The lock that a crashed one has left is no obstacle to reading.
+  for (const { fs, root } of copies)
+    if (root !== undefined) ensureNoBroker(fs, root, { brokerIsStopped: true })
+  return copies.filter(({ dir }) => dir !== target.dir)
+}
+
+function soundBest(
+  { copies: [best] }: MetadataChoice,
+  target: PartitionPath,
+): Pick<RevivalPlan, 'best' | 'log'> {
+  const { log, error } = best?.contents ?? {}
+  const damage = error ?? (best && log && lostEnd(best, log))
+  if (best !== undefined && damage !== undefined) throw damagedCopy(best, damage)
+  if (best !== undefined && log !== undefined) return { best, log }
+  throw new InvalidArgumentError(`${target.shown} has no metadata`, {
+    file: target.shown,
+    hint: 'give --from the copies of the other nodes, brokers included',
+  })
+}
+
+/** The refusal of a best copy with which a controller would fail or forget something. */
+export function damagedCopy(
+  { path: { shown } }: MetadataCopy,
+  damage: KafkatsError,
+): RepairRefusedError {
+  return new RepairRefusedError(
+    `nothing was changed, because the newest metadata, in ${shown}, is damaged`,
+    damage,
+    `"kafkats recover ${shellQuoted(shown)} --from OTHER" repairs it from another node; to use an older copy instead, move this one away`,
+  )
+}
+
+/** A reader takes a damaged last batch for a torn one. A producer snapshot after it shows that it was once whole. */
+function lostEnd(copy: MetadataCopy, log: MetadataLog): CorruptBatchError | undefined {
+  const { fs, dir } = copy.path
+  const reached = highest(
+    copy.withLostEnd().endOffset,
+    ...fs
+      .list(dir)
+      .map(parseFileName)
+      .map((file) =>
+        file?.kind === 'snapshot' && file.suffix === '' ? file.baseOffset : undefined,
+      ),
+  )
+  if (log.endOffset >= reached && log.lastEpoch >= copy.lastEpoch) return undefined
+  return new CorruptBatchError(
+    `it ends at offset ${log.endOffset} in epoch ${log.lastEpoch}, but had reached offset ${reached} and epoch ${copy.lastEpoch}`,
+    { file: dir },
+  )
+}
+
+function staticQuorum({ path }: MetadataCopy, target: PartitionPath): InvalidArgumentError {
+  const copy =
+    path === target
+      ? ''
+      : `replace ${target.shown} with a copy of ${path.shown}, which is newer, and `
+  return new InvalidArgumentError(
+    'the quorum is static, so the config names its voters, and the metadata log needs no repair',
+    {
+      file: path.shown,
+      hint: `${copy}name only this node in controller.quorum.voters on every node; keep the lost controllers off`,
+    },
+  )
+}
+
+/** Kafka corrects the listeners when it has elected the voter, so earlier ones will do. */
+function voterAt({ dir, shown, node: { fs } }: DataRootPath, log: MetadataLog): OnlyVoter {
+  const { nodeId: id, directoryId } = logDirectoryAt(fs, dir).meta ?? {}
+  if (id === undefined || directoryId === undefined) {
+    throw new InvalidArgumentError(
+      `${shown} has no ${META_PROPERTIES_NAME} with a node id and a directory id`,
+      { file: shown, hint: FORMAT_HINT },
+    )
+  }
+  const own = ifReadable(() => readMetadataLog(fs, dir, { withoutQuorumState: true }))
+  const voters = [log, own].flatMap((each) => (each === undefined ? [] : quorumOf(each).voters))
+  const known = voters.find((each) => isSame(each, { id, directoryId }))
+  if (known !== undefined) return { ...known, directoryId }
+  // A directory without a metadata log may be another disk of the node, and Kafka does not start with two such logs.
+  const registered = fs.exists(join(dir, METADATA_FOLDER))
+    ? log.state.controllers.get(id)
+    : undefined
+  if (registered === undefined) {
+    throw new InvalidArgumentError(
+      `the metadata knows no controller ${id} with the directory id of ${shown}`,
+      { file: shown, hint: FORMAT_HINT },
+    )
+  }
+  return {
+    id,
+    directoryId,
+    listeners: registered.endPoints.map(({ name, host, port }) => ({ name, host, port })),
+  }
+}
+
+function isSame(a: QuorumVoter, b: Omit<QuorumVoter, 'listeners'>): boolean {
+  return a.id === b.id && a.directoryId === b.directoryId
+}
+
+/** Failed elections raise the epoch in `quorum-state` without leaving a record. */
+function highestEpoch({ lastEpoch, path: { fs, dir } }: MetadataCopy): number {
+  const state = ifReadable(() => readQuorumState(fs, join(dir, QUORUM_STATE_NAME)))
+  return Math.max(lastEpoch, state?.leaderEpoch ?? 0)
+}

@@ -1,0 +1,134 @@
+import { basename, dirname, join } from 'node:path'
+import { InvalidArgumentError, LossNotAcceptedError } from '../../../base/errors.ts'
+import { shellQuoted } from '../../../base/text/shell-quoted.ts'
+import { namesText } from '../../../internal-topics/placement/notes.ts'
+import { unseenNotes } from '../../../sources/locate/metadata-copies.ts'
+import { loadMetadata } from '../../../sources/start-checks/metadata-log.ts'
+import {
+  type FileSystem,
+  makeDurableDirectory,
+  offsetOfFileName,
+  OverlayFileSystem,
+} from '../../../storage/index.ts'
+import { isUnfinished } from '../interrupted.ts'
+import type { RepairResult } from '../result.ts'
+import { type RepairOptions, runRepair } from '../run.ts'
+import { backupsIn } from '../undo.ts'
+import { withLocks } from '../writer-pass.ts'
+import { draftRevival, writeRevival } from './files.ts'
+import { type PartitionOutlook, partitionOutlook } from './outlook.ts'
+import { damagedCopy, type OnlyVoter, type RevivalPlan } from './plan.ts'
+
+const COMMAND = 'recover --only-voter'
+
+export interface RevivedQuorum extends PartitionOutlook {
+  readonly voter: OnlyVoter
+  /** The node was the only voter before, so no record is appended. */
+  readonly wasOnlyVoter: boolean
+  /** The copy of the metadata log that is taken. */
+  readonly source: string
+  /** The last epoch of the log afterwards. */
+  readonly epoch: number
+  /** Sentences on the copies that were not seen, or that have another history. */
+  readonly warnings: readonly string[]
+  /** Sentences on what is given up. The repair needs `--accept-loss` if there are any. */
+  readonly losses: readonly string[]
+}
+
+/** The result of `recover --only-voter`. */
+export interface QuorumRevival extends RepairResult {
+  readonly quorum: RevivedQuorum
+}
+
+/**
+ * Makes a stopped node the only voter of a dynamic quorum. Throws, with nothing changed, LossNotAcceptedError if the metadata
+ * is known to be outdated, and RepairRefusedError if a controller cannot apply it.
+ */
+export function reviveQuorum(plan: RevivalPlan, options: RepairOptions): QuorumRevival {
+  const { target, best, choice, voter, epoch, isOnlyVoter } = plan
+  refuseHalfReplaced(plan)
+  const outlook = partitionOutlook(plan)
+  const losses = isOnlyVoter ? [] : lossesOf(plan, outlook)
+  if (losses.length > 0 && !options.dryRun && options.acceptLoss !== true) {
+    throw new LossNotAcceptedError(`${losses.join('; ')}; nothing was changed`, {
+      file: target.shown,
+      hint: 'give --from the copies of all other nodes, brokers included; --dry-run shows the plan, and --accept-loss carries it out',
+    })
+  }
+  const warnings = [...choice.notes, ...unseenNotes(choice)]
+  return {
+    ...repairLog(plan, options),
+    quorum: {
+      voter,
+      wasOnlyVoter: isOnlyVoter,
+      source: best.path.shown,
+      epoch,
+      ...outlook,
+      warnings,
+      losses,
+    },
+  }
+}
+
+function repairLog(plan: RevivalPlan, options: RepairOptions): RepairResult {
+  const { target, best, log, epoch } = plan
+  const createsDirectory = !options.fs.exists(target.dir)
+  const fs = createsDirectory && options.dryRun ? new OverlayFileSystem(options.fs) : options.fs
+  if (createsDirectory) makeDurableDirectory(fs, target.dir)
+  // `quorum-state` is written last, so an interrupted repair has not reached the epoch there.
+  const isDone = plan.isOnlyVoter && (log.quorumState?.leaderEpoch ?? -1) >= epoch
+  let draft: FileSystem = fs
+  return runRepair(
+    target,
+    { ...options, fs },
+    {
+      command: COMMAND,
+      createsDirectory,
+      plan: (overlay) => {
+        draft = overlay
+        const logStartOffset = isDone ? best.logStartOffset : draftRevival(overlay, plan, options)
+        const { failure } = loadMetadata(overlay, dirname(target.dir)) ?? {}
+        if (failure !== undefined) throw damagedCopy(best, failure)
+        return { logStartOffset, findings: [] }
+      },
+      concerns: ({ path }) => dirname(path) === target.dir,
+      act: (disk, changes) =>
+        withLocks(disk, target, options, () => writeRevival(disk, draft, changes, plan)),
+    },
+  )
+}
+
+function lossesOf(
+  { choice, best }: RevivalPlan,
+  { newerThanMetadata }: PartitionOutlook,
+): string[] {
+  const rivals = [...choice.conflicts.keys()].filter(
+    ({ contents }) => contents.log?.state.topics.size !== 0,
+  )
+  return [
+    ...(newerThanMetadata.length === 0
+      ? []
+      : [
+          `the metadata of ${best.path.shown} is older than the topic or the last leader epoch of ${namesText(newerThanMetadata)}`,
+        ]),
+    ...rivals.map(({ path }) => `the other history of ${path.shown} is given up`),
+  ]
+}
+
+/** A log whose replacement was interrupted looks like an older copy. It counts only if the best copy is as long as the one that was to come. */
+function refuseHalfReplaced({ target: { fs, dir, shown }, log }: RevivalPlan): void {
+  const unfinished = (fs.exists(dir) ? backupsIn(fs, dir) : []).find(
+    ({ backupDir, manifest: { command, after } }) =>
+      command === COMMAND &&
+      isUnfinished(fs, backupDir) &&
+      (offsetOfFileName(after?.file ?? '') ?? 0n) > log.endOffset,
+  )
+  if (unfinished === undefined) return
+  throw new InvalidArgumentError(
+    `an earlier repair of ${shown} with newer metadata was interrupted`,
+    {
+      file: shown,
+      hint: `give the same --from again, or undo it with "kafkats restore ${shellQuoted(join(shown, basename(unfinished.backupDir)))}"`,
+    },
+  )
+}
