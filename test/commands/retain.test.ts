@@ -162,9 +162,12 @@ describe('wrong usage', () => {
     expect(folderBytes(dir)).toEqual(before)
   })
 
-  it('is a log directory, or a wrong setting', async () => {
+  it('is a topic that is not there, or a wrong setting', async () => {
     const flags = config({ 'retention.ms': 1 })
-    expect((await runCommand(Retain, [copyFixture('broker-4.1.0'), ...flags])).exitStatus).toBe(2)
+    expect(
+      (await runCommand(Retain, [copyFixture('broker-4.1.0'), '--topic=none', ...flags]))
+        .exitStatus,
+    ).toBe(2)
     const wrong = [copyFixture(ORDERS), ...config({ 'retention.ms': 'week' })]
     expect((await runCommand(Retain, wrong)).exitStatus).toBe(2)
   })

@@ -77,6 +77,7 @@ const MORE: Readonly<Record<string, readonly (readonly string[])[]>> = {
   epochs: [[ORDERS, LEDGER]],
   metadata: [[join(FIXTURES, 'quorum/changes'), '--internal']],
   producers: [[ORDERS, LEDGER]],
+  retain: [[ROOT, '--topic', 'keyed', '--config', 'retention.bytes=0', '--dry-run']],
   topics: [[ROOT, '--fast', '--internal']],
   transactions: [[LEDGER, join(ROOT, '__transaction_state-0')]],
   verify: [[DAMAGED]],
@@ -106,7 +107,9 @@ async function isResult(id: string, argv: readonly string[]): Promise<boolean> {
   const hasFailed = 'error' in result
   // An append that is refused reports what it did before, too.
   const isError = hasFailed && !('result' in result)
-  const mode = argv.map((word) => id + word).find((name) => validators.has(name))
+  // A log directory gives retain the result of --topic.
+  const words = id === 'retain' && Array.isArray(result) ? ['--topic'] : argv
+  const mode = words.map((word) => id + word).find((name) => validators.has(name))
   const validate = validators.get(isError ? 'error' : (mode ?? id))
   validate?.(result)
   expect(validate?.errors, `${argv.join(' ')}\n${stdout.slice(0, 1000)}`).toBeNull()

@@ -14,6 +14,7 @@ import {
 import {
   type ConfigProperties,
   isDiskFull,
+  OverlayFileSystem,
   parseLogConfig,
   parsePartitionFolder,
 } from '../../storage/index.ts'
@@ -52,7 +53,8 @@ export function retentionTargets(
   const { fs, config: given } = options
   parseLogConfig(given)
   const partitions = [...new Map(repairTargets(source).map((each) => [each.dir, each])).values()]
-  refuseRunningBrokers(partitions, options)
+  // Plans are made in memory, where the lock that a crashed broker has left cannot be tried.
+  refuseRunningBrokers(partitions, { ...options, fs: new OverlayFileSystem(fs) })
   source.reportLacks('partitions')
   const roots = source.named.filter((found) => found.kind === 'data-root')
   const nodes = new Map(
