@@ -1,0 +1,130 @@
+import {
+  appendFileSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import Recover from '../../src/commands/recover.ts'
+import Restore from '../../src/commands/restore.ts'
+import { METADATA_FOLDER, readMetadataLog } from '../../src/internal-topics/metadata/log.ts'
+import { quorumOf } from '../../src/internal-topics/metadata/quorum.ts'
+import type { QuorumRevival } from '../../src/operations/repair/quorum/revive.ts'
+import { diskFileSystem, logFileName } from '../../src/storage/index.ts'
+import { folderBytes } from '../support/folders/repaired.ts'
+import { setMeta } from '../support/folders/replicas.ts'
+import { folderState } from '../support/folders/state.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { threeNodes } from '../support/folders/three-nodes.ts'
+import { jbodNode } from '../support/folders/unpacked.ts'
+import { flip, nth, storedBatches } from '../support/folders/written-replicas.ts'
+import { runCommand } from '../support/run-command.ts'
+import { succeeds } from '../support/succeeds.ts'
+import { verified } from '../support/verified.ts'
+
+const FLAGS = ['--only-voter', '--broker-is-stopped']
+const logOf = (root: string): string => join(root, METADATA_FOLDER)
+
+function nodes(): Record<'top' | 'newest' | 'stale', string> {
+  const top = threeNodes()
+  return { top, newest: join(top, 'node-1'), stale: join(top, 'node-3') }
+}
+
+async function revive(root: string, ...flags: string[]): Promise<QuorumRevival> {
+  const result = JSON.parse(
+    await succeeds(Recover, root, ...FLAGS, ...flags, '--json'),
+  ) as QuorumRevival
+  const log = readMetadataLog(diskFileSystem, root)
+  expect(log && quorumOf(log).voters).toEqual([result.quorum.voter])
+  expect(log?.quorumState).toMatchObject({ leaderId: -1, leaderEpoch: result.quorum.epoch })
+  expect(verified([logOf(root)]).findings).toEqual([])
+  return result
+}
+
+/** Runs a repair that must change nothing, and returns its output. */
+async function unchanged(status: number, root: string, ...flags: string[]): Promise<string> {
+  const before = folderState(root)
+  const { exitStatus, output } = await runCommand(Recover, [root, ...FLAGS, ...flags])
+  expect(exitStatus, output).toBe(status)
+  expect(folderState(root)).toEqual(before)
+  return output
+}
+
+it('appends one voters record, and none the second time', async () => {
+  const { newest } = nodes()
+  expect(await unchanged(3, newest, '--dry-run')).toContain(
+    'nodes 2 and 3 is not among these copies',
+  )
+  expect(await revive(newest)).toMatchObject({
+    logEndOffset: 571,
+    quorum: { epoch: 1004, voter: { id: 1, listeners: [{ port: 27321 }] }, mayLackLeader: [] },
+  })
+  expect(await unchanged(0, newest)).toContain('the only voter already')
+})
+
+it('takes the best copy whole, names the strays, and is undone', async () => {
+  const { top, stale } = nodes()
+  const before = folderBytes(logOf(stale))
+  const { backup, quorum } = await revive(stale, '--from', top)
+  expect(quorum).toMatchObject({
+    voter: { id: 3 },
+    strays: [join(stale, 'gone-0'), join(stale, 'reborn-0')],
+    warnings: [],
+  })
+  expect(readdirSync(logOf(stale))).not.toContain('00000000000000000418-0000000002.checkpoint')
+  await succeeds(Restore, backup ?? '', '--broker-is-stopped')
+  expect(folderBytes(logOf(stale))).toEqual(before)
+})
+
+it('is not undone once the log has grown', async () => {
+  const { newest } = nodes()
+  const { backup } = await revive(newest)
+  appendFileSync(join(logOf(newest), logFileName(570n)), 'more')
+  expect((await runCommand(Restore, [backup ?? ''])).stderr).toContain('was written to')
+})
+
+it('fills a lost directory from a bare copy, above the epoch of its elections', async () => {
+  const { newest, stale } = nodes()
+  const bare = join(temporaryFolder(), 'copy')
+  renameSync(logOf(newest), bare)
+  const state = join(bare, 'quorum-state')
+  writeFileSync(state, readFileSync(state, 'utf8').replace(/"leaderEpoch":\d+/, '"leaderEpoch":70'))
+  rmSync(logOf(stale), { recursive: true })
+  await unchanged(3, stale, '--from', bare, '--dry-run')
+  const { quorum } = await revive(stale, '--from', bare)
+  expect(quorum.epoch).toBe(1070)
+  expect(quorum.mayLackLeader).toContain('orders-0')
+})
+
+it('needs --accept-loss for metadata that is older than the partitions', async () => {
+  const { newest, stale } = nodes()
+  rmSync(logOf(newest), { recursive: true })
+  expect(await unchanged(3, newest, '--from', stale)).toContain('--accept-loss')
+  const { quorum } = await revive(newest, '--from', stale, '--accept-loss')
+  expect(quorum.newerThanMetadata).toEqual(
+    expect.arrayContaining([join(newest, 'late-0'), join(newest, 'forked-0')]),
+  )
+})
+
+it('cuts a torn batch', async () => {
+  const { stale } = nodes()
+  appendFileSync(join(logOf(stale), logFileName(431n)), Buffer.alloc(20))
+  expect(await revive(stale)).toMatchObject({ logEndOffset: 449 })
+})
+
+it.each([3, -5, -1])('stops if batch %i of the best copy is damaged', async (n) => {
+  const { newest, stale } = nodes()
+  flip(nth(storedBatches(logOf(newest)).slice(n), 0))
+  expect(await unchanged(3, stale, '--from', newest, '--accept-loss')).toContain('is damaged')
+})
+
+it('refuses another cluster, a node that is no controller, and a static quorum', async () => {
+  const { newest, stale } = nodes()
+  setMeta(newest, { 'cluster.id': 'other', 'node.id': 7 })
+  expect(await unchanged(2, stale, '--from', newest)).toContain('not of one cluster')
+  expect(await unchanged(2, newest)).toContain('format --standalone')
+  expect(await unchanged(2, jbodNode().first)).toContain('controller.quorum.voters')
+})
