@@ -2,6 +2,7 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import Append from '../../src/commands/append.ts'
+import Groups from '../../src/commands/groups.ts'
 import Truncate from '../../src/commands/truncate.ts'
 import { groups, readRecords } from '../../src/operations/index.ts'
 import { copyFixture } from '../support/fixtures.ts'
@@ -35,6 +36,15 @@ it('names the groups beyond the log end, with a command that moves only those of
     before.map((it) =>
       it.topic === 'orders-none' && it.offset > 450n ? { ...it, offset: 450n } : it,
     ),
+  )
+})
+
+it('leaves them marked in the list of groups', async () => {
+  const root = copyFixture('broker-4.1.0')
+  expect((await runCommand(Groups, [root])).stdout).not.toContain('beyond')
+  await truncate(join(root, 'orders-none-0'), '--to-offset=450')
+  expect((await runCommand(Groups, [root])).stdout).toMatch(
+    /billing-kip848: 1 offset beyond the log end.*\(orders-none-0\)/,
   )
 })
 
