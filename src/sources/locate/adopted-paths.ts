@@ -34,7 +34,10 @@ export interface AdoptedPaths {
 /** The partition directories that an adoption takes of a source, after notes on what it leaves out. Throws NotAPartitionError for a file. */
 export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths {
   const roots = source.chosen.filter((found) => found.kind === 'data-root')
-  for (const text of roots.flatMap(asideNotes)) source.note(text)
+  const given = new Set(
+    source.named.flatMap((found) => (found.kind === 'partition' ? found.dir : [])),
+  )
+  for (const text of roots.flatMap((root) => asideNotes(root, given))) source.note(text)
   const dirs = source.best().flatMap((found) => {
     const { kind, shown } = found
     if (kind === 'partition') return shown
@@ -125,9 +128,14 @@ function firstDamageOf(replica: Replica): KafkatsError | undefined {
 }
 
 /** Sentences on the directories of a log directory that are adopted only if they are named. */
-function asideNotes({ shown: root, partitions }: DataRootPath): readonly string[] {
+function asideNotes(
+  { shown: root, partitions }: DataRootPath,
+  named: ReadonlySet<string>,
+): readonly string[] {
   return ASIDE.flatMap(([suffix, what]) => {
-    const { length } = partitions.filter(({ name }) => name.endsWith(suffix))
+    const { length } = partitions.filter(
+      ({ name, dir }) => name.endsWith(suffix) && !named.has(dir),
+    )
     if (length === 0) return []
     const count = length === 1 ? '1 directory' : `${length} directories`
     return `${count} that a broker ${what} in ${root} ${length === 1 ? 'is' : 'are'} left out; to adopt them, give the path ${root}/*${suffix}`

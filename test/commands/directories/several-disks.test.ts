@@ -82,7 +82,9 @@ describe('a command that writes to one log directory of several', () => {
   it('adopt makes one log directory of all of them', async () => {
     const { first, second } = jbodNode()
     const into = join(temporaryFolder(), 'new')
-    expect(await runCommand(Adopt, [second, first, '--into', into])).toMatchObject({ stderr: '' })
+    expect(
+      await runCommand(Adopt, [second, first, '--into', into, '--release-version=4.1']),
+    ).toMatchObject({ stderr: '' })
     const topics = await runCommand(Topics, [into, '--json'])
     expect(JSON.parse(topics.stdout)).toMatchObject([
       { topic: 'orders', partitions: 4, records: 40 },

@@ -114,7 +114,9 @@ it('recover says that a broker sets partitions aside which a cut metadata log no
   const into = join(temporaryFolder(), 'new')
   const [, backup = ''] = /"kafkats restore ([^"]+)"/.exec(stderr) ?? []
   expect((await runCommand(Restore, [...shellWords(backup)])).exitStatus).toBe(0)
-  expect(stderr).toContain(`"kafkats adopt ${shellQuoted(other)} --into NEW"`)
+  expect(stderr).toContain(
+    `"kafkats adopt ${shellQuoted(other)} --into NEW --release-version 4.1 --node-id 1 `,
+  )
   expect((await runCommand(Adopt, [other, '--into', into])).stdout).not.toContain('are unknown')
 })
 
