@@ -189,7 +189,7 @@ function startVerdict(
     return ''
   const isLossy = findings.some(({ severity }) => severity === 'error')
   if (nodeCount > 1) {
-    return `Each of these ${nodeCount} nodes can start on its own log directories${isLossy ? ', but records may be lost' : ''}.`
+    return `Each of these ${nodeCount} nodes can start on its own log directories${zooKeeper === undefined ? '' : ', the brokers of ZooKeeper only with ZooKeeper'}${isLossy ? ', but records may be lost' : ''}.`
   }
   const starts = `A broker ${zooKeeper === undefined ? '' : 'with ZooKeeper '}can start on this log directory`
   if (isLossy) return `${starts}, but it may lose records.`
@@ -202,10 +202,9 @@ function startVerdict(
 function kraftVerdict(root: VerifiedRoot | undefined): string {
   if (root?.zooKeeper === undefined) return ''
   const { isCertain, warning } = root.zooKeeper
-  const doubt = isCertain
-    ? ''
-    : ' If this is a disk of a KRaft node after all, it needs its meta.properties: verify it together with the other log directories of that node.'
-  return `This verdict holds for Kafka with ZooKeeper. ${sentence(warning)}${doubt}`
+  return isCertain
+    ? sentence(warning)
+    : `No file tells whether the broker used ZooKeeper. If it did, then ${warning}. If it used KRaft, it does not start without its meta.properties: verify all its log directories together.`
 }
 
 /** Empty if no partition is lost. */

@@ -16,9 +16,9 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
 
-async function topicsOf(argv: readonly string[]): Promise<readonly TopicSummary[]> {
+async function topicsOf(argv: readonly string[], notes = /^$/): Promise<readonly TopicSummary[]> {
   const run = await runCommand(Topics, [...argv, '--json'])
-  expect(run.stderr).toBe('')
+  expect(run.stderr).toMatch(notes)
   expect(run.exitStatus).toBe(0)
   return parseJsonExact(run.stdout) as readonly TopicSummary[]
 }
@@ -118,7 +118,10 @@ describe('topics', () => {
     ] as const) {
       cpSync(join(ROOT, from), join(root, to), { recursive: true })
     }
-    const [keyed, ...others] = await topicsOf([root, '--fast'])
+    const [keyed, ...others] = await topicsOf(
+      [root, '--fast'],
+      /^Note: .* keyed-9 are not here.*\n$/,
+    )
     expect(others).toEqual([])
     expect(keyed).toMatchObject({ partitions: 2, partitionsOfCluster: null, settings: null })
     expect(keyed?.records).toBeNull()

@@ -5,6 +5,7 @@ import {
   isCheckpointedFolder,
   META_PROPERTIES_NAME,
   parsePartitionFolder,
+  PARTITION_METADATA_NAME,
   readProperties,
   topicIdIn,
 } from '../../storage/index.ts'
@@ -17,7 +18,7 @@ import { BOOTSTRAP_NAME, METADATA_FOLDER } from '../metadata/log.ts'
 
 const MAX_MARKER_BYTES = 4096
 
-/** Where a broker takes its metadata from. It is `unknown` if `meta.properties` is lost, and no other file shows KRaft. */
+/** Where a broker takes its metadata from. It is `unknown` if `meta.properties` is lost, and no other file tells. */
 export type MetadataMode = 'zookeeper' | 'kraft' | 'unknown'
 
 interface ModeFacts {
@@ -55,9 +56,8 @@ export function metadataModeOf(
   if (brokers.length > 0)
     return brokers.every((each) => each.isMigratingZkBroker) ? 'zookeeper' : 'kraft'
   if (written !== undefined) return written
-  const showsKraft = (dir: string): boolean =>
-    has(fs, dir, BOOTSTRAP_NAME) || hasBrokerEpoch(fs, dir)
-  return withLog !== undefined || named.some(showsKraft) ? 'kraft' : 'unknown'
+  if (withLog !== undefined || named.some((dir) => has(fs, dir, BOOTSTRAP_NAME))) return 'kraft'
+  return stoppedBy(fs, root) ?? (lacksTopicIds(fs, root) ? 'zookeeper' : 'unknown')
 }
 
 /** Whether {@link metadataModeOf} is known to be `zookeeper`. */
@@ -75,11 +75,20 @@ function formattedFor(fs: FileSystem, root: string): MetadataMode | undefined {
   return version === '1' || properties.has('node.id') ? 'kraft' : undefined
 }
 
-/** A broker with ZooKeeper leaves the marker of a clean stop empty, or writes the epoch -1. */
-function hasBrokerEpoch(fs: FileSystem, root: string): boolean {
-  if (!has(fs, root, CLEAN_SHUTDOWN_NAME)) return false
+/** A broker with ZooKeeper writes the broker epoch -1 into the marker of a clean stop. Older releases of both kinds leave it empty. */
+function stoppedBy(fs: FileSystem, root: string): MetadataMode | undefined {
   const marker = ifReadable(() => fs.readFile(join(root, CLEAN_SHUTDOWN_NAME), MAX_MARKER_BYTES))
-  return /"brokerEpoch":\d/.test(marker?.toString() ?? '')
+  const epoch = /"brokerEpoch":(-?\d+)/.exec(marker?.toString() ?? '')?.[1]
+  if (epoch === undefined) return undefined
+  return epoch === '-1' ? 'zookeeper' : 'kraft'
+}
+
+/** KRaft gives every partition a topic id. */
+function lacksTopicIds(fs: FileSystem, root: string): boolean {
+  const names = ifReadable(() => fs.list(root))?.filter(isCheckpointedFolder) ?? []
+  return (
+    names.length > 0 && !names.some((name) => has(fs, join(root, name), PARTITION_METADATA_NAME))
+  )
 }
 
 function has(fs: FileSystem, root: string, name: string): boolean {

@@ -16,7 +16,7 @@ import {
   idsHint,
   metaProblem,
   namedIds,
-  zooKeeperIdsHint,
+  modeHint,
 } from '../../sources/start-checks/data-root.ts'
 import { commonId, idsBeside, modeAmong } from '../../sources/start-checks/log-directories.ts'
 import { shownPath, type RepairTarget } from './result.ts'
@@ -24,6 +24,7 @@ import type { RebuiltSideFiles } from './side-files.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
+import type { MetadataMode } from '../../internal-topics/placement/zookeeper.ts'
 
 /** The ids of a node and its cluster that the user has named. */
 interface GivenIds {
@@ -101,11 +102,11 @@ export function rebuildMetaProperties(
 ): void {
   const root = rootWithoutIdentity(target, overlay, options)
   if (root === undefined) return
-  const { nodeId, clusterId, directoryId, inLog, isKraft } = knownIds(overlay, root, options)
+  const { nodeId, clusterId, directoryId, inLog, mode } = knownIds(overlay, root, options)
   if (nodeId === undefined) return
   const path = join(root, META_PROPERTIES_NAME)
   const reason = identityProblem(overlay, root, options) ?? ''
-  if (!isKraft) {
+  if (mode === 'zookeeper') {
     writeZooKeeperMetaProperties(
       overlay,
       path,
@@ -126,9 +127,11 @@ export function rebuildMetaProperties(
   const cluster = isNew
     ? `the new cluster id ${clusterId}; other log directories of the node need the same`
     : `its cluster id ${clusterId}`
+  const doubt =
+    mode === 'unknown' ? '; it is for KRaft, so remove it if the broker uses ZooKeeper' : ''
   rebuilt.set(path, {
     file: shownPath(target, path),
-    message: `a broker does not start with this file (${reason}), so it is rebuilt: ${node}, with ${cluster}`,
+    message: `a broker does not start with this file (${reason}), so it is rebuilt: ${node}, with ${cluster}${doubt}`,
   })
 }
 
@@ -137,16 +140,16 @@ interface KnownIds {
   readonly clusterId: string | undefined
   readonly directoryId: string | undefined
   readonly inLog: IdentityInLog | undefined
-  /** Otherwise the broker gets the cluster id from ZooKeeper. */
-  readonly isKraft: boolean
+  /** A broker with ZooKeeper gets the cluster id from there. */
+  readonly mode: MetadataMode
 }
 
 function knownIds(fs: FileSystem, root: string, sources: IdentitySources): KnownIds {
   const { ids, identityOf, roots = [] } = sources
   const named = namedIds(fs, root)
   const beside = idsBeside(fs, root, roots)
-  const isKraft = modeAmong(fs, root, roots) === 'kraft'
-  const inLog = isKraft ? identityOf?.(root) : undefined
+  const mode = modeAmong(fs, root, roots)
+  const inLog = mode === 'kraft' ? identityOf?.(root) : undefined
   const nodeId = ids?.nodeId ?? inLog?.nodeId ?? named.nodeId ?? commonId(beside, 'nodeId')
   const placed = nodeId === undefined ? undefined : inLog?.directoryOf(nodeId)
   const isTaken = beside.some(({ directoryId }) => directoryId === placed)
@@ -156,7 +159,7 @@ function knownIds(fs: FileSystem, root: string, sources: IdentitySources): Known
       ids?.clusterId ?? named.clusterId ?? commonId(beside, 'clusterId') ?? inLog?.clusterId,
     directoryId: named.directoryId ?? (isTaken ? undefined : placed),
     inLog,
-    isKraft,
+    mode,
   }
 }
 
@@ -210,19 +213,20 @@ export function withoutIdentity(
 ): CorruptCheckpointError | undefined {
   const problem = isDataRoot(fs, root) ? identityProblem(fs, root, sources) : undefined
   if (problem === undefined) return undefined
-  const { nodeId, clusterId, isKraft } = knownIds(fs, root, sources)
-  const missing = [nodeId === undefined && 'node', isKraft && clusterId === undefined && 'cluster']
+  const { nodeId, clusterId, mode } = knownIds(fs, root, sources)
+  const missing = [
+    nodeId === undefined && 'node',
+    mode !== 'zookeeper' && clusterId === undefined && 'cluster',
+  ]
   const ids = missing.filter((each) => each !== false).join(' and ')
   if (ids === '' && hasPartitions(fs, root)) return undefined
   const reason = ids === '' ? 'there is no partition' : `no file there has the ${ids}`
   return new CorruptCheckpointError(
-    `${isKraft ? 'a broker does not start on ' : ''}${root}: ${META_PROPERTIES_NAME} cannot be rebuilt (${problem}), because ${reason}`,
+    `${mode === 'zookeeper' ? '' : 'a broker does not start on '}${root}: ${META_PROPERTIES_NAME} cannot be rebuilt (${problem}), because ${reason}`,
     {
       file: join(root, META_PROPERTIES_NAME),
       // What was given has to be given again.
-      hint: isKraft
-        ? idsHint(fs, root, knownIds(fs, root, { ...sources, ids: undefined }))
-        : zooKeeperIdsHint(root),
+      hint: modeHint(mode, idsHint(fs, root, knownIds(fs, root, { ...sources, ids: undefined }))),
     },
   )
 }

@@ -226,7 +226,9 @@ function nodeInfo(source: Source, now: bigint, quote: Quote): PathInfo {
       nodeId: cluster === undefined ? (meta?.nodeId ?? null) : null,
       ...(cluster !== undefined && { nodeIds: cluster.layout.nodeIds.map(String) }),
       kafkaRelease:
-        mode === 'zookeeper' ? (zooKeeperReleases(fs, dir, { mode, meta }) ?? null) : null,
+        isBroker && mode === 'zookeeper'
+          ? (zooKeeperReleases(fs, dir, { mode, meta }) ?? null)
+          : null,
       metadataVersion: level === undefined ? null : levelName(level),
       isRunning: mayRun ? null : isRunning,
       closedCleanly: wasClosed,

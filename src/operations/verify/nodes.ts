@@ -40,7 +40,10 @@ function areWholeNodes(roots: readonly DataRootPath[], { fs }: Source): boolean 
   if (roots.length < 2) return false
   const withLog = roots.filter((root) => hasMetadataLog({ root }))
   const others = roots.filter((root) => !withLog.includes(root))
-  if (others.length > 1 || !others.every(({ dir }) => isOfZooKeeper(fs, dir))) return false
+  // A directory without ids may be a disk of one of the others.
+  const isWhole = ({ dir }: DataRootPath): boolean =>
+    logDirectoryAt(fs, dir).meta?.nodeId !== undefined && isOfZooKeeper(fs, dir)
+  if (others.length > 1 || !others.every(isWhole)) return false
   const metas = roots.map(({ dir }) => logDirectoryAt(fs, dir).meta)
   return [...groupBy(metas, (meta) => meta?.clusterId).values()].every(([first, ...rest]) =>
     rest.every(

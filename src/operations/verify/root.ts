@@ -181,7 +181,7 @@ export class RootFiles implements PlacedRoot {
     try {
       const meta = readMetaProperties(this.#fileSystem, path)
       const problem = metaProblem(meta, isKraft)
-      if (!isKraft && meta.nodeId === undefined) {
+      if (this.#mode === 'zookeeper' && meta.nodeId === undefined) {
         this.#reporter.report(
           'K37-no-broker-id',
           { file: path },

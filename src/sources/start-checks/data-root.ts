@@ -23,7 +23,7 @@ import type { PlacedRoot } from './placement.ts'
 import { tryLoading } from './trial.ts'
 import { type FindingReporter, reportDenied } from '../finding.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
+import { isOfZooKeeper, type MetadataMode } from '../../internal-topics/placement/zookeeper.ts'
 import { checkTopicConfigs } from './metadata-configs.ts'
 import { adoptNodeCommand } from './adopt-hint.ts'
 
@@ -75,9 +75,12 @@ export function namedIds(fs: FileSystem, root: string): Partial<Identity> {
   }
 }
 
-/** What to do about a damaged `meta.properties` where nothing shows KRaft. */
-export function zooKeeperIdsHint(root: string): string {
-  return `remove the file, and a broker with ZooKeeper writes it again with the broker.id of its config; "kafkats reindex ${shellQuoted(root)} --node-id N --cluster-id ID" writes it too`
+/** What to do about a damaged `meta.properties`. @param forKraft see {@link idsHint} */
+export function modeHint(mode: MetadataMode, forKraft: string): string {
+  if (mode === 'kraft') return forKraft
+  const forZooKeeper =
+    'with ZooKeeper, remove the file, and the broker writes it again with the broker.id of its config'
+  return mode === 'zookeeper' ? forZooKeeper : `${forZooKeeper}; with KRaft, ${forKraft}`
 }
 
 /**

@@ -8,7 +8,7 @@ import {
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { FindingReporter } from '../finding.ts'
-import { type Identity, idsHint, namedIds, zooKeeperIdsHint } from './data-root.ts'
+import { type Identity, idsHint, namedIds, modeHint } from './data-root.ts'
 import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
 import { type MetadataMode, metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
 
@@ -90,10 +90,10 @@ export function identityHint(fs: FileSystem, root: string, roots: readonly strin
   if (commonId(named, 'nodeId') !== undefined && commonId(named, 'clusterId') !== undefined) {
     return `${command} rebuilds it with the ids from the node's other log directories`
   }
-  if (metadataModeOf(fs, root, { beside }) !== 'kraft') return zooKeeperIdsHint(root)
-  return all.some((dir) => fs.exists(join(dir, METADATA_FOLDER)))
+  const forKraft = all.some((dir) => fs.exists(join(dir, METADATA_FOLDER)))
     ? `${command} rebuilds it from the metadata log, or says which ids it needs`
     : idsHint(fs, root)
+  return modeHint(metadataModeOf(fs, root, { beside }), forKraft)
 }
 
 /** A log directory that was checked, among others of the same broker. */
