@@ -34,7 +34,7 @@ function nextSteps({ quorum: { voter } }: QuorumRevival): readonly string[] {
   )
   return [
     `Keep the lost controllers off, and start node ${voter.id} first.`,
-    'On each node whose copy you have not given, move __cluster_metadata-0 out of the log directory.',
+    `On each node whose copy you have not given, move __cluster_metadata-0 out of the log directory. If node ${voter.id} is a new voter, do so on the former voters too, or they do not find it.`,
     `Set controller.quorum.bootstrap.servers to ${address} on the other nodes, and start them. Writes with acks=all need min.insync.replicas brokers.`,
     'Format each new controller with --no-initial-controllers, start it, and run kafka-metadata-quorum.sh add-controller.',
   ]
