@@ -1,7 +1,14 @@
 import { StorageIoError } from '../base/errors.ts'
 import { throwIfMachineFailure } from '../base/machine-failure.ts'
 import { errorCodeOf } from '../base/platform/system-errors.ts'
-import { EXPIRY_HINT, REBUILD_HINT, FROM_REPLICA_HINT, hintFor, REFILL_HINT } from './hints.ts'
+import {
+  EXPIRY_HINT,
+  FROM_REPLICA_HINT,
+  hintFor,
+  KRAFT_WARNING,
+  REBUILD_HINT,
+  REFILL_HINT,
+} from './hints.ts'
 import {
   isPermissionDenied,
   LOG_START_OFFSET_CHECKPOINT_NAME,
@@ -214,7 +221,7 @@ export const FINDING_KINDS = {
   ),
   'K12-modified-in-future': info(),
   'K13-set-aside': info(),
-  'K14-older-writer': info(),
+  'K14-older-writer': info(KRAFT_WARNING),
   'K15-duplicate-partition': fatal(DUPLICATE_HINT),
   'K16-quorum-state': fatal(
     'restore the file from a backup; if the cluster has a single node, you can remove it',

@@ -19,6 +19,10 @@ export const REBUILD_HINT =
 /** What to do where records are lost. */
 export const FROM_REPLICA_HINT = `${REFILL_HINT}; without one, copy all that can be read with "kafkats recover --salvage DIR"`
 
+/** What happens to the log directory of a broker with ZooKeeper after a switch to KRaft. */
+export const KRAFT_WARNING =
+  'without a migration, a broker in KRaft mode, such as Kafka 4, would rename all partitions as strays'
+
 /** Kafka's first retention check comes after `log.initial.task.delay.ms`, 30 seconds by default. */
 export const EXPIRY_HINT =
   'to keep them, start the broker with log.initial.task.delay.ms=86400000, and raise retention.ms of the topics within that day'

@@ -48,7 +48,6 @@ import { expiryText, expiryTimeOf } from '../../sources/start-checks/expiry.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
 import type { MetadataMode } from '../../internal-topics/placement/zookeeper.ts'
-import { kraftWarning } from '../../sources/start-checks/adopt-hint.ts'
 
 /** The directories of a log directory that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */
 const OWN_FOLDERS = ['remote-log-index-cache', CLEAN_SHUTDOWN_NAME, REPLACED_TOPICS_FOLDER]
@@ -88,8 +87,6 @@ export class RootFiles implements PlacedRoot {
   /** Names of the checkpoints that this user may not read. */
   readonly #denied = new Set<string>()
   readonly #logs: MetadataLogs
-  /** The named log directories of the node. */
-  readonly #disks: readonly string[]
   readonly #node: NodeLayout
   #siblings: Siblings | undefined
   #isForeign: boolean | undefined
@@ -104,8 +101,7 @@ export class RootFiles implements PlacedRoot {
     logs = metadataLogs(fileSystem),
   ) {
     this.#logs = logs
-    this.#disks = [dir, ...rootsOfNode(fileSystem, dir, named)]
-    this.#node = loadedNode(fileSystem, this.#disks, logs)
+    this.#node = loadedNode(fileSystem, [dir, ...rootsOfNode(fileSystem, dir, named)], logs)
     this.dir = dir
     this.#fileSystem = fileSystem
     this.#reporter = reporter
@@ -501,7 +497,7 @@ export class RootFiles implements PlacedRoot {
   }
 
   #sayReleases(): void {
-    if (this.#mode !== 'zookeeper') return
+    if (this.#olderReleases === undefined || this.meta === undefined) return
     const without = this.replicasWithoutId.length
     const ids =
       without === 0
@@ -511,7 +507,6 @@ export class RootFiles implements PlacedRoot {
       'K14-older-writer',
       { file: join(this.dir, META_PROPERTIES_NAME) },
       `the log directory was written by Kafka ${this.#olderReleases} with ZooKeeper${ids}`,
-      kraftWarning(this.#fileSystem, this.#disks),
     )
   }
 }

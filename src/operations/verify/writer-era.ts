@@ -17,7 +17,8 @@ import type { MetadataMode } from '../../internal-topics/placement/zookeeper.ts'
 export const BEFORE_0_11 = '0.10 or older'
 
 /**
- * The releases that can have written a log directory last, if ZooKeeper held its metadata; undefined for a root of KRaft.
+ * The releases that can have written a log directory last, if ZooKeeper held its metadata; undefined for a root of KRaft, and
+ * if only the lost `meta.properties` could tell.
  */
 export function zooKeeperReleases(
   fileSystem: FileSystem,
@@ -29,7 +30,7 @@ export function zooKeeperReleases(
   if (meta?.clusterId !== undefined) return '2.4 to 3.9'
   const hasLogStarts = fileSystem.exists(join(root, LOG_START_OFFSET_CHECKPOINT_NAME))
   if (!hasLogStarts) return BEFORE_0_11
-  return meta === undefined ? '0.11 to 3.9' : '0.11 to 2.3'
+  return meta === undefined ? undefined : '0.11 to 2.3'
 }
 
 /**

@@ -13,6 +13,7 @@ import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import { metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
 import { type FileSystem, isDataRoot } from '../../storage/index.ts'
 import { readRecords } from './metadata-files.ts'
+import { KRAFT_WARNING } from '../hints.ts'
 
 /** The last release with ZooKeeper. It and all later ones start on a directory of its format. */
 const LAST_WITH_ZOOKEEPER = '3.9'
@@ -34,7 +35,7 @@ export function adoptNodeCommand(fs: FileSystem, roots: readonly string[]): stri
 
 /** What KRaft does with the log directories of a broker with ZooKeeper, and what to do instead. */
 export function kraftWarning(fs: FileSystem, roots: readonly string[]): string {
-  return `without a migration, a broker in KRaft mode, such as Kafka 4, would rename all partitions as strays; ${adoptNodeCommand(fs, roots)} makes a copy for a single KRaft node`
+  return `${KRAFT_WARNING}; ${adoptNodeCommand(fs, roots)} makes a copy for a single KRaft node`
 }
 
 function releaseAt(fs: FileSystem, root: string): string | undefined {
