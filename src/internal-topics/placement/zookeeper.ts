@@ -17,6 +17,8 @@ import { directoriesNear, logDirectoryAt } from './directories.ts'
 import { BOOTSTRAP_NAME, METADATA_FOLDER } from '../metadata/log.ts'
 
 const MAX_MARKER_BYTES = 4096
+/** A repair asks for the mode once for each partition, so the answer must not look at all of them. */
+const SAMPLED_PARTITIONS = 8
 
 /** Where a broker takes its metadata from. It is `unknown` if `meta.properties` is lost, and no other file tells. */
 export type MetadataMode = 'zookeeper' | 'kraft' | 'unknown'
@@ -76,7 +78,7 @@ function formattedFor(fs: FileSystem, root: string): MetadataMode | undefined {
 }
 
 /** A broker with ZooKeeper writes the broker epoch -1 into the marker of a clean stop. Older releases of both kinds leave it empty. */
-function stoppedBy(fs: FileSystem, root: string): MetadataMode | undefined {
+export function stoppedBy(fs: FileSystem, root: string): MetadataMode | undefined {
   const marker = ifReadable(() => fs.readFile(join(root, CLEAN_SHUTDOWN_NAME), MAX_MARKER_BYTES))
   const epoch = /"brokerEpoch":(-?\d+)/.exec(marker?.toString() ?? '')?.[1]
   if (epoch === undefined) return undefined
@@ -85,7 +87,10 @@ function stoppedBy(fs: FileSystem, root: string): MetadataMode | undefined {
 
 /** KRaft gives every partition a topic id. */
 function lacksTopicIds(fs: FileSystem, root: string): boolean {
-  const names = ifReadable(() => fs.list(root))?.filter(isCheckpointedFolder) ?? []
+  const names =
+    ifReadable(() => fs.list(root))
+      ?.filter(isCheckpointedFolder)
+      .slice(0, SAMPLED_PARTITIONS) ?? []
   return (
     names.length > 0 && !names.some((name) => has(fs, join(root, name), PARTITION_METADATA_NAME))
   )

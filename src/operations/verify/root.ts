@@ -47,7 +47,7 @@ import { remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
 import { expiryText, expiryTimeOf } from '../../sources/start-checks/expiry.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
-import type { MetadataMode } from '../../internal-topics/placement/zookeeper.ts'
+import { type MetadataMode, stoppedBy } from '../../internal-topics/placement/zookeeper.ts'
 
 /** The directories of a log directory that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */
 const OWN_FOLDERS = ['remote-log-index-cache', CLEAN_SHUTDOWN_NAME, REPLACED_TOPICS_FOLDER]
@@ -177,7 +177,12 @@ export class RootFiles implements PlacedRoot {
     try {
       const meta = readMetaProperties(this.#fileSystem, path)
       const problem = metaProblem(meta, isKraft)
-      if (this.#mode === 'zookeeper' && meta.nodeId === undefined) {
+      // Only the releases that write into the marker are known to add the id.
+      if (
+        !isKraft &&
+        meta.nodeId === undefined &&
+        stoppedBy(this.#fileSystem, this.dir) === 'zookeeper'
+      ) {
         this.#reporter.report(
           'K37-no-broker-id',
           { file: path },

@@ -56,6 +56,10 @@ describe('a directory of ZooKeeper', () => {
   it('gets an emptied meta.properties back from its other disk', async () => {
     const [first, second] = [brokerWith(2, 0), brokerWith(2, 1)]
     writeFileSync(metaOf(second), '')
+    expect((await runCommand(Verify, [first, second])).stdout).toContain(
+      'fatal K10-meta-properties',
+    )
+    writeFileSync(join(second, '.kafka_cleanshutdown'), '{"version":0,"brokerEpoch":-1}')
     expect(await succeeds(Verify, first, second)).toContain('K37-no-broker-id')
     await succeeds(Reindex, first, second)
     expect(readFileSync(metaOf(second), 'utf8')).toContain(
