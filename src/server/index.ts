@@ -15,6 +15,7 @@ export {
   adopt,
   type AdoptedPartition,
   type AdoptedTopic,
+  type AdoptingNode,
   type Adoption,
   type AdoptOptions,
 } from './adopt/adopt.ts'

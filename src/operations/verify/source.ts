@@ -18,7 +18,9 @@ import { checkTopicPlacement } from './topic-placement.ts'
 import { verifiedNodes } from './nodes.ts'
 import { checkMetadataCopies } from './metadata-copies.ts'
 import { modeAmong } from '../../sources/start-checks/log-directories.ts'
-import { kraftWarning } from '../../sources/start-checks/adopt-hint.ts'
+import type { FileSystem } from '../../storage/index.ts'
+import { KRAFT_WARNING } from '../../sources/hints.ts'
+import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 
 const CHECKED_APART =
   'the log directories are copies or belong to different clusters, so each is checked by itself; one broker cannot start with all of them'
@@ -126,4 +128,9 @@ export function knowsTopics(opened: Source): boolean {
   return partitions.every(
     ({ name, topic, node }) => name === METADATA_FOLDER || node?.topic(topic) !== undefined,
   )
+}
+
+/** What KRaft does with the log directories of a broker with ZooKeeper, and what to do instead. */
+function kraftWarning(fs: FileSystem, roots: readonly string[]): string {
+  return `${KRAFT_WARNING}; ${adoptNodeCommand(fs, roots)} makes a copy for a single KRaft node`
 }

@@ -17,7 +17,7 @@ import {
 } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { applyChange, Copies, emptyImage } from './apply-change.ts'
-import { writeBootstrap } from './bootstrap.ts'
+import { writeBootstrap } from '../../internal-topics/metadata/bootstrap.ts'
 import {
   configRecords,
   electionRecords,

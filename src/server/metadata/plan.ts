@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import {
   CorruptCheckpointError,
@@ -12,7 +13,12 @@ import {
   META_PROPERTIES_NAME,
   readMetaProperties,
 } from '../../storage/index.ts'
-import { bootstrapAt, bootstrapOf, readBootstrap, type Bootstrap } from './bootstrap.ts'
+import {
+  bootstrapAt,
+  bootstrapOf,
+  readBootstrap,
+  type Bootstrap,
+} from '../../internal-topics/metadata/bootstrap.ts'
 import { ensureAdoptable } from './folder-image.ts'
 import { readMetadataLog, type MetadataLog } from '../../internal-topics/metadata/log.ts'
 import {
@@ -143,7 +149,7 @@ function identityOf(
       file: path,
       hint:
         version === 0
-          ? 'the directory belongs to a Kafka with ZooKeeper; --read-only serves it as it is, and --adopt DIR copies its partitions into a new log directory'
+          ? `the directory ${isOfZooKeeper(fs, root) ? 'belongs to' : 'was migrated from'} a Kafka with ZooKeeper; --read-only serves it as it is, and --adopt DIR copies its partitions into a new log directory`
           : 'version 1 is known (Kafka 2.8 to 4.4); --read-only serves the directory as it is',
     })
   }

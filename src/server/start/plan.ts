@@ -45,6 +45,7 @@ import { type MetadataPlan, planMetadata } from '../metadata/plan.ts'
 import { ReplicaManager } from '../replicas/replica-manager.ts'
 import type { StrayFolder } from '../topics/folders.ts'
 import { TopicManager } from '../topics/topic-manager.ts'
+import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** What a start takes away from one log. */
@@ -215,7 +216,7 @@ function ensureOwnMetadata(
     `${root} is node ${identity.nodeId} of a cluster, or has lost its metadata log`,
     {
       file: join(root, META_PROPERTIES_NAME),
-      hint: `give --bootstrap-controller to join the cluster, or --read-only to serve the directory as it is; "kafkats adopt ${shellQuoted(root)} --into NEW" copies the partitions to a new log directory, and --accept-loss converts this one for good`,
+      hint: `give --bootstrap-controller to join the cluster, or --read-only to serve the directory as it is; ${adoptNodeCommand(disk, [root])} copies the partitions to a new log directory, and --accept-loss converts this one for good`,
     },
   )
 }
@@ -368,7 +369,7 @@ function ensureMoreIsKept(
   const first = losses[0]?.findings[0]
   const cure =
     aside > removed
-      ? `"kafkats adopt ${shellQuoted(logs.root)} --into NEW" copies the partitions to a log directory that knows them`
+      ? `${adoptNodeCommand(diskFileSystem, [logs.root])} copies the partitions to a log directory that knows them`
       : `"kafkats recover ${shellQuoted(logs.root)} --salvage DIR" copies what can be read, and "kafkats serve DIR --read-only" gives it to clients`
   throw new LossNotAcceptedError(
     `nothing was changed, because more would be lost than kept: ${parts.join(', ')}`,

@@ -3,8 +3,13 @@ import { InvalidArgumentError, InvalidConfigError } from '../../base/errors.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { absenceNotes, placementNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { isTiered } from '../../internal-topics/placement/tiering.ts'
-import { type BrokerLogs, type FileSystem, META_PROPERTIES_NAME } from '../../storage/index.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import {
+  type BrokerLogs,
+  diskFileSystem,
+  type FileSystem,
+  META_PROPERTIES_NAME,
+} from '../../storage/index.ts'
+import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 
 /**
  * Refuses to write to a log directory as a node of its own unless all of the node's data is in it. A start creates the partitions
@@ -15,11 +20,12 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
  * @throws InvalidArgumentError, InvalidConfigError
  */
 export function ensureWholeNode(root: string, node: NodeLayout, acceptLoss: boolean): void {
-  const others = `--read-only serves what is here, and "kafkats adopt ${shellQuoted(root)} OTHER --into NEW" copies all log directories of the node into one`
+  const others = (): string =>
+    `--read-only serves what is here, and ${adoptNodeCommand(diskFileSystem, [root, 'OTHER'])} copies all log directories of the node into one`
   if (node.isMetadataElsewhere && node.hasOtherDirectories) {
     throw new InvalidArgumentError(
       `nothing was changed, because ${root} is one of several log directories of its node: the metadata log is in ${node.metadataDir}`,
-      { file: root, hint: others },
+      { file: root, hint: others() },
     )
   }
   const absent = node.hasOtherDirectories ? node.absentPartitions() : []
@@ -33,8 +39,8 @@ export function ensureWholeNode(root: string, node: NodeLayout, acceptLoss: bool
       {
         file: root,
         hint: isFound
-          ? others
-          : `${others}; if the other disks are lost, --accept-loss creates their partitions empty`,
+          ? others()
+          : `${others()}; if the other disks are lost, --accept-loss creates their partitions empty`,
       },
     )
   }

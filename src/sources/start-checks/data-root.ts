@@ -25,7 +25,7 @@ import { type FindingReporter, reportDenied } from '../finding.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { isOfZooKeeper, type MetadataMode } from '../../internal-topics/placement/zookeeper.ts'
 import { checkTopicConfigs } from './metadata-configs.ts'
-import { adoptNodeCommand } from './adopt-hint.ts'
+import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 
 /** What keeps a broker from starting on a log directory, apart from its partitions. */
 

@@ -29,7 +29,7 @@ import { newestSnapshot, problemWith, readRecords } from './metadata-files.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
-import { adoptNodeCommand } from './adopt-hint.ts'
+import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 
 /** What a broker knows when it has loaded the metadata log of a log directory. */
 export interface LoadedMetadata {

@@ -17,7 +17,7 @@ import { type LoadedMetadata, loadedNode, type MetadataLogs, topicsOf } from './
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { AbsentPartition, NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { absenceNotes } from '../../internal-topics/placement/notes.ts'
-import { adoptPartitionCommand } from './adopt-hint.ts'
+import { adoptPartitionCommand } from '../../internal-topics/placement/adopt-hint.ts'
 
 /** A log directory, as far as its metadata decides which partitions it has. */
 export interface PlacedRoot {

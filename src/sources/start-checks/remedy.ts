@@ -19,7 +19,7 @@ import {
 } from '../locate/topic-ids.ts'
 import { topicIdsInLogs } from './metadata-log.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { adoptPartitionCommand } from './adopt-hint.ts'
+import { adoptPartitionCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 
 /**

@@ -8,7 +8,7 @@ import {
   bootstrapAt,
   readBootstrap,
   writeBootstrap,
-} from '../../../src/server/metadata/bootstrap.ts'
+} from '../../../src/internal-topics/metadata/bootstrap.ts'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
 import {
   leaderChangeBatch,

@@ -2,7 +2,7 @@ import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { batchesIn } from '../../../src/records/batches.ts'
-import { bootstrapAt, readBootstrap } from '../../../src/server/metadata/bootstrap.ts'
+import { bootstrapAt, readBootstrap } from '../../../src/internal-topics/metadata/bootstrap.ts'
 import { planMetadata } from '../../../src/server/metadata/plan.ts'
 import {
   featuresAt,

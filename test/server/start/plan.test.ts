@@ -91,7 +91,9 @@ describe('a start that would lose more than it keeps', () => {
       message: expect.stringMatching(
         /\d+ partitions with \d+ offsets would be renamed as strays/,
       ) as string,
-      hint: expect.stringContaining(`"kafkats adopt ${shellQuoted(root)} --into NEW"`) as string,
+      hint: expect.stringContaining(
+        `"kafkats adopt ${shellQuoted(root)} --into NEW --release-version 4.1 --node-id 1 `,
+      ) as string,
     })
     expect(folderState(root)).toEqual(before)
     const into = join(temporaryFolder(), 'new')

@@ -2,17 +2,12 @@ import { join } from 'node:path'
 import { CorruptSnapshotError } from '../../base/errors.ts'
 import { readAnyMetadataRecord } from '../../protocol/metadata-record.ts'
 import { type FileSystem, replaceFile } from '../../storage/index.ts'
-import { snapshotBytes } from '../../internal-topics/metadata/kraft-control.ts'
-import { walkMetadataFile } from '../../internal-topics/metadata/file.ts'
-import { NewerRecords } from '../../internal-topics/metadata/newer-records.ts'
-import {
-  ELR_FEATURE,
-  featuresAt,
-  METADATA_VERSION_FEATURE,
-} from '../../internal-topics/metadata/releases.ts'
-import { encodeMetadataRecord } from '../../internal-topics/metadata/record-version.ts'
-
-export const BOOTSTRAP_NAME = 'bootstrap.checkpoint'
+import { snapshotBytes } from './kraft-control.ts'
+import { walkMetadataFile } from './file.ts'
+import { NewerRecords } from './newer-records.ts'
+import { ELR_FEATURE, featuresAt, METADATA_VERSION_FEATURE } from './releases.ts'
+import { encodeMetadataRecord } from './record-version.ts'
+import { BOOTSTRAP_NAME } from './log.ts'
 
 /** The records with which a cluster begins. */
 export interface Bootstrap {
