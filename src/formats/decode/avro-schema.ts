@@ -9,10 +9,11 @@ const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes'
 /** What the library takes for the name of a field or a symbol. */
 const VALID_NAME = /^(?!__proto__$)[A-Za-z_]\w*$/
 const CONNECT_DECIMAL = 'org.apache.kafka.connect.data.Decimal'
+export const DURATION_PARTS = ['months', 'days', 'milliseconds']
 const STRING: ColumnType = { kind: 'string' }
 
-/** The parts of an Avro schema that decide how it is read. */
-interface AvroObject {
+/** The parts of an Avro schema that decide how it is read and written. */
+export interface AvroObject {
   readonly type?: unknown
   readonly name?: string
   readonly namespace?: string | null
@@ -145,28 +146,43 @@ function ofEnum(name: string, symbols: readonly string[]): PlainSchema {
   }
 }
 
-/** `bytes` or `fixed`, with the logical types that they can have. */
+/** The logical type of `bytes` or `fixed`; undefined if it has none that fits. */
+export function meaningOfBytes(
+  object: AvroObject,
+): 'decimal' | 'big-decimal' | 'uuid' | 'duration' | undefined {
+  const { logicalType, size } = object
+  if (logicalType === 'decimal' || object['connect.name'] === CONNECT_DECIMAL) return 'decimal'
+  if (logicalType === 'big-decimal' || (logicalType === 'uuid' && size === 16)) return logicalType
+  return logicalType === 'duration' && size === 12 ? logicalType : undefined
+}
+
+export function scaleOf(decimal: AvroObject): number {
+  return Number(decimal.scale ?? decimal['connect.parameters']?.scale ?? 0)
+}
+
 function ofBytes(schema: object, object: AvroObject): PlainSchema {
-  const { logicalType, size, precision } = object
-  if (logicalType === 'decimal' || object['connect.name'] === CONNECT_DECIMAL) {
-    const scale = Number(object.scale ?? object['connect.parameters']?.scale ?? 0)
+  const meaning = meaningOfBytes(object)
+  if (meaning === 'decimal') {
+    const { precision } = object
+    const scale = scaleOf(object)
     const fits = precision !== undefined && scale >= 0 && scale <= precision
     return {
       schema: converted(schema, (bytes: Buffer) => decimalText(bytes, scale)),
       column: fits ? { kind: 'decimal', precision, scale } : STRING,
     }
   }
-  if (logicalType === 'big-decimal')
+  if (meaning === 'big-decimal')
     return { schema: converted(schema, bigDecimalText), column: STRING }
-  if (logicalType === 'uuid' && size === 16)
-    return { schema: converted(schema, uuidText), column: STRING }
-  if (logicalType !== 'duration' || size !== 12) return { schema, column: { kind: 'bytes' } }
-  const parts = ['months', 'days', 'milliseconds']
+  if (meaning === 'uuid') return { schema: converted(schema, uuidText), column: STRING }
+  if (meaning === undefined) return { schema, column: { kind: 'bytes' } }
   const duration = (bytes: Buffer): object =>
-    Object.fromEntries(parts.map((part, i) => [part, bytes.readUInt32LE(4 * i)]))
+    Object.fromEntries(DURATION_PARTS.map((part, i) => [part, bytes.readUInt32LE(4 * i)]))
   return {
     schema: converted(schema, duration),
-    column: { kind: 'record', fields: new Map(parts.map((part) => [part, { kind: 'integer' }])) },
+    column: {
+      kind: 'record',
+      fields: new Map(DURATION_PARTS.map((part) => [part, { kind: 'integer' }])),
+    },
   }
 }
 

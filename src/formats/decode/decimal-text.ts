@@ -1,7 +1,7 @@
 import { InvalidInputError } from '../../base/errors.ts'
 
 /** No database has more; a damaged scale must not fill the memory with zeros. */
-const MAX_SCALE = 16_384
+export const MAX_SCALE = 16_384
 
 /**
  * A decimal with all its digits, as Java's BigDecimal has it.

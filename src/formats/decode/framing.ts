@@ -18,7 +18,7 @@ const GUID_MAGIC = 1
 const ID_BYTES = 5
 const GUID_BYTES = 17
 const GUID_LENGTH = 36
-const HEADER_NAMES = {
+export const SCHEMA_HEADERS = {
   key: Buffer.from('__key_schema_id'),
   value: Buffer.from('__value_schema_id'),
 }
@@ -32,12 +32,19 @@ export interface FramedBytes {
   readonly indexes: Buffer
 }
 
+/** The bytes that name an id in front of a key or value. */
+export function frameOf(id: number): Buffer {
+  const frame = Buffer.alloc(ID_BYTES, ID_MAGIC)
+  frame.writeInt32BE(id, 1)
+  return frame
+}
+
 export function unframe(
   bytes: Buffer,
   headers: readonly RecordHeader[],
   part: 'key' | 'value',
 ): FramedBytes {
-  const header = headers.findLast(({ key }) => key.equals(HEADER_NAMES[part]))?.value
+  const header = headers.findLast(({ key }) => key.equals(SCHEMA_HEADERS[part]))?.value
   if (header !== undefined && header !== null) {
     const found = idOf(header)
     if (found !== undefined) return { schema: found.schema, bytes, indexes: found.rest }

@@ -1,4 +1,4 @@
-import { decodeVarint } from '../../base/bytes/varint.ts'
+import { decodeVarint, encodeVarint, sizeOfVarint } from '../../base/bytes/varint.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 
 const MAX_DEPTH = 100
@@ -49,6 +49,26 @@ export function namesAt(messages: readonly MessageNode[], path: readonly number[
     return names.join('.')
   }
   return [...new Set([nameAt(true), nameAt(false)])].filter((name) => name !== undefined)
+}
+
+/** All messages with their full names, and their indexes in the descriptor. */
+export function indexesByName(
+  messages: readonly MessageNode[],
+  prefix: string,
+  outer: readonly number[] = [],
+): { readonly name: string; readonly path: readonly number[] }[] {
+  return messages.flatMap(({ name, nested }, index) => {
+    const own = { name: `${prefix}.${name}`, path: [...outer, index] }
+    return name === undefined ? [] : [own, ...indexesByName(nested, own.name, own.path)]
+  })
+}
+
+export function writeIndexes(path: readonly number[]): Buffer {
+  const numbers = path.length === 1 && path[0] === 0 ? path : [path.length, ...path]
+  const bytes = Buffer.alloc(numbers.reduce((sum, each) => sum + sizeOfVarint(each), 0))
+  let at = 0
+  for (const each of numbers) at = encodeVarint(bytes, at, each)
+  return bytes
 }
 
 /** Reads the indexes of a message, and says how many bytes they take. */

@@ -7,6 +7,8 @@ const WITH_LOGIN =
 /** A comma that no scheme follows may be part of a password. */
 const SEPARATOR = /\s*,\s*(?=https?:\/\/|$)/i
 
+export const MEDIA_TYPE = 'application/vnd.schemaregistry.v1+json'
+
 export interface RegistryServer {
   /** The URL without the login, and with a `/` at its end. */
   readonly base: string
@@ -28,7 +30,7 @@ function serverOf(url: string): RegistryServer {
     })
   }
   const headers = {
-    accept: 'application/vnd.schemaregistry.v1+json',
+    accept: MEDIA_TYPE,
     ...(user !== undefined && {
       authorization: basicAuthorization(unescaped(user), unescaped(password)),
     }),

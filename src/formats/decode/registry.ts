@@ -10,15 +10,16 @@ import {
 import { isGuid } from './framing.ts'
 import {
   type RegisteredSchema,
+  type Schema,
   withReferences,
 } from '../../internal-topics/schemas/registered-schemas.ts'
 import { SchemaRegistryError } from './registry-error.ts'
-import { type RegistryServer, registryServersOf } from './registry-urls.ts'
+import { MEDIA_TYPE, type RegistryServer, registryServersOf } from './registry-urls.ts'
 import type { SchemaSource } from './schemas.ts'
 
 const RETRY_TIMEOUT_MS = 10_000
-/** The statuses with which a registry that works says that it has no such schema. */
-const NOT_THERE = [400, 404, 422]
+/** The statuses with which a registry that works says that it has no such schema, or does not take it. */
+const REFUSALS = [400, 404, 422]
 /** A registry adds two digits to the status, as in 40403. An unknown path has the status alone as its code. */
 const OWN_ERROR_CODE = /^4\d{4}$/
 
@@ -38,18 +39,28 @@ export function schemasAt(urls: string, options: RegistryOptions = {}): SchemaSo
     if (id === undefined) throw new InvalidArgumentError('it names no schema')
     // A subject may be named after the record, and not every registry then finds the id with that of the topic.
     const schema = await (isGuid(id)
-      ? registry.schemaAt(`schemas/guids/${id}`)
-      : registry.schemaAt(
+      ? registry.ask<RegisteredSchema>(`schemas/guids/${id}`, 'schema')
+      : registry.ask<RegisteredSchema>(
           `schemas/ids/${id}?subject=${encodeURIComponent(subject)}`,
-          `schemas/ids/${id}`,
+          'schema',
+          { otherPath: `schemas/ids/${id}` },
         ))
-    return withReferences(schema, (name, version) =>
-      registry.schemaAt(`subjects/${encodeURIComponent(name)}/versions/${version}?deleted=true`),
-    )
+    return registry.withReferences(schema)
   }
 }
 
-class Registry {
+/** The registry works, but lacks what was asked for or finds the request invalid. */
+export class RegistryRefusal extends InvalidArgumentError {
+  override readonly name = 'InvalidArgumentError'
+  readonly status: number
+
+  constructor(message: string, status: number) {
+    super(message)
+    this.status = status
+  }
+}
+
+export class Registry {
   readonly #options: HttpOptions
   /** The one that has answered last comes first, as in Confluent's clients. */
   #servers: readonly RegistryServer[]
@@ -61,28 +72,44 @@ class Registry {
     this.#options = { routes: new HttpRoutes({ onNote }), retryTimeoutMs }
   }
 
-  /** Throws InvalidArgumentError if the registry has the schema at neither path, and SchemaRegistryError if that is unknown. */
-  async schemaAt(path: string, otherPath?: string): Promise<RegisteredSchema> {
-    const { request, status, statusText, json } = await this.#get(path)
-    if (status === 200 && typeof json['schema'] === 'string') {
+  withReferences(schema: RegisteredSchema): Promise<Schema> {
+    return withReferences(schema, (name, version) =>
+      this.ask<RegisteredSchema>(
+        `subjects/${encodeURIComponent(name)}/versions/${version}?deleted=true`,
+        'schema',
+      ),
+    )
+  }
+
+  /**
+   * Throws RegistryRefusal if that is the answer at both paths, and SchemaRegistryError for any other failure.
+   * @param member the string, number or boolean that every right answer has
+   */
+  async ask<T>(
+    path: string,
+    member: keyof T & string,
+    { otherPath, body }: { readonly otherPath?: string; readonly body?: object | undefined } = {},
+  ): Promise<T> {
+    const { request, status, statusText, json } = await this.#send(path, body)
+    if (status === 200 && typeof (json[member] ?? null) !== 'object') {
       this.#isProven = true
-      return json as unknown as RegisteredSchema
+      return json as T
     }
     const { origin, pathname } = request.url
     const reason = typeof json['message'] === 'string' ? json['message'] : statusText
     const message = `${origin}${pathname} answered ${status}: ${status === 200 ? 'it is not a schema' : reason}`
     if (status === 401 || status === 403) {
       throw new SchemaRegistryError(`the schema registry refuses the login: ${message}`, {
-        hint: 'give a user and password that may read schemas, as in https://USER:PASSWORD@HOST',
+        hint: `give a user and password that may ${body === undefined ? 'read' : 'read and add'} schemas, as in https://USER:PASSWORD@HOST`,
       })
     }
-    if (!NOT_THERE.includes(status)) throw new SchemaRegistryError(message)
+    if (!REFUSALS.includes(status)) throw new SchemaRegistryError(message)
     // A registry says in JSON what it does not have. A proxy or a web server does not.
     if (Object.keys(json).length > 0) {
-      if (otherPath !== undefined) return this.schemaAt(otherPath)
+      if (otherPath !== undefined) return this.ask<T>(otherPath, member)
       this.#isProven ||=
         OWN_ERROR_CODE.test(String(json['error_code'])) || (await this.#listsSubjects())
-      if (this.#isProven) throw new InvalidArgumentError(message)
+      if (this.#isProven) throw new RegistryRefusal(message, status)
     }
     throw new SchemaRegistryError(`there is no schema registry at this URL: ${message}`, {
       hint: 'check the host, the port and the path of --schema-registry',
@@ -91,18 +118,23 @@ class Registry {
 
   /** Some releases of Apicurio have no code of their own for a missing schema, and older registries know no path for GUIDs. */
   async #listsSubjects(): Promise<boolean> {
-    const { status, body } = await this.#get('subjects?limit=1')
+    const { status, body } = await this.#send('subjects?limit=1')
     return status === 200 && body.trimStart().startsWith('[')
   }
 
-  async #get(path: string): Promise<HttpResponse<HttpRequest>> {
-    const requests = this.#servers.map((each) => ({ ...each, url: new URL(path, each.base) }))
+  async #send(path: string, body?: object): Promise<HttpResponse<HttpRequest>> {
+    const requests = this.#servers.map((each) => ({
+      server: each,
+      url: new URL(path, each.base),
+      headers: { ...each.headers, ...(body && { 'content-type': MEDIA_TYPE }) },
+      body: body && JSON.stringify(body),
+    }))
     try {
       const response = await httpRequest(requests, this.#options)
-      this.#servers = [...new Set([response.request, ...requests])]
+      this.#servers = [...new Set([response.request.server, ...this.#servers])]
       return response
     } catch (cause) {
-      const names = requests.map(({ base }) => base).join(', ')
+      const names = this.#servers.map(({ base }) => base).join(', ')
       throw new SchemaRegistryError(
         `the schema registry ${names} cannot be reached: ${messageOf(cause)}`,
         { cause },

@@ -8,7 +8,11 @@ import { consume } from '../../sources/read/consume.ts'
 import { type RecordSource, sourcesOf } from '../../sources/read/record-source.ts'
 import { isGuid } from './framing.ts'
 import type { SchemasRecord } from '../../internal-topics/schemas/records.ts'
-import { withReferences } from '../../internal-topics/schemas/registered-schemas.ts'
+import {
+  type RegisteredSchema,
+  type Schema,
+  withReferences,
+} from '../../internal-topics/schemas/registered-schemas.ts'
 import { chooseById, SchemaState } from '../../internal-topics/schemas/state.ts'
 import type { SchemaSource } from './schemas.ts'
 import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
@@ -22,7 +26,11 @@ export function findSchemasPartition(dir: string): string | undefined {
 }
 
 /** The partition with a registry's records beside another one, on another disk of its node, or in its cluster. */
-export function schemasBeside({ fs, dir, node }: PartitionPath): string | undefined {
+export function schemasBeside({
+  fs,
+  dir,
+  node,
+}: Pick<PartitionPath, 'fs' | 'dir' | 'node'>): string | undefined {
   if (node instanceof ClusterLayout) return node.bestOf(SCHEMAS_TOPIC)[0]
   const find = (roots: readonly string[]): string | undefined =>
     roots.map((root) => join(root, SCHEMAS_PARTITION)).find((path) => fs.exists(path))
@@ -51,15 +59,24 @@ export function schemasInTopic(
       : chooseById(schemas.withId(Number(id)), subject)
     if (found === undefined)
       throw new InvalidArgumentError(`${dir} has no schema with the id ${id}`)
-    return withReferences(found, (name, version) => {
-      const referred = schemas.findVersion(name, version)
-      if (referred !== undefined) return referred
-      throw new InvalidArgumentError(`${dir} has no version ${version} of the subject ${name}`)
-    })
+    return withStoredReferences(found, schemas, dir)
   }
 }
 
-async function readSchemas(
+/** @param dir of the partition that the schemas were read from */
+export function withStoredReferences(
+  stored: RegisteredSchema,
+  schemas: SchemaState,
+  dir: string,
+): Promise<Schema> {
+  return withReferences(stored, (name, version) => {
+    const referred = schemas.findVersion(name, version)
+    if (referred !== undefined) return referred
+    throw new InvalidArgumentError(`${dir} has no version ${version} of the subject ${name}`)
+  })
+}
+
+export async function readSchemas(
   sources: readonly RecordSource[],
   onNote: ((text: string) => void) | undefined,
 ): Promise<SchemaState> {
