@@ -47,7 +47,7 @@ export async function avroDecoder(schema: Schema): Promise<AvroDecoder> {
       isAdded.add(each)
     }
     const { schema: reduced, column } = plain.of(
-      /^\s*[{["]/.test(text) ? JSON.parse(text) : text.trim(),
+      /^\s*[{["/]/.test(text) ? JSON.parse(text) : text.trim(),
     )
     const options = { registry, logicalTypes, typeHook, assertLogicalTypes: true }
     return { type: avro.Type.forSchema(reduced as avsc.Schema, options), column }

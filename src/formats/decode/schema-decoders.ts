@@ -72,7 +72,12 @@ export async function schemaDecoders(
 }
 
 async function avro(schema: Schema): Promise<Decode> {
-  const decode = await avroDecoder(schema)
+  const decode = await avroDecoder(schema).catch(async (error: unknown) => {
+    if (!(error instanceof SyntaxError)) throw error
+    // A file may have comments, which a registry and `append` accept.
+    const { avroSchema } = await import('../../internal-topics/schemas/types/avro/schema.ts')
+    return avroDecoder({ ...schema, text: avroSchema(schema, schema.references).text() })
+  })
   return ({ bytes, schema: id }) => decode(bytes, id !== undefined)
 }
 
