@@ -25,6 +25,8 @@ export interface InputRecord extends RecordInput {
   readonly timestamp?: bigint | undefined
   /** The partition that it was exported from, if the input names one. */
   readonly partition?: string | undefined
+  /** See {@link InputTable.origins}. */
+  readonly origin?: object | undefined
 }
 
 interface EncodedHeaders {
@@ -51,6 +53,8 @@ export class InputTable {
   defaultTimestamp = NO_TIMESTAMP
   /** The start and the length of each field, row after row. */
   readonly ranges = new Int32Array(ROW_NUMBERS * MAX_ROWS)
+  /** Where each row was read, if a later step can refuse it. The table does not look into these. */
+  readonly origins: (object | undefined)[] = []
   /** Most rows have a field in the same buffer, so only the exceptions are noted for each row. */
   readonly #usualSources = [NO_BYTES, NO_BYTES, NO_BYTES]
   readonly #otherSources = new Array<Views | undefined>(FIELD_COUNT * MAX_ROWS).fill(undefined)
@@ -87,7 +91,7 @@ export class InputTable {
       this.#timestamps.fill(undefined, 0, used)
       this.#partitions.fill(undefined, 0, used)
     }
-    this.count = this.#copiedBytes = this.#sizeInBytes = 0
+    this.count = this.origins.length = this.#copiedBytes = this.#sizeInBytes = 0
     this.#maxRows = maxRows
     this.#isUniform = true
   }
@@ -156,7 +160,8 @@ export class InputTable {
 
   /** Adds a whole row, as {@link setBytes} does. */
   add(record: InputRecord, partition = record.partition): void {
-    const { key, value, headers, timestamp } = record
+    const { key, value, headers, timestamp, origin } = record
+    if (origin !== undefined) this.origins[this.count] = origin
     this.setBytes(this.count, KEY, key)
     this.setBytes(this.count, VALUE, value)
     if (headers !== undefined) this.setHeaders(this.count, headers)
@@ -219,6 +224,7 @@ export class InputTable {
       })),
       timestamp: this.timestampOf(row),
       partition: this.partitionOf(row),
+      origin: this.origins[row],
     }
   }
 

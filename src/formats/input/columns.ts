@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { nameLike } from '../../base/text/name-like.ts'
 import { COLUMNS, UNDECODED } from '../export/row.ts'
 import { listed, quoted } from './record.ts'
 
@@ -70,10 +71,12 @@ const WHOLE_ROW = {
  *
  * @param names undefined for an empty column
  * @param choice undefined where only records are accepted, and no other tables
+ * @param valueFields of the schema of values. They tell a table whose own columns are named like `key` or `value`.
  */
 export function layoutOf(
   names: readonly (string | undefined)[],
   choice: ColumnChoice | undefined,
+  valueFields: readonly string[] = [],
 ): Layout {
   const lowerNames = names.map((name) => name?.toLowerCase())
   const namesOf = (test: (column: number) => boolean): string[] =>
@@ -118,9 +121,15 @@ export function layoutOf(
   const plainJson = (['key', 'value'] as const).filter(
     (field) => !/^(?:key|value)$/i.test(choice?.[field] ?? field),
   )
-  if (choice?.isWholeRow === true || (lacksValues && (isChosen || hasData))) {
-    if (!isChosen && choice.isWholeRow !== true && foreign.length === 1)
-      refuseMisspelt(foreign, ['value'], true)
+  const isField = (name: string): boolean => nameLike(name, valueFields) !== undefined
+  const fillsFields =
+    choice?.value === undefined &&
+    (lacksValues
+      ? !isOfRecords && valueFields.length > 0 && namesOf(() => true).every(isField)
+      : isField('value') && foreign.some(isField))
+  const isCertain = choice !== undefined && (choice.isWholeRow === true || fillsFields)
+  if (isCertain || (lacksValues && (isChosen || hasData))) {
+    if (!isChosen && !isCertain && foreign.length === 1) refuseMisspelt(foreign, ['value'], true)
     const { key, timestamp, keyEncoding, undecodedKey } = columns
     const kept = {
       key,

@@ -3,6 +3,7 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Headers, InputRecord, InputTable } from '../../records/input-table.ts'
 import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
 import { decodeBytes } from './encoding.ts'
+import { noteOrigin, type OriginOptions, withoutSchemaIds } from './origin.ts'
 import { atLine, NO_HEADERS } from './record.ts'
 import { LINE_FEED, lineFeedsIn, type TextReader } from './text-reader.ts'
 
@@ -36,12 +37,19 @@ export class ConsoleReader implements TextReader {
   line = 1
   readonly #encodings: Encodings
   readonly #onNote: (text: string) => void
+  readonly #origins: OriginOptions
   #fields: { readonly hasHeaders: boolean; readonly hasKey: boolean } | undefined
   #lineEnd = '\n'
   #isNullNoted = false
 
-  constructor(options: { readonly encodings: Encodings; readonly onNote: (text: string) => void }) {
+  constructor(
+    options: OriginOptions & {
+      readonly encodings: Encodings
+      readonly onNote: (text: string) => void
+    },
+  ) {
     this.#encodings = options.encodings
+    this.#origins = options
     this.#onNote = options.onNote
   }
 
@@ -49,8 +57,10 @@ export class ConsoleReader implements TextReader {
     if (this.#fields === undefined && bytes.length < SAMPLE_BYTES && !isLast) return
     const sample =
       this.#fields === undefined ? [...recordTexts(bytes)].slice(0, isLast ? undefined : -1) : []
+    const { schemas, file } = this.#origins
     for (const text of recordTexts(bytes.subarray(this.position))) {
       if (to.isFull || (!isLast && this.position + text.length === bytes.length)) return
+      if (schemas !== undefined) noteOrigin(to, { line: this.line, file })
       try {
         if (!SUMMARY.test(text)) to.add(this.#record(text, sample))
       } catch (error) {
@@ -75,7 +85,9 @@ export class ConsoleReader implements TextReader {
       timestamp: time === undefined ? undefined : BigInt(time),
       key: hasKey ? this.#bytesOf(fields[count - 1] ?? '', this.#encodings.key, 'the key') : null,
       value: this.#bytesOf(value, this.#encodings.value, 'the value'),
-      headers: hasHeaders ? this.#headersOf(fields[0] ?? '') : NO_HEADERS,
+      headers: hasHeaders
+        ? withoutSchemaIds(this.#headersOf(fields[0] ?? ''), this.#origins.schemas)
+        : NO_HEADERS,
     }
   }
 

@@ -26,7 +26,7 @@ export class YearLastDates {
   }
 
   /** Milliseconds since 1970; undefined for any other text. Throws InvalidArgumentError if the order is unknown or does not fit. */
-  parse(text: string): number | undefined {
+  parse(text: string, what = 'timestamp'): number | undefined {
     this.learn(text)
     const time = this.order && timeIn(this.order, text)
     if (time !== undefined) return time
@@ -34,22 +34,39 @@ export class YearLastDates {
     if (dayFirst === monthFirst) return dayFirst
     const first = this.order === 'dmy' ? 'day' : 'month'
     throw new InvalidArgumentError(
-      `timestamp ${quoted(text)} ${this.order === undefined ? 'is ambiguous' : `is not a date with the ${first} first`}`,
+      `${what} ${quoted(text)} ${this.order === undefined ? 'is ambiguous' : `is not a date with the ${first} first`}`,
       {
         hint: 'import takes the order of day and month from --date-order dmy or --date-order mdy, for all rows',
       },
     )
   }
+
+  /** The same date as `2026-12-31`, before all digits of its time and its zone. Otherwise it is like {@link parse}. */
+  withYearFirst(text: string): string | undefined {
+    return this.parse(text, 'the date') === undefined
+      ? undefined
+      : yearFirst(this.order ?? 'dmy', text)
+  }
 }
 
-function timeIn(order: DateOrder, text: string): number | undefined {
-  const [, first, , second, year, clock = '0:00'] = YEAR_LAST.exec(text) ?? []
-  if (year === undefined) return undefined
-  const time = clock.replace(
+/** A time such as `1:05 PM` as `13:05`. Any other text stays as it is. */
+export function in24Hours(clock: string): string {
+  return clock.replace(
     TWELVE_HOURS,
     (_, hour: string, rest: string, half: string) =>
       `${(Number(hour) % 12) + (/p/i.test(half) ? 12 : 0)}${rest}`,
   )
+}
+
+function timeIn(order: DateOrder, text: string): number | undefined {
+  const date = yearFirst(order, text)
+  return date === undefined ? undefined : parseDateTime(date)
+}
+
+function yearFirst(order: DateOrder, text: string): string | undefined {
+  const [, first = '', , second = '', year, clock] = YEAR_LAST.exec(text) ?? []
+  if (year === undefined) return undefined
   const [month, day] = order === 'dmy' ? [second, first] : [first, second]
-  return parseDateTime(`${year}-${month}-${day} ${time}`)
+  const date = `${year}-${month.padStart(2, '0')}-${day.padStart(2, '0')}`
+  return clock === undefined ? date : `${date} ${in24Hours(clock)}`
 }

@@ -5,7 +5,7 @@ import type { ImportFormat } from './format-names.ts'
 import { formatOf, type TextOptions, textRecords } from './formats.ts'
 import { Input } from './input.ts'
 import type { ValueOptions } from './parquet/values.ts'
-import { InvalidLineError, type RecordGroup, type RecordGroups } from './record.ts'
+import { inFile, type RecordGroup, type RecordGroups } from './record.ts'
 
 export interface FileOptions extends TextOptions, ValueOptions {
   /** It is found out by default. */
@@ -60,7 +60,8 @@ export class FileRecords {
     const format = await formatOf(input, this.#options.format, this.#options.csv)
     this.decisions = { format }
     const onDecided = (more: ImportDecisions): void => void Object.assign(this.decisions, more)
-    const options = { ...this.#options, pathColumns, onDecided }
+    const file = this.#options.namesFiles === true ? path : undefined
+    const options = { ...this.#options, file, pathColumns, onDecided }
     if (format !== 'parquet') return yield* textRecords(input, format, options)
     if (sizeInBytes === undefined) throw parquetFromPipe()
     const { parquetRecords } = await import('./parquet/reader.ts')
@@ -70,20 +71,16 @@ export class FileRecords {
 }
 
 async function* namingFile(groups: RecordGroups, file: string): RecordGroups {
-  const named = (error: unknown): unknown =>
-    error instanceof InvalidLineError
-      ? Object.assign(error, { file, message: `${file}, ${error.message}` })
-      : error
   function* recordsOf(group: RecordGroup): RecordGroup {
     try {
       yield* group
     } catch (error) {
-      throw named(error)
+      throw inFile(error, file)
     }
   }
   try {
     for await (const group of groups) yield recordsOf(group)
   } catch (error) {
-    throw named(error)
+    throw inFile(error, file)
   }
 }

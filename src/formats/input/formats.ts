@@ -6,7 +6,7 @@ import { formatOfName, type ImportFormat } from './format-names.ts'
 import type { Input } from './input.ts'
 import { JsonReader } from './json/reader.ts'
 import { LineReader, parseSeparator } from './lines.ts'
-import type { RecordGroups } from './record.ts'
+import { isEmptyLine, type RecordGroups, takenRows } from './record.ts'
 import type { TableOptions } from './table.ts'
 import { TableFiller } from './table-filler.ts'
 import { asUtf8, recordsIn, type TextReader } from './text-reader.ts'
@@ -102,13 +102,17 @@ export async function* lineRecords(
   },
 ): RecordGroups {
   const format = formatOfName(input.name)
+  // Lines that a schema takes for objects are text, and an empty one cannot be a record.
+  const hasObjects = (options.schemas?.valueFields.length ?? 0) > 0
   if (format !== undefined) {
     const reader = format === 'ndjson' ? '--input ndjson' : '"kafkats import"'
     options.onNote(`each line of ${input.name} becomes a value; ${reader} reads the records in it`)
   }
-  const isText = options.isText || options.charset !== undefined
+  const isText = options.isText || hasObjects || options.charset !== undefined
   const separator = options.separator === undefined ? undefined : parseSeparator(options.separator)
   const filler = new TableFiller(options.onNote)
   const reader = new LineReader({ ...options, isText, separator, onNote: filler.onNote })
-  yield* recordsIn(isText ? asUtf8(input, options) : input.chunks(), reader, filler)
+  const groups = recordsIn(isText ? asUtf8(input, options) : input.chunks(), reader, filler)
+  if (!hasObjects) return yield* groups
+  for await (const group of groups) yield takenRows(group, isEmptyLine, (isEmpty) => !isEmpty)
 }

@@ -6,10 +6,11 @@ import type { Encodings } from '../../sources/read/record-json.ts'
 import { isConsoleOutput } from './console-consumer.ts'
 import { decodeBytes } from './encoding.ts'
 import { MAX_LINE_BYTES } from './limits.ts'
+import { noteOrigin, type OriginOptions } from './origin.ts'
 import { atLine } from './record.ts'
 import { CARRIAGE_RETURN, LINE_FEED, type TextReader } from './text-reader.ts'
 
-export interface LineOptions {
+export interface LineOptions extends OriginOptions {
   /** Separates key and value; a line without it has a null key. */
   readonly separator: Buffer | undefined
   readonly encodings: Encodings
@@ -48,7 +49,7 @@ export class LineReader implements TextReader {
 
   #addLines(window: Views, linesEnd: number, to: InputTable): void {
     const { bytes } = window
-    const { separator, encodings } = this.#options
+    const { separator, encodings, schemas } = this.#options
     const isEncoded = encodings.key !== 'utf8' || encodings.value !== 'utf8'
     const separatorBytes = separator?.length ?? 0
     for (let start = this.position; start < linesEnd && !to.isFull; start = this.position) {
@@ -62,6 +63,7 @@ export class LineReader implements TextReader {
       to.setRange(to.count, KEY, window, start, keyEnd === -1 ? -1 : keyEnd - start)
       to.setRange(to.count, VALUE, window, valueStart, end - valueStart)
       if (isEncoded) this.#decode(to)
+      if (schemas !== undefined) noteOrigin(to, { line: this.line })
       to.endRow(undefined, undefined)
       this.line++
     }

@@ -52,6 +52,7 @@ export function withPathColumns(count: number, columns: readonly PathColumn[]): 
       (column < count ? undefined : cells[column - count]) ?? own.bytesOf(column),
     jsonOf: (column) =>
       (column < count ? own.jsonOf?.(column) : undefined) ?? longer.bytesOf(column),
+    isJson: (column) => column < count && own.isJson?.(column) === true,
     timeOf: (column) => (column < count ? own.timeOf?.(column) : undefined),
     json: () => {
       buffer.length = 0

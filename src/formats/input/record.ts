@@ -49,6 +49,13 @@ export function atLine(error: unknown, lineNumber: number): unknown {
   return new InvalidLineError(lineNumber, error.message, error, error.hint)
 }
 
+/** Puts the name of a file before the line of an error. Any other error stays as it is. */
+export function inFile(error: unknown, file: string | undefined): unknown {
+  return error instanceof InvalidLineError && file !== undefined
+    ? Object.assign(error, { file, message: `${file}, ${error.message}` })
+    : error
+}
+
 const MAX_QUOTED_LENGTH = 60
 const MAX_LISTED = 20
 

@@ -20,6 +20,11 @@ export class RowBuffer {
   length = 0
   #views = new Views(Buffer.allocUnsafeSlow(CAPACITY))
 
+  /** The buffer as it is now. Writing may replace it. */
+  get views(): Views {
+    return this.#views
+  }
+
   /** The buffer, with room for `count` more bytes after {@link length}. */
   reserve(count: number): Buffer {
     const { bytes } = this.#views

@@ -17,6 +17,8 @@ export interface Row {
   bytesOf(column: number): Uint8Array
   /** A cell of the kind `json` as a key or value, if that differs from how it is written. */
   jsonOf?(column: number): Uint8Array
+  /** Whether a cell of the kind `bytes` holds JSON. */
+  isJson?(column: number): boolean
   /** All columns as one JSON object. */
   json(): Uint8Array
   /** Makes {@link bytesOf} a cell of text a field of the table's next row, without a copy. */

@@ -9,13 +9,20 @@ import type { ImportDecisions } from './decisions.ts'
 import { decodeBytes } from './encoding.ts'
 import { exactBytesOf, parseHeaders } from './json/record-fields.ts'
 import { jsonKindOf } from './json/items.ts'
+import {
+  type Form,
+  noteOrigin,
+  type OriginOptions,
+  type TableOrigin,
+  withoutSchemaIds,
+} from './origin.ts'
 import { type PathColumn, withPathColumns } from './path-columns.ts'
 import { listed, NO_HEADERS, quoted } from './record.ts'
 import type { Row } from './row.ts'
 import { timestampOf } from './timestamp.ts'
 
 /** How rows become records, in every format. */
-export interface TableOptions {
+export interface TableOptions extends OriginOptions {
   /** Undefined where only records are accepted, and no other tables. */
   readonly columns: ColumnChoice | undefined
   /** Of keys and values that are text, unless the table has columns that say it. */
@@ -40,6 +47,7 @@ export class Table {
   #layout: Layout
   readonly #names: readonly (string | undefined)[]
   readonly #withPathColumns: ((row: Row) => Row) | undefined
+  readonly #origin: TableOrigin | undefined
   #isAnnounced = false
   #hasEmptyTimestamp = false
   readonly #options: TableOptions
@@ -54,14 +62,20 @@ export class Table {
    */
   constructor(
     names: readonly (string | undefined)[],
-    options: TableOptions,
+    options: TableOptions & Pick<TableOrigin, 'text'>,
     headerEncoding: Encoding = 'utf8',
   ) {
     const added = options.pathColumns?.filter(({ name }) => !names.includes(name)) ?? []
     this.#names = [...names, ...added.map(({ name }) => name)]
     this.#withPathColumns = added.length === 0 ? undefined : withPathColumns(names.length, added)
-    this.#layout = layoutOf(this.#names, options.columns)
+    this.#layout = layoutOf(this.#names, options.columns, options.schemas?.valueFields)
     this.dates = options.dates ?? new YearLastDates()
+    this.#origin = options.schemas && {
+      names: this.#names,
+      layout: this.#layout,
+      dates: this.dates,
+      text: options.text,
+    }
     this.#options = options
     this.#headerEncoding = headerEncoding
   }
@@ -96,6 +110,8 @@ export class Table {
       this.#options.onNote(
         'a key without a column of values gets a null value, which deletes it from a compacted topic; --whole-row makes a JSON value of each row',
       )
+    if (isWholeRow && key === -1 && this.#options.schemas?.key === true)
+      this.#options.onNote('the keys have a schema, but are null; --key-column names their column')
     this.#noteDropped(dropped)
   }
 
@@ -109,7 +125,7 @@ export class Table {
   }
 
   /** Adds the record of a row. */
-  add(own: Row, to: InputTable): void {
+  add(own: Row, line: number, to: InputTable): void {
     const row = this.#withPathColumns?.(own) ?? own
     const layout = this.#layout
     if (layout.isControl !== -1) this.#refuseControl(row)
@@ -120,7 +136,15 @@ export class Table {
     else if (row.placeJson === undefined) to.setBytes(to.count, VALUE, row.json())
     else row.placeJson(to)
     if (layout.headers !== -1) to.setHeaders(to.count, this.#headersOf(row, layout.headers))
+    if (this.#origin !== undefined) this.#noteOrigin(row, line, this.#origin, to)
     to.endRow(timestamp, layout.partition === -1 ? undefined : this.#partitionOf(row))
+  }
+
+  #noteOrigin(row: Row, line: number, table: TableOrigin, to: InputTable): void {
+    const { key, value, isWholeRow } = this.#layout
+    const keyForm = formOf(row, key, table)
+    const valueForm = isWholeRow ? 'row' : formOf(row, value, table)
+    noteOrigin(to, { line, file: this.#options.file, keyForm, valueForm, table })
   }
 
   #place(
@@ -161,7 +185,7 @@ export class Table {
       const isEscaped = encoding === 'base64' && encodingColumn !== -1 && bytes[0] === APOSTROPHE
       return decodeBytes(isEscaped ? bytes.subarray(1) : bytes, encoding, field)
     }
-    if (kind === 'bytes') return bytes
+    if (kind === 'bytes' || this.#options.schemas?.[field] === true) return bytes
     const exact = this.#layout.plainJson.includes(field) ? undefined : exactBytesOf(bytes, field)
     if (exact !== undefined) return exact
     if (this.#layout.takesJson) return row.jsonOf?.(column) ?? bytes
@@ -198,7 +222,10 @@ export class Table {
   #headersOf(row: Row, column: number): Headers {
     if (row.kindOf(column) === 'null') return NO_HEADERS
     try {
-      return parseHeaders(row.bytesOf(column), this.#headerEncoding)
+      return withoutSchemaIds(
+        parseHeaders(row.bytesOf(column), this.#headerEncoding),
+        this.#options.schemas,
+      )
     } catch (error) {
       this.#leaveOutGuessed('headers', error)
       return NO_HEADERS
@@ -260,6 +287,13 @@ export class Table {
   }
 }
 
+/** A null can still get the text of `--key`. */
+function formOf(row: Row, column: number, table: TableOrigin): Form {
+  const kind = column === -1 ? 'null' : row.kindOf(column)
+  if (kind === 'null' || table.text !== undefined) return 'text'
+  return kind === 'json' || (kind === 'bytes' && row.isJson?.(column) === true) ? 'json' : 'string'
+}
+
 function isSame(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false
   for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false
@@ -269,11 +303,12 @@ function isSame(a: Uint8Array, b: Uint8Array): boolean {
 function notBytes(json: Uint8Array, field: string, hasFlags: boolean): InvalidArgumentError {
   const start = asBuffer(json).toString('latin1', 0, MAX_WORD_BYTES)
   const flags = `--${field}-column ${field} takes it as JSON, and --whole-row makes a JSON value of each row`
+  const encodes = `--${field}-subject NAME encodes it by a schema`
   const hint = /^\{"type":.*"data":/.test(start)
     ? '"kafkats read --decoder none" prints records as they are'
     : hasFlags
-      ? flags
-      : `"kafkats import" takes it as JSON with --${field}-column ${field}`
+      ? `${flags}; ${encodes}`
+      : `"kafkats import" takes it as JSON with --${field}-column ${field}; ${encodes}`
   return new InvalidArgumentError(
     `${field} is ${jsonKindOf(json)}; give a string, null, or {"base64":"…"}`,
     { hint },

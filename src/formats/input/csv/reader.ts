@@ -148,7 +148,7 @@ class CsvRows implements Row {
     }
     if (header?.length === end - start && header[0] === bytes[start] && count > 1)
       this.#noteRepeat(line, header, bytes.subarray(start, end))
-    table.add(this, to)
+    table.add(this, line, to)
   }
 
   #noteRepeat(line: number, header: Buffer, row: Buffer): void {
@@ -188,7 +188,11 @@ class CsvRows implements Row {
         `line ${line} is taken for the names of the columns, although it looks like data; --no-header or --columns reads it as a row`,
       )
     }
-    const table = new Table(names, this.#options)
+    const text = {
+      delimiter: String.fromCharCode(this.#dialect.syntax.delimiter),
+      sample: below.map(({ cells }) => cells),
+    }
+    const table = new Table(names, { ...this.#options, text })
     table.announce()
     const other = below.find((row) => hasWanted(row, []))
     if (hasHeader && table.layout.isWholeRow && other !== undefined)

@@ -33,6 +33,7 @@ export class JsonReader implements TextReader, Row {
   readonly #tables: JsonTables
   /** The table of the last object, and its names as they were written. The next object seldom has others. */
   #last: { readonly table: Table; readonly names: readonly Buffer[] } | undefined
+  readonly #hasValueSchema: boolean
   #views = new Views()
   #end = 0
   #place: Place = 'start'
@@ -40,6 +41,7 @@ export class JsonReader implements TextReader, Row {
 
   constructor(options: TableOptions) {
     this.#tables = new JsonTables(options)
+    this.#hasValueSchema = options.schemas?.value === true
     if (options.hasLargeRows === true) this.maxRowBytes = MAX_LARGE_ROW_BYTES
   }
 
@@ -56,7 +58,7 @@ export class JsonReader implements TextReader, Row {
         if (this.#end === INCOMPLETE || !this.#isLineComplete(bytes, isLast)) return
         const table = this.#table(bytes, isLast)
         if (table === undefined) return
-        table.add(this, to)
+        table.add(this, this.line, to)
         this.#place = 'object'
         this.position = this.#end
         this.line += this.#items.lineFeeds
@@ -161,7 +163,9 @@ export class JsonReader implements TextReader, Row {
   }
 
   json(): Uint8Array {
-    return normalJson(this.#views.bytes.subarray(this.position, this.#end))
+    const json = this.#views.bytes.subarray(this.position, this.#end)
+    // A schema refuses a repeated name, of which the normal form keeps only the last.
+    return this.#hasValueSchema ? json : normalJson(json)
   }
 }
 

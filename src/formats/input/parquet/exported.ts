@@ -1,5 +1,6 @@
 import type { FileMetaData, SchemaTree } from 'hyparquet'
 import { readDescription } from '../../export/description.ts'
+import type { TableOptions } from '../table.ts'
 import { isText } from './values.ts'
 
 /** What the description of an export adds to its schema. */
@@ -16,7 +17,7 @@ export interface Exported {
 export function applyDescription(
   metadata: FileMetaData,
   schema: SchemaTree,
-  onNote: (text: string) => void,
+  { onNote, schemas }: TableOptions,
 ): Exported {
   const exported: Exported = { decoded: new Set(), quoted: new Set(), absent: new Set() }
   const description = readDescription(metadata.key_value_metadata)
@@ -32,7 +33,7 @@ export function applyDescription(
       )
     if (description === undefined || column === undefined) continue
     const { as, decoder = 'json', jsonColumns = [], absentFields = [] } = description[part]
-    if (decoder !== 'json' && (decoder !== 'string' || as === 'json'))
+    if (schemas?.[part] !== true && decoder !== 'json' && (decoder !== 'string' || as === 'json'))
       onNote(
         `the ${part}s were exported with the decoder ${decoder}, so they are imported as text or JSON, and not as their original bytes`,
       )

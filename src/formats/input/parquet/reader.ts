@@ -99,7 +99,7 @@ class ParquetRows implements Row {
   #count = 0
   readonly #path: string
   readonly #schema: SchemaTree
-  readonly #options: ValueOptions
+  readonly #options: TableOptions & ValueOptions
   readonly #exported: Exported
   /** For each column, what a cell is that is neither text nor bytes. */
   readonly #otherKinds: readonly CellKind[]
@@ -117,7 +117,7 @@ class ParquetRows implements Row {
     if (this.#schema.children.length > MAX_COLUMNS)
       throw new Error(`it has more than ${MAX_COLUMNS} columns, which is the limit`)
     this.#options = options
-    this.#exported = applyDescription(metadata, this.#schema, options.onNote)
+    this.#exported = applyDescription(metadata, this.#schema, options)
     this.#otherKinds = this.#schema.children.map((node) =>
       this.#exported.decoded.has(node) ? 'bytes' : 'json',
     )
@@ -148,6 +148,7 @@ class ParquetRows implements Row {
       if (chunk !== undefined && String(chunk.path) === String(path.at(-1)?.path))
         return new ColumnCursor(read, chunk, path, {
           timeOfDay: this.#options.timeOfDay,
+          hasSchema: this.#hasSchema(path[1]),
           isDecoded: this.#exported.decoded.size > 0,
         })
       throw new Error(`a row group lacks the column ${path.at(-1)?.path.join('.')}`)
@@ -164,6 +165,11 @@ class ParquetRows implements Row {
         return value === null ? null : new WrittenJson(this.#jsonOf(value))
       }
     })
+  }
+
+  #hasSchema(column: SchemaTree | undefined): boolean {
+    const isKey = column === this.#schema.children[this.#table.layout.key]
+    return this.#options.schemas?.[isKey ? 'key' : 'value'] === true
   }
 
   take(filler: TableFiller): RecordGroup {
@@ -185,7 +191,7 @@ class ParquetRows implements Row {
     try {
       for (let column = 0; column < fields.length; column++)
         this.#values[column] = fields[column]?.()
-      this.#table.add(this, to)
+      this.#table.add(this, this.#count, to)
     } catch (error) {
       throw unreadable(this.#path, atLine(error, this.#count))
     }
@@ -197,6 +203,10 @@ class ParquetRows implements Row {
     if (value instanceof Uint8Array) return this.#isText[column] === true ? 'text' : 'bytes'
     if (typeof value === 'string' || value instanceof FineTime) return 'text'
     return value instanceof JsonValue ? 'bytes' : (this.#otherKinds[column] ?? 'json')
+  }
+
+  isJson(column: number): boolean {
+    return !(this.#values[column] instanceof Uint8Array)
   }
 
   bytesOf(column: number): Uint8Array {

@@ -77,6 +77,8 @@ export interface ValueOptions {
   readonly timeOfDay?: 'number' | 'text' | undefined
   /** The file is a decoded export, whose floats get the digits that their decoder showed. */
   readonly isDecoded?: boolean | undefined
+  /** A schema encodes the values. Its fields may have other units, so times become text. */
+  readonly hasSchema?: boolean | undefined
 }
 
 const DIGITS_OF_UNITS: Readonly<Record<string, number>> = { MILLIS: 3, MICROS: 6, NANOS: 9 }
@@ -123,8 +125,9 @@ function ownConversionOf(
     return (stored: Uint8Array | bigint | number) =>
       new Decimal(stored instanceof Uint8Array ? integerOf(stored) : stored, scale)
   }
-  if (unit === 'MICROS' || unit === 'NANOS') {
+  if (unit === 'MICROS' || unit === 'NANOS' || (unit === 'MILLIS' && options.hasSchema === true)) {
     const isUtc = logical?.type !== 'TIMESTAMP' || logical.isAdjustedToUTC
+    if (unit === 'MILLIS') return (count: bigint) => new FineTime(1000n * count, 6, isUtc)
     return (count: bigint) => new FineTime(count, unit === 'MICROS' ? 6 : 9, isUtc)
   }
   if (type === 'INT96') {
@@ -133,7 +136,8 @@ function ownConversionOf(
     return (stored: bigint) => new FineTime(nanoseconds(stored), 9, true)
   }
   const digits = DIGITS_OF_UNITS[unitOf('TIME', element) ?? '']
-  if (digits !== undefined && options.timeOfDay === 'text')
+  const { timeOfDay = options.hasSchema === true ? 'text' : 'number' } = options
+  if (digits !== undefined && timeOfDay === 'text')
     return (count: bigint | number) => timeOfDayText(Number(count), digits)
   if (type === 'FLOAT' && options.isDecoded === true) return shortestFloat
   if (is('DATE')) return dateText
