@@ -10,6 +10,7 @@ export const MODULES_WITH_PACKAGES = [
   'client/key-stores',
   'formats/decode/avro',
   'formats/decode/protobuf',
+  'formats/encode/protobuf',
   'internal-topics/schemas/json-drafts',
   'internal-topics/schemas/protobuf-imports',
   'internal-topics/schemas/types/protobuf/schema',

@@ -51,7 +51,7 @@ const ORDERS: Readonly<Record<string, readonly string[]>> = {
     ...['objects', 'tiered'],
     ...['scan', 'locate', 'outcomes', 'parallel', 'start-checks', 'read', 'mount'],
   ],
-  formats: ['decode', 'export', 'input'],
+  formats: ['decode', 'export', 'input', 'encode'],
   operations: [
     ...['verify', 'dump', 'repair', 'summary', 'diff', 'append', 'stream', 'groups', 'copy'],
     ...['report', 'bench', 'assign', 'library', 'cluster', 'index.ts'],

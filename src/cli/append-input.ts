@@ -3,6 +3,7 @@ import { readWholeValue, valueRecords } from '../operations/append/values.ts'
 import { decodeBytes, decodeText } from '../formats/input/encoding.ts'
 import { lineRecords, textRecords } from '../formats/input/formats.ts'
 import { Input, isStdin } from '../formats/input/input.ts'
+import type { InputSchemas } from '../formats/input/origin.ts'
 import type { RecordGroups } from '../formats/input/record.ts'
 import type { Encodings } from '../sources/read/record-json.ts'
 import type { AppendFlags } from './flags/append.ts'
@@ -17,6 +18,7 @@ export async function openAppendInput(
   options: {
     readonly encodings: Encodings
     readonly hasLargeRows: boolean
+    readonly schemas: InputSchemas | undefined
     readonly onNote: (text: string) => void
   },
 ): Promise<{ readonly groups: RecordGroups; readonly input?: Input }> {

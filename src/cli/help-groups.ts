@@ -58,6 +58,7 @@ export const FLAG_GROUPS = [
   'RESET', // which offsets of a group move, and where to
   'FORMAT', // how records and results are written as text
   'TABLE', // how CSV and TSV are read
+  'SCHEMA', // how keys and values are encoded
   'BATCHES', // how records become batches
   'PRODUCER', // who writes the records, in which transaction
   'SIZE', // how large what a benchmark writes is

@@ -14,6 +14,7 @@ import {
 } from '../cli/flags/append.ts'
 import { clusterFlags } from '../cli/flags/cluster.ts'
 import { encodingsOf, nowOf } from '../cli/flags/common.ts'
+import { schemaEncodingOf, schemaFlags } from '../cli/flags/schema.ts'
 import { notingKeys } from '../cli/kcat-notes.ts'
 import { withProgress } from '../cli/progress.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
@@ -34,6 +35,9 @@ Each line is a value, or with -K a key and a value. Lines are taken as bytes. --
 UTF-8 and removes a byte order mark and carriage returns. --input ndjson accepts the output of "read --format \
 ndjson". --input batches accepts encoded batches, as in a .log file. --input whole makes one value of all bytes. \
 -Z also leaves out empty lines, as kcat does.
+
+--value-subject or --value-schema encodes values as Avro, Protobuf or JSON Schema, in Confluent's wire format. The input \
+is what "read --value-decoder" prints, and the first record that does not comply ends the command.
 
 If a batch is rejected, none of it reaches the log. Earlier batches are kept and reported, and the exit status is \
 1. A transaction marker counts as a record. The command never writes to the log directory of a running broker. It \
@@ -94,7 +98,13 @@ only argument.`
       ignoreStdin: true,
     }),
   }
-  static override flags = { ...appendFlags, ...batchFlags, ...writeFlags, ...clusterFlags }
+  static override flags = {
+    ...appendFlags,
+    ...schemaFlags,
+    ...batchFlags,
+    ...writeFlags,
+    ...clusterFlags,
+  }
 
   override async run(): Promise<AppendResult> {
     const { args, flags } = await this.parse(Append)
@@ -114,10 +124,12 @@ only argument.`
     const key = flags.key === undefined ? undefined : decodeText(flags.key, encodings.key, '--key')
     const onNote = (text: string): void => this.note(text)
     const hasLargeRows = allowsLargeRows(folderOptions.config)
+    const bySchema = await schemaEncodingOf(flags, target, onNote)
     const isTyped = flags.value === undefined && this.announceTerminalInput(target.file)
     const { input, groups } = await openAppendInput(target.file, flags, this.otherTools, {
       encodings,
       hasLargeRows,
+      schemas: bySchema?.schemas,
       onNote,
     })
     const options = { text: 'Appending', totalBytes: input?.sizeInBytes, isHidden: isTyped }
@@ -126,6 +138,7 @@ only argument.`
         headers,
         key,
         emptyAsNull: flags['empty-as-null'],
+        encode: await bySchema?.begin(),
         signal: this.interruption.signal,
         now: () => flags.timestamp ?? nowOf(flags.now),
         lingerMs: input?.sizeInBytes === undefined ? flags['linger-ms'] : undefined,

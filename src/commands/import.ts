@@ -11,6 +11,7 @@ import {
 import { clusterFlags } from '../cli/flags/cluster.ts'
 import { nowOf } from '../cli/flags/common.ts'
 import { importFlags, importOptionsOf } from '../cli/flags/import.ts'
+import { schemaEncodingOf, schemaFlags } from '../cli/flags/schema.ts'
 import { withProgress } from '../cli/progress.ts'
 import { printText } from '../cli/terminal.ts'
 import { countRecords, dryRunFileSystem } from '../operations/append/dry-run.ts'
@@ -35,6 +36,9 @@ gets new offsets. The output of "kcat -J", "rpk topic consume" and kafka-console
 For other tables, --key-column and --value-column name the keys and values. Without a column of values, each row \
 becomes a JSON value. The charset, delimiter, title rows and gzip are detected, and a note reports every guess and \
 every column that is left out. --dry-run shows what was decided, and the first records.
+
+--value-subject or --value-schema encodes values as Avro, Protobuf or JSON Schema, and converts each cell by the type \
+of its field. --dry-run checks that all records comply.
 
 Several files are read in turn. A directory stands for the files below it, and a name such as region=eu, as Spark \
 and Hive write it, adds a column.
@@ -75,6 +79,7 @@ then sets configs of the topic, unless they could remove records that it has. If
   static override strict = false
   static override flags = {
     ...importFlags,
+    ...schemaFlags,
     ...batchFlags,
     ...writeFlags,
     'dry-run': Flags.boolean({
@@ -98,9 +103,11 @@ then sets configs of the topic, unless they could remove records that it has. If
     const partitioner = await partitionerOf(flags.partitioner ?? 'murmur2')
     const onNote = (text: string): void => this.note(text)
     const paths = words.slice(target.kind === 'cluster' ? 0 : 1)
+    const bySchema = await schemaEncodingOf(flags, target, onNote)
     const isTyped = this.announceTerminalInput(paths[0])
     const input = await openImport(paths, {
       ...importOptionsOf(flags, target),
+      schemas: bySchema?.schemas,
       hasLargeRows: allowsLargeRows(folderOptions.config),
       onNote,
     })
@@ -112,6 +119,7 @@ then sets configs of the topic, unless they could remove records that it has. If
     const options = { text: 'Importing', totalBytes: input.sizeInBytes, isHidden: isTyped }
     const outcome = await withProgress(options, async (onProgress) => {
       const feed = recordFeed(groups, {
+        encode: await bySchema?.begin(),
         signal: this.interruption.signal,
         now: () => nowOf(flags.now),
         onProgress: () => onProgress(input.doneBytes()),

@@ -273,8 +273,24 @@ export function headersOf(flags: Pick<AppendFlags, 'header'>): ReturnType<typeof
   return (flags.header ?? []).map(parseHeader)
 }
 
+/** Flags that control how records are made. */
+const OF_RECORDS = [
+  'key',
+  'empty-as-null',
+  'header',
+  'timestamp',
+  'batch-size',
+  'producer-id',
+  'key-subject',
+  'key-schema',
+  'value-subject',
+  'value-schema',
+] as const
+
 /** Throws InvalidArgumentError for flags that do not go together. */
-export function checkAppendFlags(flags: AppendFlags): void {
+export function checkAppendFlags(
+  flags: AppendFlags & Partial<Record<(typeof OF_RECORDS)[number], unknown>>,
+): void {
   const only = (name: keyof AppendFlags, input: AppendFlags['input']): void => {
     throw new InvalidArgumentError(`--${name} goes with --input ${input} only`)
   }
@@ -288,9 +304,7 @@ export function checkAppendFlags(flags: AppendFlags): void {
     if (flags.as !== undefined) only('as', 'batches')
     return
   }
-  const given = (
-    ['key', 'empty-as-null', 'header', 'timestamp', 'batch-size', 'producer-id'] as const
-  ).find((name) => flags[name] !== undefined)
+  const given = OF_RECORDS.find((name) => flags[name] !== undefined)
   const wrong = given ?? (flags.compression === 'none' ? undefined : 'compression')
   if (wrong !== undefined) {
     throw new InvalidArgumentError(`--${wrong} cannot change batches that are already encoded`)

@@ -1,5 +1,6 @@
 import { padded } from '../../base/bytes/copy-range.ts'
 import { type Headers, type InputRows, KEY, VALUE } from '../../records/input-table.ts'
+import type { EncodeRows } from '../../formats/encode/record-encoding.ts'
 import { isSlower } from '../../formats/input/is-slower.ts'
 import type { RecordGroups } from '../../formats/input/record.ts'
 import { likelyUnit, timestampText } from '../../sources/scan/segment-age.ts'
@@ -20,6 +21,8 @@ export interface FeedOptions {
   readonly key?: Uint8Array | undefined
   /** Empty keys and values become null. */
   readonly emptyAsNull?: boolean | undefined
+  /** Encodes keys and values by their schemas, before a partitioner sees them. */
+  readonly encode?: EncodeRows | undefined
   /** How long a record waits for its batch to become full. 0: until the input pauses. By default until the input ends. */
   readonly lingerMs?: number | undefined
   /** Ends the input, even while it waits. The records that were read are appended, and then the feed rejects with the reason. */
@@ -32,7 +35,7 @@ export interface FeedOptions {
 /** Adds the records of an input as they arrive. The records before an invalid one are appended. */
 export function recordFeed(input: RecordGroups, options: FeedOptions): RecordFeed {
   const groups = untilAborted(input, options.signal)
-  const { lingerMs } = options
+  const { lingerMs, encode } = options
   const complete = completing(options)
   let isUnitNoted = false
   const add = (sink: RecordSink, rows: InputRows): void => {
@@ -56,7 +59,8 @@ export function recordFeed(input: RecordGroups, options: FeedOptions): RecordFee
         for (const rows of group) {
           rows.table.defaultTimestamp = arrivedAt
           complete(rows)
-          add(sink, rows)
+          if (encode === undefined) add(sink, rows)
+          else for (const encoded of encode(rows)) add(sink, encoded)
         }
         const appended = sink.appendReady()
         if (appended !== undefined) await appended

@@ -1,0 +1,80 @@
+import { Flags, type Interfaces } from '@oclif/core'
+import { basename, resolve } from 'node:path'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import type { RecordEncoding } from '../../formats/encode/record-encoding.ts'
+import { topicOf } from '../../formats/input/partitions.ts'
+import type { Destination } from './append.ts'
+
+/** How keys and values are encoded; spread them into `flags`. */
+export const schemaFlags = {
+  'value-subject': Flags.string({
+    summary: "Encode values by this subject's latest schema, or by that of NAME@VERSION.",
+    helpValue: 'NAME',
+    helpGroup: 'SCHEMA',
+  }),
+  'value-schema': Flags.string({
+    summary:
+      'Encode values by this file, which must be in the subject [default subject: TOPIC-value]; or take subjects from this _schemas-0.',
+    helpValue: 'PATH',
+    helpGroup: 'SCHEMA',
+  }),
+  'key-subject': Flags.string({
+    summary: 'Encode keys by this subject.',
+    helpValue: 'NAME',
+    helpGroup: 'SCHEMA',
+  }),
+  'key-schema': Flags.string({
+    summary: 'Encode keys by this file [default subject: TOPIC-key].',
+    helpValue: 'PATH',
+    helpGroup: 'SCHEMA',
+  }),
+  'schema-registry': Flags.string({
+    summary: 'Ask this registry for subjects [default: _schemas-0 in the log directory].',
+    helpValue: 'URL',
+    helpGroup: 'SCHEMA',
+  }),
+  register: Flags.boolean({
+    summary: 'Add a schema file to its subject if it is not there.',
+    helpGroup: 'SCHEMA',
+    dependsOn: ['schema-registry'],
+  }),
+}
+
+export type SchemaFlags = Omit<Interfaces.InferredFlags<typeof schemaFlags>, 'json'>
+
+/** Finds the schemas of the flags; undefined if they name none. Throws InvalidArgumentError and SchemaRegistryError. */
+export async function schemaEncodingOf(
+  flags: SchemaFlags & { readonly 'dry-run'?: boolean },
+  target: Destination,
+  onNote: (text: string) => void,
+): Promise<RecordEncoding | undefined> {
+  const [key, value] = (['key', 'value'] as const).map((part) => {
+    const choice = { subject: flags[`${part}-subject`], path: flags[`${part}-schema`] }
+    return (choice.subject ?? choice.path) === undefined ? undefined : choice
+  })
+  const { 'schema-registry': registry, register: registers, 'dry-run': isDryRun = false } = flags
+  if (registers && (key?.path ?? value?.path) === undefined)
+    throw new InvalidArgumentError('--register needs --value-schema FILE or --key-schema FILE')
+  if (key === undefined && value === undefined) {
+    if (registry === undefined) return undefined
+    throw new InvalidArgumentError('--schema-registry needs a schema to encode by', {
+      hint: 'add --value-subject NAME or --value-schema FILE, or the same for keys',
+    })
+  }
+  const { recordEncodingOf } = await import('../../formats/encode/record-encoding.ts')
+  return recordEncodingOf(
+    { key, value },
+    { ...placeOf(target), registry, registers, isDryRun, onNote },
+  )
+}
+
+function placeOf(target: Destination): Record<'topic' | 'beside', string | undefined> {
+  switch (target.kind) {
+    case 'cluster':
+      return { topic: target.cluster.topic, beside: undefined }
+    case 'folder':
+      return { topic: topicOf(basename(resolve(target.dir))), beside: resolve(target.dir) }
+    case 'root':
+      return { topic: target.topic, beside: resolve(target.root, `${target.topic ?? 'topic'}-0`) }
+  }
+}

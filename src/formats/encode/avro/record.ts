@@ -1,0 +1,98 @@
+import { JsonNodes, ROOT } from '../json-nodes.ts'
+import { inside, Mismatch } from '../mismatch.ts'
+import { type FieldType, unknownField } from '../serializer.ts'
+import { type AvroType, AvroWriter } from './writer.ts'
+
+interface Field extends FieldType {
+  readonly name: string
+  readonly quotedName: Buffer
+  readonly type: AvroType
+  readonly writeDefault: (to: AvroWriter) => void
+}
+
+/** A record gets its fields after it has a name, because they may refer to it. */
+export class RecordType implements AvroType {
+  readonly name: string
+  readonly takes = ['object'] as const
+  readonly kinds = ['nested'] as const
+  readonly fields = new Map<string, Field>()
+  readonly #inOrder: Field[] = []
+
+  constructor(name: string) {
+    this.name = name
+  }
+
+  /** @param byDefault the JSON of the field's default, if it has one */
+  add(name: string, type: AvroType, byDefault: string | undefined): void {
+    const field = {
+      name,
+      quotedName: Buffer.from(JSON.stringify(name)),
+      type,
+      kinds: type.kinds,
+      isOptional: byDefault !== undefined,
+      writeDefault: defaultWriter(type, byDefault),
+    }
+    this.fields.set(name, field)
+    this.#inOrder.push(field)
+  }
+
+  write(node: number, to: AvroWriter): void {
+    const { json } = to
+    const members = this.#isInOrder(json, node) ? undefined : this.#membersOf(json, node)
+    let next = node + 2
+    for (const field of this.#inOrder) {
+      const member = members === undefined ? next : members.get(field.name)
+      try {
+        if (member === undefined) field.writeDefault(to)
+        else field.type.write(member, to)
+      } catch (error) {
+        throw inside(field.name, error)
+      }
+      if (members === undefined) next = json.after(next) + 1
+    }
+  }
+
+  /** Most objects have all fields in the order of the schema, and their names need not become strings. */
+  #isInOrder(json: JsonNodes, node: number): boolean {
+    const end = json.after(node)
+    let name = node + 1
+    if (json.kindOf(node) !== 'object') return false
+    for (const { quotedName } of this.#inOrder) {
+      if (name === end || !json.is(name, quotedName)) return false
+      name = json.after(name + 1)
+    }
+    return name === end
+  }
+
+  #membersOf(json: JsonNodes, node: number): Map<string, number> {
+    const members = json.membersOf(node)
+    for (const name of members.keys())
+      if (!this.fields.has(name)) throw unknownField(name, [...this.fields.keys()])
+    return members
+  }
+}
+
+/** A default is checked only when a record needs it, because registries hold schemas with invalid ones. */
+function defaultWriter(type: AvroType, byDefault: string | undefined): Field['writeDefault'] {
+  let bytes: Buffer | undefined
+  // A default that needs itself is invalid too.
+  let isTried = false
+  return (to) => {
+    const { out } = to
+    if (byDefault === undefined) throw new Mismatch('it is missing, and has no default')
+    to.conversions++
+    if (!isTried) {
+      isTried = true
+      const start = out.length
+      try {
+        type.write(ROOT, new AvroWriter(new JsonNodes().scanText(byDefault), out, true))
+        bytes = Buffer.from(out.since(start))
+      } catch (error) {
+        if (!(error instanceof Mismatch)) throw error
+      }
+      out.length = start
+    }
+    if (bytes === undefined) throw new Mismatch('it is missing, and its default is invalid')
+    out.bytes(bytes)
+  }
+}

@@ -1,0 +1,125 @@
+import { decodeVarint } from '../../../base/bytes/varint.ts'
+import type { Schema } from '../../../internal-topics/schemas/registered-schemas.ts'
+import type { AvroType as Model } from '../../../internal-topics/schemas/types/avro/parse.ts'
+import { printJson } from '../../../internal-topics/schemas/types/json-tree.ts'
+import { parseSchema } from '../../../internal-topics/schemas/types/parsed-schema.ts'
+import type { AvroObject } from '../../decode/avro-schema.ts'
+import { ROOT } from '../json-nodes.ts'
+import { inside } from '../mismatch.ts'
+import { symbolOf } from '../scalars.ts'
+import type { Serializer } from '../serializer.ts'
+import { binaryType } from './binary.ts'
+import { PRIMITIVES, STRING, withLogicalType } from './primitives.ts'
+import { RecordType } from './record.ts'
+import { unionType } from './union.ts'
+import { type AvroType, AvroWriter } from './writer.ts'
+
+/**
+ * Writes JSON in Avro's binary encoding. The library would need it parsed, which rounds numbers, and it drops unknown fields.
+ * Throws for a schema that cannot be used.
+ */
+export async function avroSerializer(schema: Schema): Promise<Serializer> {
+  const type = typeOf((await parseSchema(schema)).model as Model, new Map())
+  return {
+    kinds: type.kinds,
+    fields: type.fields ?? new Map(),
+    isOpen: false,
+    write(json, out) {
+      const start = out.length
+      type.write(ROOT, new AvroWriter(json, out))
+      if (type.name !== 'bytes') return
+      // Confluent's serializers write a value that is nothing but bytes without its length.
+      const bytes = out.reserve(0)
+      const first = decodeVarint(bytes, start, out.length)?.next ?? start
+      out.length = start + bytes.copy(bytes, start, first, out.length)
+    },
+  }
+}
+
+/** @param records those that were begun, because a record may contain itself */
+function typeOf(model: Model, records: Map<Model, AvroType>): AvroType {
+  const properties = (): AvroObject => JSON.parse(printJson(model.json)) as AvroObject
+  switch (model.kind) {
+    case 'record': {
+      const known = records.get(model)
+      if (known !== undefined) return known
+      const record = new RecordType(model.name)
+      records.set(model, record)
+      for (const { name, type, json } of model.fields.values()) {
+        const byDefault = json.get('default')
+        record.add(
+          name,
+          typeOf(type, records),
+          byDefault === undefined ? byDefault : printJson(byDefault),
+        )
+      }
+      return record
+    }
+    case 'union':
+      return unionType(model.branches.map((each) => typeOf(each, records)))
+    case 'enum':
+      return enumType(model.name, [...model.symbols])
+    case 'fixed':
+      return binaryType(model.name, properties())
+    case 'bytes':
+      return binaryType(model.kind, properties())
+    case 'array':
+      return arrayType(typeOf(model.item, records))
+    case 'map':
+      return mapType(typeOf(model.item, records))
+    default:
+      return withLogicalType(PRIMITIVES[model.kind], properties().logicalType)
+  }
+}
+
+function enumType(name: string, symbols: readonly string[]): AvroType {
+  const indexes = new Map(symbols.map((symbol, index) => [symbol, index]))
+  return {
+    name,
+    takes: ['string'],
+    kinds: ['word'],
+    write: (node, to) => to.long(symbolOf(to.json, node, indexes)),
+  }
+}
+
+/** An array is one block of items with their count before it, and then an empty block. So is a map. */
+function arrayType(type: AvroType): AvroType {
+  return {
+    name: 'array',
+    takes: ['list'],
+    kinds: ['nested'],
+    write(node, to) {
+      const items = to.json.itemsOf(node)
+      if (items.length > 0) to.long(items.length)
+      for (const item of items) {
+        try {
+          type.write(item, to)
+        } catch (error) {
+          throw inside(items.indexOf(item), error)
+        }
+      }
+      to.long(0)
+    },
+  }
+}
+
+function mapType(type: AvroType): AvroType {
+  return {
+    name: 'map',
+    takes: ['object'],
+    kinds: ['nested'],
+    write(node, to) {
+      const members = to.json.membersOf(node)
+      if (members.size > 0) to.long(members.size)
+      for (const [name, member] of members) {
+        try {
+          STRING.write(member - 1, to)
+          type.write(member, to)
+        } catch (error) {
+          throw inside(name, error)
+        }
+      }
+      to.long(0)
+    },
+  }
+}

@@ -1,0 +1,113 @@
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { compactJson } from '../../base/text/compact-json.ts'
+import { in24Hours, YearLastDates } from '../input/dates.ts'
+import { quoted } from '../input/record.ts'
+import { Mismatch } from './mismatch.ts'
+import type { TextKind } from './serializer.ts'
+import { type TimestampKind, UNIT_DIGITS } from './times.ts'
+import { WrittenNumbers } from './written-numbers.ts'
+
+const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[-+]?\d+)?$/i
+const JSON_INTEGER = /^(?:0|-?[1-9]\d*)$/
+const TRUE = /^(?:true|t|yes|y|1)$/i
+const FALSE = /^(?:false|f|no|n|0)$/i
+/** A spreadsheet saves a number of twelve digits or more as it shows it. */
+const ROUNDED = /^-?\d[.,]\d+E\+(?:1[1-9]|[2-9]\d)$/
+/** This is in 2052 as days since 1970, and in 1982 as the day number of a spreadsheet. */
+const MAX_LIKELY_DAYS = 30_000
+/** A time before 1973 or after 5138 is more likely a number in another unit. */
+const LIKELY_SECONDS = { least: 1e8, most: 1e11 }
+
+/** Whether any text is a value of the type. */
+export function takesText(kinds: readonly TextKind[]): boolean {
+  return kinds.length === 0 || kinds.includes('string') || kinds.includes('bytes')
+}
+
+export function isJson(text: string): boolean {
+  return compactJson(Buffer.from(text)) !== undefined
+}
+
+/** Turns texts, such as the cells of one table, into the JSON of their types. */
+export class Cells {
+  readonly #dates: YearLastDates
+  readonly #numbers: WrittenNumbers
+
+  constructor(dates = new YearLastDates(), delimiter?: string) {
+    this.#dates = dates
+    this.#numbers = new WrittenNumbers(delimiter === ';')
+  }
+
+  /** Notes what a cell shows about how the table writes numbers and dates. */
+  learn(text: string, kinds: readonly TextKind[]): void {
+    if (kinds.some((kind) => kind === 'date' || kind in UNIT_DIGITS)) this.#dates.learn(text.trim())
+    else if (!kinds.includes('string') && (kinds.includes('exact') || kinds.includes('float')))
+      this.#numbers.learn(text.trim())
+  }
+
+  /** The JSON of the first kind that the text is, or else a string, which the serializer judges. Throws Mismatch if it is ambiguous. */
+  jsonOf(text: string, kinds: readonly TextKind[]): string {
+    const mayBeText = takesText(kinds)
+    const cell = mayBeText ? text : text.trim()
+    for (const kind of kinds) {
+      if (kind === 'string') break
+      const json = this.#as(kind, cell, mayBeText)
+      if (json !== undefined) return json
+    }
+    return JSON.stringify(cell)
+  }
+
+  /** @param mayBeText only the spelling of JSON counts then, so that `007` and `no` stay texts */
+  #as(kind: Exclude<TextKind, 'string'>, text: string, mayBeText: boolean): string | undefined {
+    switch (kind) {
+      case 'null':
+      case 'word':
+        return undefined
+      case 'boolean':
+        if (mayBeText) return text === 'true' || text === 'false' ? text : undefined
+        return TRUE.test(text) ? 'true' : FALSE.test(text) ? 'false' : undefined
+      case 'exact':
+      case 'float':
+        if (mayBeText)
+          return (kind === 'exact' ? JSON_INTEGER : JSON_NUMBER).test(text) ? text : undefined
+        if (kind === 'float' || !ROUNDED.test(text)) return this.#numbers.jsonOf(text)
+        throw new Mismatch(
+          `${quoted(text)} looks like a number that a spreadsheet has rounded`,
+          'format the column as text before you save it',
+        )
+      case 'bytes':
+        return /^\{\s*"base64"/.test(text) && isJson(text) ? text : undefined
+      case 'nested':
+        if (!/^[{[]/.test(text)) return undefined
+        if (isJson(text)) return text
+        if (mayBeText) return undefined
+        throw new Mismatch(`${quoted(text)} is not JSON`)
+      case 'time':
+        return mayBeText || !text.includes(':') ? undefined : JSON.stringify(in24Hours(text))
+      case 'date':
+      case 'millis':
+      case 'micros':
+      case 'nanos':
+        return !mayBeText && JSON_NUMBER.test(text) ? storedTime(text, kind) : this.#date(text)
+    }
+  }
+
+  #date(text: string): string | undefined {
+    try {
+      const yearFirst = this.#dates.withYearFirst(text)
+      return yearFirst && JSON.stringify(yearFirst)
+    } catch (error) {
+      throw error instanceof InvalidArgumentError ? new Mismatch(error.message, error.hint) : error
+    }
+  }
+}
+
+function storedTime(text: string, kind: 'date' | TimestampKind): string {
+  const size = Math.abs(Number(text)) / (kind === 'date' ? 1 : 10 ** UNIT_DIGITS[kind])
+  const { least, most } = kind === 'date' ? { least: 0, most: MAX_LIKELY_DAYS } : LIKELY_SECONDS
+  if (size === 0 || (size >= least && size < most && !ROUNDED.test(text))) return text
+  const unit = kind === 'date' ? 'days' : `${kind}econds`
+  throw new Mismatch(
+    `${quoted(text)} is ambiguous, because it does not look like ${unit} since 1970`,
+    `write it like 2026-01-31${kind === 'date' ? '' : ' 12:00:00'}; in a spreadsheet, format the column as dates before you save it`,
+  )
+}

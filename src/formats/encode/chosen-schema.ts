@@ -1,0 +1,167 @@
+import { statSync } from 'node:fs'
+import { basename } from 'node:path'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
+import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
+import type { Schema } from '../../internal-topics/schemas/registered-schemas.ts'
+import { nodeAround } from '../../sources/locate/resolve-path.ts'
+import { refuseStore } from '../../sources/mount/store-paths.ts'
+import { diskFileSystem } from '../../storage/index.ts'
+import { findSchemasPartition, schemasBeside } from '../decode/schemas-topic.ts'
+import { quoted } from '../input/record.ts'
+import { avroSerializer } from './avro/serializer.ts'
+import { jsonSchemaSerializer } from './json-schema.ts'
+import { protobufSerializer } from './protobuf.ts'
+import { RegistrySubjects } from './registry-subjects.ts'
+import { readSchemaFile } from './schema-file.ts'
+import type { Serializer } from './serializer.ts'
+import type { Subjects } from './subjects.ts'
+import { subjectsInTopic } from './topic-subjects.ts'
+
+/** What the user has said about the schema of keys or values. For Protobuf, `#Message` may follow either. */
+export interface SchemaChoice {
+  /** `NAME` or `NAME@VERSION`. */
+  readonly subject: string | undefined
+  /** A file, or a directory that is or holds the partition of `_schemas`. */
+  readonly path: string | undefined
+}
+
+export interface SchemaOptions {
+  readonly registry: string | undefined
+  /** A file that the registry lacks is added to it. */
+  readonly registers: boolean
+  readonly isDryRun: boolean
+  /** Undefined if the records go to several topics. */
+  readonly topic: string | undefined
+  /** A partition directory of the log directory that is written. It need not exist. */
+  readonly beside: string | undefined
+  readonly onNote: (text: string) => void
+}
+
+export interface ChosenSchema {
+  readonly serializer: Serializer
+  /** Returns its id, for which it may have to be registered. */
+  readonly obtainId: () => Promise<number> | number
+}
+
+type Part = 'key' | 'value'
+
+const SUBJECT = /^(.*?)(?:@(?:(\d+)|latest))?(?:#([\w.]+))?$/s
+const PATH = /^(.*?)(?:#([\w.]+))?$/s
+
+/** Finds and compiles a schema, and changes nothing. Throws InvalidArgumentError and SchemaRegistryError. */
+export async function chooseSchema(
+  part: Part,
+  choice: SchemaChoice,
+  options: SchemaOptions,
+): Promise<ChosenSchema> {
+  const [, named, version, ofSubject] = SUBJECT.exec(choice.subject ?? '') ?? []
+  const [, path = '', message = ofSubject] = PATH.exec(choice.path ?? '') ?? []
+  const subject = named || (options.topic && `${options.topic}-${part}`)
+  if (subject === undefined) {
+    throw new InvalidArgumentError(`the subject of the ${part}s is unknown without a topic`, {
+      hint: `give --${part}-subject NAME or --topic NAME`,
+    })
+  }
+  refuseStore(path)
+  const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true
+  if (choice.path !== undefined && !isDirectory) {
+    if (version === undefined) return ofFile(part, { path, subject, message }, options)
+    throw new InvalidArgumentError(`both ${path} and the version ${version} name a schema`, {
+      hint: `leave out --${part}-schema or @${version}`,
+    })
+  }
+  const subjects = await (isDirectory ? subjectsIn(path, options) : findSubjects(options))
+  if (subjects === undefined) {
+    throw new InvalidArgumentError(`--${part}-subject needs a schema registry`, {
+      hint: `give --schema-registry URL, or --${part}-schema with a directory that holds ${SCHEMAS_PARTITION}`,
+    })
+  }
+  const found = await subjects.findVersion(subject, version === undefined ? version : +version)
+  const name = `${version === undefined ? '' : `version ${version} of the `}subject ${quoted(subject)}`
+  if (found === undefined) throw new InvalidArgumentError(`${subjects.place} has no ${name}`)
+  return { serializer: await compile(found.schema, message, name), obtainId: () => found.id }
+}
+
+async function ofFile(
+  part: Part,
+  file: { readonly path: string; readonly subject: string; readonly message: string | undefined },
+  options: SchemaOptions,
+): Promise<ChosenSchema> {
+  const { path, subject, message } = file
+  const schema = await readSchemaFile(path, options.onNote)
+  const serializer = await compile(schema, message, path)
+  const subjects = await findSubjects(options)
+  const found =
+    subjects === undefined
+      ? { id: idInName(path), schema }
+      : await subjects.findSchema(subject, schema)
+  if (found !== undefined) {
+    // Consumers count the messages of Protobuf in the registered text.
+    const stored = found.schema === schema ? serializer : await compile(found.schema, message, path)
+    return { serializer: stored, obtainId: () => found.id }
+  }
+  if (!(subjects instanceof RegistrySubjects && options.registers)) {
+    const url = options.registry === undefined ? '--schema-registry URL with ' : ''
+    throw new InvalidArgumentError(
+      `${subjects?.place} does not have ${path} in the subject ${quoted(subject)}`,
+      {
+        hint: `${url}--register adds it, and --${part}-subject NAME alone takes a subject's latest version`,
+      },
+    )
+  }
+  await subjects.checkNew(subject, schema)
+  const obtainId = async (): Promise<number> => {
+    // The id of a dry run reaches no log.
+    const added = options.isDryRun ? 0 : await subjects.register(subject, schema)
+    const how = options.isDryRun ? 'would be registered' : `is registered with the id ${added}`
+    options.onNote(`${path} ${how} in the subject ${quoted(subject)}`)
+    return added
+  }
+  return { serializer, obtainId }
+}
+
+/** Without a registry, a file is named after its id, as in the directories of schemas that `read` takes. */
+function idInName(path: string): number {
+  const id = /^(\d{1,9})\.[^.]*$/.exec(basename(path))?.[1]
+  if (id !== undefined) return Number(id)
+  throw new InvalidArgumentError(`records need the id of ${path}, and no registry tells it`, {
+    hint: 'give --schema-registry URL, or name the file after its id, such as 7.avsc',
+  })
+}
+
+async function findSubjects(options: SchemaOptions): Promise<Subjects | undefined> {
+  const { registry, beside: dir, onNote } = options
+  if (registry !== undefined) return new RegistrySubjects(registry, onNote)
+  const fs = diskFileSystem
+  const partition = dir && schemasBeside({ fs, dir, node: nodeAround(fs, dir) })
+  return partition === undefined ? undefined : subjectsInTopic(partition, onNote)
+}
+
+function subjectsIn(dir: string, { onNote }: SchemaOptions): Promise<Subjects> {
+  const partition = findSchemasPartition(dir)
+  if (partition !== undefined) return subjectsInTopic(partition, onNote)
+  throw new InvalidArgumentError(`${dir} holds no ${SCHEMAS_PARTITION}, so it has no subjects`, {
+    hint: 'name one file in it, such as 7.avsc',
+  })
+}
+
+async function compile(
+  schema: Schema,
+  message: string | undefined,
+  name: string,
+): Promise<Serializer> {
+  try {
+    if (schema.type === 'PROTOBUF') return await protobufSerializer(schema, message)
+    if (message !== undefined) throw new Error(`only Protobuf has messages such as #${message}`)
+    return schema.type === 'JSON'
+      ? await jsonSchemaSerializer(schema)
+      : await avroSerializer(schema)
+  } catch (cause) {
+    throwIfMachineFailure(cause)
+    throw new InvalidArgumentError(`${name} cannot be used as a schema: ${messageOf(cause)}`, {
+      cause,
+    })
+  }
+}

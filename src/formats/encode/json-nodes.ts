@@ -1,0 +1,174 @@
+import { Views } from '../../base/bytes/views.ts'
+import {
+  afterBlanks,
+  afterColon,
+  afterStringIn,
+  afterValue,
+  CLOSE_LIST,
+  CLOSE_OBJECT,
+  COMMA,
+  LETTER_F,
+  LETTER_N,
+  LETTER_T,
+  NOT_JSON,
+  OPEN_LIST,
+  OPEN_OBJECT,
+  QUOTE,
+  stringAt,
+} from '../../base/text/json-scan.ts'
+import { MAX_JSON_DEPTH } from '../input/limits.ts'
+import { quoted } from '../input/record.ts'
+import { Mismatch } from './mismatch.ts'
+
+export type JsonKind = 'null' | 'boolean' | 'number' | 'string' | 'list' | 'object'
+
+export const ROOT = 0
+/** Each node has its start, its end and the node after it. */
+const NODE_NUMBERS = 3
+/** The libraries make an object for each, and more could fill the heap. */
+const MAX_NODES = 5_000_000
+
+/**
+ * The positions of the parts of one JSON value, so that numbers keep their digits and strings are copied as bytes. A node is a number,
+ * counted in the order of the text. The nodes in an object or list follow it, and each member is a node for its name and one for its value.
+ */
+export class JsonNodes {
+  source = new Views()
+  #nodes = new Int32Array(NODE_NUMBERS * 16)
+  #count = 0
+
+  /** Takes the JSON in a range in place of the last one. Throws Mismatch. */
+  scan(source: Views, start = 0, end = source.length): this {
+    this.source = source
+    this.#count = 0
+    const { bytes } = source
+    const after = this.#add(afterBlanks(bytes, start, end), end, 0)
+    if (after !== NOT_JSON && afterBlanks(bytes, after, end) === end) return this
+    throw new Mismatch(`${quoted(bytes.toString('utf8', start, end))} is not JSON`)
+  }
+
+  scanText(json: string): this {
+    return this.scan(new Views(Buffer.from(json)))
+  }
+
+  #add(start: number, end: number, depth: number): number {
+    if (start === NOT_JSON || start >= end) return NOT_JSON
+    if (this.#count === MAX_NODES)
+      throw new Mismatch(`it has more than ${MAX_NODES} names and values, which is the limit`)
+    const at = NODE_NUMBERS * this.#count++
+    if (at === this.#nodes.length) {
+      const longer = new Int32Array(2 * at)
+      longer.set(this.#nodes)
+      this.#nodes = longer
+    }
+    const { bytes, words } = this.source
+    const first = bytes[start]
+    const after =
+      first === QUOTE
+        ? afterStringIn(words, bytes, start, end)
+        : first === OPEN_OBJECT || first === OPEN_LIST
+          ? this.#addItems(start, end, depth + 1)
+          : afterValue(bytes, start, end)
+    const nodes = this.#nodes
+    nodes[at] = start
+    nodes[at + 1] = after
+    nodes[at + 2] = this.#count
+    return after
+  }
+
+  #addItems(start: number, end: number, depth: number): number {
+    if (depth > MAX_JSON_DEPTH)
+      throw new Mismatch(`it is nested more than ${MAX_JSON_DEPTH} levels deep, which is the limit`)
+    const { bytes } = this.source
+    const close = bytes[start] === OPEN_OBJECT ? CLOSE_OBJECT : CLOSE_LIST
+    let at = afterBlanks(bytes, start + 1, end)
+    if (at < end && bytes[at] === close) return at + 1
+    for (; ; at = afterBlanks(bytes, at + 1, end)) {
+      if (close === CLOSE_OBJECT)
+        at = bytes[at] === QUOTE ? afterColon(bytes, this.#add(at, end, depth), end) : NOT_JSON
+      at = this.#add(at, end, depth)
+      if (at === NOT_JSON || (at = afterBlanks(bytes, at, end)) >= end) return NOT_JSON
+      if (bytes[at] !== COMMA) return bytes[at] === close ? at + 1 : NOT_JSON
+    }
+  }
+
+  startOf(node: number): number {
+    return this.#nodes[NODE_NUMBERS * node] ?? 0
+  }
+
+  endOf(node: number): number {
+    return this.#nodes[NODE_NUMBERS * node + 1] ?? 0
+  }
+
+  /** The first node that is not inside this one. */
+  after(node: number): number {
+    return this.#nodes[NODE_NUMBERS * node + 2] ?? 0
+  }
+
+  kindOf(node: number): JsonKind {
+    switch (this.source.bytes[this.startOf(node)] ?? 0) {
+      case QUOTE:
+        return 'string'
+      case OPEN_OBJECT:
+        return 'object'
+      case OPEN_LIST:
+        return 'list'
+      case LETTER_N:
+        return 'null'
+      case LETTER_T:
+      case LETTER_F:
+        return 'boolean'
+      default:
+        return 'number'
+    }
+  }
+
+  jsonOf(node: number): string {
+    return this.source.bytes.toString('utf8', this.startOf(node), this.endOf(node))
+  }
+
+  /** The text of a string, and the JSON of anything else. */
+  textOf(node: number): string {
+    return this.kindOf(node) === 'string'
+      ? stringAt(this.source.bytes, this.startOf(node), this.endOf(node))
+      : this.jsonOf(node)
+  }
+
+  /** Whether a node is written with exactly these bytes. */
+  is(node: number, json: Buffer): boolean {
+    const { bytes } = this.source
+    const start = this.startOf(node)
+    if (this.endOf(node) - start !== json.length) return false
+    for (let i = 0; i < json.length; i++) if (bytes[start + i] !== json[i]) return false
+    return true
+  }
+
+  /** Throws Mismatch unless the node is a list. */
+  itemsOf(node: number): number[] {
+    if (this.kindOf(node) !== 'list') throw this.mismatch(node, 'is not a list')
+    const items: number[] = []
+    for (let item = node + 1; item < this.after(node); item = this.after(item)) items.push(item)
+    return items
+  }
+
+  /** The nodes of an object's values by their names. Throws Mismatch for anything else, and for a name that is repeated. */
+  membersOf(node: number): Map<string, number> {
+    if (this.kindOf(node) !== 'object') throw this.mismatch(node, 'is not an object')
+    const members = new Map<string, number>()
+    for (let at = node + 1; at < this.after(node); at = this.after(at + 1)) {
+      const name = this.textOf(at)
+      if (members.has(name)) throw new Mismatch('it is given twice', undefined, [name])
+      members.set(name, at + 1)
+    }
+    return members
+  }
+
+  /** An error whose sentence begins with the node. */
+  mismatch(node: number, predicate: string, hint?: string): Mismatch {
+    const kind = this.kindOf(node)
+    if (kind === 'object' || kind === 'list')
+      return new Mismatch(`${kind === 'list' ? 'a list' : 'an object'} ${predicate}`, hint)
+    const text = quoted(this.textOf(node))
+    return new Mismatch(`${kind === 'string' ? text : text.slice(1, -1)} ${predicate}`, hint)
+  }
+}

@@ -1,0 +1,87 @@
+import { unescape } from 'node:querystring'
+import type { Serializer, TextKind } from './serializer.ts'
+
+/** The keywords of a JSON Schema that tell how a text is read. */
+interface Keywords {
+  readonly $ref?: string
+  readonly type?: string | readonly string[]
+  readonly format?: string
+  readonly enum?: readonly unknown[]
+  readonly const?: unknown
+  readonly properties?: Readonly<Record<string, unknown>>
+  readonly required?: readonly string[]
+  readonly additionalProperties?: unknown
+  readonly allOf?: readonly unknown[]
+  readonly anyOf?: readonly unknown[]
+  readonly oneOf?: readonly unknown[]
+}
+
+/** Schemas, each with the document in which its `$ref` begins. */
+type Parts = Map<Keywords, unknown>
+
+const KINDS = new Map<unknown, TextKind>([
+  ['null', 'null'],
+  ['boolean', 'boolean'],
+  ['integer', 'exact'],
+  ['number', 'float'],
+  ['string', 'string'],
+  ['object', 'nested'],
+  ['array', 'nested'],
+])
+
+/**
+ * The types of a JSON Schema and of its properties. They only guide the conversion of texts, whose result is validated.
+ * @param documents the schemas that it refers to, by their names
+ */
+export function typesOfJsonSchema(
+  root: unknown,
+  documents: ReadonlyMap<string, unknown>,
+): Omit<Serializer, 'write'> {
+  /** Adds a schema with those that it is combined from. */
+  const add = (schema: unknown, document: unknown, parts: Parts = new Map()): Parts => {
+    if (typeof schema !== 'object' || schema === null || parts.has(schema)) return parts
+    parts.set(schema, document)
+    const { $ref, allOf = [], anyOf = [], oneOf = [] } = schema as Keywords
+    for (const each of [...allOf, ...anyOf, ...oneOf]) add(each, document, parts)
+    if ($ref === undefined) return parts
+    const [name = '', pointer = ''] = $ref.split('#')
+    const target = name === '' ? document : documents.get(name)
+    const found = stepsOf(unescape(pointer)).reduce(
+      (outer, step) => (outer as Record<string, unknown> | undefined)?.[step],
+      target,
+    )
+    return add(found, target, parts)
+  }
+  const parts = add(root, root)
+  const properties = new Map<string, Parts>()
+  for (const [part, document] of parts) {
+    for (const [name, schema] of Object.entries(part.properties ?? {}))
+      properties.set(name, add(schema, document, properties.get(name)))
+  }
+  const required = new Set([...parts.keys()].flatMap((part) => part.required ?? []))
+  return {
+    kinds: kindsOf(parts),
+    fields: new Map(
+      [...properties].map(([name, each]) => [
+        name,
+        { kinds: kindsOf(each), isOptional: !required.has(name) },
+      ]),
+    ),
+    isOpen: [...parts.keys()].every((part) => part.additionalProperties !== false),
+  }
+}
+
+/** The names in a JSON pointer. */
+export function stepsOf(pointer: string): string[] {
+  const [, ...steps] = pointer.split('/')
+  return steps.map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'))
+}
+
+function kindsOf(parts: Parts): TextKind[] {
+  return [...parts.keys()].flatMap((part): TextKind[] => {
+    const values = part.enum ?? [part.const ?? part.properties]
+    const types = part.type ?? values.map((value) => (value === null ? 'null' : typeof value))
+    const kinds = [types].flat().flatMap((type) => KINDS.get(type) ?? [])
+    return part.format === 'date' && kinds.includes('string') ? ['date', ...kinds] : kinds
+  })
+}

@@ -1,0 +1,119 @@
+import { numberAt, ZERO } from '../../base/text/json-scan.ts'
+import { MAX_SCALE } from '../decode/decimal-text.ts'
+import type { JsonNodes } from './json-nodes.ts'
+
+/** Reads numbers of JSON, and strings that hold one, without rounding them. All functions throw Mismatch. */
+
+const NUMBER = /^(-?)(\d+)(?:\.(\d+))?(?:e([+-]?\d+))?$/i
+const NOT_FINITE = /^(?:NaN|-?Infinity)$/
+const MINUS = 0x2d
+/** A double gives back any decimal of so many digits, and a float any of so many. */
+const KEPT_DIGITS = { double: 15, float: 6 }
+/** Below this, floats keep fewer digits. */
+const LEAST_NORMAL = 2 ** -126
+/** `toExponential` prints no more. */
+const MAX_PRINTED_DIGITS = 101
+
+/** The number `unscaled` × 10^-`scale`. */
+export interface Decimal {
+  readonly unscaled: bigint
+  readonly scale: number
+}
+
+/** Undefined for any other text, and beyond {@link MAX_SCALE} digits on either side of the point. */
+export function parseDecimal(text: string): Decimal | undefined {
+  const [, sign, whole, fraction = '', exponent = 0] = NUMBER.exec(text) ?? []
+  const scale = fraction.length - Number(exponent)
+  if (whole === undefined || Math.max(whole.length, fraction.length, Math.abs(scale)) > MAX_SCALE)
+    return undefined
+  return { unscaled: BigInt(`${sign}${whole}${fraction}`), scale }
+}
+
+export function decimalOf(json: JsonNodes, node: number): Decimal {
+  const text = json.textOf(node)
+  const decimal = parseDecimal(text)
+  if (decimal !== undefined) return decimal
+  const limit = `has more than ${MAX_SCALE} digits, which is the limit`
+  throw json.mismatch(node, NUMBER.test(text) ? limit : 'is not a number')
+}
+
+/** The unscaled value at another scale; undefined if that would drop digits. */
+export function rescaled({ unscaled, scale }: Decimal, to: number): bigint | undefined {
+  if (to === scale) return unscaled
+  const factor = 10n ** BigInt(Math.abs(to - scale))
+  if (to > scale) return unscaled * factor
+  return unscaled % factor === 0n ? unscaled / factor : undefined
+}
+
+export function digitCountOf(integer: bigint): number {
+  return String(integer < 0n ? -integer : integer).length
+}
+
+/** An integer in big-endian two's complement. By default it has the bytes that its magnitude and a sign need. */
+export function twosComplement(
+  integer: bigint,
+  size = ((integer < 0n ? -integer : integer).toString(2).length >> 3) + 1,
+): Buffer {
+  const hex = BigInt.asUintN(8 * size, integer).toString(16)
+  return Buffer.from(hex.padStart(2 * size, '0'), 'hex')
+}
+
+/** The integer of a node that is nothing but a sign and up to 15 digits. Most are, and need no bigint. */
+export function findSmallInteger(json: JsonNodes, node: number): number | undefined {
+  const { bytes } = json.source
+  const start = json.startOf(node)
+  const end = json.endOf(node)
+  const first = bytes[start] === MINUS ? start + 1 : start
+  if (end - first > KEPT_DIGITS.double) return undefined
+  let integer = 0
+  for (let at = first; at < end; at++) {
+    const digit = (bytes[at] ?? 0) - ZERO
+    if (digit < 0 || digit > 9) return undefined
+    integer = 10 * integer + digit
+  }
+  return first === start ? integer : 0 - integer
+}
+
+export function integerOf(json: JsonNodes, node: number, bits: 32 | 64, isSigned = true): bigint {
+  const small = findSmallInteger(json, node)
+  const integer = small === undefined ? rescaled(decimalOf(json, node), 0) : BigInt(small)
+  if (integer === undefined) throw json.mismatch(node, 'is not an integer')
+  if (integer === (isSigned ? BigInt.asIntN(bits, integer) : BigInt.asUintN(bits, integer)))
+    return integer
+  const type = `${isSigned ? 'a' : 'an unsigned'} ${bits}-bit integer`
+  throw json.mismatch(node, `is outside the range of ${type}`)
+}
+
+/** A number whose nearest float or double agrees with it in all digits that are written, as that of 0.1 does. */
+export function floatOf(json: JsonNodes, node: number, type: 'float' | 'double'): number {
+  const start = json.startOf(node)
+  const end = json.endOf(node)
+  if (end - start <= KEPT_DIGITS[type] && json.kindOf(node) === 'number') {
+    const short = numberAt(json.source.bytes, start, end)
+    if (Math.abs(short) > LEAST_NORMAL && Math.abs(short) < 1 / LEAST_NORMAL) return short
+  }
+  const text = json.textOf(node)
+  const double = Number(text)
+  const stored = type === 'float' ? Math.fround(double) : double
+  if (NOT_FINITE.test(text) || String(stored) === text) return stored
+  const given = decimalOf(json, node)
+  if (given.unscaled === 0n) return stored
+  if (stored === 0 || !Number.isFinite(stored))
+    throw json.mismatch(node, `is outside the range of a ${type}`)
+  if (agrees(stored, given)) return stored
+  throw json.mismatch(
+    node,
+    `has more digits than a ${type} keeps`,
+    `round it to ${KEPT_DIGITS[type]} significant digits, or give the field a more exact type`,
+  )
+}
+
+/** Whether the two differ by at most half a unit of the decimal's last digit, not counting zeros at its end. */
+function agrees(stored: number, given: Decimal): boolean {
+  const zeros = [...String(given.unscaled)].reverse().findIndex((digit) => digit !== '0')
+  const exact = parseDecimal(stored.toExponential(MAX_PRINTED_DIGITS - 1)) ?? given
+  const scale = Math.max(exact.scale, given.scale)
+  const difference = (rescaled(exact, scale) ?? 0n) - (rescaled(given, scale) ?? 0n)
+  const unit = 10n ** BigInt(scale - given.scale + zeros)
+  return 2n * difference <= unit && -2n * difference <= unit
+}

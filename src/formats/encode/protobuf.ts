@@ -1,0 +1,47 @@
+import { InvalidInputError } from '../../base/errors.ts'
+import { protobufRoot } from '../../internal-topics/schemas/protobuf-root.ts'
+import type { Schema } from '../../internal-topics/schemas/registered-schemas.ts'
+import { indexesByName, messagesOf, writeIndexes } from '../decode/protobuf-indexes.ts'
+import { listed, quoted } from '../input/record.ts'
+import { ROOT } from './json-nodes.ts'
+import { kindsOfField, messageOf } from './protobuf-message.ts'
+import type { Serializer } from './serializer.ts'
+
+/**
+ * Writes JSON as Protobuf, after the indexes of its message. Loads the library, and throws for a schema that cannot be used.
+ * @param message its name, which needs no package; by default the first one of the file
+ */
+export async function protobufSerializer(
+  schema: Schema,
+  message: string | undefined,
+): Promise<Serializer> {
+  const { default: library } = await import('protobufjs')
+  const { root, package: prefix } = await protobufRoot(schema, library)
+  const all = indexesByName(messagesOf(schema.text), prefix ? `.${prefix}` : '')
+  const ending = `.${message?.replace(/^\./, '')}`
+  const [found] = all
+    .filter(({ name }) => message === undefined || name.endsWith(ending))
+    .sort((a, b) => a.path.length - b.path.length)
+  if (found === undefined) {
+    const names = listed(all.map(({ name }) => name.slice(1)))
+    throw new InvalidInputError(
+      `it has no message${names === '' ? '' : ` ${quoted(message ?? '')}, only ${names}`}`,
+    )
+  }
+  const type = root.lookupType(found.name)
+  const indexes = writeIndexes(found.path)
+  return {
+    kinds: ['nested'],
+    fields: new Map(
+      type.fieldsArray.map((field) => [
+        field.name,
+        { kinds: kindsOfField(field), isOptional: !field.required },
+      ]),
+    ),
+    isOpen: false,
+    write(json, out) {
+      out.bytes(indexes)
+      out.bytes(type.encode(messageOf(type, json, ROOT)).finish())
+    },
+  }
+}

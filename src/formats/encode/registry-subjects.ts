@@ -1,0 +1,105 @@
+import { InvalidInputError } from '../../base/errors.ts'
+import {
+  contextOf,
+  type RegisteredSchema,
+  type Schema,
+  type SchemaReference,
+} from '../../internal-topics/schemas/registered-schemas.ts'
+import { parseSchema } from '../../internal-topics/schemas/types/parsed-schema.ts'
+import { Registry, RegistryRefusal } from '../decode/registry.ts'
+import { SchemaRegistryError } from '../decode/registry-error.ts'
+import { quoted } from '../input/record.ts'
+import { isSameSchema, type SchemaWithId, type Subjects } from './subjects.ts'
+
+interface Version extends RegisteredSchema {
+  readonly id: number
+  readonly version: number
+}
+
+function pathOf(subject: string): string {
+  return `subjects/${encodeURIComponent(subject)}`
+}
+
+/** As in Confluent's serializers, the subject of an imported file is its path. All methods throw SchemaRegistryError. */
+export class RegistrySubjects implements Subjects {
+  readonly place = 'the schema registry'
+  readonly #registry: Registry
+
+  constructor(urls: string, onNote: (text: string) => void) {
+    this.#registry = new Registry(urls, { onNote })
+  }
+
+  async findVersion(subject: string, version?: number): Promise<SchemaWithId | undefined> {
+    const found = await this.#ask<Version>(
+      `${pathOf(subject)}/versions/${version ?? 'latest'}`,
+      'id',
+    )
+    return found && { id: found.id, schema: await this.#registry.withReferences(found) }
+  }
+
+  async findSchema(subject: string, schema: Schema): Promise<SchemaWithId | undefined> {
+    const found = await this.#find(subject, schema)
+    if (found !== undefined) return { id: found.id, schema }
+    const latest = await this.findVersion(subject)
+    return latest !== undefined && (await isSameSchema(schema, latest.schema)) ? latest : undefined
+  }
+
+  /** Adds a schema and the files that it imports, and returns its id. */
+  async register(subject: string, schema: Schema): Promise<number> {
+    for (const { name, schema: each } of schema.references) {
+      const imported = [contextOf(subject) + name, each] as const
+      if ((await this.#find(...imported)) === undefined) await this.register(...imported)
+    }
+    const body = await this.#bodyOf(subject, schema)
+    const added = body && (await this.#ask<Version>(`${pathOf(subject)}/versions`, 'id', body))
+    if (added !== undefined) return added.id
+    throw new SchemaRegistryError(`${this.place} has not added the schema to ${quoted(subject)}`)
+  }
+
+  /** Throws for a schema that is invalid or incompatible. The registry cannot compare one whose imports it lacks. */
+  async checkNew(subject: string, schema: Schema): Promise<void> {
+    const refusal = (reason: string): SchemaRegistryError =>
+      new SchemaRegistryError(`the schema cannot be added to ${quoted(subject)}: ${reason}`)
+    try {
+      await (await parseSchema(schema)).validate?.()
+    } catch (error) {
+      throw error instanceof InvalidInputError ? refusal(error.message) : error
+    }
+    const body = await this.#bodyOf(subject, schema)
+    if (body === undefined) return
+    const answer = await this.#ask<{ is_compatible: boolean; messages?: string[] }>(
+      `compatibility/${pathOf(subject)}/versions?verbose=true`,
+      'is_compatible',
+      body,
+    )
+    if (answer?.is_compatible === false)
+      throw refusal(answer.messages?.join('; ') ?? 'it is incompatible')
+  }
+
+  async #find(subject: string, schema: Schema): Promise<Version | undefined> {
+    const body = await this.#bodyOf(subject, schema)
+    return body && this.#ask<Version>(pathOf(subject), 'id', body)
+  }
+
+  /** Undefined if an import is not registered. */
+  async #bodyOf(subject: string, schema: Schema): Promise<RegisteredSchema | undefined> {
+    const references: SchemaReference[] = []
+    for (const { name, schema: each } of schema.references) {
+      const found = await this.#find(contextOf(subject) + name, each)
+      if (found === undefined) return undefined
+      references.push({ name, subject: name, version: found.version })
+    }
+    return { schema: schema.text, schemaType: schema.type, references }
+  }
+
+  /** Undefined for what the registry does not have. */
+  async #ask<T>(path: string, member: keyof T & string, body?: object): Promise<T | undefined> {
+    try {
+      return await this.#registry.ask<T>(path, member, { body })
+    } catch (cause) {
+      if (!(cause instanceof RegistryRefusal)) throw cause
+      if (cause.status === 404) return undefined
+      throw new SchemaRegistryError(cause.message, { cause })
+    }
+  }
+}

@@ -1,0 +1,53 @@
+import { parseDateTime } from '../../base/text/date-time.ts'
+import type { JsonNodes } from './json-nodes.ts'
+import { rescaled } from './numbers.ts'
+
+/** Reads dates and times that are written as text, without dropping a digit. All functions throw Mismatch. */
+
+export const DAY_MS = 86_400_000
+/** The decimal places of a second in each unit. */
+export const UNIT_DIGITS = { millis: 3, micros: 6, nanos: 9 } as const
+
+export type TimestampKind = keyof typeof UNIT_DIGITS
+
+const BELOW_MILLISECONDS = /(?::\d\d|T\d{6})[.,]\d{3}(\d{1,99})/i
+const OTHER_ZONE = /[ T]\d[\d:.,]* ?(?:UTC|GMT)?[+-][0:]*[1-9]/i
+
+/** Days since 1970. */
+export function dateOf(json: JsonNodes, node: number): number {
+  const text = json.textOf(node)
+  const ms = parseDateTime(text)
+  if (ms === undefined) throw json.mismatch(node, 'is not a date', 'give one such as 2026-01-31')
+  if (ms % DAY_MS !== 0 || Number(BELOW_MILLISECONDS.exec(text)?.[1] ?? 0) !== 0)
+    throw json.mismatch(node, 'has a time of day, but the field is a date')
+  return ms / DAY_MS
+}
+
+/** Units since 1970. A time without a zone is in UTC. */
+export function timestampOf(json: JsonNodes, node: number, unit: TimestampKind): bigint {
+  const ms = parseDateTime(json.textOf(node))
+  if (ms !== undefined) return inUnit(json, node, ms, unit)
+  throw json.mismatch(node, 'is not a timestamp', 'give one such as 2026-01-31T12:00:00Z')
+}
+
+export function localTimestampOf(json: JsonNodes, node: number, unit: TimestampKind): bigint {
+  const count = timestampOf(json, node, unit)
+  if (!OTHER_ZONE.test(json.textOf(node))) return count
+  throw json.mismatch(node, 'has a time zone, but the field is a local time')
+}
+
+/** Units since midnight. */
+export function timeOfDayOf(json: JsonNodes, node: number, unit: TimestampKind): bigint {
+  const ms = parseDateTime(`1970-01-01 ${json.textOf(node)}Z`)
+  if (ms !== undefined && ms < DAY_MS) return inUnit(json, node, ms, unit)
+  throw json.mismatch(node, 'is not a time of day', 'give one such as 13:05:00')
+}
+
+/** Adds the digits that `parseDateTime` has left out. */
+function inUnit(json: JsonNodes, node: number, ms: number, unit: TimestampKind): bigint {
+  const finer = BELOW_MILLISECONDS.exec(json.textOf(node))?.[1] ?? ''
+  const unscaled = BigInt(ms) * 10n ** BigInt(finer.length) + BigInt(finer)
+  const count = rescaled({ unscaled, scale: UNIT_DIGITS.millis + finer.length }, UNIT_DIGITS[unit])
+  if (count !== undefined) return count
+  throw json.mismatch(node, `is finer than the ${unit}econds of the field`)
+}

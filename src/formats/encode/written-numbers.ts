@@ -1,0 +1,52 @@
+import { quoted } from '../input/record.ts'
+import { Mismatch } from './mismatch.ts'
+
+type Mark = '.' | ','
+
+/** Thousands are set apart by the other mark, a blank or an apostrophe. In India the groups before the last one have two digits. */
+const WRITTEN: Readonly<Record<Mark, RegExp>> = {
+  '.': /^([-+−]?)(\d*|[1-9]\d{0,2}(?:[,\s'’]\d{2,3}){0,99}[,\s'’]\d{3})(?:\.(\d*))?(e[-+]?\d+)?$/i,
+  ',': /^([-+−]?)(\d*|[1-9]\d{0,2}(?:[.\s'’]\d{3}){1,99})(?:,(\d+))?(e[-+]?\d+)?$/i,
+}
+
+function jsonWith(mark: Mark, text: string): string | undefined {
+  const [, sign, whole = '', fraction = '', exponent = ''] = WRITTEN[mark].exec(text) ?? []
+  if (whole === '' && fraction === '') return undefined
+  const digits = whole.replace(/^0+|\D/g, '') || '0'
+  return `${sign === '' || sign === '+' ? '' : '-'}${digits}${fraction && '.'}${fraction}${exponent}`
+}
+
+/** Reads numbers as people write them, such as `1,234.5` or `1.234,5`. The other numbers of a table tell what `1,234` means. */
+export class WrittenNumbers {
+  readonly #marks = new Set<Mark>()
+  readonly #expectsCommas: boolean
+
+  /** @param expectsCommas the table has semicolons, as spreadsheets save it where decimals have a comma */
+  constructor(expectsCommas = false) {
+    this.#expectsCommas = expectsCommas
+  }
+
+  /** Takes the decimal mark from a text that is a number with only one of them. Returns its JSON with a point and with a comma. */
+  learn(text: string): readonly [string | undefined, string | undefined] {
+    const withPoint = jsonWith('.', text)
+    const withComma = jsonWith(',', text)
+    if ((withPoint === undefined) !== (withComma === undefined))
+      this.#marks.add(withPoint === undefined ? ',' : '.')
+    return [withPoint, withComma]
+  }
+
+  /** The number as JSON; undefined for any other text. Throws Mismatch if it is ambiguous. */
+  jsonOf(text: string): string | undefined {
+    if (/^[1-9]\d*$/.test(text)) return text
+    const [withPoint, withComma] = this.learn(text)
+    if (withPoint === undefined || withComma === undefined || withPoint === withComma)
+      return withPoint ?? withComma
+    const marks = this.#marks
+    if (marks.size === 1) return marks.has('.') ? withPoint : withComma
+    if (marks.size === 0 && !this.#expectsCommas && text.includes('.')) return withPoint
+    throw new Mismatch(
+      `${quoted(text)} is ambiguous, because it may be ${withPoint} or ${withComma}`,
+      `save numbers without thousands separators; if these are decimal places, write ${text}0`,
+    )
+  }
+}

@@ -1,0 +1,179 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import Append from '../../src/commands/append.ts'
+import Import from '../../src/commands/import.ts'
+import Read from '../../src/commands/read.ts'
+import { startBroker } from '../../src/server/index.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { skipProxyOnLoopback } from '../support/loopback.ts'
+import { runCommand } from '../support/run-command.ts'
+import { avroRecord, SchemaLog } from '../support/schema-log.ts'
+
+skipProxyOnLoopback()
+
+const ORDER = avroRecord({ id: 'int' })
+
+describe('with _schemas', () => {
+  /** The versions get the ids from 1 on. */
+  async function logWith(...versions: (object & { subject: string; version: number })[]) {
+    const log = new SchemaLog('avro', ORDER)
+    const lines = versions.map(({ subject, version, ...rest }, index) =>
+      [
+        { keytype: 'SCHEMA', subject, version, magic: 1 },
+        { subject, version, id: index + 1, ...rest },
+      ]
+        .map((each) => JSON.stringify(each))
+        .join('|'),
+    )
+    await runCommand(Append, [join(log.root, '_schemas-0'), '-K', '|'], { stdin: lines.join('\n') })
+    return log
+  }
+  const versionOf = (version: number, schema: unknown, more = {}) => ({
+    subject: 'orders-value',
+    version,
+    schema: JSON.stringify(schema, null, 1),
+    ...more,
+  })
+  const orders = () =>
+    logWith(
+      versionOf(1, ORDER),
+      versionOf(2, avroRecord({ id: 'long' })),
+      versionOf(3, 'int', { deleted: true }),
+    )
+  const hexOf = async (dir: string): Promise<string> =>
+    (await runCommand(Read, [dir, '--value-decoder', 'hex', '--template', '%s '])).stdout
+
+  test('a subject, a version, a file and another log directory give their ids', async () => {
+    const { root, dir, schema } = await orders()
+    const other = join(temporaryFolder(), 'orders-0')
+    for (const words of [
+      [dir, '--value-subject', 'orders-value'],
+      [root, '--topic', 'orders', '--value-subject', 'orders-value@1'],
+      [dir, '--value-schema', schema],
+      [other, '--value-schema', root],
+    ])
+      await runCommand(Append, [...words, '--value', '{"id":1}'])
+    expect(await hexOf(dir)).toBe('000000000202 000000000102 000000000102 ')
+    expect(await hexOf(other)).toBe('000000000202 ')
+  })
+
+  test.each([
+    ['--value-subject orders-value@3', 'has no version 3 of the subject "orders-value"'],
+    ['--key-schema FILE', 'in the subject "orders-key"'],
+    ['--value-schema FILE --value-subject orders-value@1', 'leave out --value-schema or @1'],
+    ['--value-schema FILE --register', '--schema-registry'],
+    ['--value-schema FILE --input batches', 'already encoded'],
+    ['--schema-registry URL', 'needs a schema'],
+  ])('%s creates no partition', async (flags, reason) => {
+    const { dir, schema } = await orders()
+    const words = flags.split(' ').map((word) => (word === 'FILE' ? schema : word))
+    const { stderr, exitStatus } = await runCommand(Append, [dir, ...words])
+    expect(stderr).toContain(reason)
+    expect([exitStatus, existsSync(dir)]).toEqual([2, false])
+  })
+
+  test.each([
+    [
+      'avro',
+      'AVRO',
+      { type: 'enum', name: 'Size', symbols: ['S'] },
+      avroRecord({ a: 'Size' }),
+      'S',
+      '"S"',
+    ],
+    [
+      'json-schema',
+      'JSON',
+      { type: 'integer' },
+      { $id: 'https://shop.example/order', properties: { a: { $ref: 'Size' } } },
+      '1',
+      '1',
+    ],
+  ])('references of %s are followed', async (decoder, schemaType, size, order, cell, json) => {
+    const references = [{ name: 'Size', subject: 'size', version: 1 }]
+    const log = await logWith(
+      versionOf(1, size, { schemaType, subject: 'size' }),
+      versionOf(1, order, { schemaType, references }),
+    )
+    const file = log.file('a.csv', `a\n${cell}\nX\n`)
+    const run = await runCommand(Import, [log.dir, file, '--value-subject', 'orders-value'])
+    expect(run.stderr).toContain('line 3: the field "a"')
+    const read = await runCommand(Read, [log.dir, '--value-decoder', decoder, '--template', '%s'])
+    expect(read.output).toBe(`{"a":${json}}`)
+  })
+})
+
+describe('with a registry', () => {
+  async function served() {
+    const broker = await startBroker({ schemaRegistry: true, topics: { orders: {} } })
+    onTestFinished(() => broker.close())
+    const url = broker.schemaRegistryUrl ?? ''
+    const get = async (path: string): Promise<unknown> => (await fetch(`${url}/${path}`)).json()
+    return { broker, registry: ['--schema-registry', url], get }
+  }
+
+  test('--register adds a file and its imports once, and a cluster gets the records', async () => {
+    const { broker, registry, get } = await served()
+    const log = new SchemaLog(
+      'protobuf',
+      'syntax = "proto3"; import "size.proto"; message M { Size a = 1; }',
+    )
+    log.file('size.proto', 'syntax = "proto3"; enum Size { S = 0; L = 1; }')
+    const cluster = [
+      '--bootstrap-server',
+      broker.bootstrapServers.join(),
+      '--topic',
+      'orders',
+      ...registry,
+    ]
+    const run = (...flags: string[]) =>
+      runCommand(Import, [log.file('a.csv', 'a\nL\n'), ...cluster, ...flags])
+    const file = ['--value-schema', log.schema]
+    expect((await run(...file)).stderr).toContain('--register adds it')
+    expect((await run(...file, '--register', '--dry-run')).stderr).toContain('would be registered')
+    await run(join(log.root, 'missing.csv'), ...file, '--register')
+    expect(await get('subjects')).toEqual([])
+
+    expect((await run(...file, '--register')).stderr).toContain('is registered with the id 2')
+    expect((await run(...file, '--register')).stderr).not.toContain('registered')
+    await run('--value-subject', 'orders-value#M')
+    expect(await get('subjects')).toEqual(['orders-value', 'size.proto'])
+    const read = await runCommand(Read, [
+      ...cluster,
+      '--value-decoder',
+      'protobuf',
+      '--template',
+      '%s',
+    ])
+    expect(read.output).toBe('{"a":"L"}'.repeat(3))
+  })
+
+  test('a file is found although it was registered in another spelling', async () => {
+    const { registry } = await served()
+    const logOf = (type: string) =>
+      new SchemaLog('protobuf', `package shop; message M { optional ${type} a = 1; }`)
+    await logOf('.shop.M').append('{}', ...registry, '--register')
+    expect(await logOf('M').append('{}', ...registry)).toMatchObject({ exitStatus: 0 })
+  })
+
+  test.each([
+    ['an incompatible', avroRecord({ id: 'int', added: 'int' })],
+    ['an invalid', { ...ORDER, fields: [{ name: 'added', type: 'int', default: 'x' }] }],
+  ])('%s file is refused, in a dry run too', async (_, schema) => {
+    const { registry, get } = await served()
+    await new SchemaLog('avro', ORDER).append('{"id":1}', ...registry, '--register')
+    const log = new SchemaLog('avro', schema)
+    for (const more of [['--dry-run'], []]) {
+      const run = await log.import(
+        log.file('a.csv', 'added\n1\n'),
+        ...registry,
+        '--register',
+        ...more,
+      )
+      expect(run.stderr).toMatch(/Error: (?!line).*added/)
+      expect([run.exitStatus, existsSync(log.dir)]).toEqual([1, false])
+    }
+    expect(await get('subjects/orders-value/versions')).toEqual([1])
+  })
+})
