@@ -1,6 +1,6 @@
 """Prints change events as Confluent's serializers write them, as NDJSON for `kafkats append`.
 
-usage: write.py REGISTRY_URL avro|protobuf|json-schema
+usage: write.py REGISTRY_URL avro|protobuf|json-schema [--valid-names]
 """
 import base64
 import datetime as dt
@@ -14,8 +14,10 @@ from pathlib import Path
 from confluent_kafka.schema_registry import SchemaRegistryClient, header_schema_id_serializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 
-url, kind = sys.argv[1:]
+url, kind = sys.argv[1:3]
 registry = SchemaRegistryClient({"url": url})
+# Only older registries take Avro names with a hyphen.
+HYPHEN = "_" if "--valid-names" in sys.argv else "-"
 AT = dt.datetime(2026, 1, 2, 3, 4, 5, 678901, dt.timezone.utc)
 NANOS = 1767323045678901234
 
@@ -53,7 +55,7 @@ def avro(config):
         "zoned": (debezium("string", "time.ZonedTimestamp"), "2026-01-02T03:04:05Z"),
         "json": (debezium("string", "data.Json"), '{"a":1}'),
         "bits": (debezium("bytes", "data.Bits"), b"\xff"),
-        "order-no": ("int", 5),
+        f"order{HYPHEN}no": ("int", 5),
     }
     fields = [{"name": name, "type": column[0]} for name, column in columns.items()]
     fields[1]["default"] = "\u0000"
@@ -61,7 +63,7 @@ def avro(config):
     schema = {
         "type": "record",
         "name": "Envelope",
-        "namespace": "my-shop.public.orders",
+        "namespace": f"my{HYPHEN}shop.public.orders",
         "fields": [
             {"name": "before", "type": ["null", row], "default": None},
             {"name": "after", "type": ["null", "Value"], "default": None},
@@ -128,8 +130,11 @@ def encoded(data):
     return {"base64": base64.b64encode(data).decode()}
 
 
-for config in [{}, {"schema.id.serializer": header_schema_id_serializer}]:
-    for serialize, value in {"avro": avro, "protobuf": protobuf, "json-schema": json_schema}[kind](config):
-        context = SerializationContext("orders", MessageField.VALUE, [])
-        data = serialize(value, context)
-        print(json.dumps({"value": encoded(data), "headers": [[name, encoded(each)] for name, each in context.headers]}))
+CASES = {"avro": avro, "protobuf": protobuf, "json-schema": json_schema}
+
+if __name__ == "__main__":
+    for config in [{}, {"schema.id.serializer": header_schema_id_serializer}]:
+        for serialize, value in CASES[kind](config):
+            context = SerializationContext("orders", MessageField.VALUE, [])
+            data = serialize(value, context)
+            print(json.dumps({"value": encoded(data), "headers": [[name, encoded(each)] for name, each in context.headers]}))
