@@ -120,6 +120,13 @@ export class Inputs {
     )
   }
 
+  /** The records of {@link ndjson} as `read --value-decoder` prints them. */
+  get decodedNdjson(): string {
+    return this.#text('decoded.ndjson', '', (order) =>
+      JSON.stringify({ key: order.customer, value: order }),
+    )
+  }
+
   /** The orders alone, as JSON lines. */
   get values(): string {
     return this.#text('values.ndjson', '', (order) => JSON.stringify(order))
@@ -163,8 +170,9 @@ export class Inputs {
     return join(root, 'orders-0')
   }
 
+  /** The file is named after the id of the schema. */
   get avroSchema(): string {
-    return this.#made('order.avsc', (path) => appendFileSync(path, JSON.stringify(ORDER_SCHEMA)))
+    return this.#made('1.avsc', (path) => appendFileSync(path, JSON.stringify(ORDER_SCHEMA)))
   }
 
   /** The records of {@link partition} with their values in Avro. */

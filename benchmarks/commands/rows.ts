@@ -69,6 +69,10 @@ function appendLines({ inputs, output }: Workplace): string[] {
   return ['append', join(output, 'orders-0'), inputs.lines, '-K', '\t']
 }
 
+function appendNdjson({ inputs, output }: Workplace): string[] {
+  return ['append', join(output, 'orders-0'), inputs.ndjson, '--input', 'ndjson']
+}
+
 function exportTo(name: string): CommandRow['args'] {
   return ({ inputs, output }) => ['export', inputs.partition, '-o', join(output, name)]
 }
@@ -177,11 +181,17 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
   {
     id: 'append-ndjson',
     work: '`append --input ndjson`',
-    args: ({ inputs, output }) => [
-      ...['append', join(output, 'orders-0'), inputs.ndjson],
-      ...['--input', 'ndjson'],
-    ],
+    args: appendNdjson,
     peer: ownCommand('`append -K` of lines', 2.5, appendLines),
+  },
+  {
+    id: 'append-avro',
+    work: '`append --input ndjson` as Avro',
+    args: ({ inputs, output }) => [
+      ...['append', join(output, 'orders-0'), inputs.decodedNdjson],
+      ...['--input', 'ndjson', '--value-schema', inputs.avroSchema],
+    ],
+    peer: ownCommand('the same records in JSON', 2, appendNdjson),
   },
   importOf({ id: 'import-csv', what: 'CSV', atMost: 1.2 }, (inputs) => inputs.csv),
   importOf({ id: 'import-parquet', what: 'Parquet', atMost: 4 }, (inputs) => inputs.parquet()),
