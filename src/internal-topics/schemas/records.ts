@@ -42,6 +42,8 @@ export interface StoredSchema extends RegisteredSchema {
   readonly metadata?: unknown
   readonly ruleSet?: unknown
   readonly deleted?: boolean | undefined
+  /** It was deleted by a test's reset, so clients may still have its number cached for their references. */
+  readonly reset?: boolean | undefined
 }
 
 /** A config or a mode, with the members that were stored. */
@@ -55,6 +57,8 @@ export type SchemasChange =
       readonly type: 'TOMBSTONE' | 'DELETE_SUBJECT'
       readonly subject: string
       readonly version: number
+      /** A test's reset has deleted the versions. Other registries ignore this member. */
+      readonly reset?: boolean | undefined
     }
   | { readonly type: SettingType; readonly subject: string; readonly setting: Setting | undefined }
   | { readonly type: 'CONTEXT'; readonly context: string; readonly exists: boolean }
@@ -68,7 +72,7 @@ export function readChange(record: SchemasRecord): SchemasChange | undefined {
     return { type: 'SCHEMA', schema: { ...value, subject: qualified(value.subject) } }
   const { keytype: type, context } = key
   const subject = typeof key['subject'] === 'string' ? qualified(key['subject']) : ''
-  const { version, highestIds } = value ?? key
+  const { version, highestIds, reset } = value ?? key
   if (type === 'CONFIG' || type === 'MODE') {
     const members = Object.entries(value ?? {}).filter(
       ([name, each]) => name !== 'subject' && each !== null,
@@ -80,7 +84,7 @@ export function readChange(record: SchemasRecord): SchemasChange | undefined {
   if (type === 'NOOP' && isRecord(highestIds)) return { type, highestIds }
   if (typeof version !== 'number') return undefined
   if (type === 'SCHEMA' && value === undefined) return { type: 'TOMBSTONE', subject, version }
-  return type === 'DELETE_SUBJECT' ? { type, subject, version } : undefined
+  return type === 'DELETE_SUBJECT' ? { type, subject, version, reset: reset === true } : undefined
 }
 
 export function writeChange(change: SchemasChange): SchemasRecord {
@@ -96,7 +100,11 @@ export function writeChange(change: SchemasChange): SchemasRecord {
     case 'TOMBSTONE':
       return record('SCHEMA', { subject: change.subject, version: change.version }, undefined)
     case 'DELETE_SUBJECT':
-      return record(change.type, { subject: change.subject }, { version: change.version })
+      return record(
+        change.type,
+        { subject: change.subject },
+        { version: change.version, reset: change.reset },
+      )
     case 'CONFIG':
     case 'MODE':
       return record(change.type, { subject: change.subject || undefined }, change.setting)

@@ -44,7 +44,8 @@ export class SchemaState {
       }
       case 'DELETE_SUBJECT':
         for (const each of this.versionsOf(change.subject))
-          if (each.version <= change.version) Object.assign(each, { deleted: true })
+          if (each.version <= change.version)
+            Object.assign(each, { deleted: true, reset: change.reset })
         break
       case 'CONFIG':
       case 'MODE':

@@ -75,7 +75,12 @@ export async function validateCandidate(
 ): Promise<void> {
   for (const each of references) {
     const found = state.findVersion(qualified(each.subject, contextOf(subject)), each.version)
-    if (found !== undefined && state.isPresent(found) && (isImported || !found.deleted)) continue
+    if (
+      found !== undefined &&
+      state.isPresent(found) &&
+      (isImported || !found.deleted || found.reset)
+    )
+      continue
     throw new InvalidInputError(
       `it refers to version ${each.version} of ${each.subject}, which is deleted`,
     )

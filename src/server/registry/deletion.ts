@@ -51,7 +51,7 @@ export function deleteAll({ state }: Store): Decision<void> {
   return {
     result: undefined,
     changes: [
-      ...state.subjects.flatMap((each) => softDeletion(state.versionsOf(each))),
+      ...state.subjects.flatMap((each) => softDeletion(state.versionsOf(each), true)),
       ...settings,
     ],
   }
@@ -79,10 +79,10 @@ function ensureDeletable(
   }
 }
 
-function softDeletion(versions: readonly StoredSchema[]): SchemasChange[] {
+function softDeletion(versions: readonly StoredSchema[], reset?: true): SchemasChange[] {
   return versions
     .slice(-1)
-    .map(({ subject, version }) => ({ type: 'DELETE_SUBJECT', subject, version }))
+    .map(({ subject, version }) => ({ type: 'DELETE_SUBJECT', subject, version, reset }))
 }
 
 /** A subject's config and mode go with its last version. */

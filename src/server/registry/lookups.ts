@@ -45,10 +45,12 @@ export function versionOf(
   version: number,
   withDeleted: boolean,
 ): StoredSchema {
-  // A backup serves permanently deleted ids, so it also serves the versions that these refer to.
-  const stored =
-    store.setup.readOnly && withDeleted ? store.state.findVersion(subject, version) : undefined
-  if (stored !== undefined && store.state.referringTo(stored).length > 0) return stored
+  // An id that is served needs the versions that it refers to, although a reset or a backup has them as deleted.
+  const stored = store.state.findVersion(subject, version)
+  const isKept =
+    stored &&
+    ((stored.reset && store.state.isPresent(stored)) || (store.setup.readOnly && withDeleted))
+  if (isKept && store.state.referringTo(stored).length > 0) return stored
   return among(store, versionsOf(store, subject, withDeleted), subject, version)
 }
 

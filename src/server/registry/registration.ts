@@ -101,6 +101,7 @@ async function addVersion(
     (each) =>
       each.id === id &&
       each.deleted &&
+      !each.reset &&
       each.version < version &&
       referrersOf(store, each, true).length === 0,
   )

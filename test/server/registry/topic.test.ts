@@ -89,6 +89,21 @@ it('reset removes subjects, configs and modes, and ids stay valid', async () => 
   await expect(ask('GET /')).rejects.toThrow('fetch failed')
 })
 
+it('references that clients have cached outlast a reset', async () => {
+  const { broker, ask } = await servedRegistry()
+  const body = {
+    ...avro('B', { name: 'a', type: 'A' }),
+    references: [{ name: 'A', subject: 'a', version: 1 }],
+  }
+  await ask('POST /subjects/a/versions', avro('A'))
+  await ask('POST /subjects/b/versions', body)
+  await broker.reset()
+  expect(await ask('GET /subjects/a/versions/1')).toMatchObject(avro('A'))
+  expect(await ask('GET /subjects/b/versions/1')).toMatchObject(refusal(40401))
+  expect(await ask('POST /subjects/b/versions', body)).toMatchObject({ id: 2 })
+  expect(await ask('GET /subjects')).toEqual(['b'])
+})
+
 it('the registry of a cluster follows the leader of its topic', async () => {
   await using cluster = await startCluster({ schemaRegistry: true })
   const ask = registryAt(cluster.schemaRegistryUrl)
