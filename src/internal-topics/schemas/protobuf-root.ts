@@ -25,6 +25,8 @@ export async function protobufRoot(
   // The loop also gets to what the built-in files import.
   for (const path of imports) {
     const builtIn = isAdded.has(path) ? undefined : await builtInImport(path, library)
+    // The library's copy of this file lacks a type that it uses.
+    if (path === 'google/protobuf/api.proto') imports.add('google/protobuf/any.proto')
     if (typeof builtIn === 'string') parse({ text: builtIn, references: [] })
     else if (builtIn !== undefined) addMissing(root.define('google.protobuf'), builtIn)
   }

@@ -131,6 +131,28 @@ describe('Protobuf', () => {
     expect(levelOf(await using('bool'), await using('string'))).toBe('NONE')
   })
 
+  it('knows the well-known imports', async () => {
+    for (const name of 'any api descriptor duration empty field_mask source_context struct timestamp type wrappers'.split(
+      ' ',
+    ))
+      expect(
+        (await parsed('PROTOBUF', `import "google/protobuf/${name}.proto";`)).text(),
+      ).toContain(name)
+  })
+
+  it.each([
+    ['(r).n.lt = 9, (r).n.gt = 0', '(r) = {n: {gt: 0, lt: 9}}'],
+    ['(r) = {t: "b" t: "a" u: [1]}', '(r) = {t: ["b", "a"], u: 1}'],
+    [
+      '(r) = {m {key: 2 value: 0} m {value: 0 key: 1}}',
+      '(r) = {m: [{key: 1, value: 0}, {key: 2, value: 0}]}',
+    ],
+  ])('normalizes the option %s', async (given, normalized) => {
+    expect((await parsed('PROTOBUF', three(`bool a = 1 [${given}];`))).text(true)).toContain(
+      `[${normalized}]`,
+    )
+  })
+
   it("keeps Connect's options in a descriptor", async () => {
     const option = '[(confluent.field_meta) = {doc: "é\\n", params: [{key: "scale", value: "2"}]}]'
     const schema = await parsed(

@@ -11,7 +11,7 @@ import {
   SCALARS,
   type Scope,
 } from './model.ts'
-import { optionText } from './print.ts'
+import { optionText } from './option-text.ts'
 
 /** A file with its messages by their names within the package. */
 export interface LinkedFile {

@@ -1,5 +1,6 @@
 import type protobuf from 'protobufjs'
 import type { Option, OptionValue } from './model.ts'
+import { membersIn, splitName } from './option-text.ts'
 import { integerOf, quoted, unquoted } from './tokens.ts'
 
 /** A message as protobufjs converts it. */
@@ -63,7 +64,7 @@ export function writeOptions(
   into: PlainMessage = newPlain(),
 ): PlainMessage {
   for (const option of options) {
-    const [, first = '', rest = ''] = /^([([].*?[)\]]|\w+)\.?(.*)$/.exec(option.name) ?? []
+    const [first, rest] = splitName(option.name)
     const field = fieldOf(type, first, scope)
     if (field === undefined) continue
     const inner = messageOf(field)
@@ -108,10 +109,6 @@ function scalarOf(
   if (type === 'float' || type === 'double') return NOT_FINITE.get(literal) ?? parseFloat(literal)
   const integer = integerOf(literal)
   return integer === undefined ? literal : type.endsWith('64') ? String(integer) : Number(integer)
-}
-
-function membersIn(value: OptionValue | undefined): Option[] {
-  return typeof value === 'object' && 'members' in value ? value.members : []
 }
 
 function messageOf({ resolvedType }: protobuf.Field): protobuf.Type | undefined {

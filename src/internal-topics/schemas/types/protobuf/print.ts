@@ -10,13 +10,13 @@ import {
   type Message,
   type Method,
   type Option,
-  type OptionValue,
   type ProtoFile,
   type Range,
   type Reservations,
   type Scope,
   type TypeUse,
 } from './model.ts'
+import { normalizedOptions, optionText } from './option-text.ts'
 import { quoted } from './tokens.ts'
 
 /**
@@ -155,15 +155,16 @@ class ProtoPrinter {
   }
 
   #options({ options }: Pick<Element, 'options'>): void {
-    this.#section(this.#sorted(options, 'name'), (option) =>
-      this.#line(`option ${optionText(option)};`),
-    )
+    this.#section(this.#optionTexts(options), (text) => this.#line(`option ${text};`))
   }
 
   #inline(options: readonly Option[]): string {
-    return options.length === 0
-      ? ''
-      : ` [${this.#sorted(options, 'name').map(optionText).join(', ')}]`
+    const texts = this.#optionTexts(options)
+    return texts.length === 0 ? '' : ` [${texts.join(', ')}]`
+  }
+
+  #optionTexts(options: readonly Option[]): string[] {
+    return (this.#normalize ? normalizedOptions(options) : options).map(optionText)
   }
 
   #type({ name, definition }: TypeUse): string {
@@ -209,14 +210,4 @@ function asMap(field: Field, nested: Set<Message>): Field {
 
 function rangeText([first, last]: Range, max: number): string {
   return first === last ? `${first}` : `${first} to ${last === max ? 'max' : last}`
-}
-
-export function optionText({ name, value }: Option): string {
-  return `${name} = ${valueText(value)}`
-}
-
-function valueText(value: OptionValue): string {
-  if (typeof value === 'string') return value
-  if (Array.isArray(value)) return `[${value.map(valueText).join(', ')}]`
-  return `{${value.members.map((each) => `${each.name}: ${valueText(each.value)}`).join(', ')}}`
 }
