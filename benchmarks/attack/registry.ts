@@ -18,7 +18,7 @@ const SCHEMAS: readonly (readonly [
   ],
   ['PROTOBUF', (v) => many(15_000 + v, (i) => `message M${i} { optional M1 m = 1; }`, ' ')],
   ['JSON', (v) => `{"enum":[${many(100_000 + v, String)}]}`],
-  ['JSON', (v) => `{"anyOf":[${many(5000 + v, (i) => `{"const":${i}}`)}]}`, 42209],
+  ['JSON', (v) => `{"anyOf":[${many(5000 + v, (i) => `{"const":${v * i}}`)}]}`, 42209],
   ['JSON', () => `${'['.repeat(400_000)}${']'.repeat(400_000)}`, 42209],
   ['AVRO', () => ' '.repeat(20_000_000), 42209],
 ]

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
+import { SerialQueue } from '../../base/concurrency/serial-queue.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { SchemaLimitError } from '../../internal-topics/schemas/types/limits.ts'
@@ -32,6 +33,8 @@ export class RegistryEndpoint {
   readonly #store: Store
   readonly #access: Access
   readonly #pipelines = new WeakMap<Socket, { count: number; last: Promise<void> }>()
+  /** They take turns, because a parsed schema is many times as large as its text. */
+  readonly #largeRequests = new SerialQueue()
   #requests = 0
   #heldBytes = 0
 
@@ -110,10 +113,11 @@ export class RegistryEndpoint {
     const request = new RegistryRequest(url)
     const { run, operation } = routeOf(method, request)
     await this.#access.authorize(incoming, user, operation)
-    if (method === 'POST' || method === 'PUT')
-      request.body = await readBody(incoming, hold(announcedBytes(incoming)))
-    await this.#store.catchUp()
-    return run(this.#store, request)
+    const bytes = method === 'POST' || method === 'PUT' ? hold(announcedBytes(incoming)) : undefined
+    if (bytes !== undefined) request.body = await readBody(incoming, bytes)
+    const answer = (): Promise<unknown> =>
+      this.#store.catchUp().then(() => run(this.#store, request))
+    return (bytes ?? 0) > LARGE_BYTES ? this.#largeRequests.enqueue(answer) : answer()
   }
 
   #refusalOf(error: unknown): RegistryError {

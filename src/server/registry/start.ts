@@ -43,7 +43,6 @@ export async function startRegistry(
 ): Promise<RunningRegistry> {
   const { host = DEFAULT_HOST, readOnly = false, sasl, tls, snapshot } = options
   const topic = new SchemasTopic(target, readOnly)
-  if (snapshot === undefined) await topic.open()
   const setup: RegistrySetup = {
     ...{ ...own, host, readOnly, snapshot },
     advertisedHost: options.advertised?.host ?? host,
@@ -72,6 +71,7 @@ export async function startRegistry(
   })
   const close = async (): Promise<void> => void (await worker.terminate())
   try {
+    if (snapshot === undefined) await topic.open()
     const address = formatHostPort({ host: setup.advertisedHost, port: await registry.listen() })
     return { url: `${tls ? 'https' : 'http'}://${address}`, reset: () => registry.reset(), close }
   } catch (error) {

@@ -28,10 +28,12 @@ export class Comparison extends StepBudget {
   readonly #known = new Map<object, Map<object, Problem[]>>()
   /** Each of these forgets a pair that counts as compatible. */
   readonly #assumed: (() => void)[] = []
+  #compared = 0
 
   /** A pair counts as compatible while it is being compared. If it is not, what was concluded meanwhile is forgotten. */
   once(reader: object, writer: object, compare: () => Problem[]): Problem[] {
     this.spend()
+    const count = ++this.#compared
     const byWriter = this.#known.get(reader) ?? new Map<object, Problem[]>()
     const known = byWriter.get(writer)
     if (known !== undefined) return known
@@ -39,7 +41,8 @@ export class Comparison extends StepBudget {
     const first = this.#assumed.push(() => byWriter.delete(writer)) - 1
     const problems = compare().slice(0, MAX_PROBLEMS)
     if (problems.length > 0) for (const forget of this.#assumed.splice(first)) forget()
-    byWriter.set(writer, problems)
+    // Most pairs of two wide unions fail at once, and to keep them would only take memory.
+    if (this.#compared > count || problems.length === 0) byWriter.set(writer, problems)
     return problems
   }
 

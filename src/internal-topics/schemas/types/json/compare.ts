@@ -6,6 +6,8 @@ import { type JsonNode, memberOf } from './parse.ts'
 import { EVERYTHING, NEWER, type Rules, type Shape, shapeOf, VALIDATING } from './shape.ts'
 import { compareValues, valueKey } from './values.ts'
 
+/** What a comparison of two sets of keywords counts for, since it looks for each kind of keyword. */
+const STEPS_OF_RULES = 8
 const NONE: ReadonlyMap<string, JsonNode> = new Map()
 
 /** Confluent's rules for JSON Schema. A keyword that they do not cover must be equal on both sides. */
@@ -23,7 +25,7 @@ class JsonComparer {
   }
 
   nodes(reader: JsonNode | undefined, writer: JsonNode | undefined): Problem[] {
-    return this.#shapes(shapeOf(reader), shapeOf(writer))
+    return reader === undefined ? [] : this.#shapes(shapeOf(reader), shapeOf(writer))
   }
 
   #shapes(reader: Shape, writer: Shape): Problem[] {
@@ -37,7 +39,13 @@ class JsonComparer {
           const isBranch = reader.parts.some((part) => this.#shapes(part, writer).length === 0)
           return isBranch ? [] : problem('anyOf or a list of types cannot be read as oneOf')
         }
-        return writer.parts.flatMap((part) => this.#shapes(reader, part))
+        // Most branches keep their distance from the start or from the end, and need no search.
+        const own = reader.kind === 'rules' ? [] : reader.parts
+        return writer.parts.flatMap((part, i, { length }) =>
+          [own[i], own.at(i - length)].some((each) => each && this.#shapes(each, part).length === 0)
+            ? []
+            : this.#shapes(reader, part),
+        )
       }
       const pairs = [
         ...(reader.kind === 'rules' ? [] : reader.parts).map((part) => [part, writer] as const),
@@ -64,6 +72,7 @@ class JsonComparer {
           : `the type ${printJson(writer.type)}`
       return problem(`${written} cannot be read as ${printJson(reader.type)}`)
     }
+    this.#comparison.spend(STEPS_OF_RULES)
     const changed = [...reader.unjudged, ...writer.unjudged].find(
       (keyword) => !this.#isSameKeyword(keyword, reader.node, writer.node),
     )
