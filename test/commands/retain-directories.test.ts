@@ -1,4 +1,4 @@
-import { cpSync, renameSync, rmSync } from 'node:fs'
+import { cpSync, renameSync, rmSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import Read from '../../src/commands/read.ts'
@@ -67,4 +67,12 @@ it('says that backups keep the space', async () => {
   expect(text).toContain('No space is freed')
   await succeeds(Restore, /such as (.*)/.exec(text)?.[1] ?? '')
   expect(await succeeds(Read, join(first, 'orders-0'), '--count')).toBe('10\n')
+})
+
+it('says that it cuts the torn batch which a full disk has left', async () => {
+  const root = copyFixture('broker-4.1.0')
+  rmSync(join(root, '.kafka_cleanshutdown'))
+  truncateSync(join(root, 'orders-lz4-0/00000000000000001875.log'), 12_948)
+  const flags = ['--topic=orders-lz4', '--config=retention.bytes=100000', '--broker-is-stopped']
+  expect(await succeeds(Retain, root, ...flags)).toContain('truncated at byte 10355')
 })

@@ -106,9 +106,13 @@ export async function copyToTopic(
 function copyFolders(sources: readonly PartitionName[], destination: string): string[] {
   if (!isPartitionName(destination)) return sources.map(({ name }) => join(destination, name))
   if (sources.length === 1) return [destination]
+  const areDistinct = new Set(sources.map(({ name }) => name)).size === sources.length
   throw new InvalidArgumentError(
     `${destination} is the name of one partition, and there are ${sources.length} to copy`,
-    { file: destination, hint: 'name a directory for them' },
+    {
+      file: destination,
+      hint: areDistinct ? 'name a directory for them' : 'copy each to a directory of its own',
+    },
   )
 }
 

@@ -23,6 +23,7 @@ import { shownPath, type RepairTarget } from './result.ts'
 import type { RebuiltSideFiles } from './side-files.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import type { MetadataMode } from '../../internal-topics/placement/zookeeper.ts'
 
@@ -221,12 +222,15 @@ export function withoutIdentity(
   const ids = missing.filter((each) => each !== false).join(' and ')
   if (ids === '' && hasPartitions(fs, root)) return undefined
   const reason = ids === '' ? 'there is no partition' : `no file there has the ${ids}`
+  const isLeftToBroker = mode === 'zookeeper' && !fs.exists(join(root, META_PROPERTIES_NAME))
   return new CorruptCheckpointError(
     `${mode === 'zookeeper' ? '' : 'a broker does not start on '}${root}: ${META_PROPERTIES_NAME} cannot be rebuilt (${problem}), because ${reason}`,
     {
       file: join(root, META_PROPERTIES_NAME),
       // What was given has to be given again.
-      hint: modeHint(mode, idsHint(fs, root, knownIds(fs, root, { ...sources, ids: undefined }))),
+      hint: isLeftToBroker
+        ? `the directory is ZooKeeper's, and such a broker writes the file itself; for KRaft, ${adoptNodeCommand(fs, [root])} makes a copy`
+        : modeHint(mode, idsHint(fs, root, knownIds(fs, root, { ...sources, ids: undefined }))),
     },
   )
 }

@@ -4,7 +4,7 @@ import { escapeLine } from '../../base/text/escape.ts'
 import type { RetentionOutcome, SparedPartition } from '../../operations/repair/retain-all.ts'
 import type { RetentionPass } from '../../operations/repair/retain.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { parsePartitionFolder } from '../../storage/index.ts'
+import { LOG_SUFFIX, parsePartitionFolder } from '../../storage/index.ts'
 import { formatBytes, formatCount, plural } from '../format.ts'
 import { renderTable } from '../table.ts'
 import { wrap } from '../wrap.ts'
@@ -60,6 +60,7 @@ function needsAttention(pass: RetentionPass): boolean {
   return (
     (pass.recordsRemoved ?? 0) > 0 ||
     pass.logEndOffset !== pass.logEndOffsetBefore ||
+    pass.filesChanged.some(({ file, change }) => change === 'cut' && file.endsWith(LOG_SUFFIX)) ||
     pass.findings.some(({ file }) => file === pass.partition)
   )
 }

@@ -48,6 +48,9 @@ describe('a directory of ZooKeeper', () => {
       'A broker with ZooKeeper can start',
     )
     await succeeds(Reindex, root)
+    expect((await runCommand(Reindex, [root, '--cluster-id', CLUSTER_ID])).stderr).toContain(
+      '--into NEW --release-version 3.9',
+    )
     expect(existsSync(metaOf(root))).toBe(false)
     await succeeds(Reindex, root, '--node-id=0')
     expect(readFileSync(metaOf(root), 'utf8')).toMatch(/\nbroker.id=0\nversion=0\n$/)

@@ -1,3 +1,4 @@
+import { SCHEMAS_TOPIC } from '../../../internal-topics/internal-topics.ts'
 import { ZERO_UUID } from '../../../base/bytes/uuid.ts'
 import { type Cluster, reworded } from '../../../client/cluster.ts'
 import {
@@ -157,8 +158,12 @@ export class TargetTopic {
   /** The error for a topic that cannot take the records of the source. */
   unfit(reason: string, remedy = ''): InvalidArgumentError {
     const { name } = this.#source
+    const ofIds =
+      name === SCHEMAS_TOPIC
+        ? "; either way, the cluster's registry may have other schemas under the ids of the restored records"
+        : ''
     return new InvalidArgumentError(`nothing was changed, because ${reason}`, {
-      hint: `${remedy}restore it beside that topic with --rename ${name}=${this.name}-restored, or leave it out with --exclude-topic ${name}`,
+      hint: `${remedy}restore it beside that topic with --rename ${name}=${this.name}-restored, or leave it out with --exclude-topic ${name}${ofIds}`,
     })
   }
 
