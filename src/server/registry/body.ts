@@ -24,7 +24,10 @@ export function announcedBytes({ headers }: IncomingMessage): number {
 }
 
 /** Reads a JSON object of at most `size` bytes, and leaves out its null members. */
-export async function readBody(request: IncomingMessage, size: number): Promise<Setting> {
+export async function readBody(
+  request: IncomingMessage,
+  size: number,
+): Promise<{ readonly body: Setting; readonly length: number }> {
   const bytes = Buffer.allocUnsafe(size)
   let length = 0
   let json: unknown
@@ -42,7 +45,10 @@ export async function readBody(request: IncomingMessage, size: number): Promise<
       : new RegistryError('badRequest', `the body is not JSON: ${messageOf(error)}`)
   }
   if (!isRecord(json)) throw new RegistryError('badRequest', 'the body is not a JSON object')
-  return Object.fromEntries(Object.entries(json).filter(([, value]) => value !== null))
+  return {
+    body: Object.fromEntries(Object.entries(json).filter(([, value]) => value !== null)),
+    length,
+  }
 }
 
 function tooLarge(): RegistryError {

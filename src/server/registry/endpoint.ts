@@ -113,11 +113,14 @@ export class RegistryEndpoint {
     const request = new RegistryRequest(url)
     const { run, operation } = routeOf(method, request)
     await this.#access.authorize(incoming, user, operation)
-    const bytes = method === 'POST' || method === 'PUT' ? hold(announcedBytes(incoming)) : undefined
-    if (bytes !== undefined) request.body = await readBody(incoming, bytes)
     const answer = (): Promise<unknown> =>
       this.#store.catchUp().then(() => run(this.#store, request))
-    return (bytes ?? 0) > LARGE_BYTES ? this.#largeRequests.enqueue(answer) : answer()
+    if (method !== 'POST' && method !== 'PUT') return answer()
+    const announced = hold(announcedBytes(incoming))
+    const { body, length } = await readBody(incoming, announced)
+    hold(length - announced)
+    request.body = body
+    return length > LARGE_BYTES ? this.#largeRequests.enqueue(answer) : answer()
   }
 
   #refusalOf(error: unknown): RegistryError {

@@ -30,7 +30,16 @@ class ProtoParser extends Tokens {
   #level = 0
 
   file(): ProtoFile {
-    const file: ProtoFile = { ...newScope(''), syntax: this.#syntax(), imports: [], services: [] }
+    const file: ProtoFile = {
+      name: '',
+      options: [],
+      messages: [],
+      enums: [],
+      extends: [],
+      syntax: this.#syntax(),
+      imports: [],
+      services: [],
+    }
     let name = ''
     while (this.current !== '') {
       if (this.#common(file) || this.#definition(file)) continue
@@ -251,13 +260,13 @@ class ProtoParser extends Tokens {
   }
 }
 
-function newScope(name: string): Scope {
-  return { name, options: [], messages: [], enums: [], extends: [] }
-}
-
 function newMessage(name: string): Message {
   return {
-    ...newScope(name),
+    name,
+    options: [],
+    messages: [],
+    enums: [],
+    extends: [],
     fields: [],
     oneofs: [],
     reserved: [],
