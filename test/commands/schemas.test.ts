@@ -1,5 +1,5 @@
 import type { Command } from '@oclif/core'
-import Ajv from 'ajv'
+import { Ajv } from 'ajv'
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'

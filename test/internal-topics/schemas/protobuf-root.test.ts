@@ -1,12 +1,13 @@
 import { expect, it } from 'vitest'
 import { protobufDecoder } from '../../../src/formats/decode/protobuf.ts'
+import type { Schema } from '../../../src/internal-topics/schemas/registered-schemas.ts'
 
-const entry = (key, value) =>
+const entry = (key: string, value: string) =>
   `repeated .shop.Cart.LabelsEntry labels = 2; message LabelsEntry { option map_entry = true; ${key} key = 1; ${value} value = 2; }`
-const cart = (labels) =>
+const cart = (labels: string) =>
   `syntax = "proto3"; package shop; message Cart { int32 id = 1; ${labels} bool paid = 3; message Line { int32 n = 1; } enum State { NEW = 0; OLD = 1; } }`
 
-async function decoded(schema, hex) {
+async function decoded(schema: Partial<Schema>, hex: string) {
   const decode = await protobufDecoder({ references: [], ...schema }, 'shop.Cart')
   return JSON.stringify(decode(Buffer.from(hex, 'hex'), [0]).value)
 }

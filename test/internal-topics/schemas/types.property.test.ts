@@ -6,24 +6,26 @@ import { InvalidInputError } from '../../../src/base/errors.ts'
 import { messagesOf } from '../../../src/formats/decode/protobuf-indexes.ts'
 import { Comparison } from '../../../src/internal-topics/schemas/types/comparison.ts'
 import { parseSchema } from '../../../src/internal-topics/schemas/types/parsed-schema.ts'
+import type { ParsedSchema } from '../../../src/internal-topics/schemas/types/schema-type.ts'
 import { fuzz } from '../../support/fuzz.ts'
 
 /** A schema is built from a list of choices, so that changing one of them gives a related schema. */
 const choices = fc.array(fc.noBias(fc.nat(2519)), { minLength: 150, maxLength: 150 })
-const chooser = (list) => {
+const chooser = (list: number[]) => {
   let at = 0
-  return (...options) => options[(list[at++] ?? 0) % options.length]
+  return <T extends unknown[]>(...options: T): T[number] =>
+    options[(list[at++] ?? 0) % options.length]
 }
 
-function avroOf(list) {
+function avroOf(list: number[]) {
   const pick = chooser(list)
-  const names = []
-  const named = (type) => {
+  const names: string[] = []
+  const named = (type: string) => {
     const name = `${pick('a', 'a.b')}.T${names.length}`
     names.push(name)
     return { type, name, ...pick({}, { doc: 'é "' }, { z: 1, 7: [null] }) }
   }
-  const record = (depth) => ({
+  const record = (depth: number): object => ({
     ...named('record'),
     fields: ['p', 'q', 'r'].flatMap((name) => {
       const field = { name, type: plain(depth + 1) }
@@ -33,7 +35,7 @@ function avroOf(list) {
       return pick(field, nullable, { ...nullable, default: null }, ...rare)
     }),
   })
-  const plain = (depth) =>
+  const plain = (depth: number): object | string =>
     pick(
       () => pick('int', 'long', 'float', 'double'),
       () => pick('string', 'bytes', 'boolean'),
@@ -51,14 +53,14 @@ function avroOf(list) {
   return JSON.stringify(record(0))
 }
 
-function protobufOf(list) {
+function protobufOf(list: number[]) {
   const pick = chooser(list)
   const syntax = pick('proto2', 'proto3')
   let count = 0
   const type = () => pick('int32', 'string', 'M0', '.p.M0', 'google.protobuf.Duration')
   const tail = () =>
     `f_${++count} = ${pick(count, 999 - count)}${pick('', ' [deprecated=true]', " [json_name='\\x41\\n']")};`
-  const member = (depth) =>
+  const member = (depth: number): string =>
     pick(
       () =>
         `${pick('optional', 'repeated', syntax === 'proto2' ? 'required' : '')} ${type()} ${tail()}`,
@@ -68,14 +70,14 @@ function protobufOf(list) {
       () => `reserved ${1000 + ++count}; reserved "r${count}";`,
       ...(depth < 3 ? [() => message(depth + 1)] : []),
     )()
-  const message = (depth) =>
+  const message = (depth: number): string =>
     `message M${depth && ++count} { ${[1, 2, 3, 4].map(() => member(depth)).join(' ')} }`
   return `syntax="${syntax}"; package p; import "google/protobuf/duration.proto"; ${message(0)} ${message(1)}`
 }
 
-function jsonOf(list) {
+function jsonOf(list: number[]) {
   const pick = chooser(list)
-  const schema = (depth) =>
+  const schema = (depth: number): unknown =>
     pick(
       () => pick(true, false, {}, { $ref: '#' }, { enum: ['é\n', 1.5, { b: 1, a: [] }] }),
       () => ({
@@ -96,11 +98,11 @@ function jsonOf(list) {
   return JSON.stringify({ $id: 'urn:a', properties: { a: schema(0) } }, null, pick(0, 1))
 }
 
-const parse = (type, text) => parseSchema({ type, text, references: [] })
-const reads = (reader, writer) =>
+const parse = (type: string, text: string) => parseSchema({ type, text, references: [] })
+const reads = (reader: ParsedSchema, writer: ParsedSchema) =>
   reader.problemsReading(writer.model, new Comparison()).length === 0
 
-async function expectStable(type, schema) {
+async function expectStable(type: string, schema: ParsedSchema) {
   for (const normalize of [false, true]) {
     const again = await parse(type, schema.text(normalize))
     expect(again.text(normalize)).toBe(schema.text(normalize))
@@ -118,8 +120,10 @@ const edits = fc.array(
   { minLength: 1, maxLength: 2 },
 )
 
+type Edit = [at: number, count: number, piece: number | string]
+
 /** Replaces tokens with others of the text, or with pieces of syntax. */
-function edited(text, list, token) {
+function edited(text: string, list: Edit[], token: RegExp) {
   const tokens = text.match(token)
   for (const [at, count, piece] of list)
     tokens.splice(
@@ -130,11 +134,11 @@ function edited(text, list, token) {
   return tokens.join('')
 }
 
-const refused = (error) => {
+const refused = (error: unknown) => {
   if (!(error instanceof InvalidInputError)) throw error
 }
 
-async function expectStableOrRefused(type, text) {
+async function expectStableOrRefused(type: string, text: string) {
   const schema = await parse(type, text).catch(refused)
   const isValid = await (async () => schema && ((await schema.validate?.()) ?? true))().catch(
     refused,
@@ -169,11 +173,11 @@ describe.each([
 
 it('a changed descriptor is refused, or parses to itself too', { timeout: 0 }, async () => {
   const bytes = atob(await (await parse('PROTOBUF', ALL)).serialized())
-  const change = (at, byte) =>
+  const change = (at: number, byte: number) =>
     Buffer.from(bytes, 'latin1')
       .fill(byte, at, at + 1)
       .toString('base64')
-  const check = (at, byte) => expectStableOrRefused('PROTOBUF', change(at, byte))
+  const check = (at: number, byte: number) => expectStableOrRefused('PROTOBUF', change(at, byte))
   await fuzz(fc.asyncProperty(fc.noBias(fc.nat(bytes.length - 1)), fc.nat(255), check), 50)
 })
 
@@ -188,8 +192,15 @@ it('messages keep their positions in the printed text and through a descriptor',
     }),
   ))
 
-function valueOf(type, pick) {
-  const some = (inner) => pick([], [0], [0, 1]).map(() => valueOf(inner, pick))
+interface AnyType extends avsc.Type {
+  fields?: { name: string; type: AnyType }[]
+  itemsType?: AnyType
+  valuesType?: AnyType
+  types?: AnyType[]
+}
+
+function valueOf(type: AnyType, pick: ReturnType<typeof chooser>): unknown {
+  const some = (inner: AnyType) => pick([], [0], [0, 1]).map(() => valueOf(inner, pick))
   if (type.fields)
     return Object.fromEntries(type.fields.map((field) => [field.name, valueOf(field.type, pick)]))
   if (type.itemsType) return some(type.itemsType)
@@ -204,8 +215,10 @@ function valueOf(type, pick) {
 
 it('a reader that is called compatible decodes random records', async () => {
   // Avro matches names without their namespaces, and the library does not.
-  const typeOf = (text) =>
-    avsc.Type.forSchema(JSON.parse(text.replaceAll('"a.b.', '"a.')), { wrapUnions: true })
+  const typeOf = (text: string) =>
+    avsc.Type.forSchema(JSON.parse(text.replaceAll('"a.b.', '"a.')) as avsc.Schema, {
+      wrapUnions: true,
+    })
   const changes = fc.array(fc.noBias(fc.tuple(fc.nat(15), fc.nat(2519))), {
     minLength: 1,
     maxLength: 3,

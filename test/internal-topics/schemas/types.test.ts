@@ -1,8 +1,10 @@
 import { describe, expect, it } from 'vitest'
 import { Comparison } from '../../../src/internal-topics/schemas/types/comparison.ts'
 import { parseSchema } from '../../../src/internal-topics/schemas/types/parsed-schema.ts'
+import type { Schema } from '../../../src/internal-topics/schemas/registered-schemas.ts'
+import type { ParsedSchema } from '../../../src/internal-topics/schemas/types/schema-type.ts'
 
-const schemaOf = (type, given, referenced = {}) => ({
+const schemaOf = (type: string, given: unknown, referenced = {}): Schema => ({
   type,
   text: typeof given === 'string' ? given : JSON.stringify(given),
   references: Object.entries(referenced).map(([name, each]) => ({
@@ -11,32 +13,38 @@ const schemaOf = (type, given, referenced = {}) => ({
   })),
 })
 
-async function parsed(...given) {
+async function parsed(...given: Parameters<typeof schemaOf>) {
   const schema = await parseSchema(schemaOf(...given))
   await schema.validate?.()
   return schema
 }
 
 /** The strictest level at which the new schema may follow the old one. */
-function levelOf(old, next) {
-  const reads = (reader, writer) =>
+function levelOf(old: ParsedSchema, next: ParsedSchema) {
+  const reads = (reader: ParsedSchema, writer: ParsedSchema) =>
     Number(reader.problemsReading(writer.model, new Comparison()).length === 0)
   expect([reads(old, old), reads(next, next)]).toEqual([1, 1])
   return ['NONE', 'BACKWARD', 'FORWARD', 'FULL'][reads(next, old) + 2 * reads(old, next)]
 }
 
-const compares = (type) => async (level, old, next) =>
+const compares = (type: string) => async (level: string, old: unknown, next: unknown) =>
   expect(levelOf(await parsed(type, old), await parsed(type, next))).toBe(level)
-const refuses = (type) => (message, schema) => expect(parsed(type, schema)).rejects.toThrow(message)
+const refuses = (type: string) => (message: string, schema: unknown) =>
+  expect(parsed(type, schema)).rejects.toThrow(message)
 
 describe('Avro', () => {
-  const record = (field, name = 'R', more = {}) => ({
+  const record = (field: object, name = 'R', more = {}) => ({
     type: 'record',
     name,
     fields: [{ name: 'a', type: 'int', ...field }],
     ...more,
   })
-  const symbols = (text, more = {}) => ({ type: 'enum', name: 'E', symbols: [...text], ...more })
+  const symbols = (text: string, more = {}) => ({
+    type: 'enum',
+    name: 'E',
+    symbols: [...text],
+    ...more,
+  })
 
   it.each([
     ['BACKWARD', '"int"', '["null","double"]'],
@@ -89,8 +97,8 @@ describe('Avro', () => {
 })
 
 describe('Protobuf', () => {
-  const three = (body) => `syntax = "proto3"; message M { ${body} }`
-  const two = (body) => `message M { ${body} }`
+  const three = (body: string) => `syntax = "proto3"; message M { ${body} }`
+  const two = (body: string) => `message M { ${body} }`
   const entry =
     'repeated AEntry a = 1; message AEntry { option map_entry = true; string key = 1; int64 value = 2; }'
 
@@ -124,7 +132,7 @@ describe('Protobuf', () => {
   ])('refuses with: %s', refuses('PROTOBUF'))
 
   it('compares the messages of references', async () => {
-    const using = (type) =>
+    const using = (type: string) =>
       parsed('PROTOBUF', 'import "m.proto"; message A { optional M m = 1; }', {
         'm.proto': three(`${type} a = 1;`),
       })
@@ -165,15 +173,15 @@ describe('Protobuf', () => {
 
 describe('JSON Schema', () => {
   const [text, integer] = [{ type: 'string' }, { type: 'integer' }]
-  const open = (properties, more = {}) => ({ type: 'object', properties, ...more })
-  const closed = (properties, more = {}) =>
+  const open = (properties: object, more = {}) => ({ type: 'object', properties, ...more })
+  const closed = (properties: object, more = {}) =>
     open(properties, { additionalProperties: false, ...more })
   const patterns = { patternProperties: { '^x-': text } }
   const unevaluated = {
     $schema: 'https://json-schema.org/draft/2020-12/schema',
     unevaluatedProperties: false,
   }
-  const negated = (a) => ({ not: { $ref: '#/definitions/a' }, definitions: { a } })
+  const negated = (a: object) => ({ not: { $ref: '#/definitions/a' }, definitions: { a } })
   const four = { $schema: 'http://json-schema.org/draft-04/schema#', minimum: 0 }
 
   it.each([
@@ -211,7 +219,7 @@ describe('JSON Schema', () => {
 
   it('follows a pointer into a reference that has the same $id', async () => {
     const $id = 'https://shop.example/order.json'
-    const using = (a) =>
+    const using = (a: object) =>
       parsed(
         'JSON',
         { $id, $ref: 'a.json#/x/b', x: { a: text } },

@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
 import Read from '../../../src/commands/read.ts'
+import type { Broker } from '../../../src/server/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { skipProxyOnLoopback } from '../../support/loopback.ts'
 import { runCommand } from '../../support/run-command.ts'
@@ -13,11 +14,11 @@ import { served } from '../../support/server/served.ts'
 skipProxyOnLoopback()
 
 const run = promisify(execFile)
-const path = (name) => fileURLToPath(new URL(name, import.meta.url))
+const path = (name: string) => fileURLToPath(new URL(name, import.meta.url))
 /** Each topic is named after its decoder. */
 const options = { schemaRegistry: true, topics: { avro: {}, protobuf: {}, 'json-schema': {} } }
 
-async function expectValue(broker, topic, json) {
+async function expectValue(broker: Broker, topic: string, json: string) {
   const words = [broker.logs.root, '--topic', topic, '--value-decoder', topic, '--format', 'ndjson']
   for (const source of [[], ['--schema-registry', broker.schemaRegistryUrl]])
     expect((await runCommand(Read, [...words, ...source])).stdout).toContain(`"value":${json}`)
@@ -52,6 +53,6 @@ it.each([
   const { id } = await client().register({ type, schema }, { subject, compatibility: 'FULL' })
   expect(await client().getLatestSchemaId(subject)).toBe(id)
   await broker.seed(topic, [{ value: await client().encode(id, { id: 7 }) }])
-  const [{ value }] = await broker.records(topic)
-  expect(await client().decode(value)).toEqual({ id: 7 })
+  const [record] = await broker.records(topic)
+  expect(await client().decode(record.value)).toEqual({ id: 7 })
 })

@@ -9,6 +9,10 @@ import { served } from '../../support/server/served.ts'
 
 skipProxyOnLoopback()
 
+type Methods = Record<string, (...args: unknown[]) => Promise<Buffer>>
+type Classes = Record<string, new (...args: unknown[]) => Methods>
+type Functions = Record<string, (...args: unknown[]) => { getMessage(name: string): object }>
+
 // The client brings the SDKs of three clouds, so it is not among the dependencies of kafkats.
 const cwd = temporaryFolder()
 execSync(
@@ -16,10 +20,12 @@ execSync(
   { cwd },
 )
 const load = createRequire(join(cwd, 'index.js'))
-const confluent = load('@confluentinc/schemaregistry')
-const { create, createFileRegistry, createMutableRegistry, fromJson } = load('@bufbuild/protobuf')
+const confluent = load('@confluentinc/schemaregistry') as Classes & { SerdeType: { VALUE: string } }
+const { create, createFileRegistry, createMutableRegistry, fromJson } = load(
+  '@bufbuild/protobuf',
+) as Functions
 
-const field = (name, number, type, more = {}) => ({
+const field = (name: string, number: number, type: string, more = {}) => ({
   name,
   jsonName: name,
   number,
@@ -27,7 +33,7 @@ const field = (name, number, type, more = {}) => ({
   label: 1,
   ...more,
 })
-const file = fromJson(load('@bufbuild/protobuf/wkt').FileDescriptorProtoSchema, {
+const file = fromJson((load('@bufbuild/protobuf/wkt') as Functions).FileDescriptorProtoSchema, {
   name: 'order.proto',
   package: 'shop',
   syntax: 'proto3',
@@ -58,7 +64,7 @@ it.each([
 ])("Confluent's JavaScript client writes and reads %s", async (type, value, schema) => {
   const broker = await served({ schemaRegistry: true, topics: { orders: {} } })
   const client = () => new confluent.SchemaRegistryClient({ baseURLs: [broker.schemaRegistryUrl] })
-  const make = (role, config) =>
+  const make = (role: string, config: object) =>
     new confluent[type + role](client(), confluent.SerdeType.VALUE, config)
   if (schema) await client().register('orders-value', schema)
   const config = schema

@@ -15,11 +15,11 @@ import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { served } from '../../support/server/served.ts'
 
-async function statusOf(url, options, body?) {
+async function statusOf(url: string, options: https.RequestOptions, body?: string) {
   const request = (url.startsWith('https') ? https : http).request(url, options)
   // A body that is written before the end is sent in chunks.
   if (body) request.write(body)
-  const [response] = await once(request.end(), 'response')
+  const [response] = (await once(request.end(), 'response')) as [http.IncomingMessage]
   await once(response.resume(), 'end')
   return response.statusCode
 }
@@ -52,7 +52,7 @@ it("it has the broker's TLS, users and ACLs", async () => {
       'super.users': 'User:admin',
     },
   })
-  const status = (auth, method = 'GET') =>
+  const status = (auth: string | undefined, method = 'GET') =>
     statusOf(`${broker.schemaRegistryUrl}/config`, { ca: cert, auth, method })
   expect(await status('admin:admin:ü', 'DELETE')).toBe(200)
   for (const wrong of [undefined, 'admin:', 'admin:reader:ü', 'nobody:x'])
@@ -92,7 +92,7 @@ it('a SCRAM user of the metadata logs in by Basic, and still not by PLAIN', asyn
     samples: () => [],
   }
   const users = new Users([], { saltSecret: Buffer.alloc(32), stored })
-  const outcome = async (exchange, password) =>
+  const outcome = async (exchange: ReturnType<Users['exchange']>, password: string) =>
     (await exchange.step(Buffer.from(`\0app\0${password}`))).kind
   expect(await outcome(users.basicExchange(), 'secret')).toBe('done')
   expect(await outcome(users.basicExchange(), 'wrong')).toBe('failed')

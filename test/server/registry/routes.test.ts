@@ -7,8 +7,8 @@ import { avro, optional, refusal, registryAt } from '../../support/server/regist
 const broker = await startBroker({ schemaRegistry: true })
 atEndOfFile(() => broker.close())
 const ask = registryAt(broker.schemaRegistryUrl)
-const add = (subject, body) => ask(`POST /subjects/${subject}/versions`, body)
-const proto = (text) => ({ schemaType: 'PROTOBUF', schema: `syntax = "proto3"; ${text}` })
+const add = (subject: string, body: object) => ask(`POST /subjects/${subject}/versions`, body)
+const proto = (text: string) => ({ schemaType: 'PROTOBUF', schema: `syntax = "proto3"; ${text}` })
 
 describe('a schema', () => {
   it('has one id and one GUID in all subjects, however it is spelled', async () => {
@@ -105,7 +105,7 @@ describe('compatibility', () => {
       expect(await add(subject, last)).toMatchObject(
         isTaken
           ? { version: history.length }
-          : { error_code: 40901, message: expect.stringContaining('at zip:') },
+          : { error_code: 40901, message: expect.stringContaining('at zip:') as string },
       )
     }
   })
@@ -155,7 +155,7 @@ it('a deletion is soft first, and then permanent', async () => {
     ['DELETE /subjects/old?permanent=true', [1, 2]],
     [`GET /schemas/ids/${id}`, 40403],
     ['GET /config/old', 40408],
-  ]) {
+  ] as const) {
     const answer = await ask(line)
     expect(answer.error_code ?? answer, line).toEqual(expected)
   }
@@ -192,7 +192,8 @@ it('a context has its own ids and config', async () => {
   expect(await add(':.:plain', avro('Other'))).toMatchObject(refusal(40901))
 })
 
-const nested = (levels, open, inner = '') => open.repeat(levels) + inner + '}'.repeat(levels)
+const nested = (levels: number, open: string, inner = '') =>
+  open.repeat(levels) + inner + '}'.repeat(levels)
 const NEW = 'POST /subjects/refused/versions'
 
 it.each([

@@ -13,7 +13,7 @@ import { BIN } from '../../support/run-bin.ts'
 import { avro, refusal, registryAt, servedRegistry } from '../../support/server/registry.ts'
 import { served } from '../../support/server/served.ts'
 
-async function serveCommand(dir, ...flags) {
+async function serveCommand(dir: string, ...flags: string[]) {
   const child = spawn(process.execPath, [
     BIN,
     'serve',
@@ -41,7 +41,7 @@ it("the records are Confluent's, and compaction frees no id", async () => {
   await ask('DELETE /subjects/s')
   await ask('DELETE /subjects/s?permanent=true')
   const records = await broker.records('_schemas')
-  expect(records.map(({ key, value }) => `${key} ${value}`)).toEqual([
+  expect(records.map(({ key, value }) => `${String(key)} ${String(value)}`)).toEqual([
     '{"keytype":"SCHEMA","subject":"s","version":1,"magic":1} {"subject":"s","version":1,"id":1,"schemaType":"AVRO","schema":"\\"int\\"","deleted":false}',
     '{"keytype":"CONFIG","magic":0} {"compatibilityLevel":"FULL"}',
     '{"keytype":"DELETE_SUBJECT","subject":"s","magic":0} {"subject":"s","version":1}',
@@ -63,7 +63,7 @@ it("the records are Confluent's, and compaction frees no id", async () => {
 it('answered writes survive a kill', async () => {
   const dir = temporaryFolder()
   const first = await serveCommand(dir)
-  const answered = []
+  const answered: { id: number }[] = []
   await Promise.allSettled(
     Array.from({ length: 30 }, async (_, i) => {
       if (answered.push(await first.ask(`POST /subjects/s${i}/versions`, avro(`R${i}`))) === 10)
@@ -108,7 +108,7 @@ it('the registry of a cluster follows the leader of its topic', async () => {
   await using cluster = await startCluster({ schemaRegistry: true })
   const ask = registryAt(cluster.schemaRegistryUrl)
   expect(cluster.isrOf('_schemas')).toEqual([1, 2, 3])
-  for (const [i, fault] of ['kill', 'isolate', 'stop'].entries()) {
+  for (const [i, fault] of (['kill', 'isolate', 'stop'] as const).entries()) {
     expect(await ask(`POST /subjects/${fault}/versions`, avro(fault))).toMatchObject({ id: i + 1 })
     await cluster[fault](cluster.leaderOf('_schemas'))
   }
@@ -166,12 +166,14 @@ describe('read-only', () => {
     cpSync(original, dir, { recursive: true })
     return dir
   }
-  const segment = (dir, base) => join(dir, '_schemas-0', `${base}.log`.padStart(24, '0'))
-  const change = (file, how) => writeFileSync(file, how(readFileSync(file)))
+  const segment = (dir: string, base: number) =>
+    join(dir, '_schemas-0', `${base}.log`.padStart(24, '0'))
+  const change = (file: string, how: (bytes: Buffer) => Buffer | string) =>
+    writeFileSync(file, how(readFileSync(file)))
 
   describe.each([
-    ['startBroker', (dir) => servedRegistry({ dir, readOnly: true })],
-    ['serve', (dir) => serveCommand(dir, '--read-only')],
+    ['startBroker', (dir: string) => servedRegistry({ dir, readOnly: true })],
+    ['serve', (dir: string) => serveCommand(dir, '--read-only')],
   ])('%s', (_, start) => {
     it('serves all ids past a stale high watermark, and changes no file', async () => {
       const dir = copy()
@@ -188,9 +190,17 @@ describe('read-only', () => {
     })
 
     it.each([
-      ['a wrong checksum', 1, (dir) => change(segment(dir, 0), (bytes) => bytes.fill(0, 90, 99))],
-      ['a wrong length', 1, (dir) => change(segment(dir, 0), (bytes) => bytes.fill(1, 8, 12))],
-      ['a lost end', 4, (dir) => change(segment(dir, 3), () => '')],
+      [
+        'a wrong checksum',
+        1,
+        (dir: string) => change(segment(dir, 0), (bytes) => bytes.fill(0, 90, 99)),
+      ],
+      [
+        'a wrong length',
+        1,
+        (dir: string) => change(segment(dir, 0), (bytes) => bytes.fill(1, 8, 12)),
+      ],
+      ['a lost end', 4, (dir: string) => change(segment(dir, 3), () => '')],
     ])('calls an id unknown after %s, and serves the others', async (_, id, harm) => {
       processWarnings()
       const dir = copy()

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import Ajv from 'ajv'
+import { Ajv } from 'ajv'
 import { expect } from 'vitest'
 import Diff from '../../../src/commands/diff.ts'
 import type { PartitionStates } from '../../../src/operations/diff/replica-states.ts'
