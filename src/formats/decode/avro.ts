@@ -36,8 +36,13 @@ export async function avroDecoder(schema: Schema): Promise<AvroDecoder> {
   const registry: Record<string, avsc.Type> = { long: withQuickRead(long) }
   const logicalTypes = { [CONVERTED]: convertedType(avro) }
   const Union = unionType(avro)
+  const AnyKeys = mapType(avro)
   const typeHook = (each: avsc.Schema, options: unknown): avsc.Type | undefined =>
-    Array.isArray(each) ? new Union(each, options) : undefined
+    Array.isArray(each)
+      ? new Union(each, options)
+      : (each as { type?: unknown }).type === 'map'
+        ? new AnyKeys(each, options)
+        : undefined
   const plain = new PlainSchemas()
   const isAdded = new Set<Schema>()
   const typeOf = ({ text, references }: Schema): { type: avsc.Type; column: ColumnType } => {
@@ -108,6 +113,21 @@ function unionType(avro: typeof avsc): new (schema: avsc.Schema, options: unknow
   return class Union extends avro.types.WrappedUnionType {
     _read(tap: Tap): unknown {
       return readAvro(readBranch(this.types, tap), tap)
+    }
+  }
+}
+
+/** The library's own maps lose the key `__proto__`. A negative count is followed by the size of its block. */
+function mapType(avro: typeof avsc): new (schema: avsc.Schema, options: unknown) => avsc.Type {
+  return class AnyKeys extends avro.types.MapType {
+    _read(tap: Tap & { readString(): string }): unknown {
+      const map = Object.create(null) as Record<string, unknown>
+      for (let count = tap.readLong(); count !== 0; count = tap.readLong()) {
+        if (count < 0) tap.readLong()
+        for (let left = Math.abs(count); left > 0; left--)
+          map[tap.readString()] = readAvro(this.valuesType as avsc.Type, tap)
+      }
+      return Object.setPrototypeOf(map, Object.prototype)
     }
   }
 }
