@@ -4,15 +4,15 @@ import { in24Hours, YearLastDates } from '../input/dates.ts'
 import { quoted } from '../input/record.ts'
 import { Mismatch } from './mismatch.ts'
 import type { TextKind } from './serializer.ts'
-import { type TimestampKind, UNIT_DIGITS } from './times.ts'
+import { refuseCompactTime, type TimestampKind, UNIT_DIGITS } from './times.ts'
 import { WrittenNumbers } from './written-numbers.ts'
 
 const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[-+]?\d+)?$/i
 const JSON_INTEGER = /^(?:0|-?[1-9]\d*)$/
 const TRUE = /^(?:true|t|yes|y|1)$/i
 const FALSE = /^(?:false|f|no|n|0)$/i
-/** A spreadsheet saves a number of twelve digits or more as it shows it. */
-const ROUNDED = /^-?\d[.,]\d+E\+(?:1[1-9]|[2-9]\d)$/
+const SCIENTIFIC = /^-?\d(?:[.,](\d+))?E\+(\d\d)$/i
+const NUMBERS: readonly TextKind[] = ['integer', 'decimal', 'float']
 /** This is in 2052 as days since 1970, and in 1982 as the day number of a spreadsheet. */
 const MAX_LIKELY_DAYS = 30_000
 /** A time before 1973 or after 5138 is more likely a number in another unit. */
@@ -40,24 +40,28 @@ export class Cells {
   /** Notes what a cell shows about how the table writes numbers and dates. */
   learn(text: string, kinds: readonly TextKind[]): void {
     if (kinds.some((kind) => kind === 'date' || kind in UNIT_DIGITS)) this.#dates.learn(text.trim())
-    else if (!kinds.includes('string') && (kinds.includes('exact') || kinds.includes('float')))
+    else if (!kinds.includes('string') && kinds.some((kind) => NUMBERS.includes(kind)))
       this.#numbers.learn(text.trim())
   }
 
   /** The JSON of the first kind that the text is, or else a string, which the serializer judges. Throws Mismatch if it is ambiguous. */
   jsonOf(text: string, kinds: readonly TextKind[]): string {
-    const mayBeText = takesText(kinds)
-    const cell = mayBeText ? text : text.trim()
+    const cell = takesText(kinds) ? text : text.trim()
     for (const kind of kinds) {
       if (kind === 'string') break
-      const json = this.#as(kind, cell, mayBeText)
+      const json = this.#as(kind, cell, kinds)
       if (json !== undefined) return json
     }
     return JSON.stringify(cell)
   }
 
-  /** @param mayBeText only the spelling of JSON counts then, so that `007` and `no` stay texts */
-  #as(kind: Exclude<TextKind, 'string'>, text: string, mayBeText: boolean): string | undefined {
+  #as(
+    kind: Exclude<TextKind, 'string'>,
+    text: string,
+    kinds: readonly TextKind[],
+  ): string | undefined {
+    // Only the spelling of JSON counts then, so that `007` and `no` stay texts.
+    const mayBeText = takesText(kinds)
     switch (kind) {
       case 'null':
       case 'word':
@@ -65,11 +69,13 @@ export class Cells {
       case 'boolean':
         if (mayBeText) return text === 'true' || text === 'false' ? text : undefined
         return TRUE.test(text) ? 'true' : FALSE.test(text) ? 'false' : undefined
-      case 'exact':
+      case 'integer':
+      case 'decimal':
       case 'float':
         if (mayBeText)
-          return (kind === 'exact' ? JSON_INTEGER : JSON_NUMBER).test(text) ? text : undefined
-        if (kind === 'float' || !ROUNDED.test(text)) return this.#numbers.jsonOf(text)
+          return (kind === 'float' ? JSON_NUMBER : JSON_INTEGER).test(text) ? text : undefined
+        if (kind === 'float' || !isRounded(text))
+          return this.#numbers.jsonOf(text, kind === 'integer' && !kinds.includes('float'))
         throw new Mismatch(
           `${quoted(text)} looks like a number that a spreadsheet has rounded`,
           'format the column as text before you save it',
@@ -82,6 +88,11 @@ export class Cells {
         if (mayBeText) return undefined
         throw new Mismatch(`${quoted(text)} is not JSON`)
       case 'time':
+        if (!mayBeText && /^(?!0+$)\d{1,6}$/.test(text))
+          throw new Mismatch(
+            `${quoted(text)} is ambiguous, because it may be hours and minutes`,
+            'write a time with colons, such as 09:30:00',
+          )
         return mayBeText || !text.includes(':') ? undefined : JSON.stringify(in24Hours(text))
       case 'date':
       case 'millis':
@@ -101,10 +112,17 @@ export class Cells {
   }
 }
 
+/** A spreadsheet saves a long number as it shows it, without its last digits. */
+function isRounded(text: string): boolean {
+  const [, fraction = '', exponent = 0] = SCIENTIFIC.exec(text) ?? []
+  return Number(exponent) > Math.max(fraction.length, 6)
+}
+
 function storedTime(text: string, kind: 'date' | TimestampKind): string {
+  refuseCompactTime(text)
   const size = Math.abs(Number(text)) / (kind === 'date' ? 1 : 10 ** UNIT_DIGITS[kind])
   const { least, most } = kind === 'date' ? { least: 0, most: MAX_LIKELY_DAYS } : LIKELY_SECONDS
-  if (size === 0 || (size >= least && size < most && !ROUNDED.test(text))) return text
+  if (size === 0 || (size >= least && size < most && !isRounded(text))) return text
   const unit = kind === 'date' ? 'days' : `${kind}econds`
   throw new Mismatch(
     `${quoted(text)} is ambiguous, because it does not look like ${unit} since 1970`,

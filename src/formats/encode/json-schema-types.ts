@@ -22,7 +22,7 @@ type Parts = Map<Keywords, unknown>
 const KINDS = new Map<unknown, TextKind>([
   ['null', 'null'],
   ['boolean', 'boolean'],
-  ['integer', 'exact'],
+  ['integer', 'integer'],
   ['number', 'float'],
   ['string', 'string'],
   ['object', 'nested'],

@@ -35,6 +35,9 @@ export async function jsonSchemaSerializer(schema: Schema): Promise<Serializer> 
   return {
     ...typesOfJsonSchema(root, documents),
     write(json, out) {
+      // This refuses a repeated name, of which only the last value would be validated.
+      for (let node = ROOT; node < json.after(ROOT); node++)
+        if (json.kindOf(node) === 'object') json.membersOf(node)
       if (validate(JSON.parse(json.jsonOf(ROOT))) !== true) throw mismatchOf(validate.errors ?? [])
       out.range(json.source, json.startOf(ROOT), json.endOf(ROOT) - json.startOf(ROOT))
     },

@@ -83,7 +83,7 @@ export class PartEncoder {
 
   /** In lines and in CSV, `read` and `export` print a string without quotes, and anything else as JSON. */
   #jsonOfText(bytes: Uint8Array, form: Form, table: TableOrigin | undefined): string {
-    const { kinds } = this.#serializer
+    const { kinds, fields } = this.#serializer
     const text = asBuffer(bytes).toString()
     const hint = kinds.includes('bytes') ? undefined : this.#hintIfEncoded(bytes)
     if (hint !== undefined) throw new Mismatch('it begins with the id of a schema already', hint)
@@ -91,8 +91,14 @@ export class PartEncoder {
     const isNested = this.#wantsJson && /^\s*[{[]/.test(text)
     if (form === 'string' && !isNested) return JSON.stringify(text)
     if (isNested || kinds.length === 0) return text
+    // Connect's keys are records of one field, which a plain column can fill.
+    const [only] = this.#part === 'key' && this.#wantsJson && fields.size === 1 ? fields : []
+    if (only !== undefined)
+      return `{${JSON.stringify(only[0])}:${this.#cellsOf(table).jsonOf(text, only[1].kinds)}}`
     const isPrinted = table === undefined || table.layout.valueEncoding !== -1
-    const mayBeJson = this.#wantsJson || (!kinds.includes('string') && text.startsWith('"'))
+    const mayBeJson =
+      (this.#wantsJson && kinds.some((kind) => kind !== 'word')) ||
+      (!kinds.includes('string') && text.startsWith('"'))
     if (isPrinted && mayBeJson && isJson(text)) return text
     return this.#cellsOf(table).jsonOf(text, kinds)
   }

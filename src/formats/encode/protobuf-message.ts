@@ -29,7 +29,7 @@ const SCALARS: Readonly<Record<string, Scalar>> = {
   float: { kind: 'float', read: (json, node) => floatOf(json, node, 'float') },
   double: { kind: 'float', read: (json, node) => floatOf(json, node, 'double') },
   [CONFLUENT_DECIMAL]: {
-    kind: 'exact',
+    kind: 'decimal',
     read(json, node) {
       const { unscaled, scale } = decimalOf(json, node)
       return { value: twosComplement(unscaled), precision: digitCountOf(unscaled), scale }
@@ -68,7 +68,7 @@ function integerIn(type: string, json: JsonNodes, node: number): bigint {
 const scalarOf = memoized(({ type, resolvedType }: protobuf.FieldBase): Scalar | undefined => {
   if (resolvedType === null) {
     const convert = type.endsWith('64') ? longOf : Number
-    return SCALARS[type] ?? { kind: 'exact', read: (...at) => convert(integerIn(type, ...at)) }
+    return SCALARS[type] ?? { kind: 'integer', read: (...at) => convert(integerIn(type, ...at)) }
   }
   if ('valuesById' in resolvedType) return enumScalar(resolvedType)
   const [field] = resolvedType.fieldsArray
@@ -168,7 +168,10 @@ function valueOf(field: protobuf.FieldBase, json: JsonNodes, node: number, depth
   const { resolvedType: type } = field
   const scalar = scalarOf(field)
   const isMessage = type !== null && 'fieldsArray' in type
-  return isMessage && (scalar === undefined || json.kindOf(node) === 'object')
+  const hasFields =
+    json.kindOf(node) === 'object' &&
+    !(scalar?.kind === 'bytes' && json.membersOf(node).has('base64'))
+  return isMessage && (scalar === undefined || hasFields)
     ? messageOf(type, json, node, depth + 1)
     : scalar?.read(json, node)
 }

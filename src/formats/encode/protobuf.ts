@@ -5,7 +5,8 @@ import { indexesByName, messagesOf, writeIndexes } from '../decode/protobuf-inde
 import { listed, quoted } from '../input/record.ts'
 import { ROOT } from './json-nodes.ts'
 import { kindsOfField, messageOf } from './protobuf-message.ts'
-import type { Serializer } from './serializer.ts'
+import { Mismatch } from './mismatch.ts'
+import { NO_SUCH_FIELD, type Serializer } from './serializer.ts'
 
 /**
  * Writes JSON as Protobuf, after the indexes of its message. Loads the library, and throws for a schema that cannot be used.
@@ -41,7 +42,18 @@ export async function protobufSerializer(
     isOpen: false,
     write(json, out) {
       out.bytes(indexes)
-      out.bytes(type.encode(messageOf(type, json, ROOT)).finish())
+      try {
+        out.bytes(type.encode(messageOf(type, json, ROOT)).finish())
+      } catch (error) {
+        const isOwn =
+          error instanceof Mismatch && error.message === NO_SUCH_FIELD && error.path.length === 1
+        if (!isOwn || message !== undefined || all.length === 1) throw error
+        const others = listed(
+          all.filter((each) => each !== found).map(({ name }) => `#${name.slice(1)}`),
+        )
+        const hint = `the first message, ${found.name.slice(1)}, was taken; for another, add one of ${others} to the subject or the file`
+        throw new Mismatch(error.message, [error.hint ?? [], hint].flat().join('; '), error.path)
+      }
     },
   }
 }

@@ -5,11 +5,11 @@ import { Mismatch } from './mismatch.ts'
 import type { TimestampKind } from './times.ts'
 
 /**
- * What a text can be read as. A `word` is a string whose outer blanks mean nothing, such as a symbol of an enum. An `exact` number is
- * an integer or a decimal, and `nested` is an object or a list.
+ * What a text can be read as. A `word` is a string whose outer blanks mean nothing, such as a symbol of an enum. `nested`
+ * is an object or a list.
  */
 export type TextKind =
-  | ('null' | 'boolean' | 'exact' | 'float' | 'string' | 'word' | 'bytes' | 'nested')
+  | ('null' | 'boolean' | 'integer' | 'decimal' | 'float' | 'string' | 'word' | 'bytes' | 'nested')
   | ('date' | 'time' | TimestampKind)
 
 /** What the cells of a table need to know of a field. */

@@ -1,5 +1,6 @@
 import { parseDateTime } from '../../base/text/date-time.ts'
 import type { JsonNodes } from './json-nodes.ts'
+import { Mismatch } from './mismatch.ts'
 import { rescaled } from './numbers.ts'
 
 /** Reads dates and times that are written as text, without dropping a digit. All functions throw Mismatch. */
@@ -12,6 +13,15 @@ export type TimestampKind = keyof typeof UNIT_DIGITS
 
 const BELOW_MILLISECONDS = /(?::\d\d|T\d{6})[.,]\d{3}(\d{1,99})/i
 const OTHER_ZONE = /[ T]\d[\d:.,]* ?(?:UTC|GMT)?[+-][0:]*[1-9]/i
+
+/** A text such as 20260131 or 202601311200 would pass for a stored number, and give a time that nobody has meant. */
+export function refuseCompactTime(text: string): void {
+  if (!/^(?:19|20)\d\d(?:0[1-9]|1[0-2])[0-3]\d(?:[0-2]\d(?:[0-5]\d){1,2})?$/.test(text)) return
+  throw new Mismatch(
+    `"${text}" is ambiguous, because it may be a date or a count since 1970`,
+    'write a date with hyphens, such as 2026-01-31',
+  )
+}
 
 /** Days since 1970. */
 export function dateOf(json: JsonNodes, node: number): number {

@@ -3,6 +3,8 @@ import { Mismatch } from './mismatch.ts'
 
 type Mark = '.' | ','
 
+const NO_SEPARATORS = 'save numbers without thousands separators'
+
 /** Thousands are set apart by the other mark, a blank or an apostrophe. In India the groups before the last one have two digits. */
 const WRITTEN: Readonly<Record<Mark, RegExp>> = {
   '.': /^([-+−]?)(\d*|[1-9]\d{0,2}(?:[,\s'’]\d{2,3}){0,99}[,\s'’]\d{3})(?:\.(\d*))?(e[-+]?\d+)?$/i,
@@ -20,6 +22,8 @@ function jsonWith(mark: Mark, text: string): string | undefined {
 export class WrittenNumbers {
   readonly #marks = new Set<Mark>()
   readonly #expectsCommas: boolean
+  /** A cell that was read with a decimal point before any other had shown the mark. */
+  #assumed: string | undefined
 
   /** @param expectsCommas the table has semicolons, as spreadsheets save it where decimals have a comma */
   constructor(expectsCommas = false) {
@@ -36,17 +40,28 @@ export class WrittenNumbers {
   }
 
   /** The number as JSON; undefined for any other text. Throws Mismatch if it is ambiguous. */
-  jsonOf(text: string): string | undefined {
+  jsonOf(text: string, isInteger: boolean): string | undefined {
     if (/^[1-9]\d*$/.test(text)) return text
     const [withPoint, withComma] = this.learn(text)
+    const marks = this.#marks
+    if (this.#assumed !== undefined && marks.has(',')) {
+      throw new Mismatch(
+        `${quoted(text)} shows that decimals have a comma, but earlier cells such as ${quoted(this.#assumed)} were read with a decimal point`,
+        NO_SEPARATORS,
+      )
+    }
     if (withPoint === undefined || withComma === undefined || withPoint === withComma)
       return withPoint ?? withComma
-    const marks = this.#marks
-    if (marks.size === 1) return marks.has('.') ? withPoint : withComma
-    if (marks.size === 0 && !this.#expectsCommas && text.includes('.')) return withPoint
+    const shown = marks.size !== 1 ? undefined : marks.has('.') ? withPoint : withComma
+    // Few write an integer with three decimal places, whatever the other columns have.
+    if (shown !== undefined && !(isInteger && shown.includes('.'))) return shown
+    if (marks.size === 0 && !this.#expectsCommas && !isInteger && text.includes('.')) {
+      this.#assumed = text
+      return withPoint
+    }
     throw new Mismatch(
       `${quoted(text)} is ambiguous, because it may be ${withPoint} or ${withComma}`,
-      `save numbers without thousands separators; if these are decimal places, write ${text}0`,
+      isInteger ? NO_SEPARATORS : `${NO_SEPARATORS}; if these are decimal places, write ${text}0`,
     )
   }
 }

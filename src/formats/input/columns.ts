@@ -122,11 +122,12 @@ export function layoutOf(
     (field) => !/^(?:key|value)$/i.test(choice?.[field] ?? field),
   )
   const isField = (name: string): boolean => nameLike(name, valueFields) !== undefined
+  const areFields = !isOfRecords && valueFields.length > 0 && namesOf(() => true).every(isField)
   const fillsFields =
     choice?.value === undefined &&
     (lacksValues
-      ? !isOfRecords && valueFields.length > 0 && namesOf(() => true).every(isField)
-      : isField('value') && foreign.some(isField))
+      ? areFields
+      : isField('value') && (foreign.some(isField) || (areFields && has('timestamp'))))
   const isCertain = choice !== undefined && (choice.isWholeRow === true || fillsFields)
   if (isCertain || (lacksValues && (isChosen || hasData))) {
     if (!isChosen && !isCertain && foreign.length === 1) refuseMisspelt(foreign, ['value'], true)

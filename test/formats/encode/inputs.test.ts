@@ -53,6 +53,9 @@ describe('a table', () => {
     ['double', '1,234', 'may be 1234 or 1.234'],
     ['int', '1.000', 'may be 1.000 or 1000'],
     ['long', '1.23457E+15', 'a spreadsheet has rounded'],
+    ['long', '1e+15', 'a spreadsheet has rounded'],
+    [logical('long', 'timestamp-millis'), '20260131120000', 'may be a date'],
+    [logical('int', 'time-millis'), '930', 'may be hours and minutes'],
     ['int', '', 'the cell is empty'],
     [['null', 'int'], 'n/a', '"n/a" is not a number'],
     [DATE, '01/02/2026', '--date-order'],
@@ -97,6 +100,27 @@ describe('a table', () => {
     expect(await log.read('--template', '%k %s')).toBe(`7 {"zip_code":"10115","value":${rest}}`)
   })
 
+  test.each([
+    ['n\tx\n25.000\t1\n', /line 2: .*"25.000" is ambiguous/],
+    ['n;x\n25.000;52.5201\n', /line 2: .*"25.000" is ambiguous/],
+    [
+      `n\tx\n${'1\t1.234\n'.repeat(20_000)}1\t2,5\n`,
+      /line 20002: .*were read with a decimal point/,
+    ],
+  ])('does not take a thousands separator for a point in silence (%#)', async (text, reason) => {
+    const log = new SchemaLog('avro', avroRecord({ n: 'long', x: 'double' }))
+    expect((await log.import(log.file('a.csv', text), '--dry-run')).stderr).toMatch(reason)
+  })
+
+  test('of a time series fills its fields, and a key of one field', async () => {
+    const log = new SchemaLog('avro', avroRecord({ key: 'int', timestamp: DATE, value: 'double' }))
+    const keys = ['--key-schema', log.file('8.avsc', JSON.stringify(avroRecord({ id: 'long' })))]
+    await log.import(log.file('a.csv', 'key,timestamp,value\n7,1970-01-02,1.5\n'), ...keys)
+    expect(await log.read(...keys, '--key-decoder=avro', '--template=%k %s')).toBe(
+      '{"id":7} {"key":7,"timestamp":1,"value":1.5}',
+    )
+  })
+
   test('notes that quotes make an empty cell a string', async () => {
     expect((await imported(['null', 'string'], ['""'])).stderr).toContain('an empty cell in quotes')
   })
@@ -123,6 +147,8 @@ test.each<[SchemaFormat, unknown, string]>([
     '{"id":9223372036854775807,"price":"1.50","day":1,"at":1000002,"f":"NaN","u":"1"}',
   ],
   ['avro', 'string', '"\\"a\\""'],
+  ['avro', { type: 'enum', name: 'E', symbols: ['true'] }, '"true"'],
+  ['avro', { type: 'map', values: 'int' }, '{"__proto__":1}'],
   ['avro', 'bytes', '"a"'],
   ['avro', 'bytes', '{"base64":"/w=="}'],
   ['avro', 'double', '"NaN"'],
@@ -140,6 +166,23 @@ test.each<[SchemaFormat, unknown, string]>([
   }
   await log.append(await log.read('-n', '1', '--template', '%s\\n'))
   expect((await log.values()).join()).toBe(`${value},null,`.repeat(4) + value)
+})
+
+test.each<[SchemaFormat, unknown, string, string]>([
+  ['avro', DATE, '"20260131"', 'may be a date'],
+  ['json-schema', {}, '[{"a":"x","a":1}]', 'given twice'],
+  ['protobuf', 'message Ping {} message Order { optional bool a = 1; }', '{"a":true}', '"#Order"'],
+])('%s of %j refuses %s, and says why', async (format, schema, value, reason) => {
+  expect((await new SchemaLog(format, schema).appendValues(value)).stderr).toContain(reason)
+})
+
+test('a wrapper of bytes takes bare base64', async () => {
+  const log = new SchemaLog(
+    'protobuf',
+    'import "google/protobuf/wrappers.proto"; message M { optional google.protobuf.BytesValue a = 1; }',
+  )
+  await log.appendValues('{"a":{"base64":"/w=="}}')
+  expect(await log.values()).toEqual(['{"a":{"value":{"base64":"/w=="}}}'])
 })
 
 test('a timestamp of Parquet is converted to the unit of its field', async () => {

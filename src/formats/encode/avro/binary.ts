@@ -42,9 +42,13 @@ export function binaryType(name: string, object: AvroObject): AvroType {
 function contentsOf(object: AvroObject, size: number | undefined): Contents {
   switch (meaningOfBytes(object)) {
     case 'decimal':
-      return { takes: ['string', 'number'], kinds: ['exact'], bytesOf: decimalBytes(object, size) }
+      return {
+        takes: ['string', 'number'],
+        kinds: ['decimal'],
+        bytesOf: decimalBytes(object, size),
+      }
     case 'big-decimal':
-      return { takes: ['string', 'number'], kinds: ['exact'], bytesOf: bigDecimalBytes }
+      return { takes: ['string', 'number'], kinds: ['decimal'], bytesOf: bigDecimalBytes }
     case 'uuid':
       return { takes: ['string'], kinds: ['word'], bytesOf: uuidBytes }
     case 'duration':

@@ -3,7 +3,14 @@ import type { JsonNodes } from '../json-nodes.ts'
 import { findSmallInteger, floatOf, integerOf, parseDecimal } from '../numbers.ts'
 import { booleanOf, stringOf } from '../scalars.ts'
 import type { TextKind } from '../serializer.ts'
-import { dateOf, localTimestampOf, timeOfDayOf, type TimestampKind, timestampOf } from '../times.ts'
+import {
+  dateOf,
+  localTimestampOf,
+  refuseCompactTime,
+  timeOfDayOf,
+  type TimestampKind,
+  timestampOf,
+} from '../times.ts'
 import { uuidOf } from './binary.ts'
 import type { AvroType } from './writer.ts'
 
@@ -57,7 +64,7 @@ function integerType(name: 'int' | 'long'): AvroType {
   return {
     name,
     takes: ['number', 'string'],
-    kinds: ['exact'],
+    kinds: ['integer'],
     write(node, to) {
       const { json } = to
       const small = findSmallInteger(json, node)
@@ -112,6 +119,7 @@ function timeType(
     kinds: [kind],
     write(node, to) {
       const { json } = to
+      if (kind !== 'time' && json.kindOf(node) === 'string') refuseCompactTime(json.textOf(node))
       if (json.kindOf(node) === 'number' || parseDecimal(json.textOf(node)) !== undefined)
         return integer.write(node, to)
       const count = BigInt(parse(json, node))
