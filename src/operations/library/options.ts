@@ -38,7 +38,7 @@ export const OPTION_NAMES = {
   recover: namesOf(
     'recover',
     `${COMMON} dryRun acceptLoss backup backupDir brokerIsStopped recoveryPoint from remoteKeys s3Endpoint noSignRequest`,
-    'salvage config kafka-version no-backup',
+    'salvage config kafka-version no-backup only-voter',
   ),
 } as const
 
