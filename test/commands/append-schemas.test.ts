@@ -6,11 +6,8 @@ import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { skipProxyOnLoopback } from '../support/loopback.ts'
 import { runCommand } from '../support/run-command.ts'
 import { avroRecord, SchemaLog } from '../support/schema-log.ts'
-
-skipProxyOnLoopback()
 
 const ORDER = avroRecord({ id: 'int' })
 

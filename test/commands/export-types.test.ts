@@ -181,7 +181,8 @@ describe('the partition of a record', () => {
       { topic: 'a-b', partition: 0 },
       { topic: 'a-b', partition: 11 },
     ]
-    expect(await rows([dir])).toMatchObject(both)
+    // The note is on the gap between the two numbers.
+    expect(await rows([dir], 1)).toMatchObject(both)
     const csv = await runCommand(Export, [dir, '--format', 'csv'])
     expect(csv.stdout).toMatch(/^topic,partition,offset,.*\na-b,0,0,.*\na-b,11,0,/)
     const ndjson = await runCommand(Export, [dir])
