@@ -90,9 +90,14 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
     const broker = await served()
     const { stderr } = await send(broker, { ...one, 'orders-1': 'b:2\nc:3' })
     expect(stderr).toMatch(/2 records changed partition; "kafkats restore/)
-    expect((await send(broker, { 'orders-1': 'b:2' }, ['--partition', '0'])).stderr).toMatch(
-      /^Note: the partition numbers show that at least orders-0 is not here.*\n$/,
-    )
+    expect(
+      (
+        await send(await served({ topics: { orders: { partitions: 2 } } }), one, [
+          '--partition',
+          '1',
+        ])
+      ).stderr,
+    ).toBe('')
   })
 
   test.each([
