@@ -1,5 +1,4 @@
 import { crc32c } from '../base/bytes/checksum.ts'
-import { MAX_INT32 } from '../base/bytes/limits.ts'
 import { BatchView } from './batch-view.ts'
 import { NO_SEQUENCE, type Batch, type ReadRecordsOptions, type TimestampType } from './batch.ts'
 import {
@@ -29,6 +28,7 @@ import {
   type CompressionType,
 } from './compression.ts'
 import { RecordCursor, type LogRecord } from './record.ts'
+import { incrementSequence } from './sequences.ts'
 
 export interface BatchAttributes {
   /** Kafka's id of the codec, 0 to 4. */
@@ -48,18 +48,6 @@ export function encodeAttributes(attributes: BatchAttributes): number {
     (attributes.isControl ? CONTROL_MASK : 0) |
     (attributes.hasDeleteHorizon ? DELETE_HORIZON_MASK : 0)
   )
-}
-
-/** `sequence + increment` as producers count: after 2^31-1 comes 0. */
-export function incrementSequence(sequence: number, increment: number): number {
-  return sequence > MAX_INT32 - increment
-    ? increment - (MAX_INT32 - sequence) - 1
-    : sequence + increment
-}
-
-/** `sequence - decrement`, wrapping below 0 to 2^31-1. */
-export function decrementSequence(sequence: number, decrement: number): number {
-  return sequence < decrement ? MAX_INT32 - (decrement - sequence) + 1 : sequence - decrement
 }
 
 /** This function is not a private method, because V8 would then mark each new view, which slows a scan of small batches. */

@@ -8,7 +8,8 @@ import {
   PRODUCER_EPOCH_POSITION,
   PRODUCER_ID_POSITION,
 } from './layout.ts'
-import { incrementSequence, type RecordBatch } from './record-batch.ts'
+import { type RecordBatch } from './record-batch.ts'
+import { incrementSequence } from './sequences.ts'
 import { contextOf, type RecordContext } from './record-context.ts'
 import type { LogRecord, RecordHeader } from './record.ts'
 

@@ -5,7 +5,7 @@ import type { Batch } from '../../src/records/batch.ts'
 import { batchAt } from '../../src/records/batches.ts'
 import { COMPRESSION_TYPES } from '../../src/records/compression.ts'
 import { readEndTransactionMarker } from '../../src/records/control-record.ts'
-import { incrementSequence } from '../../src/records/record-batch.ts'
+import { incrementSequence } from '../../src/records/sequences.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { seededRandom, type FaultFileSystem } from './fault-file-system.ts'
 

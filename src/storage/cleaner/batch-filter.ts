@@ -5,7 +5,8 @@ import {
   type BatchBuilderOptions,
   writeRecordBatchHeader,
 } from '../../records/batch-builder.ts'
-import { encodeAttributes, incrementSequence } from '../../records/record-batch.ts'
+import { encodeAttributes } from '../../records/record-batch.ts'
+import { incrementSequence } from '../../records/sequences.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { sizeOfRecordBody, type LogRecord } from '../../records/record.ts'
 import { awaitInSteps, BYTES_PER_STEP, type Steps } from '../../base/concurrency/steps.ts'

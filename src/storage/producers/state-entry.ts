@@ -1,5 +1,5 @@
 import { NO_PRODUCER_EPOCH, NO_SEQUENCE, NO_TIMESTAMP, type Batch } from '../../records/batch.ts'
-import { decrementSequence } from '../../records/record-batch.ts'
+import { decrementSequence } from '../../records/sequences.ts'
 
 /** How many of a producer's newest batches are remembered to recognise a batch sent again. */
 export const NUM_BATCHES_TO_RETAIN = 5

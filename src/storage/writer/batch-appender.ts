@@ -3,7 +3,7 @@ import { BatchBuilder, buildEndTransactionMarker } from '../../records/batch-bui
 import type { CompressionType } from '../../records/compression.ts'
 import { findEncodeLoop } from '../../records/encode-loop.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
-import { incrementSequence } from '../../records/record-batch.ts'
+import { incrementSequence } from '../../records/sequences.ts'
 import type { AppendInfo } from '../append/info.ts'
 import type { LogAppend } from '../opening/options.ts'
 import type { Log } from '../log/log.ts'

@@ -9,7 +9,8 @@ import {
   NO_SEQUENCE,
 } from '../../../records/batch.ts'
 import type { CompressionType } from '../../../records/compression.ts'
-import { incrementSequence, type RecordBatch } from '../../../records/record-batch.ts'
+import { type RecordBatch } from '../../../records/record-batch.ts'
+import { incrementSequence } from '../../../records/sequences.ts'
 import type { SourceBatch } from './source-batch.ts'
 import { uncompressedLimit } from './topic-needs.ts'
 
