@@ -16,7 +16,8 @@ export {
 export { assignRanges } from './assignors/server-range.ts'
 export { assignCooperatively, assignSticky } from './assignors/sticky.ts'
 export { assignUniformly } from './assignors/uniform.ts'
-export type { Batch, ReadRecordsOptions, TimestampType } from './records/batch.ts'
+export type { BatchCursor } from './records/batch-cursor.ts'
+export type { Batch, CursorBatch, ReadRecordsOptions, TimestampType } from './records/batch.ts'
 export {
   BatchBuilder,
   buildEndTransactionMarker,
@@ -33,7 +34,7 @@ export {
 export { LegacyBatch } from './records/legacy-message.ts'
 export type { NewRecord } from './records/new-record.ts'
 export { RecordBatch } from './records/record-batch.ts'
-export type { LogRecord, RecordHeader, RecordInput } from './records/record.ts'
+export type { LogRecord, RecordCursor, RecordHeader, RecordInput } from './records/record.ts'
 export { randomUuid, ZERO_UUID } from './base/bytes/uuid.ts'
 export {
   AbortedFilter,

@@ -1,4 +1,5 @@
 import type { Place } from '../base/errors.ts'
+import type { BatchCursor } from './batch-cursor.ts'
 import type { CompressionType } from './compression.ts'
 import type { LogRecord, RecordBounds, RecordCursor } from './record.ts'
 
@@ -65,4 +66,10 @@ export interface Batch {
   ensureValid(): void
   /** The records in order; errors (InvalidRecordError, CompressionFailedError …) come while iterating. */
   records(options?: ReadRecordsOptions): Generator<LogRecord, void, void>
+}
+
+/** A batch that the library has read. The method is not in {@link Batch}, because programs may implement that themselves. */
+export interface CursorBatch extends Batch {
+  /** Reads the records without making an object for each, which is faster than {@link records}. It ignores `accepts`. */
+  cursor(options?: ReadRecordsOptions): BatchCursor
 }

@@ -1,4 +1,5 @@
 import { crc32 } from '../base/bytes/checksum.ts'
+import { grownBuffer } from '../base/bytes/grown-buffer.ts'
 import { InvalidRecordError, type Place } from '../base/errors.ts'
 import {
   NO_PARTITION_LEADER_EPOCH,
@@ -6,11 +7,12 @@ import {
   NO_PRODUCER_ID,
   NO_SEQUENCE,
   NO_TIMESTAMP,
-  type Batch,
+  type CursorBatch,
   type ReadRecordsOptions,
   type TimestampType,
 } from './batch.ts'
 import { compressionTypeForId, decompress, type CompressionType } from './compression.ts'
+import { BatchCursor } from './batch-cursor.ts'
 import { BatchView } from './batch-view.ts'
 import {
   COMPRESSION_MASK,
@@ -26,7 +28,7 @@ import {
   SIZE_POSITION,
   TIMESTAMP_TYPE_MASK,
 } from './layout.ts'
-import type { LogRecord } from './record.ts'
+import { encodeRecord, type LogRecord, sizeOfRecord, sizeOfRecordBody } from './record.ts'
 
 interface LegacyFields {
   readonly timestamp: bigint
@@ -35,8 +37,8 @@ interface LegacyFields {
   readonly value: Buffer | null
 }
 
-/** A view of one message of magic 0 or 1, which old brokers wrote; kafkats only reads them. See {@link Batch}. */
-export class LegacyBatch extends BatchView implements Batch {
+/** A view of one message of magic 0 or 1, which old brokers wrote; kafkats only reads them. See {@link CursorBatch}. */
+export class LegacyBatch extends BatchView implements CursorBatch {
   protected get minBytes(): number {
     return LOG_OVERHEAD_BYTES + MIN_SIZE_FIELD
   }
@@ -127,6 +129,26 @@ export class LegacyBatch extends BatchView implements Batch {
         message.magic === 1 && appendTime !== undefined ? appendTime : fields.timestamp
       yield record(base + message.lastOffset, timestamp, fields)
     }
+  }
+
+  /** The cursor reads a copy of the messages in the layout of magic 2, so it is no faster than {@link records} here. */
+  cursor(options?: ReadRecordsOptions): BatchCursor {
+    let payload = Buffer.alloc(0)
+    let length = 0
+    let count = 0
+    let baseOffset: bigint | undefined
+    for (const message of this.records(options)) {
+      const delta = Number(message.offset - (baseOffset ??= message.offset))
+      if ((delta | 0) !== delta)
+        throw this.#invalid(`offset ${message.offset} does not fit a batch at ${baseOffset}`)
+      const bodySize = sizeOfRecordBody(delta, message.timestamp, message)
+      const end = length + sizeOfRecord(bodySize)
+      if (end > payload.length) payload = grownBuffer(payload, length, end)
+      length = encodeRecord(payload, length, bodySize, delta, message.timestamp, message)
+      count++
+    }
+    const bases = { place: this.place, baseOffset: baseOffset ?? 0n, baseTimestamp: 0n }
+    return new BatchCursor(payload.subarray(0, length), count, bases, 0)
   }
 
   /** Checks the messages inside a wrapper as an append does: checksum (CorruptBatchError) and magic (InvalidRecordError). */

@@ -1,6 +1,12 @@
 import { crc32c } from '../base/bytes/checksum.ts'
+import { BatchCursor } from './batch-cursor.ts'
 import { BatchView } from './batch-view.ts'
-import { NO_SEQUENCE, type Batch, type ReadRecordsOptions, type TimestampType } from './batch.ts'
+import {
+  NO_SEQUENCE,
+  type CursorBatch,
+  type ReadRecordsOptions,
+  type TimestampType,
+} from './batch.ts'
 import {
   ATTRIBUTES_POSITION,
   BASE_SEQUENCE_POSITION,
@@ -27,7 +33,8 @@ import {
   decompress,
   type CompressionType,
 } from './compression.ts'
-import { RecordCursor, type LogRecord } from './record.ts'
+import { RecordIterator } from './record-iterator.ts'
+import type { RecordCursor, LogRecord } from './record.ts'
 import { incrementSequence } from './sequences.ts'
 
 export interface BatchAttributes {
@@ -55,8 +62,8 @@ function flagsOf({ source, start }: BatchView): number {
   return source[start + LOW_ATTRIBUTES_POSITION] ?? 0
 }
 
-/** A view of one v2 batch. See {@link Batch}. */
-export class RecordBatch extends BatchView implements Batch {
+/** A view of one v2 batch. See {@link CursorBatch}. */
+export class RecordBatch extends BatchView implements CursorBatch {
   protected get minBytes(): number {
     return RECORD_BATCH_OVERHEAD
   }
@@ -192,38 +199,22 @@ export class RecordBatch extends BatchView implements Batch {
     return payload
   }
 
-  /** A cursor over the records; cheaper than {@link records} if only lengths and deltas matter. */
-  cursor(options: ReadRecordsOptions = {}): RecordCursor {
-    if (this.count === 0) return new RecordCursor(Buffer.alloc(0), 0, this)
-    const cursor =
-      this.compressionId === 0
-        ? new RecordCursor(this.whole(), this.count, this, RECORD_BATCH_OVERHEAD)
-        : new RecordCursor(options.payload ?? this.payload(options), this.count, this)
-    cursor.bounds = options.bounds
+  cursor(options?: ReadRecordsOptions): BatchCursor {
+    const { count } = this
+    if (count === 0) return new BatchCursor(Buffer.alloc(0), 0, this, 0)
+    const isPlain = this.compressionId === 0
+    const cursor = new BatchCursor(
+      isPlain ? this.whole() : (options?.payload ?? this.payload(options)),
+      count,
+      this,
+      isPlain ? RECORD_BATCH_OVERHEAD : 0,
+      this.timestampType === 'LogAppendTime' ? this.maxTimestamp : undefined,
+    )
+    cursor.bounds = options?.bounds
     return cursor
   }
 
-  *records(options: ReadRecordsOptions = {}): Generator<LogRecord, void, void> {
-    const cursor = this.cursor(options)
-    const { baseOffset, baseTimestamp, baseSequence } = this
-    const appendTime = this.timestampType === 'LogAppendTime' ? this.maxTimestamp : undefined
-    const { accepts } = options
-    while (cursor.next()) {
-      if (accepts?.(cursor) === false) continue
-      yield {
-        offset: baseOffset + BigInt(cursor.offsetDelta),
-        timestamp:
-          appendTime ??
-          BigInt.asIntN(
-            64,
-            baseTimestamp + (cursor.bigTimestampDelta ?? BigInt(cursor.timestampDelta)),
-          ),
-        key: cursor.key(),
-        value: cursor.value(),
-        headers: cursor.headers(),
-        sequence:
-          baseSequence < 0 ? NO_SEQUENCE : incrementSequence(baseSequence, cursor.offsetDelta),
-      }
-    }
+  records(options?: ReadRecordsOptions): Generator<LogRecord, void, void> {
+    return new RecordIterator(this, options)
   }
 }

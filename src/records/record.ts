@@ -1,4 +1,5 @@
 import { encodeVarint, encodeVarlong, sizeOfVarint, sizeOfVarlong } from '../base/bytes/varint.ts'
+import { bufferIn } from '../base/bytes/views.ts'
 import { DecompressedTooLargeError, InvalidRecordError, type Place } from '../base/errors.ts'
 
 /**
@@ -62,8 +63,8 @@ export interface RecordBounds {
 
 /**
  * Walks the records of an uncompressed payload without making objects: `next()` moves the fields to the next record.
- * Every length is checked against the record, and the record against the payload; `finish()` checks that nothing is
- * left. Errors are {@link InvalidRecordError}.
+ * Every length is checked against the record, and the record against the payload.
+ * Errors are {@link InvalidRecordError}.
  */
 export class RecordCursor {
   #payload: Buffer
@@ -72,6 +73,9 @@ export class RecordCursor {
   #at = 0
   #end = 0
   #read = 0
+  /** Where the payload lies. To ask it takes longer than to make a view, so that is done once, for the first view. */
+  #memory: ArrayBufferLike | undefined
+  #memoryOffset = 0
 
   /** Size of the current record with its length field. */
   sizeInBytes = 0
@@ -80,7 +84,7 @@ export class RecordCursor {
   timestampDelta = 0
   /** Set only for deltas outside ±2^48. */
   bigTimestampDelta: bigint | undefined
-  /** Index of the key in the buffer that the cursor was given; meaningless while `keyLength` is negative. */
+  /** Index of the key in {@link payload}; meaningless while `keyLength` is negative. */
   keyStart = 0
   /** Negative for a null key. */
   keyLength = -1
@@ -117,6 +121,7 @@ export class RecordCursor {
     end: number,
   ): void {
     this.#payload = payload
+    this.#memory = undefined
     this.#count = count
     this.#place = place
     this.#at = start
@@ -331,10 +336,7 @@ export class RecordCursor {
     return true
   }
 
-  /**
-   * The buffer in which {@link keyStart} and {@link valueStart} count.
-   * @deprecated Only kafkats itself should use it.
-   */
+  /** The buffer in which {@link keyStart} and {@link valueStart} count. */
   get payload(): Buffer {
     return this.#payload
   }
@@ -350,16 +352,20 @@ export class RecordCursor {
     return true
   }
 
+  #view(start: number, length: number): Buffer {
+    if (this.#memory === undefined) {
+      this.#memory = this.#payload.buffer
+      this.#memoryOffset = this.#payload.byteOffset
+    }
+    return bufferIn(this.#memory, this.#memoryOffset + start, length)
+  }
+
   key(): Buffer | null {
-    return this.keyLength < 0
-      ? null
-      : this.#payload.subarray(this.keyStart, this.keyStart + this.keyLength)
+    return this.keyLength < 0 ? null : this.#view(this.keyStart, this.keyLength)
   }
 
   value(): Buffer | null {
-    return this.valueLength < 0
-      ? null
-      : this.#payload.subarray(this.valueStart, this.valueStart + this.valueLength)
+    return this.valueLength < 0 ? null : this.#view(this.valueStart, this.valueLength)
   }
 
   headers(): readonly RecordHeader[] {
@@ -373,12 +379,12 @@ export class RecordCursor {
     for (let i = 0; i < this.headersCount; i++) {
       const keyLength = this.#varint(after)
       const keyStart = this.#skipBytes(keyLength, after, 'header key')
-      const key = this.#payload.subarray(keyStart, keyStart + keyLength)
+      const key = this.#view(keyStart, keyLength)
       const valueLength = this.#varint(after)
       let value: Buffer | null = null
       if (valueLength >= 0) {
         const valueStart = this.#skipBytes(valueLength, after, 'header value')
-        value = this.#payload.subarray(valueStart, valueStart + valueLength)
+        value = this.#view(valueStart, valueLength)
       }
       headers.push({ key, value })
     }
@@ -450,6 +456,62 @@ export function encodeRecord(
   return at
 }
 
+/** A varint of up to two bytes holds the numbers from 0 up to this one, which is excluded. */
+const SHORT_END = 0x2000
+/** A loop copies so many bytes faster than a call does. */
+const FEW_BYTES = 16
+/** V8 looks a method of a Buffer up at each call. */
+const copyInto = Reflect.get(Uint8Array.prototype, 'set')
+
+/**
+ * {@link encodeRecord} in one step, for a record without headers whose varints have one or two bytes. Returns -1, and writes nothing,
+ * for any other record and for one that would end after `limit`.
+ */
+export function encodePlainRecord(
+  target: Buffer,
+  at: number,
+  limit: number,
+  offsetDelta: number,
+  timestampDelta: number,
+  { key, value }: RecordInput,
+): number {
+  const keyLength = key === null ? 0 : key.length
+  const valueLength = value === null ? 0 : value.length
+  let size = 6 + keyLength + valueLength
+  if (timestampDelta >= 64) size++
+  if (offsetDelta >= 64) size++
+  if (keyLength >= 64) size++
+  if (valueLength >= 64) size++
+  const end = at + size + (size >= 64 ? 2 : 1)
+  if (end > limit || size >= SHORT_END || (timestampDelta | offsetDelta) >>> 0 >= SHORT_END)
+    return -1
+  at = encodeShort(target, at, size)
+  target[at] = 0
+  at = encodeShort(target, encodeShort(target, at + 1, timestampDelta), offsetDelta)
+  if (key === null)
+    target[at++] = 1 // -1
+  else {
+    at = encodeShort(target, at, keyLength)
+    if (keyLength > FEW_BYTES) copyInto.call(target, key, at)
+    else for (let i = 0; i < keyLength; i++) target[at + i] = key[i] ?? 0
+    at += keyLength
+  }
+  if (value === null) target[at] = 1
+  else copyInto.call(target, value, encodeShort(target, at, valueLength))
+  target[end - 1] = 0
+  return end
+}
+
+function encodeShort(target: Buffer, at: number, value: number): number {
+  if (value < 64) {
+    target[at] = value << 1
+    return at + 1
+  }
+  target[at] = (value << 1) | 0x80
+  target[at + 1] = value >> 6
+  return at + 2
+}
+
 /** Writes the attributes and the two deltas that follow the length of a record, and returns the index after them. */
 export function encodeDeltas(
   target: Buffer,
@@ -473,6 +535,6 @@ export function encodeNullable(target: Buffer, at: number, bytes: Uint8Array | n
   }
   const { length } = bytes
   at = encodeVarint(target, at, length)
-  target.set(bytes, at)
+  copyInto.call(target, bytes, at)
   return at + length
 }

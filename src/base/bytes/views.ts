@@ -3,6 +3,19 @@ export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 }
 
+type BufferClass = new (memory: ArrayBufferLike, offset: number, length: number) => Buffer
+
+/** Node's own class for views, which `subarray` and `Buffer.from` call after their checks. Another runtime may not show it. */
+const BufferView = Object.getOwnPropertyDescriptor(Buffer, Symbol.species)?.get?.call(Buffer) as
+  BufferClass | undefined
+
+/** A part of some memory as a Buffer, in less than half the time of `subarray`. */
+export function bufferIn(memory: ArrayBufferLike, offset: number, length: number): Buffer {
+  return BufferView === undefined
+    ? Buffer.from(memory, offset, length)
+    : new BufferView(memory, offset, length)
+}
+
 /** The same memory as a DataView. */
 export function asDataView(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length)

@@ -1,7 +1,7 @@
 import { crc32, crc32c } from '../../base/bytes/checksum.ts'
 import { asDataView } from '../../base/bytes/views.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
-import { type Batch } from '../../records/batch.ts'
+import type { Batch, CursorBatch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import {
   ATTRIBUTES_POSITION,
@@ -118,7 +118,7 @@ export class BatchScanner {
   }
 
   /** The next batch, undefined at the end. */
-  next(): Batch | undefined {
+  next(): CursorBatch | undefined {
     return this.advance() ? this.#withOwnBuffer() : undefined
   }
 
@@ -235,7 +235,7 @@ export class BatchScanner {
     this.#position = this.#windowStart + at
   }
 
-  #withOwnBuffer(): Batch {
+  #withOwnBuffer(): CursorBatch {
     const size = this.#lastSize
     const position = this.#position - size
     if (size <= this.#wholeBytes && size > LARGEST_IN_WINDOW) {

@@ -1,0 +1,73 @@
+import type { BatchCursor } from './batch-cursor.ts'
+import { type CursorBatch, NO_SEQUENCE, type ReadRecordsOptions } from './batch.ts'
+import type { LogRecord } from './record.ts'
+import { incrementSequence } from './sequences.ts'
+
+type Step = IteratorResult<LogRecord, void>
+
+/**
+ * The records of a v2 batch as objects. It acts as a generator does: it begins its work at the first `next`, and ends after an error
+ * or a `break`. V8 cannot compile a generator into the loop that uses it, which doubles the time for small records.
+ */
+export class RecordIterator implements Generator<LogRecord, void, void> {
+  /** It is undefined once the work has begun. */
+  #batch: CursorBatch | undefined
+  #cursor: BatchCursor | undefined
+  readonly #options: ReadRecordsOptions | undefined
+  #baseSequence = NO_SEQUENCE
+
+  static {
+    // From Node 22 on, the prototype of all iterators has helpers such as `map` and `toArray`.
+    const ofArrays: unknown = Object.getPrototypeOf([].values())
+    Object.setPrototypeOf(this.prototype, Object.getPrototypeOf(ofArrays) as object)
+  }
+
+  constructor(batch: CursorBatch, options: ReadRecordsOptions | undefined) {
+    this.#batch = batch
+    this.#options = options
+  }
+
+  next(): Step {
+    try {
+      const cursor = this.#cursor ?? this.#begin()
+      while (cursor?.next() === true) {
+        if (this.#options?.accepts?.(cursor) === false) continue
+        const base = this.#baseSequence
+        const value = {
+          offset: cursor.offset(),
+          timestamp: cursor.timestamp(),
+          key: cursor.key(),
+          value: cursor.value(),
+          headers: cursor.headers(),
+          sequence: base < 0 ? NO_SEQUENCE : incrementSequence(base, cursor.offsetDelta),
+        }
+        return { value, done: false }
+      }
+    } catch (error) {
+      return this.throw(error)
+    }
+    return this.return()
+  }
+
+  #begin(): BatchCursor | undefined {
+    const batch = this.#batch
+    if (batch === undefined) return undefined
+    this.#batch = undefined
+    this.#baseSequence = batch.baseSequence
+    return (this.#cursor = batch.cursor(this.#options))
+  }
+
+  return(value?: undefined): Step {
+    this.#batch = this.#cursor = undefined
+    return { value, done: true }
+  }
+
+  throw(error: unknown): never {
+    this.return()
+    throw error
+  }
+
+  [Symbol.iterator](): this {
+    return this
+  }
+}
