@@ -10,13 +10,14 @@ import {
   NO_SEQUENCE,
   NO_TIMESTAMP,
 } from './batch.ts'
-import { compress, compressionTypeId, type CompressionType } from './compression.ts'
+import { compressInPieces, compressionTypeId, type CompressionType } from './compression.ts'
 import { encodeEndTransactionMarker, type EndTransactionMarker } from './control-record.ts'
 import type { RowsToEncode } from './encode-loop.ts'
 import type { InputTable } from './input-table.ts'
 import { checkBigint, checkedRecord, type NewRecord } from './new-record.ts'
 import {
   encodeDeltas,
+  encodePlainRecord,
   encodeRecord,
   sizeOfDeltas,
   sizeOfRecord,
@@ -24,6 +25,7 @@ import {
   type RecordInput,
 } from './record.ts'
 import { encodeAttributes } from './record-batch.ts'
+import { rememberBuilt } from './record-summary.ts'
 import {
   ATTRIBUTES_POSITION,
   BASE_SEQUENCE_POSITION,
@@ -103,8 +105,6 @@ export function writeRecordBatchHeader(batch: Buffer, fields: BatchHeaderFields)
   batch.writeUInt32BE(crc32c(batch.subarray(ATTRIBUTES_POSITION)), CRC_POSITION)
 }
 
-const BIGINT_OPTIONS = ['baseOffset', 'logAppendTime', 'producerId', 'deleteHorizonMs'] as const
-
 /** Timestamp deltas within this are written as int32, which needs no bigint. */
 const DELTA_WITHOUT_BIGINT = 0x40000000
 
@@ -115,7 +115,6 @@ const DELTA_WITHOUT_BIGINT = 0x40000000
 const LEAST_CAPACITY = 1024
 const MAX_CAPACITY = 1024 * 1024
 let nextCapacity = LEAST_CAPACITY
-const NO_INT64 = 2n ** 64n
 const NO_MEMORY = Buffer.alloc(0)
 
 /**
@@ -128,8 +127,8 @@ export class BatchBuilder {
   readonly #options: BatchBuilderOptions
   readonly #baseOffset: bigint
   #buffer: Buffer
-  /** `build` has returned the buffer: it is not changed from then on. */
-  #isGivenAway = false
+  /** How much of the buffer may be written. It is 0 once `build` has returned the buffer. */
+  #capacity: number
   #length = RECORD_BATCH_OVERHEAD
   #count = 0
   #lastOffsetDelta = -1
@@ -139,16 +138,18 @@ export class BatchBuilder {
   #maxTimestamp = NO_TIMESTAMP
   #maxMs = -1
   #views: Views | undefined
-  /** The timestamp of the last row, which the next one mostly shares, and its delta. No int64 equals it at first. */
-  #rowTimestamp = NO_INT64
-  #rowDelta: number | bigint = 0
+  /** The timestamp of the last record, which the next one mostly shares, and its delta. */
+  #lastTimestamp = NO_TIMESTAMP
+  #lastDelta: number | bigint = 0
 
   constructor(options: BatchBuilderOptions = {}) {
     const { producerId = NO_PRODUCER_ID, producerEpoch = NO_PRODUCER_EPOCH } = options
     const { baseSequence = NO_SEQUENCE, isTransactional = false, isControl = false } = options
-    for (const name of BIGINT_OPTIONS) {
-      if (options[name] !== undefined) checkBigint(options[name], name)
-    }
+    const { baseOffset = 0n, logAppendTime = 0n, deleteHorizonMs = 0n } = options
+    checkBigint(baseOffset, 'baseOffset')
+    checkBigint(logAppendTime, 'logAppendTime')
+    checkBigint(producerId, 'producerId')
+    checkBigint(deleteHorizonMs, 'deleteHorizonMs')
     if (isTransactional && producerId === NO_PRODUCER_ID) {
       throw new InvalidArgumentError('a transactional batch needs a producer id')
     }
@@ -161,9 +162,10 @@ export class BatchBuilder {
       }
     }
     this.#options = options
-    this.#baseOffset = options.baseOffset ?? 0n
+    this.#baseOffset = baseOffset
     if (options.deleteHorizonMs !== undefined) this.#setBaseTimestamp(options.deleteHorizonMs)
     this.#buffer = options.memory ?? NO_MEMORY
+    this.#capacity = this.#buffer.length
   }
 
   #setBaseTimestamp(timestamp: bigint): void {
@@ -185,7 +187,9 @@ export class BatchBuilder {
     ) {
       return delta | 0
     }
-    return BigInt.asIntN(64, timestamp - (this.#baseTimestamp ?? timestamp))
+    return this.#baseTimestamp === undefined
+      ? 0
+      : BigInt.asIntN(64, timestamp - this.#baseTimestamp)
   }
 
   get count(): number {
@@ -218,22 +222,20 @@ export class BatchBuilder {
    * @returns whether the record was added
    */
   appendWithin(maxBytes: number, timestamp: bigint, record: NewRecord): boolean {
-    const ms = checkedTimestamp(timestamp, this.#options)
     const offsetDelta = this.#lastOffsetDelta + 1
     if (offsetDelta > MAX_OFFSET_DELTA) throw this.#doesNotFit(this.#lastOffset + 1n)
-    return this.#append(offsetDelta, ms, timestamp, checkedRecord(record), maxBytes)
+    return this.#append(offsetDelta, timestamp, record, maxBytes)
   }
 
   /** Adds a record with an offset above the last one's, at most 2^31-1 above the batch's base. */
   appendWithOffset(offset: bigint, timestamp: bigint, record: RecordInput | NewRecord): void {
     checkBigint(offset, 'an offset')
-    const ms = checkedTimestamp(timestamp, this.#options)
     if (this.#count > 0 && offset <= this.#lastOffset) {
       throw new InvalidArgumentError(`offset ${offset} does not follow offset ${this.#lastOffset}`)
     }
     const offsetDelta = Number(offset - this.#baseOffset)
     if (offsetDelta < 0 || offsetDelta > MAX_OFFSET_DELTA) throw this.#doesNotFit(offset)
-    this.#append(offsetDelta, ms, timestamp, checkedRecord(record), Infinity)
+    this.#append(offsetDelta, timestamp, record, Infinity)
   }
 
   /**
@@ -259,8 +261,8 @@ export class BatchBuilder {
     for (let index = start; index < end; index++) {
       const row = order?.[index] ?? index
       const timestamp = table.timestampOf(row) ?? table.defaultTimestamp
-      const isOtherTime = this.#count === 0 || timestamp !== this.#rowTimestamp
-      const delta = isOtherTime ? this.#checkedDelta(timestamp) : this.#rowDelta
+      const isOtherTime = this.#count === 0 || timestamp !== this.#lastTimestamp
+      const delta = isOtherTime ? this.#checkedDelta(timestamp) : this.#lastDelta
       const offsetDelta = this.#lastOffsetDelta + 1
       if (loop !== undefined && !isOtherTime && typeof delta === 'number') {
         const next = loop.encode(rows, index, maxBytes - this.#length, offsetDelta, delta)
@@ -282,10 +284,7 @@ export class BatchBuilder {
       this.#length = table.encodeFields(row, this.#views, at)
       this.#count++
       this.#lastOffsetDelta = offsetDelta
-      if (!isOtherTime) continue
-      this.#rowTimestamp = timestamp
-      this.#rowDelta = delta
-      this.#raiseMaxTimestamp(int64ToNumber(timestamp), timestamp)
+      if (isOtherTime) this.#noteTimestamp(timestamp, delta)
     }
     return end
   }
@@ -298,12 +297,6 @@ export class BatchBuilder {
     this.#lastOffsetDelta += count
   }
 
-  #checkedDelta(timestamp: bigint): number | bigint {
-    const ms = checkedTimestamp(timestamp, this.#options)
-    if (this.#baseTimestamp === undefined) this.#setBaseTimestamp(timestamp)
-    return this.#timestampDelta(ms, timestamp)
-  }
-
   get #lastOffset(): bigint {
     return this.#baseOffset + BigInt(this.#lastOffsetDelta)
   }
@@ -313,28 +306,48 @@ export class BatchBuilder {
   }
 
   /** Runs for every record: numbers only, unless a timestamp is far from the others. */
-  #append(
-    offsetDelta: number,
-    ms: number,
-    timestamp: bigint,
-    record: RecordInput,
-    maxBytes: number,
-  ): boolean {
-    if (this.#baseTimestamp === undefined) this.#setBaseTimestamp(timestamp)
-    const timestampDelta = this.#timestampDelta(ms, timestamp)
-    const bodySize = sizeOfRecordBody(offsetDelta, timestampDelta, record)
-    const at = this.#length
-    const size = sizeOfRecord(bodySize)
-    if (at + size > maxBytes && this.#count > 0) return false
-    this.#reserve(size)
-    this.#length = encodeRecord(this.#buffer, at, bodySize, offsetDelta, timestampDelta, record)
+  #append(offsetDelta: number, timestamp: bigint, given: NewRecord, maxBytes: number): boolean {
+    const isOtherTime = this.#count === 0 || timestamp !== this.#lastTimestamp
+    const delta = isOtherTime ? this.#checkedDelta(timestamp) : this.#lastDelta
+    const record = checkedRecord(given)
+    let end = -1
+    if (typeof delta === 'number' && (record.headers?.length ?? 0) === 0) {
+      const limit = Math.min(maxBytes, this.#capacity)
+      end = encodePlainRecord(this.#buffer, this.#length, limit, offsetDelta, delta, record)
+    }
+    if (end === -1) end = this.#encodeAny(offsetDelta, delta, record, maxBytes)
+    if (end === -1) return false
+    this.#length = end
     this.#count++
     this.#lastOffsetDelta = offsetDelta
-    this.#raiseMaxTimestamp(ms, timestamp)
+    if (isOtherTime) this.#noteTimestamp(timestamp, delta)
     return true
   }
 
-  #raiseMaxTimestamp(ms: number, timestamp: bigint): void {
+  /** Returns the index after the record, or -1 if the batch is full. */
+  #encodeAny(
+    offsetDelta: number,
+    delta: number | bigint,
+    record: RecordInput,
+    maxBytes: number,
+  ): number {
+    const bodySize = sizeOfRecordBody(offsetDelta, delta, record)
+    const size = sizeOfRecord(bodySize)
+    if (this.#length + size > maxBytes && this.#count > 0) return -1
+    this.#reserve(size)
+    return encodeRecord(this.#buffer, this.#length, bodySize, offsetDelta, delta, record)
+  }
+
+  #checkedDelta(timestamp: bigint): number | bigint {
+    return this.#timestampDelta(checkedTimestamp(timestamp, this.#options), timestamp)
+  }
+
+  /** Takes over the timestamp of a record that was added. */
+  #noteTimestamp(timestamp: bigint, delta: number | bigint): void {
+    if (this.#baseTimestamp === undefined) this.#setBaseTimestamp(timestamp)
+    this.#lastTimestamp = timestamp
+    this.#lastDelta = delta
+    const ms = int64ToNumber(timestamp)
     // Rounded numbers keep the order of what they were made from, but for those that became equal.
     if (ms > this.#maxMs || (ms > Number.MAX_SAFE_INTEGER && timestamp > this.#maxTimestamp)) {
       this.#maxMs = ms
@@ -344,14 +357,14 @@ export class BatchBuilder {
 
   #reserve(bytes: number): void {
     const needed = this.#length + bytes
-    if (needed <= this.#buffer.length && !this.#isGivenAway) return
+    if (needed <= this.#capacity) return
     const isFirst = this.#count === 0
     const grown = Buffer.allocUnsafeSlow(
       Math.max(needed, isFirst ? nextCapacity : this.#buffer.length * 2),
     )
     if (!isFirst) this.#buffer.copy(grown, 0, 0, this.#length)
     this.#buffer = grown
-    this.#isGivenAway = false
+    this.#capacity = grown.length
   }
 
   /** The encoded records so far, not compressed. */
@@ -370,13 +383,16 @@ export class BatchBuilder {
     const options = this.#options
     const type = options.compressionType ?? 'none'
     let batch: Buffer
+    let payload: Buffer | undefined
     if (type === 'none') {
       batch = this.#ownBytes()
     } else {
       const { compressionLevel: level } = options
-      const compressed = given ?? compress(type, this.payload, level === undefined ? {} : { level })
-      batch = room ?? Buffer.allocUnsafe(RECORD_BATCH_OVERHEAD + compressed.length)
-      compressed.copy(batch, RECORD_BATCH_OVERHEAD)
+      const pieces = given ? [given] : compressInPieces(type, (payload = this.payload), { level })
+      const size = pieces.reduce((sum, { length }) => sum + length, RECORD_BATCH_OVERHEAD)
+      batch = room ?? Buffer.allocUnsafe(size)
+      let at = RECORD_BATCH_OVERHEAD
+      for (const piece of pieces) at += piece.copy(batch, at)
     }
     writeRecordBatchHeader(batch, {
       baseOffset: this.#baseOffset,
@@ -397,6 +413,7 @@ export class BatchBuilder {
       baseSequence: options.baseSequence ?? NO_SEQUENCE,
       recordsCount: this.#count,
     })
+    if (payload !== undefined) rememberBuilt(batch, payload, this.#count)
     nextCapacity = Math.min(
       Math.max(this.#length + (this.#length >> 3), LEAST_CAPACITY),
       MAX_CAPACITY,
@@ -408,9 +425,9 @@ export class BatchBuilder {
   #ownBytes(): Buffer {
     const bytes = this.#buffer.subarray(0, this.#length)
     const isTight = this.#length >= this.#buffer.length - (this.#buffer.length >> 2)
-    if (!(isTight || this.#buffer === this.#options.memory) || this.#isGivenAway)
+    if (!(isTight || this.#buffer === this.#options.memory) || this.#capacity === 0)
       return Buffer.from(bytes)
-    this.#isGivenAway = true
+    this.#capacity = 0
     return bytes
   }
 }

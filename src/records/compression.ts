@@ -39,14 +39,14 @@ interface Levels {
 interface Codec {
   /** Absent: the codec has no levels, and a level given is ignored. */
   readonly levels?: Levels
-  write(bytes: Buffer, options: { level: number; magic: number }): Buffer
+  write(bytes: Buffer, options: { level: number; magic: number }): Buffer[]
   read(bytes: Buffer, magic: number, output: DecompressedOutput): void
 }
 
 const CODECS: Record<Exclude<CompressionType, 'none'>, Codec> = {
   gzip: {
     levels: GZIP_LEVELS,
-    write: (bytes, { level }) => writeGzip(bytes, level),
+    write: (bytes, { level }) => [writeGzip(bytes, level)],
     read: (bytes, _magic, output) => readGzip(bytes, output),
   },
   snappy: {
@@ -60,7 +60,7 @@ const CODECS: Record<Exclude<CompressionType, 'none'>, Codec> = {
   },
   zstd: {
     levels: ZSTD_LEVELS,
-    write: (bytes, { level }) => writeZstd(bytes, level),
+    write: (bytes, { level }) => [writeZstd(bytes, level)],
     read: (bytes, _magic, output) => readZstd(bytes, output),
   },
 }
@@ -98,8 +98,18 @@ export function compress(
   bytes: Buffer,
   options: CompressOptions = {},
 ): Buffer {
+  const pieces = compressInPieces(type, bytes, options)
+  return (pieces.length === 1 ? pieces[0] : undefined) ?? Buffer.concat(pieces)
+}
+
+/** {@link compress} for a caller that copies the stream anyway. A piece may be a view of `bytes`. */
+export function compressInPieces(
+  type: CompressionType,
+  bytes: Buffer,
+  options: CompressOptions,
+): Buffer[] {
   const magic = options.magic ?? NEWEST_MAGIC
-  if (type === 'none') return bytes
+  if (type === 'none') return [bytes]
   checkMagic(type, magic, {})
   const codec = CODECS[type]
   const level = options.level ?? codec.levels?.default ?? 0

@@ -66,14 +66,14 @@ function headerChecksum(bytes: Buffer): number {
 }
 
 /** Always the fast compressor, at every level: no library offers the dense one for raw blocks. */
-export function writeLz4(bytes: Buffer, magic: number): Buffer {
+export function writeLz4(bytes: Buffer, magic: number): Buffer[] {
   const library = lz4()
   const header = Buffer.allocUnsafe(7)
   header.writeUInt32LE(FRAME_MAGIC, 0)
   header[4] = WRITE_FLG
   header[5] = WRITE_BD
   // Producers of magic 0 summed the frame's magic too, and its readers may still expect that.
-  header[6] = headerChecksum(header.subarray(magic === 0 ? 0 : 4, 6))
+  header[6] = magic === 0 ? headerChecksum(header.subarray(0, 6)) : WRITE_HC
   const pieces: Buffer[] = [header]
   for (let at = 0; at < bytes.length; at += WRITE_BLOCK_BYTES) {
     const raw = bytes.subarray(at, at + WRITE_BLOCK_BYTES)
@@ -87,7 +87,7 @@ export function writeLz4(bytes: Buffer, magic: number): Buffer {
     }
   }
   pieces.push(uint32(0))
-  return Buffer.concat(pieces)
+  return pieces
 }
 
 function uint32(value: number): Buffer {

@@ -45,15 +45,15 @@ export function writeSnappyBlock(bytes: Buffer): Buffer {
   return snappy().compressSync(bytes, COPIED)
 }
 
-export function writeSnappy(bytes: Buffer): Buffer {
-  const pieces: Buffer[] = [HEADER]
+export function writeSnappy(bytes: Buffer): Buffer[] {
+  const pieces: Buffer[] = [Buffer.from(HEADER)]
   for (let at = 0; at < bytes.length; at += WRITE_CHUNK_BYTES) {
     const block = writeSnappyBlock(bytes.subarray(at, at + WRITE_CHUNK_BYTES))
     const length = Buffer.allocUnsafe(4)
     length.writeInt32BE(block.length)
     pieces.push(length, block)
   }
-  return Buffer.concat(pieces)
+  return pieces
 }
 
 export function readSnappy(bytes: Buffer, output: DecompressedOutput): void {

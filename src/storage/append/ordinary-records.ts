@@ -2,6 +2,7 @@ import { int64NumberAt, int64ToNumber } from '../../base/bytes/int64.ts'
 import type { ReadRecordsOptions } from '../../records/batch.ts'
 import { BASE_TIMESTAMP_POSITION, OFFSET_POSITION } from '../../records/layout.ts'
 import type { RecordBatch } from '../../records/record-batch.ts'
+import { summaryOf } from '../../records/record-summary.ts'
 
 /** A timestamp beside one of these, or their sum, is exact as a number. */
 const MAX_EXACT_MS = 2 ** 52
@@ -26,7 +27,7 @@ export interface OrdinaryRecords {
 
 /**
  * Checks the records of a v2 batch of type CreateTime in place: no record becomes an object, and no field a bigint.
- * Undefined if a timestamp is not exact as a number, or a record is to be refused: then another check finds which and why.
+ * Undefined if a timestamp is not exact as a number, or a record may have to be refused: then another check finds which and why.
  */
 export function checkOrdinaryRecords(
   batch: RecordBatch,
@@ -38,24 +39,16 @@ export function checkOrdinaryRecords(
   const before = rules.checksTime ? boundMs(rules.beforeMs) : Infinity
   const after = rules.checksTime ? boundMs(rules.afterMs) : Infinity
   if (before === undefined || after === undefined) return undefined
-  const oldest = now - before
-  const newest = now + after
-  const { compact } = rules
-  const baseOffset = int64NumberAt(batch.buffer, OFFSET_POSITION)
-  const cursor = batch.cursor(rules)
-  let count = 0
-  let maxTimestamp = -1
-  let consecutive = true
-  while (cursor.next()) {
-    const timestamp = base + cursor.timestampDelta
-    if (cursor.bigTimestampDelta !== undefined) return undefined
-    if ((timestamp < oldest || timestamp > newest) && timestamp !== -1) return undefined
-    if (compact && cursor.keyLength < 0) return undefined
-    if (timestamp > maxTimestamp) maxTimestamp = timestamp
-    if (baseOffset + cursor.offsetDelta !== count) consecutive = false
-    count++
-  }
-  return { count, maxTimestamp, consecutive }
+  const { count } = batch
+  if (count <= 0 || int64NumberAt(batch.buffer, OFFSET_POSITION) !== 0) return undefined
+  const { minDelta, maxDelta, hasNullKeys, isConsecutive } = summaryOf(batch, rules)
+  if (Math.max(-minDelta, maxDelta) > MAX_EXACT_MS || (rules.compact && hasNullKeys))
+    return undefined
+  const oldest = base + minDelta
+  const newest = base + maxDelta
+  const hasTimes = oldest !== -1 || newest !== -1
+  if (hasTimes && (oldest < now - before || newest > now + after)) return undefined
+  return { count, maxTimestamp: Math.max(newest, -1), consecutive: isConsecutive }
 }
 
 /** A distance in time, exact, or infinite if no exact timestamp is so far from another; undefined between. */
