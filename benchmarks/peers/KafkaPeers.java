@@ -22,6 +22,7 @@ import java.util.Properties;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Stream;
 import org.apache.kafka.common.compress.Compression;
+import org.apache.kafka.common.record.DefaultRecordBatch;
 import org.apache.kafka.common.record.FileRecords;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.record.MemoryRecordsBuilder;
@@ -29,6 +30,7 @@ import org.apache.kafka.common.record.Record;
 import org.apache.kafka.common.record.RecordBatch;
 import org.apache.kafka.common.record.TimestampType;
 import org.apache.kafka.common.utils.Time;
+import org.apache.kafka.server.common.RequestLocal;
 import org.apache.kafka.server.util.KafkaScheduler;
 import org.apache.kafka.storage.internals.log.AppendOrigin;
 import org.apache.kafka.storage.internals.log.LogConfig;
@@ -36,6 +38,7 @@ import org.apache.kafka.storage.internals.log.LogDirFailureChannel;
 import org.apache.kafka.storage.internals.log.LogOffsetsListener;
 import org.apache.kafka.storage.internals.log.ProducerStateManagerConfig;
 import org.apache.kafka.storage.internals.log.UnifiedLog;
+import org.apache.kafka.storage.internals.log.VerificationGuard;
 import org.apache.kafka.storage.log.metrics.BrokerTopicStats;
 
 /**
@@ -45,7 +48,7 @@ import org.apache.kafka.storage.log.metrics.BrokerTopicStats;
  *
  *   {"cmd":"append","dir","source","bytes"}       ready batches, taken from the beginning of the log file "source", through
  *                                                 UnifiedLog.appendAsLeader
- *   {"cmd":"appendRecords","dir","bytes","recordSize"}
+ *   {"cmd":"appendRecords","dir","bytes","recordSize","compression","hasProducer"}
  *                                                 MemoryRecordsBuilder with 16 KiB, or more for a larger record, then appendAsLeader
  *   {"cmd":"iterate","files"}                     FileRecords: every batch ensureValid, every record's key and value touched
  *   {"cmd":"open","dir","recoveryPoint"}          UnifiedLog.create after an unclean shutdown; from offset 0 unless given
@@ -184,11 +187,29 @@ public final class KafkaPeers {
     return answer;
   }
 
+  /** The same bytes as in kafkats-side.ts. */
+  static byte[][] valuesOf(int recordSize) {
+    byte[] text = new byte[POOL_BYTES];
+    Arrays.fill(text, (byte) ' ');
+    for (int at = 0, random = 1; at + 6 <= text.length; at += 6) {
+      random = random * 1_103_515_245 + 12_345;
+      for (int i = 0, word = (random >>> 24) * 7_368_787; i < 5; i++, word /= 26) text[at + i] = (byte) ('a' + word % 26);
+    }
+    byte[][] values = new byte[POOL_BYTES / recordSize][];
+    Arrays.setAll(values, i -> Arrays.copyOfRange(text, i * recordSize, (i + 1) * recordSize));
+    return values;
+  }
+
+  final ConcurrentHashMap<Integer, byte[][]> madeValues = new ConcurrentHashMap<>();
+
   ObjectNode appendRecords(JsonNode c) throws Exception {
     int recordSize = c.get("recordSize").asInt();
-    byte[][] values = new byte[POOL_BYTES / recordSize][recordSize];
-    for (int i = 0; i < values.length; i++)
-      for (int j = 0; j < recordSize; j++) values[i][j] = (byte) ('a' + (i * 7 + j * 13) % 26);
+    byte[][] values = madeValues.computeIfAbsent(recordSize, KafkaPeers::valuesOf);
+    boolean hasProducer = c.path("hasProducer").asBoolean();
+    byte[][] keys = new byte[1024][];
+    if (hasProducer) Arrays.setAll(keys, i -> ("customer-" + (1000 + i)).getBytes(StandardCharsets.UTF_8));
+    Compression compression = Compression.of(c.path("compression").asText("none")).build();
+    RequestLocal buffers = RequestLocal.withThreadConfinedCaching(); // as a broker's request handler has them
     File dir = new File(c.get("dir").asText());
     UnifiedLog log = openLog(dir, true, 0);
     int batchBytes = Math.max(BATCH_BYTES, recordSize + BATCH_OVERHEAD_BYTES);
@@ -199,15 +220,17 @@ public final class KafkaPeers {
     while (bytes < limit) {
       memory.clear();
       long timestamp = System.currentTimeMillis();
-      try (MemoryRecordsBuilder builder = MemoryRecords.builder(memory, RecordBatch.CURRENT_MAGIC_VALUE, Compression.NONE,
+      try (MemoryRecordsBuilder builder = MemoryRecords.builder(memory, RecordBatch.CURRENT_MAGIC_VALUE, compression,
           TimestampType.CREATE_TIME, 0L)) {
-        while (builder.hasRoomFor(timestamp, null, values[next], Record.EMPTY_HEADERS)) {
-          builder.append(timestamp, null, values[next]);
+        if (hasProducer) builder.setProducerState(1, (short) 0, (int) records, false);
+        builder.setEstimatedCompressionRatio(1 / 1.05f); // takes back the builder's margin, so that both sides fill a batch alike
+        while (builder.hasRoomFor(timestamp, keys[next & 1023], values[next], Record.EMPTY_HEADERS)) {
+          builder.append(timestamp, keys[next & 1023], values[next]);
           next = next + 1 == values.length ? 0 : next + 1;
         }
         MemoryRecords built = builder.build();
-        bytes += built.sizeInBytes();
-        records += log.appendAsLeader(built, 0, AppendOrigin.CLIENT).numMessages();
+        bytes += DefaultRecordBatch.RECORD_BATCH_OVERHEAD + builder.uncompressedBytesWritten();
+        records += log.appendAsLeader(built, 0, AppendOrigin.CLIENT, buffers, VerificationGuard.SENTINEL).numMessages();
       }
     }
     ObjectNode answer = clock.told(bytes, records);

@@ -26,6 +26,12 @@ interface Command {
   readonly source: string
   readonly bytes: number
   readonly recordSize: number
+  readonly compression?: Library.CompressionType
+  /** Records have keys, and batches an idempotent producer. */
+  readonly hasProducer?: boolean
+  /** So many batches go to one call of `appendAllAsLeader`. */
+  readonly together?: number
+  readonly withCursor?: boolean
   readonly threads: number
   readonly shares: readonly number[]
   readonly what: 'timestamp' | 'offset'
@@ -156,50 +162,95 @@ function appendOn({ dir, source, bytes: limit }: Command): object {
 
 const madeValues = new Map<number, readonly Buffer[]>()
 
+/** The text of values is words of five letters, out of 256 different ones, so that a codec has work to do. */
+function valueText(): Buffer {
+  const text = Buffer.alloc(POOL_BYTES, ' ')
+  for (let at = 0, random = 1; at + 6 <= text.length; at += 6) {
+    random = (Math.imul(random, 1_103_515_245) + 12_345) | 0
+    let word = (random >>> 24) * 7_368_787
+    for (let i = 0; i < 5; i++, word = Math.floor(word / 26)) text[at + i] = 97 + (word % 26)
+  }
+  return text
+}
+
 /** Made once: what one run leaves behind would count as the next one's memory. Views of a pool, as `Buffer.from` makes them. */
 function valuesOf(recordSize: number): readonly Buffer[] {
   let values = madeValues.get(recordSize)
   if (values === undefined) {
-    values = Array.from({ length: Math.floor(POOL_BYTES / recordSize) }, (_, i) => {
-      const value = Buffer.allocUnsafe(recordSize)
-      for (let j = 0; j < recordSize; j++) value[j] = 97 + ((i * 7 + j * 13) % 26)
-      return value
-    })
+    const text = valueText()
+    values = Array.from({ length: Math.floor(POOL_BYTES / recordSize) }, (_, i) =>
+      Buffer.from(text.subarray(i * recordSize, (i + 1) * recordSize)),
+    )
     madeValues.set(recordSize, values)
   }
   return values
 }
 
-function appendRecords({ dir, bytes: goal, recordSize }: Command): object {
+const KEYS = Array.from({ length: 1024 }, (_, i) => Buffer.from(`customer-${1000 + i}`))
+
+/** Bytes are counted before compression. */
+function appendRecords(command: Command): object {
+  const { dir, recordSize, compression, hasProducer = false, together = 1 } = command
   const values = valuesOf(recordSize)
   const log = Log.open(dir)
   const batchBytes = Math.max(BATCH_BYTES, recordSize + BATCH_OVERHEAD_BYTES)
   // Used again for every batch, as on Kafka's side.
-  const memory = Buffer.allocUnsafe(batchBytes)
-  const limit = goal - batchBytes
-  let bytes = 0
-  let next = 0
-  const told = startClock()
-  while (bytes < limit) {
+  const memories = Array.from({ length: together }, () => Buffer.allocUnsafe(batchBytes))
+  const limit = command.bytes - together * batchBytes
+  const done = { bytes: 0, records: 0 }
+  const build = (memory: Buffer | undefined): Buffer => {
+    const builder = new BatchBuilder({
+      memory,
+      compressionType: compression,
+      producerId: hasProducer ? 1n : undefined,
+      producerEpoch: hasProducer ? 0 : undefined,
+      baseSequence: hasProducer ? done.records : undefined,
+    })
     const timestamp = BigInt(Date.now())
-    const builder = new BatchBuilder({ memory })
-    while (
-      builder.appendWithin(batchBytes, timestamp, { key: null, value: values[next] ?? null })
-    ) {
+    for (
+      let next = done.records % values.length;
+      ;
       next = next + 1 === values.length ? 0 : next + 1
+    ) {
+      const key = hasProducer ? KEYS[next & 1023] : null
+      if (!builder.appendWithin(batchBytes, timestamp, { key, value: values[next] })) break
     }
-    const batch = builder.build()
-    if (batch === undefined) throw new Error('a record does not fit into a batch')
-    log.appendAsLeader(batch, { leaderEpoch: 0 })
-    bytes += batch.length
+    done.bytes += builder.uncompressedSize
+    done.records += builder.count
+    return builder.build() ?? Buffer.alloc(0)
   }
-  const answer = told(bytes, Number(log.logEndOffset))
+  const told = startClock()
+  while (done.bytes < limit) {
+    if (together === 1) log.appendAsLeader(build(memories[0]), { leaderEpoch: 0 })
+    else log.appendAllAsLeader(memories.map((memory) => ({ bytes: build(memory), leaderEpoch: 0 })))
+  }
+  const answer = told(done.bytes, done.records)
+  if (log.logEndOffset !== BigInt(done.records)) throw new Error('the log has refused records')
   log.abandon()
   rmSync(dir, { recursive: true })
   return answer
 }
 
-function readAll({ dir }: Command): object {
+function touchRecords(batch: Library.CursorBatch): number {
+  let touched = 0
+  for (const { key, value } of batch.records()) {
+    if (key !== null) touched += key.length + (key[0] ?? 0)
+    if (value !== null) touched += value.length + (value[0] ?? 0)
+  }
+  return touched
+}
+
+function touchWithCursor(batch: Library.CursorBatch): number {
+  let touched = 0
+  for (const cursor = batch.cursor(); cursor.next();) {
+    const { payload, keyLength, valueLength } = cursor
+    if (keyLength > 0) touched += keyLength + (payload[cursor.keyStart] ?? 0)
+    if (valueLength > 0) touched += valueLength + (payload[cursor.valueStart] ?? 0)
+  }
+  return touched
+}
+
+function readAll({ dir, withCursor = false }: Command): object {
   const log = Log.open(dir, { readOnly: true })
   const told = startClock()
   let bytes = 0
@@ -208,11 +259,8 @@ function readAll({ dir }: Command): object {
   for (const batch of log.batches()) {
     batch.ensureValid()
     bytes += batch.sizeInBytes
-    for (const { key, value } of batch.records()) {
-      records++
-      if (key !== null) touched += key.length + (key[0] ?? 0)
-      if (value !== null) touched += value.length + (value[0] ?? 0)
-    }
+    records += batch.count ?? 0
+    touched += withCursor ? touchWithCursor(batch) : touchRecords(batch)
   }
   const answer = told(bytes, records)
   log.close()

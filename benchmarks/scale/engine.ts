@@ -23,33 +23,41 @@ import {
 import type { Side } from '../serve/results.ts'
 import { caseName, type Step } from './sweeps.ts'
 
-/** Appends records of each size, and reads them. */
+/** A codec gets fewer bytes, so that its runs are as short as the others. */
+const COMPRESSED_SHARE = 1 / 4
+
+/** Appends the records of each step, or reads them, or both. */
 export function recordCases(
   bench: Bench,
   steps: readonly Step[],
   bytes: number,
 ): Record<string, Case> {
-  const [ours, theirs] = [node(bench), jvm(bench)]
+  const servers = { kafkats: node(bench), kafka: jvm(bench) }
   const cases: Record<string, Case> = {}
   for (const step of steps) {
-    const recordSize = step.value ?? 0
-    const dir = makePartition(join(bench.dir, `records-${recordSize}-0`), bytes, recordSize)
-    const command = { cmd: 'appendRecords', bytes, recordSize }
-    for (const [side, server] of [
-      ['kafkats', ours],
-      ['kafka', theirs],
-    ] as const) {
-      const what = `${side}, ${step.label}`
-      const written = scratch(bench, `${side}-0`)
-      cases[caseName('append', side, step)] = settled(
-        afterItself(asked(server, `append, ${what}`, { ...command, dir: written })),
-      )
-      cases[caseName('read', side, step)] = asked(
-        server,
-        `read, ${what}`,
-        side === 'kafkats' ? { cmd: 'read', dir } : { cmd: 'iterate', files: logFiles(dir) },
-      )
+    const { load = { recordSize: step.value ?? 0 }, only } = step
+    const add = (work: string, caseOf: (side: Side, what: string) => Case): void => {
+      if (only !== undefined && only !== work) return
+      for (const side of ['kafkats', 'kafka'] as const) {
+        const name = caseName(work, side, step)
+        cases[name] = caseOf(side, name)
+      }
     }
+    add('append', (side, what) => {
+      const dir = scratch(bench, `${side}-0`)
+      const share = load.compression === undefined ? 1 : COMPRESSED_SHARE
+      const command = { ...load, cmd: 'appendRecords', bytes: bytes * share, dir }
+      return settled(afterItself(asked(servers[side], what, command)))
+    })
+    add('read', (side, what) => {
+      const { recordSize } = load
+      const dir = makePartition(join(bench.dir, `records-${recordSize}-0`), bytes, recordSize)
+      const command =
+        side === 'kafkats'
+          ? { ...load, cmd: 'read', dir }
+          : { cmd: 'iterate', files: logFiles(dir) }
+      return asked(servers[side], what, command)
+    })
   }
   return cases
 }

@@ -26,6 +26,7 @@ const CODECS = ['gzip', 'snappy', 'lz4', 'zstd'] as const
 
 const CASES: Readonly<Record<SweepId, Cases>> = {
   'engine-records': (bench, steps) => recordCases(bench, steps, bench.bytes),
+  'engine-ways': (bench, steps) => recordCases(bench, steps, bench.bytes),
   'engine-partition': (bench, steps) => partitionCases(bench, steps, bench.memory),
   connections: producers(({ value = 1 }) => ({ connections: value })),
   records: producers(({ value = 1 }) => ({ recordBytes: value, fillsBatches: true })),
@@ -37,11 +38,20 @@ const CASES: Readonly<Record<SweepId, Cases>> = {
   partitions: producers(({ value = 1 }) => ({ partitions: value, connections: 100 })),
 }
 
+/** Single runs of the engine differ by more than the two sides do, so it gets many short ones, after both compilers are done. */
+const ENGINE_ROUNDS = { times: 5, warmUps: 3 }
+
+const ROUNDS: Partial<Readonly<Record<SweepId, Pick<Group<Extent>, 'times' | 'warmUps'>>>> = {
+  'engine-records': ENGINE_ROUNDS,
+  'engine-ways': ENGINE_ROUNDS,
+  // Long runs and whole processes: a run that does not count would take half a minute.
+  'engine-partition': { warmUps: 0 },
+}
+
 export const GROUPS: readonly Group<Extent>[] = SWEEPS.map(({ id, title, steps }) => ({
   id,
   title,
-  // Long runs and whole processes: a run that does not count would take half a minute.
-  warmUps: id === 'engine-partition' ? 0 : 1,
+  ...ROUNDS[id],
   cases: (bench): Record<string, Case> | Promise<Record<string, Case>> => {
     const all: readonly Step[] = steps
     return CASES[id](

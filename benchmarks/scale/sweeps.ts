@@ -8,6 +8,16 @@ export interface Step {
   readonly value?: number
   /** It takes long, so only a recording measures it. */
   readonly isLong?: true
+  /** The one work of its sweep that is done at this step; all by default. */
+  readonly only?: string
+  /** What the engines are told, as `peers/kafkats-side.ts` describes it. By default {@link value} is the size of records. */
+  readonly load?: {
+    readonly recordSize: number
+    readonly compression?: string
+    readonly hasProducer?: true
+    readonly together?: number
+    readonly withCursor?: true
+  }
 }
 
 /** What one part of a plot shows of the work that is done at each step. */
@@ -41,6 +51,10 @@ function counts(...values: readonly number[]): Step[] {
   return values.map((value) => ({ label: value.toLocaleString('en-US'), value }))
 }
 
+const ENGINE: readonly Panel[] = [
+  { work: 'append', title: 'append', figure: 'rate' },
+  { work: 'read', title: 'read', figure: 'rate' },
+]
 const REQUESTS: readonly Panel[] = [
   { work: 'produce', title: 'requests', figure: 'calls' },
   { work: 'produce', title: '99th percentile', figure: 'p99' },
@@ -56,10 +70,31 @@ export const SWEEPS = [
     title: 'The engine, by the size of records',
     axis: 'value of each record',
     steps: RECORD_STEPS,
-    panels: [
-      { work: 'append', title: 'append', figure: 'rate' },
-      { work: 'read', title: 'read', figure: 'rate' },
+    panels: ENGINE,
+  },
+  {
+    id: 'engine-ways',
+    title: 'The engine, by the way it is used',
+    axis: 'way',
+    steps: [
+      {
+        label: '100 B, keys and a producer',
+        only: 'append',
+        load: { recordSize: 100, hasProducer: true },
+      },
+      {
+        label: '1 KB, appendAllAsLeader',
+        only: 'append',
+        load: { recordSize: 1000, together: 16 },
+      },
+      ...['lz4', 'snappy', 'zstd', 'gzip'].map((compression) => ({
+        label: `1 KB, ${compression}`,
+        only: 'append',
+        load: { recordSize: 1000, compression },
+      })),
+      { label: '100 B, cursor()', only: 'read', load: { recordSize: 100, withCursor: true } },
     ],
+    panels: ENGINE,
   },
   {
     id: 'engine-partition',

@@ -1,3 +1,4 @@
+import { putInt32 } from '../base/bytes/int32.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { crc32c } from '../base/bytes/checksum.ts'
 import { int64ToNumber, putInt64 } from '../base/bytes/int64.ts'
@@ -91,18 +92,18 @@ export interface BatchHeaderFields {
 /** Writes the 61 bytes of a v2 header before the records in `batch` (which it spans whole), CRC included. */
 export function writeRecordBatchHeader(batch: Buffer, fields: BatchHeaderFields): void {
   putInt64(batch, OFFSET_POSITION, fields.baseOffset)
-  batch.writeInt32BE(batch.length - LOG_OVERHEAD_BYTES, SIZE_POSITION)
-  batch.writeInt32BE(fields.partitionLeaderEpoch, PARTITION_LEADER_EPOCH_POSITION)
-  batch.writeInt8(MAGIC_VALUE_V2, MAGIC_POSITION)
+  putInt32(batch, SIZE_POSITION, batch.length - LOG_OVERHEAD_BYTES)
+  putInt32(batch, PARTITION_LEADER_EPOCH_POSITION, fields.partitionLeaderEpoch)
+  batch[MAGIC_POSITION] = MAGIC_VALUE_V2
   batch.writeInt16BE(fields.attributes, ATTRIBUTES_POSITION)
-  batch.writeInt32BE(fields.lastOffsetDelta, LAST_OFFSET_DELTA_POSITION)
+  putInt32(batch, LAST_OFFSET_DELTA_POSITION, fields.lastOffsetDelta)
   putInt64(batch, BASE_TIMESTAMP_POSITION, fields.baseTimestamp)
   putInt64(batch, MAX_TIMESTAMP_POSITION, fields.maxTimestamp)
   putInt64(batch, PRODUCER_ID_POSITION, fields.producerId)
   batch.writeInt16BE(fields.producerEpoch, PRODUCER_EPOCH_POSITION)
-  batch.writeInt32BE(fields.baseSequence, BASE_SEQUENCE_POSITION)
-  batch.writeInt32BE(fields.recordsCount, RECORDS_COUNT_POSITION)
-  batch.writeUInt32BE(crc32c(batch.subarray(ATTRIBUTES_POSITION)), CRC_POSITION)
+  putInt32(batch, BASE_SEQUENCE_POSITION, fields.baseSequence)
+  putInt32(batch, RECORDS_COUNT_POSITION, fields.recordsCount)
+  putInt32(batch, CRC_POSITION, crc32c(batch.subarray(ATTRIBUTES_POSITION)) | 0)
 }
 
 /** Timestamp deltas within this are written as int32, which needs no bigint. */

@@ -1,3 +1,4 @@
+import { int32At } from '../base/bytes/int32.ts'
 import { int64Of } from '../base/bytes/int64.ts'
 import { CorruptBatchError, InvalidRecordError, type Place } from '../base/errors.ts'
 import { LOG_OVERHEAD_BYTES, MAGIC_POSITION, OFFSET_POSITION, SIZE_POSITION } from './layout.ts'
@@ -63,12 +64,12 @@ export abstract class BatchView {
   }
 
   /**
-   * A field of the header. A DataView reads it several times as fast as a Buffer, but is worth making only for many batches.
+   * A field of the header. A DataView reads it fastest, but is worth making only for many batches.
    * @deprecated Only kafkats itself should use it.
    */
   int32(at: number): number {
     const words = this.#words
-    return words === undefined ? this.source.readInt32BE(at) : words.getInt32(this.#wordsStart + at)
+    return words === undefined ? int32At(this.source, at) : words.getInt32(this.#wordsStart + at)
   }
 
   /** @deprecated Only kafkats itself should use it. */
@@ -95,10 +96,8 @@ export abstract class BatchView {
   }
 
   get magic(): number {
-    return (
-      this.#words?.getInt8(this.#wordsStart + MAGIC_POSITION) ??
-      this.source.readInt8(MAGIC_POSITION)
-    )
+    const byte = this.source[this.start + MAGIC_POSITION] ?? this.source.readInt8(MAGIC_POSITION)
+    return (byte << 24) >> 24
   }
 
   get sizeInBytes(): number {

@@ -1,3 +1,5 @@
+import { int32At, putInt32 } from './int32.ts'
+
 const bits = new BigInt64Array(1)
 const halves = new Int32Array(bits.buffer)
 const [LOW, HIGH] = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1 ? [0, 1] : [1, 0]
@@ -23,18 +25,18 @@ export function int64Of(high: number, low: number): bigint {
  * Throws a RangeError if 8 bytes do not follow, like that.
  */
 export function int64At(bytes: Buffer, at: number): bigint {
-  return int64Of(bytes.readInt32BE(at), bytes.readInt32BE(at + 4))
+  return int64Of(int32At(bytes, at), int32At(bytes, at + 4))
 }
 
 /** The same as a number, rounded beyond ±2^53. */
 export function int64NumberAt(bytes: Buffer, at: number): number {
-  return bytes.readInt32BE(at) * 0x1_0000_0000 + bytes.readUInt32BE(at + 4)
+  return int32At(bytes, at) * 0x1_0000_0000 + (int32At(bytes, at + 4) >>> 0)
 }
 
 /** Writes an int64, big-endian, in less than half the time of `writeBigInt64BE`. Throws a RangeError for a value that does not fit, as that does. */
 export function putInt64(bytes: Buffer, at: number, value: bigint): void {
   bits[0] = value
   if (bits[0] !== value) throw new RangeError(`${value} is not an int64`)
-  bytes.writeInt32BE(halves[HIGH] ?? 0, at)
-  bytes.writeInt32BE(halves[LOW] ?? 0, at + 4)
+  putInt32(bytes, at, halves[HIGH] ?? 0)
+  putInt32(bytes, at + 4, halves[LOW] ?? 0)
 }

@@ -1,3 +1,4 @@
+import { int32At, putInt32 } from '../../base/bytes/int32.ts'
 import { crc32c } from '../../base/bytes/checksum.ts'
 import { int64NumberAt, putInt64 } from '../../base/bytes/int64.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
@@ -42,24 +43,24 @@ export function planPlainAppend(bytes: Buffer, params: LeaderAppendParams): Appe
   if (length > (params.bounds?.batchBytes ?? Infinity)) return undefined
   if (
     bytes[MAGIC_POSITION] !== MAGIC_VALUE_V2 ||
-    bytes.readInt32BE(SIZE_POSITION) + LOG_OVERHEAD_BYTES !== length ||
+    int32At(bytes, SIZE_POSITION) + LOG_OVERHEAD_BYTES !== length ||
     ((bytes[LOW_ATTRIBUTES_POSITION] ?? 0) & NOT_PLAIN_BITS) !== 0 ||
     int64NumberAt(bytes, OFFSET_POSITION) !== 0
   ) {
     return undefined
   }
-  const count = bytes.readInt32BE(RECORDS_COUNT_POSITION)
-  if (count <= 0 || bytes.readInt32BE(LAST_OFFSET_DELTA_POSITION) !== count - 1) return undefined
-  const hasProducerId = (bytes.readInt8(PRODUCER_ID_POSITION) & 0x80) === 0
-  if (hasProducerId && bytes.readInt32BE(BASE_SEQUENCE_POSITION) < 0) return undefined
+  const count = int32At(bytes, RECORDS_COUNT_POSITION)
+  if (count <= 0 || int32At(bytes, LAST_OFFSET_DELTA_POSITION) !== count - 1) return undefined
+  const hasProducerId = int32At(bytes, PRODUCER_ID_POSITION) >= 0
+  if (hasProducerId && int32At(bytes, BASE_SEQUENCE_POSITION) < 0) return undefined
   const sum = crc32c(bytes.subarray(ATTRIBUTES_POSITION))
-  if (sum !== bytes.readUInt32BE(CRC_POSITION)) return undefined
+  if (sum !== int32At(bytes, CRC_POSITION) >>> 0) return undefined
   const batch = new RecordBatch(bytes, undefined, 0)
   const maxTimestamp = int64NumberAt(bytes, MAX_TIMESTAMP_POSITION)
   // A header with another value is corrected, which changes the checksum.
   if (!trustsRecords && maxTimestampOf(batch, params) !== maxTimestamp) return undefined
   putInt64(bytes, OFFSET_POSITION, logEndOffset)
-  bytes.writeInt32BE(params.leaderEpoch, PARTITION_LEADER_EPOCH_POSITION)
+  putInt32(bytes, PARTITION_LEADER_EPOCH_POSITION, params.leaderEpoch)
   return {
     bytes,
     batches: [batch],

@@ -96,6 +96,8 @@ class GatheredAppends {
   #bytes = 0
   #batchCount = 0
   #producers: PendingProducers | undefined
+  /** So many of the waiting appends are in those producers. */
+  #copiedCount = 0
   #hasFailed = false
   /** It is called once the gathered appends are in the log. */
   onWritten: (() => void) | undefined
@@ -135,8 +137,7 @@ class GatheredAppends {
       )
     }
     const rolled = this.#maybeRoll(plan)
-    const known: KnownProducers = this.#producers ?? state.producerState
-    const checked = checkProducers(known, batches, plan)
+    const checked = checkProducers(this.#knownProducers(), batches, plan)
     const info = {
       firstOffset: plan.firstOffset,
       lastOffset,
@@ -162,11 +163,18 @@ class GatheredAppends {
     this.#waiting.push({ plan, checked })
     this.#bytes += bytes.length
     this.#batchCount += batches.length
-    if (checked.producers.length > 0) {
-      this.#producers ??= new PendingProducers(state.producerState)
-      this.#producers.add(checked.producers)
-    }
     return info
+  }
+
+  /** The producers after the waiting appends. They are copied only when another append asks, which most are spared. */
+  #knownProducers(): KnownProducers {
+    const { producerState } = this.#state
+    for (; this.#copiedCount < this.#waiting.length; this.#copiedCount++) {
+      const producers = this.#waiting[this.#copiedCount]?.checked.producers ?? []
+      if (producers.length > 0)
+        (this.#producers ??= new PendingProducers(producerState)).add(producers)
+    }
+    return this.#producers ?? producerState
   }
 
   /** Whether the append needs a new segment. Finding that out may {@link write} the gathered appends. */
@@ -197,6 +205,7 @@ class GatheredAppends {
     this.#bytes = 0
     this.#batchCount = 0
     this.#producers = undefined
+    this.#copiedCount = 0
     const state = this.#state
     const { local } = state
     const segment = local.activeSegment

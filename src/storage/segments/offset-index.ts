@@ -1,3 +1,4 @@
+import { putInt32 } from '../../base/bytes/int32.ts'
 import { CorruptIndexError, InvalidOffsetError } from '../../base/errors.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -102,8 +103,8 @@ export class OffsetIndex extends IndexFile {
     }
     const relative = this.relativeOffset(offset)
     const slot = this.appendSlot()
-    slot.bytes.writeInt32BE(relative, slot.at)
-    slot.bytes.writeInt32BE(position, slot.at + 4)
+    putInt32(slot.bytes, slot.at, relative)
+    putInt32(slot.bytes, slot.at + 4, position)
     this.#lastOffset = offset
   }
 

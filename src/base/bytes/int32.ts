@@ -1,0 +1,25 @@
+/**
+ * Big-endian int32s for code that runs for each batch. V8 looks a method of a Buffer up at each call, and does not inline it. What
+ * is out of range goes to that method, which throws its RangeError.
+ */
+
+export function int32At(bytes: Buffer, at: number): number {
+  if (at < 0 || at + 4 > bytes.length) return bytes.readInt32BE(at)
+  return (
+    ((bytes[at] ?? 0) << 24) |
+    ((bytes[at + 1] ?? 0) << 16) |
+    ((bytes[at + 2] ?? 0) << 8) |
+    (bytes[at + 3] ?? 0)
+  )
+}
+
+export function putInt32(bytes: Buffer, at: number, value: number): void {
+  if ((value | 0) !== value || at < 0 || at + 4 > bytes.length) {
+    bytes.writeInt32BE(value, at)
+    return
+  }
+  bytes[at] = value >> 24
+  bytes[at + 1] = value >> 16
+  bytes[at + 2] = value >> 8
+  bytes[at + 3] = value
+}
