@@ -1,15 +1,9 @@
 // Finds the fields of many rows of CSV, and writes each row as an object of JSON. src/formats/input/csv/loop.ts calls this, and
 // fields.ts beside it does the same work in TypeScript. The loop stops before a row that it leaves to TypeScript: one that is
 // incomplete or too large, lacks a column, has a carriage return alone, has text after a closing quote, or escapes with a backslash.
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <wasm_simd128.h>
+#include "text.h"
 
-#define EXPORT(name) __attribute__((export_name(name)))
-#define INLINE static inline __attribute__((always_inline))
-
-enum { INPUT_BYTES = 1 << 16, JSON_BYTES = 1 << 18, ROWS_BYTES = 1 << 14, FORMAT_BYTES = 1 << 16, VECTOR_BYTES = 16 };
+enum { INPUT_BYTES = 1 << 16, JSON_BYTES = 1 << 18, ROWS_BYTES = 1 << 14, FORMAT_BYTES = 1 << 16 };
 // The longest escape of JSON, such as \u001f.
 enum { ESCAPE_BYTES = 6 };
 enum { IS_QUOTED = 1, HAS_ESCAPES = 2, NEEDS_JSON_ESCAPES = 4 };
@@ -41,10 +35,7 @@ EXPORT("csvRows") uint8_t *csv_rows(void) { return rows; }
 INLINE const uint8_t *find_special(const uint8_t *at, uint8_t wanted) {
   for (;; at += VECTOR_BYTES) {
     v128_t bytes = wasm_v128_load(at);
-    v128_t quotes = wasm_i8x16_eq(bytes, wasm_i8x16_splat('"'));
-    v128_t backslashes = wasm_i8x16_eq(bytes, wasm_i8x16_splat('\\'));
-    v128_t controls = wasm_u8x16_lt(bytes, wasm_i8x16_splat(' '));
-    uint32_t marks = wasm_i8x16_bitmask(quotes | backslashes | controls | wasm_i8x16_eq(bytes, wasm_i8x16_splat(wanted)));
+    uint32_t marks = json_marks(bytes) | wasm_i8x16_bitmask(EQUAL(bytes, wanted));
     if (marks != 0) return at + __builtin_ctz(marks);
   }
 }
@@ -93,25 +84,12 @@ INLINE const uint8_t *scan_row(const uint8_t *at, const uint8_t *end, int32_t or
   }
 }
 
-INLINE uint8_t *copy(uint8_t *to, const uint8_t *from, int32_t count) {
-  for (int32_t done = 0; done < count; done += VECTOR_BYTES) wasm_v128_store(to + done, wasm_v128_load(from + done));
-  return to + count;
-}
-
-// The escapes are those of JSON.stringify.
 static uint8_t *write_escaped(uint8_t *to, const uint8_t *at, const uint8_t *end, bool is_quoted) {
-  static const char letters[' '] = {['\b'] = 'b', ['\t'] = 't', ['\n'] = 'n', ['\f'] = 'f', ['\r'] = 'r'};
   while (at < end) {
     uint8_t byte = *at++;
     if (byte == '"' && is_quoted) at++;
-    if (byte < ' ' || byte == '"' || byte == '\\') *to++ = '\\';
-    if (byte >= ' ') *to++ = byte;
-    else if (letters[byte]) *to++ = letters[byte];
-    else {
-      uint8_t escape[] = {'u', '0', '0', '0' + (byte >> 4), "0123456789abcdef"[byte & 15]};
-      __builtin_memcpy(to, escape, sizeof escape);
-      to += sizeof escape;
-    }
+    if (byte < ' ' || byte == '"' || byte == '\\') to = write_json_escape(to, byte);
+    else *to++ = byte;
   }
   return to;
 }

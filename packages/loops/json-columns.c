@@ -2,17 +2,12 @@
 // typed-column.ts does the same work in TypeScript. The JSON is checked and has no blanks. Each `add_` function for a value returns
 // the address after it, or NULL for what it leaves to TypeScript: another type, a name that comes twice, a rare spelling, or a value
 // for which its column has no room.
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <wasm_simd128.h>
+#include "text.h"
 
-#define EXPORT(name) __attribute__((export_name(name)))
-#define INLINE static inline __attribute__((always_inline))
 #define STORE(type, to, value) __builtin_memcpy(to, &(type){value}, sizeof(type))
 
 // A value may begin only before the end of its column's room. SLACK_BYTES of column-loop.ts follow, for a length and a vector.
-enum { MEMORY_BYTES = 4 << 20, VECTOR_BYTES = 16, EXACT_DIGITS = 15, INT64_DIGITS = 19 };
+enum { MEMORY_BYTES = 4 << 20, EXACT_DIGITS = 15, INT64_DIGITS = 19 };
 enum { WAS_ABSENT = 1, WAS_NULL = 2 };
 typedef enum { RECORD, LIST, STRING, INTEGER, LONG, DOUBLE, BOOLEAN, JSON, EMPTY_OBJECT, ONLY_NULL } Kind;
 static const uint64_t MAX_SAFE_INTEGER = (1ull << 53) - 1;
@@ -45,8 +40,6 @@ static int32_t list_levels;
 
 EXPORT("columnsMemory") uint8_t *columns_memory(void) { return memory; }
 
-INLINE bool is_digit(uint32_t byte) { return byte - '0' < 10; }
-
 INLINE bool add_levels(Field *leaf, uint32_t definition, uint32_t repetition) {
   if (leaf->now.levels == leaf->levels_end) return false;
   *leaf->now.levels++ = definition << 16 | repetition;
@@ -59,49 +52,12 @@ static bool add_nulls(Field *field, uint32_t definition, uint32_t repetition) {
   return true;
 }
 
-// A letter has bit 6 set, and its low bits are 9 less than its value.
-INLINE uint32_t hex_at(const uint8_t *at) {
-  uint32_t code = 0;
-  for (int i = 0; i < 4; i++) code = code << 4 | ((at[i] & 0xf) + 9 * (at[i] >> 6));
-  return code;
-}
-
-INLINE uint8_t *write_utf8(uint8_t *to, uint32_t code) {
-  int following = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
-  *to++ = following == 0 ? code : 0xff80 >> following | code >> 6 * following;
-  while (following-- > 0) *to++ = 0x80 | (code >> 6 * following & 0x3f);
-  return to;
-}
-
 INLINE const uint8_t *add_string(Field *leaf, const uint8_t *at) {
-  static const uint8_t ESCAPED[128] = {['"'] = '"', ['\\'] = '\\', ['/'] = '/', ['b'] = '\b', ['f'] = '\f', ['n'] = '\n', ['r'] = '\r', ['t'] = '\t'};
-  if (*at++ != '"') return NULL;
   uint8_t *text = leaf->now.values + 4, *to = text;
-  while (*at != '"') {
-    if (to >= leaf->values_end) return NULL;
-    if (*at != '\\') {
-      v128_t bytes = wasm_v128_load(at);
-      v128_t marks = wasm_i8x16_eq(bytes, wasm_i8x16_splat('"')) | wasm_i8x16_eq(bytes, wasm_i8x16_splat('\\'));
-      int plain = __builtin_ctz(wasm_i8x16_bitmask(marks) | 1 << VECTOR_BYTES);
-      wasm_v128_store(to, bytes);
-      at += plain, to += plain;
-    } else if (at[1] != 'u') {
-      *to++ = ESCAPED[at[1]];
-      at += 2;
-    } else {
-      uint32_t code = hex_at(at + 2);
-      at += 6;
-      if ((code & 0xf800) == 0xd800) {
-        if (code >= 0xdc00 || at[0] != '\\' || at[1] != 'u' || (hex_at(at + 2) & 0xfc00) != 0xdc00) return NULL;
-        code = 0x10000 + ((code & 0x3ff) << 10 | (hex_at(at + 2) & 0x3ff));
-        at += 6;
-      }
-      to = write_utf8(to, code);
-    }
-  }
+  if (*at != '"' || !(at = unescape(at, &to, leaf->values_end))) return NULL;
   STORE(int32_t, text - 4, to - text);
   leaf->now.values = to;
-  return at + 1;
+  return at;
 }
 
 // Copies a value as it is written, after its length, for TypeScript to convert.

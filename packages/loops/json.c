@@ -3,15 +3,9 @@
 // leaves to TypeScript: invalid JSON, very deep JSON, and a name that may be a wanted one written with escapes.
 //
 // While a value is read, a zero byte follows it. No part of JSON accepts that byte, so no loop needs to know the end.
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <wasm_simd128.h>
+#include "text.h"
 
-#define EXPORT(name) __attribute__((export_name(name)))
-#define INLINE static inline __attribute__((always_inline))
-
-enum { INPUT_BYTES = 1 << 20, FIELDS_BYTES = 1 << 16, VECTOR_BYTES = 16, MAX_DEPTH = 128, EXACT_DIGITS = 15 };
+enum { INPUT_BYTES = 1 << 20, FIELDS_BYTES = 1 << 16, MAX_DEPTH = 128, EXACT_DIGITS = 15 };
 
 // A wanted field. The fields inside it follow it in memory.
 typedef struct {
@@ -38,9 +32,6 @@ static bool has_blanks;
 EXPORT("jsonInput") uint8_t *json_input(void) { return input; }
 EXPORT("jsonFields") uint8_t *json_fields(void) { return fields; }
 
-INLINE bool is_digit(uint32_t byte) { return byte - '0' < 10; }
-INLINE bool is_hex(uint32_t byte) { return is_digit(byte) || (byte | 0x20) - 'a' < 6; }
-
 INLINE const uint8_t *after_blanks(const uint8_t *at) {
   if (__builtin_expect(*at > ' ', true)) return at;
   for (; *at == ' ' || *at == '\n' || *at == '\r' || *at == '\t'; at++) has_blanks = true;
@@ -63,11 +54,7 @@ INLINE const uint8_t *after_escape(const uint8_t *at) {
 
 INLINE const uint8_t *after_string(const uint8_t *at) {
   for (at++;;) {
-    v128_t bytes = wasm_v128_load(at);
-    v128_t quotes = wasm_i8x16_eq(bytes, wasm_i8x16_splat('"'));
-    v128_t backslashes = wasm_i8x16_eq(bytes, wasm_i8x16_splat('\\'));
-    v128_t controls = wasm_u8x16_lt(bytes, wasm_i8x16_splat(' '));
-    uint32_t marks = wasm_i8x16_bitmask(quotes | backslashes | controls);
+    uint32_t marks = json_marks(wasm_v128_load(at));
     if (marks == 0) {
       at += VECTOR_BYTES;
       continue;
@@ -193,23 +180,7 @@ EXPORT("jsonRead") bool json_read(const uint8_t *start, uint8_t *end, Field *roo
   return is_json;
 }
 
-// The well-formed sequences are those of table 3-7 of the Unicode Standard. JSON ends with ASCII, so none passes the end.
-INLINE bool is_utf8(const uint8_t *at, const uint8_t *end) {
-  while (at < end) {
-    uint32_t first = *at;
-    if (first < 0x80) {
-      at += __builtin_ctz(wasm_i8x16_bitmask(wasm_v128_load(at)) | 1 << VECTOR_BYTES);
-      continue;
-    }
-    uint32_t least = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : 0x80;
-    uint32_t most = first == 0xed ? 0x9f : first == 0xf4 ? 0x8f : 0xbf;
-    if (first < 0xc2 || first > 0xf4 || at[1] < least || at[1] > most) return false;
-    at += 2;
-    if (first >= 0xe0 && (*at++ & 0xc0) != 0x80) return false;
-    if (first >= 0xf0 && (*at++ & 0xc0) != 0x80) return false;
-  }
-  return true;
-}
+const uint8_t *after_json(const uint8_t *at) { return after_value(at, NULL, 0); }
 
 // Returns 1 for JSON in UTF-8 without blanks between its parts, and 2 for such JSON with blanks. 0 proves nothing.
 EXPORT("jsonForm") int json_form(const uint8_t *start, uint8_t *end) {

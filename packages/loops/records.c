@@ -1,12 +1,8 @@
 // Encodes records that share their timestamp and their headers. src/records/encode-loop.ts calls this, and makes sure that the
 // records fit the buffers. `BatchBuilder.appendRows` does the same work in TypeScript.
-#include <stdint.h>
-#include <wasm_simd128.h>
+#include "loops.h"
 
-#define EXPORT(name) __attribute__((export_name(name)))
-#define INLINE static inline __attribute__((always_inline))
-
-enum { MAX_ROWS = 2048, INPUT_BYTES = 1 << 20, OUTPUT_BYTES = 1 << 20, VECTOR_BYTES = 16 };
+enum { MAX_ROWS = 2048, INPUT_BYTES = 1 << 20, OUTPUT_BYTES = 1 << 20 };
 
 // The length of a null is -1.
 typedef struct { int32_t start, length; } Field;
@@ -22,21 +18,9 @@ static struct {
 
 EXPORT("recordsTable") void *records_table(void) { return &table; }
 
-INLINE uint32_t zigzag(int32_t value) { return (uint32_t)value << 1 ^ value >> 31; }
-INLINE int32_t varint_size(int32_t value) { return (38u - __builtin_clz(zigzag(value) | 1)) / 7; }
 INLINE int32_t field_size(Field field) { return field.length < 0 ? 1 : varint_size(field.length) + field.length; }
 
-INLINE uint8_t *write_varint(uint8_t *to, int32_t value) {
-  uint32_t rest = zigzag(value);
-  for (; rest >= 0x80; rest >>= 7) *to++ = rest | 0x80;
-  *to++ = rest;
-  return to;
-}
-
-INLINE uint8_t *write_input(uint8_t *to, int32_t start, int32_t length) {
-  for (int32_t done = 0; done < length; done += VECTOR_BYTES) wasm_v128_store(to + done, wasm_v128_load(table.input + start + done));
-  return length < 0 ? to : to + length;
-}
+INLINE uint8_t *write_input(uint8_t *to, int32_t start, int32_t length) { return length < 0 ? to : copy(to, table.input + start, length); }
 
 // Encodes the rows from `index` up to `end`, or those that `order` has there, while they fit `room`. Returns the next index.
 EXPORT("recordsEncode")

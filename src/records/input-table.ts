@@ -72,6 +72,10 @@ export class InputTable {
     return this.count >= this.#maxRows || this.#sizeInBytes >= WINDOW_BYTES
   }
 
+  get freeRows(): number {
+    return this.#maxRows - this.count
+  }
+
   /** Whether the rows have only keys and values, and the keys lie in one buffer, as do the values. */
   get isUniform(): boolean {
     return this.#isUniform
@@ -128,8 +132,19 @@ export class InputTable {
     const length = sizeOfHeaders(headers)
     const at = this.#reserve(length)
     encodeHeaders(this.#copies.bytes, at, headers)
-    this.setRange(row, HEADERS, this.#copies, at, length)
-    this.#headerCounts[row] = headers.length
+    this.setEncodedHeaders(row, headers.length, this.#copies, at, length)
+  }
+
+  /** Sets at least one header, from bytes that stay where they are and have the layout of a record. */
+  setEncodedHeaders(
+    row: number,
+    count: number,
+    source: Views,
+    start: number,
+    length: number,
+  ): void {
+    this.setRange(row, HEADERS, source, start, length)
+    this.#headerCounts[row] = count
     this.#isUniform = false
   }
 
@@ -166,6 +181,18 @@ export class InputTable {
     this.setBytes(this.count, VALUE, value)
     if (headers !== undefined) this.setHeaders(this.count, headers)
     this.endRow(timestamp, partition)
+  }
+
+  /**
+   * Adds rows of a key and a value, in the layout of {@link ranges}.
+   * @param source has the keys and values of all rows of the table
+   */
+  addRanges(source: Views, ranges: Int32Array, sizeInBytes: number, hasKeys: boolean): void {
+    if (hasKeys) this.#usualSources[KEY] = source
+    this.#usualSources[VALUE] = source
+    this.ranges.set(ranges, ROW_NUMBERS * this.count)
+    this.count += ranges.length / ROW_NUMBERS
+    this.#sizeInBytes += sizeInBytes
   }
 
   sourceOf(row: number, field: Field): Views {

@@ -13,7 +13,7 @@ import { incrementSequence } from './sequences.ts'
 import { contextOf, type RecordContext } from './record-context.ts'
 import type { LogRecord, RecordHeader } from './record.ts'
 
-/** The int32 fields of a row, which `template.c` reads too. `HEADERS` is where the count of headers lies, or -1 if there are none. */
+/** The int32 fields of a row, which `print.c` reads too. `HEADERS` is where the count of headers lies, or -1 if there are none. */
 const KEY_START = 0
 const KEY_LENGTH = 1
 const VALUE_START = 2
@@ -23,6 +23,8 @@ const SEQUENCE = 5
 const BATCH = 6
 const CONTEXT = 7
 export const ROW_FIELDS = 8
+/** The int32 fields of a context: the lower and upper half of the producer id, the leader epoch, and the rest. */
+export const CONTEXT_FIELDS = 4
 
 /** A row takes 48 bytes and a record as few as 7, so the size of a payload does not bound the table well enough. */
 const MAX_ROWS = 256 * 1024
@@ -61,8 +63,8 @@ export class RecordTable {
   numbers = new Float64Array(0)
   #batchCount = 0
   readonly #contexts: RecordContext[] = []
-  /** The bits of the header that the last context was made of. */
-  readonly #contextBits = new Int32Array(4)
+  /** The bits of the header that each context was made of. */
+  #contextFields = new Int32Array(16 * CONTEXT_FIELDS)
   /** What the records of the last batch take from its header. */
   readonly #bases = {
     hasOwnTimes: true,
@@ -79,7 +81,10 @@ export class RecordTable {
     this.bytes = bytes
     this.start = this.end = this.rowCount = this.#batchCount = 0
     this.generation++
-    if (this.#contexts.length > 1) this.#contexts.splice(0, this.#contexts.length - 1)
+    const last = this.#contexts.length - 1
+    if (last <= 0) return
+    this.#contexts.splice(0, last)
+    this.#contextFields.copyWithin(0, last * CONTEXT_FIELDS, (last + 1) * CONTEXT_FIELDS)
   }
 
   /**
@@ -123,14 +128,19 @@ export class RecordTable {
     // The attributes and the producer's epoch have 16 bits each.
     const rest =
       (batch.int32(ATTRIBUTES_POSITION) & ~0xffff) | (batch.int32(PRODUCER_EPOCH_POSITION) >>> 16)
-    const bits = this.#contextBits
-    const isSame =
-      leaderEpoch === bits[0] && high === bits[1] && low === bits[2] && rest === bits[3]
-    if (isSame && this.#contexts.length > 0) return
-    bits[0] = leaderEpoch
-    bits[1] = high
-    bits[2] = low
-    bits[3] = rest
+    let bits = this.#contextFields
+    const at = this.#contexts.length * CONTEXT_FIELDS
+    const isSameProducer = at > 0 && low === bits[at - 4] && high === bits[at - 3]
+    if (isSameProducer && leaderEpoch === bits[at - 2] && rest === bits[at - 1]) return
+    if (at === bits.length) {
+      this.#contextFields = new Int32Array(2 * at)
+      this.#contextFields.set(bits)
+      bits = this.#contextFields
+    }
+    bits[at] = low
+    bits[at + 1] = high
+    bits[at + 2] = leaderEpoch
+    bits[at + 3] = rest
     this.#contexts.push(contextOf(batch, null))
   }
 
@@ -265,8 +275,21 @@ export class RecordTable {
     return this.numbers[2 * row + 1] ?? 0
   }
 
+  /** It never falls from one row to the next. */
+  contextIndex(row: number): number {
+    return this.fields[row * ROW_FIELDS + CONTEXT] ?? 0
+  }
+
+  /** The fields of the contexts from that of row `from` to that of the row before `end`. */
+  contextFieldsOf(from: number, end: number): Int32Array {
+    return this.#contextFields.subarray(
+      this.contextIndex(from) * CONTEXT_FIELDS,
+      (this.contextIndex(end - 1) + 1) * CONTEXT_FIELDS,
+    )
+  }
+
   context(row: number): RecordContext {
-    const context = this.#contexts[this.fields[row * ROW_FIELDS + CONTEXT] ?? 0]
+    const context = this.#contexts[this.contextIndex(row)]
     return context ?? assert.fail(`there is no row ${row} among ${this.rowCount}`)
   }
 

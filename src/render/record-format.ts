@@ -8,9 +8,9 @@ import {
   type Encodings,
 } from '../sources/read/record-json.ts'
 import type { SelectedBatch } from '../sources/read/record-pass.ts'
-import { compileTemplate, loopParts, type TemplatePlace } from './record-template.ts'
+import { compileTemplate, loopFormatOf, type TemplatePlace } from './record-template.ts'
 import { writeRecordText } from './record-text.ts'
-import { writeRows } from './template-loop.ts'
+import { type LoopFormat, printRows, recordsInLoop } from '../sources/read/print-loop.ts'
 import { escapeData, escapeLine } from '../base/text/escape.ts'
 import { type NextView, type RecordView, viewsOfRecords } from '../sources/read/record-view.ts'
 import type { RecordWindow } from '../sources/read/record-window.ts'
@@ -72,16 +72,21 @@ export function recordFormat(
 
 const NEWLINE = 0x0a
 
-/** @param parts of a template that prints the same as `write` */
+/** @param inLoop prints the same as `write` */
 function recordLines(
   write: (out: TextBuffer, view: RecordView) => void,
-  parts?: Int32Array,
+  inLoop: LoopFormat | undefined,
 ): RecordFormat {
   let window: RecordWindow | undefined
   let next: NextView = () => undefined
   const writeSome: WriteSome = (out, most) => {
-    let count =
-      parts === undefined || window === undefined ? 0 : writeInLoop(out, most, window, parts)
+    let count = 0
+    while (inLoop !== undefined && window !== undefined && !isFull(out)) {
+      const written = printRows(out, inLoop, window, most - count)
+      if (written === 0) break
+      window.row += written
+      count += written
+    }
     for (; count < most && !isFull(out); count++) {
       const view = next()
       if (view === undefined) break
@@ -104,43 +109,36 @@ function recordLines(
   }
 }
 
-function writeInLoop(
-  out: TextBuffer,
-  most: number,
-  window: RecordWindow,
-  parts: Int32Array,
-): number {
-  const { table, row: first } = window
-  const end = window.isWhole ? Math.min(table.rowCount, first + most) : first
-  for (let written = 1; written > 0 && !isFull(out); window.row += written)
-    written = writeRows(out, parts, table, window.row, end - window.row)
-  return window.row - first
-}
-
 /** Human-readable: `offset  time  key  value  [header=value …]`, after the partition if there is a label. */
 export function textFormat({ encodings, label }: RecordFormatOptions): RecordFormat {
   const head = Buffer.from(label === undefined ? '' : `${escapeLine(label)}  `)
-  return recordLines((out, view) => {
-    if (label !== undefined) out.bytes(head)
-    writeRecordText(out, view, encodings)
-    out.byte(NEWLINE)
-  })
+  return recordLines(
+    (out, view) => {
+      if (label !== undefined) out.bytes(head)
+      writeRecordText(out, view, encodings)
+      out.byte(NEWLINE)
+    },
+    recordsInLoop('text', encodings, String(head), '\n'),
+  )
 }
 
 /** A JSON object a record. */
 export function ndjsonRecordFormat({ encodings, label }: RecordFormatOptions): RecordFormat {
   const head = Buffer.from(headOfLines(label))
-  return recordLines((out, view) => {
-    out.bytes(head)
-    writeRecordJson(out, view, encodings)
-    out.byte(NEWLINE)
-  })
+  return recordLines(
+    (out, view) => {
+      out.bytes(head)
+      writeRecordJson(out, view, encodings)
+      out.byte(NEWLINE)
+    },
+    recordsInLoop('json', encodings, String(head), '\n'),
+  )
 }
 
 /** kcat's tokens; throws InvalidArgumentError for one that does not exist. */
 export function templateFormat(template: string, { place }: RecordFormatOptions): RecordFormat {
   const write = compileTemplate(template)
-  return recordLines((out, view) => write(out, view, place), loopParts(template, place))
+  return recordLines((out, view) => write(out, view, place), loopFormatOf(template, place))
 }
 
 /** A JSON object a batch: the fields of its header. */

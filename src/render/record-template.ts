@@ -1,6 +1,7 @@
 import type { TextBuffer } from '../base/text/text-buffer.ts'
 import { LARGE_BYTES } from '../base/text/text-pieces.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
+import { type LoopFormat, templateInLoop } from '../sources/read/print-loop.ts'
 import type { ByteRange, RecordView } from '../sources/read/record-view.ts'
 
 /**
@@ -60,13 +61,13 @@ export function compileTemplate(text: string): TemplateWriter {
   }
 }
 
-/** The same template for `template-loop.ts`, to which the topic and the partition are text. */
-export function loopParts(text: string, { topic, partition }: TemplatePlace): Int32Array {
-  const parts = partsOf(text).flatMap((part) => {
+/** The same template for the loop, to which the topic and the partition are text. */
+export function loopFormatOf(text: string, { topic, partition }: TemplatePlace): LoopFormat {
+  const parts = partsOf(text).flatMap((part): Part[] => {
     if (part === 't' || part === 'p') return [...Buffer.from(part === 't' ? topic : `${partition}`)]
-    return typeof part === 'number' ? part : -part.charCodeAt(0)
+    return [part]
   })
-  return Int32Array.from(parts)
+  return templateInLoop(parts)
 }
 
 function partsOf(text: string): Part[] {

@@ -6,8 +6,8 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { RecordBatch } from '../../src/records/record-batch.ts'
 import type { LogRecord, RecordInput } from '../../src/records/record.ts'
 import { recordFormat } from '../../src/render/record-format.ts'
-import { loopParts } from '../../src/render/record-template.ts'
-import { writeRows } from '../../src/render/template-loop.ts'
+import { loopFormatOf } from '../../src/render/record-template.ts'
+import { printRows } from '../../src/sources/read/print-loop.ts'
 import { TextBuffer } from '../../src/base/text/text-buffer.ts'
 import { fuzz } from '../support/fuzz.ts'
 import { runs } from '../support/part.ts'
@@ -63,7 +63,8 @@ test('the loop prints what TypeScript prints', { timeout: 0 }, async () => {
     (parts, records, [offset, time, sign, most]) => {
       const template = parts.join('')
       expectSame(template, batchOf(records, 30, offset, sign * time), most)
-      expect(writeRows(new TextBuffer(), loopParts(template, place), window.table, 3, 20)).toBe(20)
+      window.row = 3
+      expect(printRows(new TextBuffer(), loopFormatOf(template, place), window, 20)).toBe(20)
     },
   )
   await fuzz(property, runs(100))
@@ -78,5 +79,5 @@ test('the loop stops at each limit of its memory', () => {
   expectSame('%s'.repeat(9), batchOf([sized(900)], 200))
   expectSame('%s%s%s', batchOf([...small, sized(300_000), ...small, sized(400_000)], 1))
   expectSame('%s%s%s%s%s%h', batchOf([{ ...sized(104_000), headers }, ...small], 1))
-  expectSame('x'.repeat(1025), batchOf(small, 1))
+  expectSame('%o'.repeat(1025), batchOf(small, 1))
 })

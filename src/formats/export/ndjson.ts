@@ -1,3 +1,4 @@
+import { type LoopFormat, printRows, recordsInLoop } from '../../sources/read/print-loop.ts'
 import {
   headOf,
   writeRecordJson,
@@ -21,15 +22,36 @@ function jsonWriter(
   encodings: Encodings,
   layout: Readonly<Record<'begin' | 'between' | 'after' | 'end', string>>,
 ): ExportWriter {
-  let last: { readonly from: PartitionColumns | undefined; readonly head: Buffer } | undefined
+  let last:
+    | {
+        readonly from: PartitionColumns | undefined
+        readonly head: Buffer
+        inLoop?: LoopFormat | undefined
+      }
+    | undefined
   return textWriter({
     ...layout,
     write: (out, view, from) => {
       if (last !== undefined) out.ascii(layout.between)
-      if (last === undefined || last.from !== from) last = { from, head: Buffer.from(headOf(from)) }
+      if (
+        last === undefined ||
+        last.from?.topic !== from?.topic ||
+        last.from?.partition !== from?.partition
+      )
+        last = { from, head: Buffer.from(headOf(from)) }
       out.bytes(last.head)
       writeRecordJson(out, view, encodings)
       out.ascii(layout.after)
+    },
+    writeRows: (out, window, most) => {
+      if (last === undefined) return 0
+      last.inLoop ??= recordsInLoop(
+        'json',
+        encodings,
+        layout.between + headOf(last.from),
+        layout.after,
+      )
+      return last.inLoop === undefined ? 0 : printRows(out, last.inLoop, window, most)
     },
   })
 }

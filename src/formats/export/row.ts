@@ -1,6 +1,7 @@
 import { TextBuffer } from '../../base/text/text-buffer.ts'
 import type { PartitionColumns } from '../../sources/read/record-json.ts'
 import type { RecordView } from '../../sources/read/record-view.ts'
+import type { RecordWindow } from '../../sources/read/record-window.ts'
 
 /** The columns of an exported table, in order; the fields of a record as JSON. docs/export.md documents their types. */
 export const COLUMNS = [
@@ -44,6 +45,11 @@ export interface ExportWriter {
     view: RecordView,
     from: PartitionColumns | undefined,
   ): Iterable<string | Uint8Array> | undefined
+  /**
+   * Takes up to `most` of a window's next rows at once, if that is faster, and returns how many. They are of the partition of the last
+   * record. The window does not move, and the next {@link add} returns their pieces.
+   */
+  addRows?(window: RecordWindow, most: number): number
   /** What waits. */
   flush(): Uint8Array
   /** The end of the file, after what {@link flush} returned. */
@@ -58,6 +64,7 @@ const NOTHING = Buffer.alloc(0)
 export function textWriter(format: {
   readonly begin: string
   readonly write: (out: TextBuffer, view: RecordView, from: PartitionColumns | undefined) => void
+  readonly writeRows?: (out: TextBuffer, window: RecordWindow, most: number) => number
   readonly end?: string
 }): ExportWriter {
   const out = new TextBuffer()
@@ -70,6 +77,11 @@ export function textWriter(format: {
       // Large text is not kept: it may be in memory that the next batch uses again.
       isTaken = out.length >= CHUNK_BYTES || out.hasLarge
       return isTaken ? out.parts() : undefined
+    },
+    addRows: (window, most) => {
+      if (isTaken) out.clear()
+      isTaken = false
+      return format.writeRows?.(out, window, most) ?? 0
     },
     flush: () => {
       if (isTaken) return NOTHING

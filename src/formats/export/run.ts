@@ -6,9 +6,14 @@ import { openSelected } from '../../sources/read/last-matches.ts'
 import { mergedSource, type MergeOrder } from '../../sources/read/merge.ts'
 import type { RecordSource, SourceSelection } from '../../sources/read/record-source.ts'
 import type { ExportWriter } from './row.ts'
-import type { NextView, RecordContext, RecordView } from '../../sources/read/record-view.ts'
+import {
+  type NextView,
+  type RecordContext,
+  type RecordView,
+  viewsOfRecords,
+} from '../../sources/read/record-view.ts'
 import type { IsCommitted, RecordWindow } from '../../sources/read/record-window.ts'
-import { viewsOf } from '../../sources/read/selected-records.ts'
+import { windowOf } from '../../sources/read/selected-records.ts'
 
 /** What was exported of a partition. */
 export interface ExportedPartition {
@@ -107,6 +112,8 @@ interface Tally {
 /** The records of a batch or a window. */
 interface Taken {
   readonly next: NextView
+  /** The window that `next` moves through, if there is one. */
+  readonly window: RecordWindow | undefined
   readonly sizeInBytes: number
   readonly isCommitted: IsCommitted | undefined
 }
@@ -162,12 +169,18 @@ class PartitionExport {
     try {
       const take = (selected: SelectedBatch): Promise<boolean> => {
         const { batch, isCommitted, source } = selected
+        const records = selected.records()
+        const window = windowOf(records)
+        const next = window?.next ?? viewsOfRecords(batch, records)
         return this.#take(
-          { next: viewsOf(selected), sizeInBytes: batch.sizeInBytes, isCommitted },
+          { next, window, sizeInBytes: batch.sizeInBytes, isCommitted },
           source?.name,
         )
       }
-      const takeWindow = (window: RecordWindow): Promise<boolean> => this.#take(window)
+      const takeWindow = (window: RecordWindow): Promise<boolean> => {
+        const { next, sizeInBytes, isCommitted } = window
+        return this.#take({ next, window, sizeInBytes, isCommitted })
+      }
       const onPassed = (bytes: number): boolean => {
         this.#progressBy(bytes)
         return signal?.aborted !== true
@@ -196,7 +209,7 @@ class PartitionExport {
   }
 
   async #take(
-    { next, sizeInBytes, isCommitted }: Taken,
+    { next, window, sizeInBytes, isCommitted }: Taken,
     name = this.#source.name,
   ): Promise<boolean> {
     const { writer, maxRecords, signal } = this.#options
@@ -208,11 +221,13 @@ class PartitionExport {
     let isUncommitted = false
     let uncommitted = 0
     let isRead = true
+    /** So many of the next records are in the writer already, and have only to be counted. */
+    let added = 0
     try {
       while (isRead && this.#records < maxRecords) {
         const view = next()
         if (view === undefined) break
-        const pieces = writer.add(view, from)
+        const pieces = added > 0 ? undefined : writer.add(view, from)
         this.#records++
         if (view.context.isTransactional && !view.context.isControl) {
           // A marker takes an offset, so a producer's next offset is in the same transaction.
@@ -224,6 +239,9 @@ class PartitionExport {
         lastOffset = view.offset
         tally.firstOffset ??= BigInt(lastOffset)
         if (pieces !== undefined) isRead = await this.#write(pieces)
+        if (added > 0) added--
+        else if (isRead && window?.isWhole === true)
+          added = writer.addRows?.(window, maxRecords - this.#records) ?? 0
       }
     } finally {
       // Records before damage count, too.

@@ -6,9 +6,10 @@ import type { Encodings } from '../../sources/read/record-json.ts'
 import { isConsoleOutput } from './console-consumer.ts'
 import { decodeBytes } from './encoding.ts'
 import { MAX_LINE_BYTES } from './limits.ts'
+import { findLineLoop, type LineLoop } from './line-loop.ts'
 import { noteOrigin, type OriginOptions } from './origin.ts'
 import { atLine } from './record.ts'
-import { CARRIAGE_RETURN, LINE_FEED, type TextReader } from './text-reader.ts'
+import { CARRIAGE_RETURN, LINE_FEED, LOOP_FROM_BYTES, type TextReader } from './text-reader.ts'
 
 export interface LineOptions extends OriginOptions {
   /** Separates key and value; a line without it has a null key. */
@@ -25,6 +26,7 @@ export class LineReader implements TextReader {
   line = 1
   readonly maxRowBytes = MAX_LINE_BYTES
   readonly #options: LineOptions
+  #loop: LineLoop | undefined
   #hasKeys = false
   #isCarriageReturnNoted = false
 
@@ -52,7 +54,10 @@ export class LineReader implements TextReader {
     const { separator, encodings, schemas } = this.#options
     const isEncoded = encodings.key !== 'utf8' || encodings.value !== 'utf8'
     const separatorBytes = separator?.length ?? 0
+    if (!isEncoded && schemas === undefined && linesEnd >= LOOP_FROM_BYTES)
+      this.#loop ??= findLineLoop(separator)
     for (let start = this.position; start < linesEnd && !to.isFull; start = this.position) {
+      if (this.#loop !== undefined && this.#addInLoop(this.#loop, window, to)) continue
       const lineFeed = bytes.indexOf(LINE_FEED, start)
       let end = lineFeed === -1 ? linesEnd : lineFeed
       this.position = Math.min(end + 1, linesEnd)
@@ -67,6 +72,16 @@ export class LineReader implements TextReader {
       to.endRow(undefined, undefined)
       this.line++
     }
+  }
+
+  /** Returns false if the loop leaves the next line to TypeScript, which also notes the first carriage return. */
+  #addInLoop(loop: LineLoop, window: Views, to: InputTable): boolean {
+    const returns = this.#options.isText ? 'drop' : this.#isCarriageReturnNoted ? 'keep' : 'stop'
+    const before = to.count
+    this.position = loop.split(window, this.position, returns, to)
+    this.line += to.count - before
+    this.#hasKeys ||= loop.hasKeys
+    return to.count > before
   }
 
   #decode(table: InputTable): void {

@@ -23,6 +23,8 @@ export interface Row {
   json(): Uint8Array
   /** Makes {@link bytesOf} a cell of text a field of the table's next row, without a copy. */
   placeText?(column: number, to: InputTable, field: Field): void
+  /** Makes a cell the headers of the table's next row, if they are pairs of UTF-8 that are encoded already. Returns whether it did. */
+  placeHeaders?(column: number, to: InputTable): boolean
   /** Makes {@link json} the value of the table's next row, without a copy. */
   placeJson?(to: InputTable): void
   /** Milliseconds since 1970, if the format has a type for times and the cell is of it. */

@@ -135,7 +135,7 @@ export class Table {
     if (!layout.isWholeRow) this.#place(row, layout.value, layout.valueEncoding, 'value', to)
     else if (row.placeJson === undefined) to.setBytes(to.count, VALUE, row.json())
     else row.placeJson(to)
-    if (layout.headers !== -1) to.setHeaders(to.count, this.#headersOf(row, layout.headers))
+    if (layout.headers !== -1) this.#placeHeaders(row, layout.headers, to)
     if (this.#origin !== undefined) this.#noteOrigin(row, line, this.#origin, to)
     to.endRow(timestamp, layout.partition === -1 ? undefined : this.#partitionOf(row))
   }
@@ -217,6 +217,12 @@ export class Table {
     if (this.#options.columns === undefined) return
     const name = quoted(this.#names[column] ?? '')
     this.#options.onNote(`rows in which the column ${name} is empty get the time of the import`)
+  }
+
+  #placeHeaders(row: Row, column: number, to: InputTable): void {
+    const areUnchanged = this.#headerEncoding === 'utf8' && this.#options.schemas === undefined
+    if (areUnchanged && row.placeHeaders?.(column, to) === true) return
+    to.setHeaders(to.count, this.#headersOf(row, column))
   }
 
   #headersOf(row: Row, column: number): Headers {

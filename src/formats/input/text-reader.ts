@@ -13,6 +13,9 @@ export const CARRIAGE_RETURN = 0x0d
 /** An incomplete row of up to this size is parsed again with every chunk. */
 const SMALL_ROW_BYTES = 4096
 
+/** A shorter input does not repay loading WebAssembly. */
+export const LOOP_FROM_BYTES = 4096
+
 /** Parses a format of text. It never sees half a character, or a byte order mark. */
 export interface TextReader {
   /**

@@ -5,10 +5,11 @@ import { atLine } from '../record.ts'
 import { RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
 import type { Table, TableOptions } from '../table.ts'
-import { LINE_FEED, type TextReader } from '../text-reader.ts'
+import { LINE_FEED, LOOP_FROM_BYTES, type TextReader } from '../text-reader.ts'
 import { asBuffer, Views } from '../../../base/bytes/views.ts'
 import { CLOSE_LIST, COMMA, OPEN_LIST, OPEN_OBJECT } from '../../../base/text/json-scan.ts'
 import { INCOMPLETE, isBlank, JsonItems, NotJsonError, unexpectedAt } from './items.ts'
+import { DECLINED, findObjectLoop, type ObjectLoop } from './loop.ts'
 import { normalJson } from './normal.ts'
 import { JsonTables } from './tables.ts'
 
@@ -30,6 +31,9 @@ export class JsonReader implements TextReader, Row {
   maxRowBytes: number | undefined
   readonly #buffer = new RowBuffer()
   readonly #items = new JsonItems(this.#buffer)
+  #loop: ObjectLoop | undefined
+  /** Which of the two has scanned the current object. */
+  #cells: JsonItems | ObjectLoop = this.#items
   readonly #tables: JsonTables
   /** The table of the last object, and its names as they were written. The next object seldom has others. */
   #last: { readonly table: Table; readonly names: readonly Buffer[] } | undefined
@@ -48,26 +52,41 @@ export class JsonReader implements TextReader, Row {
   read(window: Views, isLast: boolean, to: InputTable): void {
     const { bytes } = (this.#views = window)
     this.#buffer.length = 0
+    if (bytes.length >= LOOP_FROM_BYTES) this.#loop ??= findObjectLoop(this.#buffer)
     try {
       while (this.#findObject(bytes)) {
-        this.#end = this.#items.scan(this.#views, this.position)
-        if (this.#end === INCOMPLETE && isLast)
-          throw new NotJsonError('the input ends before the object does')
-        if (this.#end === INCOMPLETE && this.#isAtExport(bytes))
-          this.maxRowBytes = MAX_LARGE_ROW_BYTES
-        if (this.#end === INCOMPLETE || !this.#isLineComplete(bytes, isLast)) return
-        const table = this.#table(bytes, isLast)
+        const table = this.#scan(window, isLast)
         if (table === undefined) return
         table.add(this, this.line, to)
         this.#place = 'object'
         this.position = this.#end
-        this.line += this.#items.lineFeeds
+        this.line += this.#cells.lineFeeds
         if (to.isFull) return
       }
       if (isLast && this.#isList) throw new NotJsonError('the input ends before the list does')
     } catch (error) {
       throw atLine(error, this.line)
+    } finally {
+      this.#loop?.finish()
     }
+  }
+
+  /** Scans the object at the position, and returns its table; undefined if more of the input must be seen first. */
+  #scan(window: Views, isLast: boolean): Table | undefined {
+    const { bytes } = window
+    if (this.#loop !== undefined && this.#last !== undefined) {
+      this.#cells = this.#loop
+      this.#end = this.#loop.scan(window, this.position, this.#last.names)
+      if (this.#end !== DECLINED)
+        return this.#isLineComplete(bytes, isLast) ? this.#last.table : undefined
+    }
+    this.#cells = this.#items
+    this.#end = this.#items.scan(window, this.position)
+    if (this.#end !== INCOMPLETE)
+      return this.#isLineComplete(bytes, isLast) ? this.#table(bytes, isLast) : undefined
+    if (isLast) throw new NotJsonError('the input ends before the object does')
+    if (this.#isAtExport(bytes)) this.maxRowBytes = MAX_LARGE_ROW_BYTES
+    return undefined
   }
 
   /** Advances to the next object; false if the bytes end before one. */
@@ -147,19 +166,23 @@ export class JsonReader implements TextReader, Row {
   }
 
   kindOf(column: number): CellKind {
-    return this.#items.kindOf(column)
+    return this.#cells.kindOf(column)
   }
 
   bytesOf(column: number): Uint8Array {
-    return this.#items.bytesOf(column)
+    return this.#cells.bytesOf(column)
   }
 
   placeText(column: number, to: InputTable, field: Field): void {
-    this.#items.placeText(column, to, field)
+    this.#cells.placeText(column, to, field)
+  }
+
+  placeHeaders(column: number, to: InputTable): boolean {
+    return this.#cells === this.#loop && this.#loop.placeHeaders(column, to)
   }
 
   jsonOf(column: number): Uint8Array {
-    return normalJson(asBuffer(this.#items.bytesOf(column)))
+    return normalJson(asBuffer(this.#cells.bytesOf(column)))
   }
 
   json(): Uint8Array {

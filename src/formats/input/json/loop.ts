@@ -1,0 +1,145 @@
+import { endianness } from 'node:os'
+import { Views } from '../../../base/bytes/views.ts'
+import { findLoops, type Loops } from '../../../base/platform/loops.ts'
+import type { Field, InputTable } from '../../../records/input-table.ts'
+import type { RowBuffer } from '../row-buffer.ts'
+import type { CellKind } from '../row.ts'
+import { LINE_FEED } from '../text-reader.ts'
+
+interface Calls {
+  readonly objectMemory: () => number
+  readonly objectScan: (start: number) => number
+}
+
+/** These sizes and indexes are those of `packages/loops/json-rows.c`. */
+const INPUT_BYTES = 64 * 1024
+const SLACK_BYTES = 32
+const NAMES_BYTES = 16 * 1024
+const MAX_COLUMNS = 1024
+const KINDS = ['null', 'text', 'json'] as const
+const KIND = 0
+const START = 1
+const END = 2
+const OUTPUT_SIZE = 3
+const HEADER_COUNT = 4
+const CELL_NUMBERS = 5
+
+/** The loop leaves the object to `JsonItems`. */
+export const DECLINED = -1
+
+/** Undefined where WebAssembly cannot run. @param buffer takes the texts that are placed in a table */
+export function findObjectLoop(buffer: RowBuffer): ObjectLoop | undefined {
+  const loops = endianness() === 'LE' ? findLoops() : undefined
+  return loops && new ObjectLoop(loops, buffer)
+}
+
+/**
+ * Scans an object on one line in WebAssembly, and unescapes its strings on the way. All readers share the module's memory, so the
+ * rows of a table point to room in the buffer, which {@link finish} fills with one copy for many rows.
+ */
+export class ObjectLoop {
+  readonly lineFeeds = 0
+  readonly #scan: Calls['objectScan']
+  readonly #cells: Int32Array
+  readonly #namesMemory: Buffer
+  readonly #input: Buffer
+  readonly #output: Views
+  readonly #buffer: RowBuffer
+  #names: readonly Buffer[] | undefined
+  #takesNames = false
+  /** The part of the window that the module's memory has. */
+  #window = new Views()
+  #origin = 0
+  #end = 0
+  /** Where the output of that part goes, and how much there is. */
+  #room = new Views()
+  #roomStart = 0
+  #outputBytes = 0
+
+  constructor({ calls, memory }: Loops, buffer: RowBuffer) {
+    const { objectMemory, objectScan } = calls as Calls
+    const after = (view: ArrayBufferView, size: number): Buffer =>
+      Buffer.from(memory, view.byteOffset + view.byteLength, size)
+    this.#scan = objectScan
+    this.#cells = new Int32Array(memory, objectMemory(), CELL_NUMBERS * MAX_COLUMNS)
+    this.#namesMemory = after(this.#cells, NAMES_BYTES)
+    this.#input = after(this.#namesMemory, INPUT_BYTES + SLACK_BYTES)
+    this.#output = new Views(after(this.#input, INPUT_BYTES))
+    this.#buffer = buffer
+  }
+
+  /**
+   * Returns where the object at `start` ends, or {@link DECLINED}. Until {@link finish}, objects must come from one window, in order.
+   * @param names that it must have, as they are written
+   */
+  scan(window: Views, start: number, names: readonly Buffer[]): number {
+    if (this.#end < Math.min(start + INPUT_BYTES / 4, window.length)) this.#load(window, start)
+    if (names !== this.#names) this.#loadNames(names)
+    const end = this.#takesNames ? this.#scan(start - this.#origin) : 0
+    return end === 0 ? DECLINED : this.#origin + (this.#outputBytes = end)
+  }
+
+  /** Completes the rows that were placed. Call it before the table is used, and before another reader can run. */
+  finish(): void {
+    this.#room.bytes.set(this.#output.of(0, this.#outputBytes), this.#roomStart)
+    this.#outputBytes = this.#end = 0
+    this.#names = undefined
+  }
+
+  #load(window: Views, start: number): void {
+    this.finish()
+    const size = Math.min(INPUT_BYTES, window.length - start)
+    this.#window = window
+    this.#origin = start
+    this.#end = start + size
+    this.#input.set(window.of(start, this.#end))
+    this.#input[size] = 0
+    this.#buffer.reserve(size)
+    this.#room = this.#buffer.views
+    this.#roomStart = this.#buffer.length
+    this.#buffer.length += size
+  }
+
+  #loadNames(names: readonly Buffer[]): void {
+    const size = names.reduce((sum, { length }) => sum + length + 1, 0)
+    this.#names = names
+    this.#takesNames = size > 0 && size < NAMES_BYTES && names.length <= MAX_COLUMNS
+    if (!this.#takesNames) return
+    let at = 0
+    for (const name of names) {
+      this.#namesMemory.set(name, at)
+      at += name.length
+      this.#namesMemory[at++] = LINE_FEED
+    }
+    this.#namesMemory[at] = 0
+  }
+
+  #cell(column: number, index: number): number {
+    return this.#cells[CELL_NUMBERS * column + index] ?? 0
+  }
+
+  kindOf(column: number): CellKind {
+    return KINDS[this.#cell(column, KIND)] ?? 'null'
+  }
+
+  bytesOf(column: number): Uint8Array {
+    const start = this.#cell(column, START)
+    return this.kindOf(column) === 'text'
+      ? this.#output.of(start, start + this.#cell(column, OUTPUT_SIZE))
+      : this.#window.of(this.#origin + start, this.#origin + this.#cell(column, END))
+  }
+
+  placeText(column: number, to: InputTable, field: Field): void {
+    const start = this.#roomStart + this.#cell(column, START)
+    to.setRange(to.count, field, this.#room, start, this.#cell(column, OUTPUT_SIZE))
+  }
+
+  /** See `Row.placeHeaders`. */
+  placeHeaders(column: number, to: InputTable): boolean {
+    const count = this.#cell(column, HEADER_COUNT)
+    const start = this.#roomStart + this.#cell(column, START)
+    if (count > 0)
+      to.setEncodedHeaders(to.count, count, this.#room, start, this.#cell(column, OUTPUT_SIZE))
+    return count >= 0
+  }
+}
