@@ -140,6 +140,10 @@ function onShape(
   }
 }
 
+function readTemplate({ inputs }: Workplace): string[] {
+  return ['read', inputs.partition, '--template', '%o %T %k %s\\n']
+}
+
 function readNdjson(partition: string): string[] {
   return ['read', partition, '--format', 'ndjson']
 }
@@ -182,7 +186,7 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
     id: 'append-ndjson',
     work: '`append --input ndjson`',
     args: appendNdjson,
-    peer: ownCommand('`append -K` of lines', 2.5, appendLines),
+    peer: ownCommand('`append -K` of lines', 2.2, appendLines),
   },
   {
     id: 'append-avro',
@@ -223,12 +227,14 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
     work: '`read` as text',
     args: ({ inputs }) => ['read', inputs.partition],
     isPiped: true,
-    peer: ownCommand('the same fields by `--template`', 1.2, ({ inputs }) => [
-      'read',
-      inputs.partition,
-      '--template',
-      '%o %T %k %s\\n',
-    ]),
+    peer: ownCommand('the same fields by `--template`', 1.2, readTemplate),
+  },
+  {
+    id: 'read-json',
+    work: '`read --format ndjson`',
+    args: ({ inputs }) => readNdjson(inputs.partition),
+    isPiped: true,
+    peer: ownCommand('four fields by `--template`', 1.8, readTemplate),
   },
   {
     id: 'read-avro',

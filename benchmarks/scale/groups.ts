@@ -18,9 +18,15 @@ export interface Extent {
 type ScaleBench = Bench & Extent
 type Cases = (bench: ScaleBench, steps: readonly Step[]) => ReturnType<Group<Extent>['cases']>
 
-function producers(producersOf: (step: Step) => Producers): Cases {
-  return (bench, steps) => producerCases(bench, steps, { ...bench, producersOf })
+function producers(producersOf: (step: Step) => Producers, recordedSeconds?: number): Cases {
+  return (bench, steps) => {
+    const seconds = (bench.isWhole ? recordedSeconds : undefined) ?? bench.seconds
+    return producerCases(bench, steps, { ...bench, seconds, producersOf })
+  }
 }
+
+/** The README quotes one of the ways to produce, and the ratio of shorter runs varies too much for that. */
+const QUOTED_SECONDS = 5
 
 const CODECS = ['gzip', 'snappy', 'lz4', 'zstd'] as const
 
@@ -34,7 +40,7 @@ const CASES: Readonly<Record<SweepId, Cases>> = {
     const compression = CODECS.find((codec) => codec === label) ?? 'none'
     const acks = label === 'acks all' ? -1 : 1
     return { fillsBatches: true, compression, acks, tls: label === 'TLS' }
-  }),
+  }, QUOTED_SECONDS),
   partitions: producers(({ value = 1 }) => ({ partitions: value, connections: 100 })),
 }
 

@@ -23,7 +23,8 @@ const KAFKA_SETTINGS = { ...SETTINGS, 'log.initial.task.delay.ms': '1000' }
 const PARTITIONS = 10
 /** Kafka makes no more than 10,000 records of metadata of one request. */
 const MAX_PARTITIONS = 1000
-const MAX_BYTES = 256 * 2 ** 20
+/** The logs are in memory, so a run ends early if it would write more. */
+const MAX_BYTES = 4 * 2 ** 30
 /** Kafka's code is compiled while it is at work. */
 const WARM_UPS = 3
 

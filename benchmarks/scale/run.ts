@@ -20,7 +20,8 @@ import { renderScalePage, renderScaleText } from './tables.ts'
 const HELP = `npm run bench:scale -- [OPTIONS]
 
   --only NAME,NAME  only these: ${SWEEPS.map(({ id }) => id).join(', ')}
-  --runs N          runs of each, in turns, after one that warms up [1; with --record 3]
+  --runs N          runs of each, in turns, after one that warms up [1; with --record 3];
+                    the engine's short runs come five times as often
   --dir DIR         where the data is made, and removed at the end [in the folder for temporary files]
   --record          measure longer, with the largest steps too, and write benchmarks/scale/results.json, and the tables and plots of
                     docs/performance.md from it; what --only leaves out stays as it was recorded
