@@ -21,10 +21,20 @@ export default class DumpIndex extends DumpCommand {
   static override description = `Shows the entries of a segment's indexes, and draws where in the log they point. \
 The command is read-only.
 
+The widest gap is the longest stretch of the log without an entry, in bytes; a lookup by offset scans such a \
+stretch. In the drawing, each cell stands for an equal part of the .log file. A dot has no entry, and a higher block \
+has more entries.
+
+In the table, the batch that ends with OFFSET begins at the byte POSITION, and no record of the segment up to OFFSET \
+is later than MAX TIMESTAMP. Indexes are sparse, and an empty field means that this index has no entry there.
+
+"9: 26..42, LSO 22" means that producer 9 began a transaction at offset 26 and aborted it at 42, when the last \
+stable offset was 22. A segment without aborted transactions has no transaction index.
+
 --check compares each entry with the log. An offset entry must point to a batch that ends with its offset, a time \
 entry must hold the largest timestamp so far, and a transaction entry must point to an abort marker. If an entry is \
-wrong, the exit status is 3. The output for several segments ends with a total. Slots that a broker preallocated \
-are ignored.`
+wrong, it is marked with "!" and the exit status is 3. The output for several segments ends with a total. Slots \
+that a broker preallocated are ignored.`
   static override examples = [
     {
       description: 'Show the indexes of all segments of a partition.',

@@ -42,9 +42,10 @@ export default class Report extends ReadingCommand<ReportResult> {
   static override summary = 'Draw a partition or a log directory as an HTML page.'
   static override description = `Writes one self-contained page. It shows what verify finds, the sizes of segments \
 and the density of their indexes, leader epochs, transactions, and records over time. For a log directory it also \
-shows the topics, and the groups with their lag.
+shows the topics, and the groups with their lag. It begins with the verdict and the worst findings. It draws at \
+most 30 partitions, those with findings first, and for each at most 150 segments and 200 transactions.
 
-The page reveals the names of topics, groups and clients, and the configs. It has no keys or values unless you give \
+The page reveals the names of topics, groups, clients and hosts, and the configs. It has no keys or values unless you give \
 --samples. The directory is only read. If something is damaged, the page is still written and the exit status is 3.`
   static override examples = [
     {

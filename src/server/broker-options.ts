@@ -31,9 +31,9 @@ export interface BrokerOptions {
   readonly dir: string
   /** 127.0.0.1 unless given. */
   readonly host?: string | undefined
-  /** 9092 unless given; 0 takes a free port. */
+  /** 0 takes a free port, which is the default of `startBroker`. Elsewhere the default is 9092. */
   readonly port?: number | undefined
-  /** The address that Metadata returns to clients; the bound address by default. */
+  /** The address that Metadata returns to clients; the bound address by default. Port 0 stands for the bound port. */
   readonly advertised?: Endpoint | undefined
   /** Kafka's broker settings. */
   readonly brokerConfig?: ConfigProperties | undefined

@@ -8,7 +8,11 @@ export default class BenchWrite extends BenchCommand {
   static override summary = 'Measure how fast batches are appended.'
   static override description = `Appends to a partition in a temporary directory, with all the checks of a leader. \
 --from records encodes and compresses each batch from its records. --from batches appends encoded batches, as a \
-broker does with those of a producer.
+broker does with those of a producer. No network is involved.
+
+With --fsync never, the result is that of the engine and the page cache; to measure a disk, give --fsync batch or \
+end. In a table, the rates are those of the median round, and a bar compares each with the fastest row. If the \
+rounds of two rows overlap, their difference may be noise.
 
 Each round starts a new partition, warms up, and then writes --size bytes. The latency of a batch includes encoding \
 it and any fsync. --fsync never leaves the final flush out of the time, end counts one flush per round, and batch \

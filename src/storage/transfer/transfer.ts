@@ -15,7 +15,7 @@ export const TRANSFER_METHODS = ['auto', 'sendfile', 'copy'] as const
 /**
  *   sendfile  the kernel hands the file's pages to the socket; they do not pass through this process
  *   copy      through two reused buffers, by the stream's own writes
- *   auto      sendfile if it is possible and pays, otherwise copy
+ *   auto      sendfile from 256 KiB on if it is possible, otherwise copy
  */
 export type TransferMethod = (typeof TRANSFER_METHODS)[number]
 
@@ -30,7 +30,7 @@ export interface TransferOptions {
   readonly parts: readonly (LogSlice | Uint8Array)[]
   /** `auto` by default. */
   readonly method?: TransferMethod | undefined
-  /** Cancels the transfer. */
+  /** Cancels the transfer. Pass `AbortSignal.timeout(ms)` for a timeout. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -50,7 +50,7 @@ const queues = new WeakMap<Writable, Promise<undefined>>()
 /**
  * Sends ranges of files to a socket or stream, as fast as it takes them and never ahead of it. What was written to it before
  * goes first; transfers to one target follow one another in the order of the calls. Any number of them may run at once: those
- * that use sendfile share one thread, in which a slow reader does not hold up the others.
+ * that use sendfile share one thread, in which a slow reader does not hold up the others. The bytes are not checked.
  *
  * Resolves when the last byte was handed to the operating system (or to the stream). Rejects with
  *
