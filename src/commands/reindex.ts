@@ -30,7 +30,7 @@ and the command tells you how to repair it; the exit status is then 3 unless oth
 Unreadable checkpoint and metadata files are rebuilt too: leader-epoch-checkpoint, partition.metadata, \
 meta.properties and the log directory's checkpoints. Ids are taken from the metadata log, from other partitions and \
 log directories, or from --topic-id, --node-id and --cluster-id. An id that contradicts the files is refused. \
-docs/repair.md describes what can be lost.
+docs/reference/repairs.md describes what can be lost.
 
 The offset index gets an entry about every index.interval.bytes. A broker leaves larger gaps after a restart or \
 compaction, so a healthy index may be replaced by a denser one.

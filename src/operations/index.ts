@@ -1,6 +1,6 @@
 /**
  * `kafkats/operations`: commands as functions. Each takes paths, returns what its command prints with `--json`, and prints
- * nothing. All that is exported here is promised; see docs/compatibility.md.
+ * nothing. All that is exported here is promised; see "Compatibility" in CONTRIBUTING.md.
  */
 export type { DecodingOptions } from '../formats/decode/decoding.ts'
 export type { ErrorJson, PartitionError } from '../sources/error-json.ts'

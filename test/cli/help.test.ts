@@ -1,5 +1,5 @@
 import { Config, Flags, type Command, type Interfaces } from '@oclif/core'
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { beforeAll, describe, expect, test } from 'vitest'
@@ -127,8 +127,7 @@ test('the pages that help names come with the package', async () => {
   const texts = await Promise.all(every.map((command) => pageOf(command)))
   const named = texts.flatMap((text) => text.match(/docs\/[\w/-]+\.md/g) ?? [])
   expect(named).toContain('docs/verify.md')
-  for (const page of named)
-    expect(readdirSync(DOCS.replace(/commands$/, ''))).toContain(page.slice(5))
+  expect(named.filter((page) => !existsSync(join(DOCS, '../..', page)))).toEqual([])
   const { stdout } = await runBin(['--version', '--verbose'])
   expect(stdout).toMatch(/^docs: .*[/\\]docs$/m)
 })

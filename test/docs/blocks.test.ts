@@ -68,29 +68,6 @@ test.each(commands)('%s is a command line', async (_, words) => {
   await Parser.parse(parserWords(argv, { id, flags }), { flags, args, strict, enableJsonFlag })
 })
 
-test.each(['docs/export.md', 'docs/repair.md'])(
-  '%s has commands that run in a directory with a log directory',
-  async (page) => {
-    const folder = exampleFolder()
-    writeFileSync(join(folder.folder, 'customers.csv'), 'id,name\n7,Ada\n')
-    const lines = blocksOf(page)
-      .filter(({ language }) => language === 'sh')
-      .flatMap(({ text }) => text.trim().split('\n'))
-      .filter((line) => line.startsWith('kafkats '))
-    for (const line of lines) {
-      const output = await folder.run(line)
-      if (line.startsWith('kafkats export')) expect(output).toMatch(/^2,000 records/m)
-      // A dry run that finds something to do says so.
-      expect([line, line.includes('--dry-run') ? [0, 3] : [0], output]).toEqual([
-        line,
-        expect.arrayContaining([folder.exitStatus]),
-        output,
-      ])
-    }
-    expect(lines).toHaveLength(page.includes('export') ? 4 : 3)
-  },
-)
-
 describe('docs/serve.md', () => {
   const shown = shownCommands('docs/serve.md')
 

@@ -17,11 +17,12 @@ it('every command prints what the page shows', async () => {
     const [example = '', name] = EXAMPLE.exec(command) ?? []
     const address = (name === 'new' ? target : broker).bootstrapServers.join()
     const printed = (await folder.run(command.replace(EXAMPLE, address))).replace(address, example)
+    expect(folder.exitStatus, command).toBe(0)
     const problem = difference(output, printed)
-    const writes = process.env['WRITE_DOCS'] === '1'
+    const writes = process.env['WRITE_DOCS'] === '1' && !output.includes('…')
     if (!writes) expect.soft(problem, `$ ${command}`).toBeUndefined()
     else if (problem !== undefined)
-      text = text.replace(`${source}${output}`, () => `${source}${printed}\n`)
+      text = text.replace(`${source}${output}`, () => `${source}${printed}`)
   }
   if (process.env['WRITE_DOCS'] === '1') writeFileSync(join(ROOT, PAGE), text)
 })

@@ -15,22 +15,33 @@ import {
 import { bundledScript } from '../support/folders/bundled-script.ts'
 import { needLinux } from '../support/linux.ts'
 
-const WITH_EXAMPLE_DATA = ['README.md', 'docs/cookbook.md', 'docs/reading-output.md']
+const WITH_EXAMPLE_DATA = [
+  'README.md',
+  'docs/cookbook.md',
+  'docs/finding-records.md',
+  'docs/export.md',
+  'docs/repair.md',
+]
 /** Pages whose `console` blocks run here, each as a whole in its own directory. */
 const PAGES = [
   ...WITH_EXAMPLE_DATA,
   'docs/tutorial.md',
   'docs/troubleshooting.md',
   'docs/compatibility.md',
-  'docs/finding-records.md',
-  'docs/report.md',
+  'docs/reference/conditions.md',
+  'docs/reference/quorum.md',
+  'docs/reference/repairs.md',
 ]
 
 const SETUP = `alias kafkats="node '$PWD/bin/dev.js'"\nnpm run --silent example-data\n`
 /** Recipes with programs that the tests do not install. `blocks.test.ts` parses their lines of kafkats. */
 const OTHER_PROGRAMS = /^ *(duckdb|kaskade) /m
+/** `echo $?` keeps the status of the command before it. */
+const FINDS_DAMAGE = /^kafkats verify |--dry-run|^echo \$\?/
 
 const WRITES = process.env['WRITE_DOCS'] === '1'
+
+const textOf = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
 
 /** The name of a backup depends on the clock, and the figures of a benchmark and their widths on the machine. */
 function withoutChance(command: string, output: string): string {
@@ -48,11 +59,15 @@ test.each(PAGES)('%s: every command prints what the page shows', async (page) =>
   const commands = shownCommands(page)
   expect(commands.length).toBeGreaterThan(0)
   const folder = WITH_EXAMPLE_DATA.includes(page) ? exampleFolder() : new PageFolder()
-  let text = readFileSync(join(ROOT, page), 'utf8')
+  let text = textOf(page)
   for (const { command, output, source } of commands) {
     const printed = await folder.run(command)
     const problem = difference(withoutChance(command, output), withoutChance(command, printed))
-    if (page === 'README.md') expect(folder.exitStatus, command).toBe(0)
+    if (page === 'README.md' || page === 'docs/export.md')
+      expect(folder.exitStatus, command).toBe(0)
+    if (page === 'docs/repair.md') {
+      expect(FINDS_DAMAGE.test(command) ? [0, 3] : [0], command).toContain(folder.exitStatus)
+    }
     if (page === 'README.md' || page === 'docs/tutorial.md') {
       expect.soft(`${source}${printed}`.split('\n').filter((line) => line.length > 80)).toEqual([])
     }
@@ -65,8 +80,8 @@ test.each(PAGES)('%s: every command prints what the page shows', async (page) =>
       )
   }
   if (WRITES) writeFileSync(join(ROOT, page), text)
-  if (page === 'README.md') {
-    // A reader goes on to the cookbook, whose outputs need the example data unchanged.
+  if (WITH_EXAMPLE_DATA.includes(page)) {
+    // A reader goes on to the next page, whose outputs need the example data unchanged.
     expect(await folder.run('kafkats diff data backup')).toBe('18 partitions are the same.')
   }
 })
@@ -87,8 +102,6 @@ test.each([...PAGES, 'docs/library.md', 'docs/platforms.md'])(
       SETUP,
       // No test runs this tool of Kafka's, which needs a cluster that has lost its quorum.
       'kafka-leader-election.sh --bootstrap-server HOST:PORT --election-type unclean --all-topic-partitions\n',
-      // The same commands run on fixtures further down the page.
-      'kafkats verify /data/orders-0              # what is wrong\nkafkats recover /data/orders-0 --dry-run   # what a broker would do about it\n',
     ]
     const examples = readdirSync(join(ROOT, 'docs/examples')).map((name) =>
       readFileSync(join(ROOT, 'docs/examples', name), 'utf8')
@@ -97,9 +110,11 @@ test.each([...PAGES, 'docs/library.md', 'docs/platforms.md'])(
         .replace("'../../src/index.ts'", "'kafkats'"),
     )
     for (const { language, text } of blocksOf(page)) {
-      if (page === 'docs/cookbook.md' && language === 'sh') expect(text).toMatch(OTHER_PROGRAMS)
+      if (['docs/cookbook.md', 'docs/export.md'].includes(page) && language === 'sh')
+        expect(text).toMatch(OTHER_PROGRAMS)
       else if (language === 'ts') expect(examples).toContain(text)
       else if (language === 'sh') expect(shell).toContain(text)
+      else if (language === 'text') expect(text).toMatch(/^orders-0\/kafkats-cut-/)
       else expect(language).toBe('console')
     }
   },
@@ -109,6 +124,7 @@ test.each([
   ['append.ts', '0n paid\n'],
   ['broker.ts', ''],
   ['engine.ts', '0n\n0n first\n'],
+  ['registry.ts', "[ '127.0.0.1:PORT' ] http://127.0.0.1:PORT\n"],
 ])('docs/examples/%s runs as it stands', async (name, printed) => {
   const outfile = await bundledScript(`docs/examples/${name}`)
   const { stdout, stderr, status } = spawnSync(process.execPath, [outfile], {
@@ -120,7 +136,7 @@ test.each([
     stderr: '',
     status: 0,
   })
-  expect(stdout).toBe(printed)
+  expect(stdout.replaceAll(/:\d+/g, ':PORT')).toBe(printed)
 })
 
 it('docs/examples/backup.ts checks a backup and reads from it', async () => {
@@ -152,18 +168,68 @@ it('the README sets up the command and its data, and a second time overwrites no
 })
 
 it('the README groups the commands as the help does', () => {
-  const lines = readFileSync(join(ROOT, 'README.md'), 'utf8').split('\n')
+  const lines = textOf('README.md').split('\n')
   for (const [title, ids] of COMMAND_GROUPS) {
     const row = lines.find((line) => line.toUpperCase().startsWith(`| ${title} `))
     for (const id of ids) expect(row).toContain(`\`${id.replace(':', ' ')}`)
   }
 })
 
-it('the README names every command and every page', () => {
-  const readme = readFileSync(join(ROOT, 'README.md'), 'utf8')
+it('the README names every command', () => {
+  const readme = textOf('README.md')
   expect(commandNames().filter((name) => !readme.includes(`\`${name}`))).toEqual([])
-  const pages = readdirSync(join(ROOT, 'docs')).filter((name) => name.endsWith('.md'))
-  expect(pages.filter((name) => !readme.includes(`(docs/${name})`))).toEqual([])
+})
+
+it('the README lists the guide in the order of the index', () => {
+  const guide = textOf('docs/README.md').match(/(?<=^\d+\. \[.*\]\()[^)]+/gm)
+  expect(guide).toContain('repair.md')
+  expect(textOf('README.md').match(/(?<=^\| \[.*\]\(docs\/)[^)]+/gm)).toEqual(guide)
+})
+
+it('the index names every page', () => {
+  const index = textOf('docs/README.md')
+  const pages = ['', 'reference/']
+    .flatMap((folder) => readdirSync(join(ROOT, 'docs', folder)).map((name) => folder + name))
+    .filter((name) => name.endsWith('.md') && name !== 'README.md')
+  expect(pages.filter((name) => !index.includes(`(${name})`))).toEqual([])
+})
+
+/** The pages that hints, help texts and comments cite, each with words of the facts that they send a reader there for. */
+const CITED_FACTS: Readonly<Record<string, readonly string[]>> = {
+  'cookbook.md': ['npm run example-data'],
+  'differences.md': ['## Not supported by the broker'],
+  'formats/releases.md': ['index', 'ZooKeeper'],
+  'limits.md': ['`kafkats.max.groups`'],
+  'mirror.md': ['## Restoring into a running cluster', 'After an interruption'],
+  'other-tools.md': ['## Where results differ'],
+  'reference/conditions.md': ['PATH OPERATOR VALUE'],
+  'reference/files.md': ['`partitionLeaderEpoch`', '### Limits'],
+  'reference/repairs.md': ['### Restoring by hand', 'what can be lost'],
+  'reference/test-broker.md': ['POST /brokers/1/faults'],
+  'schema-registry.md': ['--schema-registry-port'],
+  'serve-settings.md': ['## Configs', '`name:verifier`'],
+  'serve.md': ['$ kafkats serve'],
+  'sources.md': ['### Between two segments'],
+  'verify.md': ['`L4-crc-mismatch`'],
+}
+
+it('every page that the sources cite has the facts that they cite it for', () => {
+  const cited = readdirSync(join(ROOT, 'src'), { recursive: true, encoding: 'utf8' })
+    .filter((path) => path.endsWith('.ts'))
+    .flatMap((path) => textOf(join('src', path)).match(/(?<=\bdocs\/)[\w/-]+\.md(#[\w-]+)?/g) ?? [])
+  expect(cited).toContain('verify.md')
+  for (const citation of new Set(cited)) {
+    const [page = '', anchor] = citation.split('#')
+    expect.soft(Object.keys(CITED_FACTS)).toContain(page)
+    const text = textOf(join('docs', page))
+    expect
+      .soft(
+        CITED_FACTS[page]?.filter((fact) => !text.includes(fact)),
+        page,
+      )
+      .toEqual([])
+    if (anchor !== undefined) expect.soft(anchorsOf(join(ROOT, 'docs', page))).toContain(anchor)
+  }
 })
 
 /** The anchors that GitHub gives to the headings of a page. */
@@ -184,7 +250,7 @@ it('every link between our pages leads to a file, and to a heading in it', () =>
       .map((path) => join('docs', path)),
   ]
   const broken = pages.flatMap((page) =>
-    [...readFileSync(join(ROOT, page), 'utf8').matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]*))?\)/g)]
+    [...textOf(page).matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]*))?\)/g)]
       .filter(([, target = '', anchor]) => {
         const path = target === '' ? join(ROOT, page) : join(ROOT, dirname(page), target)
         return !existsSync(path) || (anchor !== undefined && !anchorsOf(path).includes(anchor))

@@ -23,7 +23,7 @@ describe('the pages on tests', () => {
     const others = apiHandlers((await served()).services)
       .map(({ api }) => api.name)
       .filter((name) => !isFailable(name) && !/Share|DelegationToken/.test(name))
-    expect(page('test-broker.md')).toContain(
+    expect(page('reference/test-broker.md')).toContain(
       `except ${others.join(', ')}, and those of share groups and delegation tokens`,
     )
   })

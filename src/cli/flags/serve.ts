@@ -84,7 +84,7 @@ export const serveFlags = {
   control: addressFlag({
     summary: 'Serve an HTTP endpoint on loopback with which tests inject faults.',
     description:
-      'It makes requests fail, and with --brokers it stops, kills and isolates brokers and moves leaders; docs/test-broker.md lists its paths. A command after "--" finds it in KAFKATS_CONTROL_URL.',
+      'It makes requests fail, and with --brokers it stops, kills and isolates brokers and moves leaders; docs/reference/test-broker.md lists its paths. A command after "--" finds it in KAFKATS_CONTROL_URL.',
     helpGroup: 'TEST CLUSTER',
   }),
   'control-file': Flags.string({

@@ -3,7 +3,7 @@ import type { PartitionColumns } from '../../sources/read/record-json.ts'
 import type { RecordView } from '../../sources/read/record-view.ts'
 import type { RecordWindow } from '../../sources/read/record-window.ts'
 
-/** The columns of an exported table, in order; the fields of a record as JSON. docs/export.md documents their types. */
+/** The columns of an exported table, in order; the fields of a record as JSON. docs/reference/files.md documents their types. */
 export const COLUMNS = [
   'topic',
   'partition',

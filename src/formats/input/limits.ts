@@ -1,4 +1,4 @@
-/** The limits of input. docs/export.md lists them. */
+/** The limits of input. docs/reference/files.md lists them. */
 
 const MIB = 1024 * 1024
 

@@ -261,7 +261,7 @@ export function readManifest(fs: FileSystem, path: string): BackupManifest {
   if (!isManifest(manifest)) {
     throw new InvalidInputError(`${file} does not describe a backup that can be restored`, {
       file,
-      hint: 'docs/repair.md describes how to put files back by hand',
+      hint: 'docs/reference/repairs.md describes how to put files back by hand',
     })
   }
   return manifest
@@ -362,7 +362,7 @@ function refuseIfWritten(
     `${place.dir} was written to after ${manifest.time}, so the backup cannot be restored`,
     {
       file: join(place.dir, segment),
-      hint: 'nothing was changed; docs/repair.md shows how to take single files out of the backup by hand. If a later repair wrote it, restore that backup first',
+      hint: 'nothing was changed; docs/reference/repairs.md shows how to take single files out of the backup by hand. If a later repair wrote it, restore that backup first',
     },
   )
 }

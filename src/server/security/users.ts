@@ -41,7 +41,7 @@ export function parseUsers(text: string, file: string): readonly SaslUser[] {
     const wrong = (what: string): InvalidArgumentError =>
       new InvalidArgumentError(`${file}, line ${i + 1}: ${what}`, {
         file,
-        hint: 'a line is name:password, or name:verifier as docs/serve.md describes',
+        hint: 'a line is name:password, or name:verifier as docs/serve-settings.md describes',
       })
     const colon = line.indexOf(':')
     const [name, secret] = [line.slice(0, colon), line.slice(colon + 1)]

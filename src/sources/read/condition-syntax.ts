@@ -2,7 +2,7 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { type MatchOptions, parsePattern, slashesOf } from './pattern.ts'
 
 /**
- * The grammar of `--where`. docs/finding-records.md explains it to users.
+ * The grammar of `--where`. docs/reference/conditions.md explains it to users.
  *
  *   condition   = conjunction { OR conjunction }
  *   conjunction = term { AND term }
