@@ -139,9 +139,9 @@ test.each([
   expect(stdout.replaceAll(/:\d+/g, ':PORT')).toBe(printed)
 })
 
-it('docs/examples/backup.ts checks a backup and reads from it', async () => {
+it.each(['backup.ts', 'cursor.ts'])('docs/examples/%s reads a key from a backup', async (name) => {
   needLinux()
-  const outfile = await bundledScript('docs/examples/backup.ts')
+  const outfile = await bundledScript(`docs/examples/${name}`)
   const cwd = exampleFolder('backup').folder
   const { stdout, stderr, status } = spawnSync(process.execPath, [outfile], {
     cwd,
