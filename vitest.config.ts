@@ -1,18 +1,18 @@
 import { defineConfig } from 'vitest/config'
+import { filesOf } from './test/groups.ts'
 import { IS_LINUX, LINUX_TESTS } from './test/linux-tests.ts'
-import { LONG_TESTS } from './test/long-tests.ts'
 import { compiledSources } from './test/support/compiled-sources.ts'
 
-// `npm test` is the mode quick, and `npm run test:long` the mode long. Without a mode all files run.
+// The mode names a group of test/groups.ts. Without a mode all files run.
 export default defineConfig(({ mode }) => ({
   plugins: [compiledSources()],
   test: {
-    include: mode === 'long' ? LONG_TESTS : ['test/**/*.test.ts'],
+    include: filesOf(mode).include,
     exclude: [
       'test/interop/**',
       'test/versions/**',
       'node_modules/**',
-      ...(mode === 'quick' ? LONG_TESTS : []),
+      ...filesOf(mode).exclude,
       ...(IS_LINUX ? [] : LINUX_TESTS),
     ],
     // Many tests damage a log on purpose.

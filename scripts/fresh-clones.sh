@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs `npm ci && npm test` in fresh clones of HEAD, one after the other, each at a path and with a TMPDIR of another
+# Runs all but the long tests in fresh clones of HEAD, one after the other, each at a path and with a TMPDIR of another
 # length and with another seed. Prints a table of lengths, seeds and results. Exit status 1 if a clone failed.
 #
 #   scripts/fresh-clones.sh [--count 12] [--paths 5-120] [--tmpdirs 8-60] [--load 0]
@@ -80,7 +80,7 @@ for ((i = 0; i < count; i++)); do
   # With a process group of its own, so that it can be stopped as a whole.
   set -m
   (git clone -q "$root" "$clone" && mkdir "$tmp" && cd "$clone" && export SEED=$seed TMPDIR=$tmp &&
-    npm ci --no-audit --no-fund && npm test) >"$log" 2>&1 &
+    npm ci --no-audit --no-fund && npm test && npm run test:commands && npm run test:server) >"$log" 2>&1 &
   run=$!
   set +m
   wait "$run"

@@ -14,6 +14,10 @@ permissions:
 
 jobs:
   check:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [tests, package, kafka]
     runs-on: ubuntu-latest
     timeout-minutes: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 360 || 90 }}
     steps:
@@ -23,15 +27,18 @@ jobs:
           node-version: 20
           cache: npm
       - uses: actions/setup-java@v4
+        if: matrix.part == 'kafka'
         with:
           distribution: temurin
           java-version: 17
       - uses: actions/cache@v4
+        if: matrix.part == 'kafka'
         with:
           path: ~/.cache/kafkats-oracle
           key: kafka-oracle-${{ hashFiles('test/interop/oracle/**') }}
       - uses: mamba-org/setup-micromamba@v2
-      - run: .ci/run ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 'full' || '' }}
+        if: matrix.part == 'tests'
+      - run: .ci/run ${{ matrix.part }} ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 'full' || '' }}
 
   # Most tests need the tools of Linux. These need only Node, and run the commands that write on the real file system.
   other-systems:

@@ -1,8 +1,9 @@
-/**
- * The test files that `npm run test:long` runs and `npm test` leaves out. `.ci/run` calls both, and `npx vitest run FILE` runs
- * any file. A file belongs here if it needs seconds by its nature: make a test cheap before you add it.
- */
-export const LONG_TESTS = [
+/** The groups of the tests that need no Java. Each has a script in package.json, which passes its name to Vitest as the mode. */
+
+const EVERY_FILE = '**/*.test.ts'
+
+/** A file belongs here if it needs seconds by its nature. Try to make a test cheap before you add it. */
+const LONG_TESTS = [
   // Campaigns: a fault at every operation, random inputs, or every command on every kind of damage.
   '**/*.crash.test.ts',
   '**/*.property.test.ts',
@@ -37,4 +38,28 @@ export const LONG_TESTS = [
   'demo.test.ts',
   'jest/jest.test.ts',
   'support/kafka/guard.test.ts',
-].map((pattern) => `test/${pattern}`)
+]
+
+/**
+ * A file belongs to the first group that matches it, and the last group matches every file.
+ * The files in `!(…)` are left to `npm test`, so that it also tries the main commands and the broker.
+ */
+const GROUPS: Readonly<Record<string, readonly string[]>> = {
+  long: LONG_TESTS,
+  commands: [
+    '{cli,commands/*,compatibility,docs}/**/*.test.ts',
+    'commands/!(append.test|bench-write.test|dump-index.test|read.test|truncate.test|verify.test).test.ts',
+  ],
+  server: ['{client,mirror,server/*}/**/*.test.ts', 'server/!(broker.test).test.ts'],
+  quick: [EVERY_FILE],
+}
+
+/** The patterns that select the files of a group. Any other mode selects all files. */
+export function filesOf(mode: string): { include: string[]; exclude: string[] } {
+  const earlier = Object.values(GROUPS).slice(0, Math.max(0, Object.keys(GROUPS).indexOf(mode)))
+  const fromRoot = (pattern: string): string => `test/${pattern}`
+  return {
+    include: (GROUPS[mode] ?? [EVERY_FILE]).map(fromRoot),
+    exclude: earlier.flat().map(fromRoot),
+  }
+}
