@@ -40,7 +40,7 @@ export function findingsText(
     readonly width?: number
     /** The lowest severity to list; verdicts are about all. */
     readonly least?: Severity
-    /** Lists notes like the other findings, each with its file and hint. */
+    /** Lists notes like the other findings, each with its file and hint, and counts them in the verdict. */
     readonly verbose?: boolean
     /** The path that was checked, if it is only one. */
     readonly base?: string | undefined
@@ -73,7 +73,8 @@ export function findingsText(
   const after = [start, kraftVerdict(options.root), lostPartitions(result.findings)].filter(
     (each) => each !== '',
   )
-  return `${text}${partitions}${summaryLine(result, width)}\n${verdict(result.findings, color)}\n${after.map((each) => `${wrap(each, width)}\n`).join('')}`
+  const counted = result.findings.filter((finding) => !isShort(finding))
+  return `${text}${partitions}${summaryLine(result, width)}\n${verdict(counted, color)}\n${after.map((each) => `${wrap(each, width)}\n`).join('')}`
 }
 
 /** Otherwise in the order they came. */
@@ -236,6 +237,12 @@ export function verdictOf(counts: Readonly<Record<Severity, number>>): {
   if (error > 0) return { words: 'Damaged', severity: 'error', counted }
   if (warning > 0) return { words: 'Needs recovery', severity: 'warning', counted }
   return { words: 'Intact', severity: 'info', counted }
+}
+
+/** The verdict for an output that lists no notes, such as `Intact` or `Damaged (2 errors)`. */
+export function shortVerdict(counts: Readonly<Record<Severity, number>>): string {
+  const { words, counted } = verdictOf({ ...counts, info: 0 })
+  return counted === '' ? words : `${words} (${counted})`
 }
 
 /** What cannot be read is not known to be damaged. */

@@ -2,10 +2,10 @@ import { basename, isAbsolute, relative } from 'node:path'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import type { Finding, FindingCode } from '../sources/finding.ts'
 import { paint } from './color.ts'
-import { formatCount, plural, sentence } from './format.ts'
+import { formatCount, sentence } from './format.ts'
 import { wrap } from './wrap.ts'
 
-/** A broker's ordinary work leaves these notes or sets them right, so they are only counted. Any other note may call for action. */
+/** A broker's ordinary work leaves these notes or sets them right, so only `--verbose` shows them. Any other note may call for action. */
 const ROUTINE: ReadonlySet<FindingCode> = new Set([
   'L14-no-epoch',
   'L19-coordinator-epoch',
@@ -50,15 +50,15 @@ interface NotesOptions {
   readonly hasMetadata: boolean
 }
 
-/** The notes of `verify` in short: a sentence for each kind that may call for action, and a count of the rest. Empty without notes. */
+/** The notes of `verify` in short: a sentence for each kind that may call for action. It is empty if none does. */
 export function notesText(notes: readonly Finding[], options: NotesOptions): string {
-  if (notes.length === 0) return ''
   const { color, width, hasMetadata } = options
   // With the topics' configs, a lost segment is an error of its own. Without them, as with ZooKeeper, a gap may be its only sign.
   const knowsConfigs = hasMetadata && notes.every(({ code }) => code !== 'K14-older-writer')
   const told = notes.filter(
     ({ code }) => !(code === 'N2-offset-gap' ? knowsConfigs : ROUTINE.has(code)),
   )
+  if (told.length === 0) return ''
   const texts = [...new Set(told.map(({ code }) => code))].flatMap((code) => {
     const ofKind = told.filter((note) => note.code === code)
     return OF_DIRECTORY.has(code)
@@ -69,15 +69,7 @@ export function notesText(notes: readonly Finding[], options: NotesOptions): str
   const lines = texts.map(
     (text) => `${label} ${wrap(`${text}.`, width - 6).replaceAll('\n', '\n      ')}\n`,
   )
-  const rest = routineText(countOf(notes) - countOf(told), told.length > 0)
-  return `${lines.join('')}${paint('dim', rest, color)}\n\n`
-}
-
-function routineText(count: number, followsOthers: boolean): string {
-  if (count === 0) return '--verbose shows the notes in full.'
-  return followsOthers
-    ? `${plural(count, 'other note needs', 'other notes need')} no action; --verbose shows all in full.`
-    : `${plural(count, 'note needs', 'notes need')} no action; --verbose shows ${count === 1 ? 'it' : 'them'}.`
+  return `${lines.join('')}${paint('dim', '--verbose shows the notes in full.', color)}\n\n`
 }
 
 /** For an output without notes: what the verdict does not cover and what a broker would delete must still be said. */

@@ -1,4 +1,4 @@
-import { cpSync, writeFileSync } from 'node:fs'
+import { cpSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import Info from '../../src/commands/info.ts'
@@ -6,7 +6,7 @@ import Transactions from '../../src/commands/transactions.ts'
 import { info } from '../../src/operations/index.ts'
 import type { CheckedInfo, PathInfo } from '../../src/operations/summary/info.ts'
 import { parseJsonExact } from '../../src/render/json.ts'
-import { FIXTURES } from '../support/fixtures.ts'
+import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
@@ -87,4 +87,14 @@ it("only the text quotes the next commands for the user's shell", async () => {
   expect((await infoOf(dir)).next).toEqual(next)
   expect((await info(dir)).next).toEqual(next)
   expect((await runCommand(Info, [dir])).stdout).toContain('kafkats stats "')
+})
+
+it('calls nothing wrong in an intact log whose writer has not closed it', async () => {
+  const root = copyFixture('broker-4.1.0')
+  rmSync(join(root, '.kafka_cleanshutdown'))
+  const copy = join(root, 'payments-0')
+  expect((await infoOf(copy)).problems[0]).toContain('its writer did not close it')
+  const { output } = await runCommand(Info, [copy])
+  expect(output).toMatch(/verdict +Intact\n\nTake care\n {2}Its writer did not close it/)
+  expect(output).not.toMatch(/\bwrong\b|Problems/i)
 })

@@ -87,7 +87,7 @@ describe('the page of a log directory', () => {
 
 it('transactions and leader epochs are on the page of a partition', async () => {
   const { page, run } = await pageOf(PAYMENTS)
-  expect(run.stdout).toMatch(/report\.html: [\d.]+ KiB\nIntact \(1 note\)\n$/)
+  expect(run.stdout).toMatch(/report\.html: [\d.]+ KiB\nIntact\n$/)
   expect(page).toContain('172 committed')
   expect(page).toContain('69 aborted')
   expect(page).toContain('Leader epoch 4: offsets ')

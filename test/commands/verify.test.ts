@@ -37,19 +37,25 @@ describe('notes', () => {
   beforeEach(() => void vi.setSystemTime('2200-01-01T00:00:00Z'))
   afterEach(() => void vi.useRealTimers())
 
-  it('of an intact log directory are told if they may call for action, and otherwise counted', async () => {
+  it('of an intact log directory are told if they may call for action, and otherwise left out', async () => {
     expect(await printed(root)).toMatchInlineSnapshot(`
       "Note: about 30 seconds after its start, a broker deletes all records of
             appendtime-0, disorder-0, keyed-0, keyed-1, keyed-2, keyed-3,
             orders-gzip-0, orders-lz4-0 and 5 more: they are older than retention.ms,
             by the topic's configs or Kafka's default.
-      18 other notes need no action; --verbose shows all in full.
+      --verbose shows the notes in full.
 
       17 partitions, 87 segments, 2,596 batches, 15,433 records, 1.5 MiB in a moment
-      Intact (19 notes)
+      Intact
       A broker can start on this log directory.
       "
     `)
+  })
+
+  it('that need no action leave only the totals and the verdict', async () => {
+    const dir = join(root, 'compacted-0')
+    expect(await printed(dir)).toMatch(/^1 partition, .* in a moment\nIntact\n$/)
+    expect(await printed(dir, '--verbose')).toMatch(/\nIntact \(\d+ notes?\)\n$/)
   })
 
   it('tell of a gap if no config says that the topic is compacted', async () => {
@@ -72,7 +78,6 @@ describe('notes', () => {
   it('of one kind are told once, with their number', async () => {
     const text = await printed(join(FIXTURES, 'releases/1.1.1'))
     expect(text.replaceAll(/\s+/g, ' ')).toContain('t-gzip-0 (and 59 more of this kind).')
-    expect(text).toContain('5 other notes need no action')
   })
 
   it('are all listed with --verbose, with their hints', async () => {
@@ -80,12 +85,13 @@ describe('notes', () => {
     expect(text.match(/^ {2}info /gm)).toHaveLength(19)
     expect(text.match(/a broker deletes all records/g)).toHaveLength(1)
     expect(text).toContain('log.initial.task.delay.ms')
+    expect(text).toContain('Intact (19 notes)')
     expect(text).not.toContain('--verbose')
   })
 
   it('are left out with --min-severity, which still tells what a broker would delete', async () => {
     const text = await printed(root, '--min-severity', 'warning')
-    expect(text).not.toMatch(/info |Note:|no action/)
+    expect(text).not.toMatch(/info |Note:|--verbose/)
     expect(text).toContain('a broker deletes all records of appendtime-0')
   })
 })
@@ -170,10 +176,8 @@ describe('verify', () => {
           "kafkats recover", and a broker after a crash, would end the log at offset 175 and remove 148 offsets, among them 135 valid records
           Hint: "kafkats recover damaged/flip-mid-segment/before/ledger-0 --from REPLICA" repairs it from a replica or a backup; without one, copy all that can be read with "kafkats recover damaged/flip-mid-segment/before/ledger-0 --salvage DIR"
 
-      2 notes need no action; --verbose shows them.
-
       1 partition, 3 segments, 78 batches, 300 records, 15.9 KiB in a moment
-      Damaged (2 errors, 2 notes)
+      Damaged (2 errors)
       "
     `)
     expect(stderr).toBe('')
@@ -188,13 +192,13 @@ describe('verify', () => {
 
   it('reports that a log is intact', async () => {
     const { stdout, exitStatus } = await runCommand(Verify, [SOUND, '--deep'])
-    expect(relative(stdout)).toMatch(/ in a moment\nIntact( \(1 note\))?\n$/)
+    expect(relative(stdout)).toMatch(/ in a moment\nIntact\n$/)
     expect(exitStatus).toBe(0)
   })
 
   it('says of a log directory whether a broker starts on it', async () => {
     const { stdout, exitStatus } = await runCommand(Verify, [join(FIXTURES, 'broker-4.1.0')])
-    expect(stdout).toMatch(/\nIntact \(\d+ notes\)\nA broker can start on this log directory\.\n$/)
+    expect(stdout).toMatch(/\nIntact\nA broker can start on this log directory\.\n$/)
     expect(exitStatus).toBe(0)
     // A directory of copied partitions has no meta.properties, without which none starts.
     const copies = await runCommand(Verify, [join(FIXTURES, 'cleaner-mid')])

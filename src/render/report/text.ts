@@ -1,5 +1,5 @@
 import type { Severity } from '../../sources/finding.ts'
-import { verdictOf } from '../findings-text.ts'
+import { shortVerdict } from '../findings-text.ts'
 import { formatBytes } from '../format.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 
@@ -9,6 +9,5 @@ export function reportText(result: {
   readonly bytes: number
   readonly found: Readonly<Record<Severity, number>>
 }): string {
-  const { words, counted } = verdictOf(result.found)
-  return `${escapeLine(result.file)}: ${formatBytes(result.bytes)}\n${words}${counted === '' ? '' : ` (${counted})`}\n`
+  return `${escapeLine(result.file)}: ${formatBytes(result.bytes)}\n${shortVerdict(result.found)}\n`
 }

@@ -1,7 +1,7 @@
 import type { CheckedInfo, Fact, PathInfo } from '../../operations/summary/info.ts'
 import { formatBytes, formatTime, sentence } from '../format.ts'
 import { paint } from '../color.ts'
-import { verdictOf } from '../findings-text.ts'
+import { shortVerdict, verdictOf } from '../findings-text.ts'
 import { wrap } from '../wrap.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 
@@ -20,7 +20,7 @@ export function infoText(
   const lines = [
     ...factRows(facts),
     ...(mirror === undefined ? [] : [mirrorRow(mirror)]),
-    ...(found === null ? [] : [verdictRow(found)]),
+    ...(found === null ? [] : [['verdict', shortVerdict(found)] as const]),
   ]
   const column = Math.max(...lines.map(([label]) => label.length)) + 2
   const indent = `\n${' '.repeat(column + 2)}`
@@ -35,9 +35,13 @@ export function infoText(
     const list = items.map((item) => `  ${wrap(item, width - 2).replaceAll('\n', '\n  ')}`)
     if (items.length > 0) parts.push(`${paint('bold', head, color)}\n${list.join('\n')}`)
   }
-  addList(found === null ? 'Problems found by a quick check' : 'Wrong', problems)
-  addList('Take care', notes.map(sentence))
-  const commands = next.map(({ command, why }) => `  kafkats ${command}\n      ${why}`)
+  // If verify has found nothing, then the problems are valid states, such as an open transaction.
+  const isIntact = found !== null && verdictOf(found).severity === 'info'
+  if (!isIntact) addList(found === null ? 'Problems found by a quick check' : 'Problems', problems)
+  addList('Take care', [...(isIntact ? problems : []), ...notes].map(sentence))
+  const commands = next
+    .filter(({ command }) => !(isIntact && command.startsWith('verify ')))
+    .map(({ command, why }) => `  kafkats ${command}\n      ${why}`)
   parts.push(`${paint('bold', 'Next', color)}\n${commands.join('\n')}`)
   return `${parts.join('\n\n')}\n`
 }
@@ -52,11 +56,6 @@ function mirrorRow({
     'mirror',
     `${isComplete === true ? '' : 'incomplete; last '}complete at ${formatTime(BigInt(Math.trunc(ms)))}`,
   ]
-}
-
-function verdictRow(found: NonNullable<CheckedInfo['found']>): readonly [string, string] {
-  const { words, counted } = verdictOf(found)
-  return ['verdict', counted === '' ? words : `${words} (${counted})`]
 }
 
 /** The facts that are known, each with what it is called. */
