@@ -252,6 +252,10 @@ describe('--dir', () => {
 describe('wrong usage', () => {
   it.each([
     [['--size', '0']],
+    [['--throughput', '0']],
+    [['--throughput', '10k']],
+    [['--partitions', '0']],
+    [['--payload-file', '-', '--record-size', '5']],
     [['--records-per-batch', '0']],
     [['--fsync', 'sometimes']],
     [['--record-size', '1GiB']],
@@ -299,6 +303,17 @@ describe('the temporary directory', () => {
       expect(leftIn(tmp)).toEqual([])
     },
   )
+
+  it.each([
+    '--throughput 0.001',
+    '--throughput 1000 --records-per-batch 1 --records 1000000 --record-size 1',
+    '--partitions 100 --rounds 10000',
+  ])('is removed on SIGINT with %s', async (flags) => {
+    needLinux()
+    const tmp = temporaryFolder()
+    expect(await runIn(tmp, ['write', ...flags.split(' ')], 'SIGINT')).toEqual([null, 'SIGINT'])
+    expect(leftIn(tmp)).toEqual([])
+  })
 
   it.each(['SIGINT', 'SIGTERM'] as const)(
     'is removed on %s, which ends the process',
@@ -423,5 +438,7 @@ it('write shows by how much a codec shrinks the values', async () => {
     BenchWrite,
     '--records 32 --compression none,gzip --rounds 1'.split(' '),
   )
-  expect(stdout).toMatch(/ratio of values to log.*\n.*\nwrite none +0\.99 .*\nwrite gzip +2\.\d\d /)
+  expect(stdout).toMatch(
+    /ratio +MiB\/s of values.*\n.*\nwrite none +0\.99 .*\nwrite gzip +2\.\d\d /,
+  )
 })

@@ -7,6 +7,7 @@ import { beforeAll, describe, expect, test } from 'vitest'
 import { CODECS, COMMITTED, NOW, OWN_CONFIGS, RECORDS, USER } from '../../scripts/stored-data.ts'
 import Append from '../../src/commands/append.ts'
 import Bench from '../../src/commands/bench/index.ts'
+import BenchWrite from '../../src/commands/bench/write.ts'
 import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
@@ -150,6 +151,10 @@ describe.each(readdirSync(STORED))('what the release in %s stored', (archive) =>
   test('results of bench can be compared', async () => {
     const file = at('bench.json')
     expect(await stdoutOf(Bench, ['--compare', file, file])).toContain('MiB/s')
+    const today = at('bench-today.json')
+    writeFileSync(today, await stdoutOf(BenchWrite, ['--size=256KiB', '--rounds=1', '--json']))
+    const pairs: unknown = JSON.parse(await stdoutOf(Bench, ['--compare', file, today, '--json']))
+    expect(pairs).toMatchObject([{ differences: [] }])
   })
 
   test('log directories are intact, and served to the stored user', async () => {

@@ -4,6 +4,7 @@ import {
   type BenchMode,
   type BenchResult,
 } from '../../operations/bench/run.ts'
+import { modeNotes, resultNotes } from '../../render/bench/notes.ts'
 import { renderBenches } from '../../render/bench/table.ts'
 import { BaseCommand } from '../base/base-command.ts'
 import {
@@ -24,8 +25,10 @@ export abstract class BenchCommand extends BaseCommand<BenchResult | readonly Be
     flags: BenchFlags,
   ): Promise<BenchResult | readonly BenchResult[]> {
     const { dir, rounds } = flags
+    for (const text of new Set(modes.flatMap(modeNotes))) this.note(text)
     const results = await runBenches(modes, { dir, rounds, watch: benchWatch })
     this.print(renderBenches(results, { width: this.width, color: this.color }))
+    for (const text of new Set(results.flatMap(resultNotes))) this.note(text)
     return oneOrAll(results)
   }
 }

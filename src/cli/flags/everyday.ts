@@ -14,7 +14,7 @@ export const EVERYDAY_FLAGS: Readonly<Record<string, string>> = {
   'bench:read': OF_BENCHES,
   'bench:stream': `method to ${OF_BENCHES}`,
   'bench:verify': OF_BENCHES,
-  'bench:write': `records from fsync ${OF_BENCHES}`,
+  'bench:write': `records payload-file throughput partitions from fsync ${OF_BENCHES}`,
   compact: 'config dry-run yes json',
   copy: 'compression topic partitions skip-damaged bootstrap-server json',
   diff: 'cluster topic partition json',

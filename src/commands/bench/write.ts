@@ -1,8 +1,19 @@
 import { Flags } from '@oclif/core'
 import { BenchCommand } from '../../cli/bench/command.ts'
-import { benchFlags, benchSizesOf, codecsOf, roundsFlag, withAll } from '../../cli/bench/flags.ts'
+import {
+  benchFlags,
+  benchSizesOf,
+  codecsOf,
+  roundsFlag,
+  throughputFlag,
+  withAll,
+} from '../../cli/bench/flags.ts'
 import { sizeFlag } from '../../cli/flags/common.ts'
+import { readPayload } from '../../operations/bench/payload.ts'
 import { FSYNC_MODES, SOURCES, type BenchResult } from '../../operations/bench/run.ts'
+
+/** At a low rate, the default size would take hours. */
+const PACED_ROUND_SECONDS = 2
 
 export default class BenchWrite extends BenchCommand {
   static override summary = 'Measure how fast batches are appended.'
@@ -18,10 +29,17 @@ Each round starts a new partition, warms up, and then writes --size bytes. The l
 it and any fsync. --fsync never leaves the final flush out of the time, end counts one flush per round, and batch \
 counts one per append. Sizes and MiB/s count the bytes of the log, after compression.
 
-If you give several values, separated by commas, or all, they run alternately. The table shows the median, slowest \
-and fastest round of each, and percentiles cover all rounds. --json prints one result for one combination, and a \
-list for several. The partition is written below TMPDIR; --dir measures another disk and keeps the last round's \
-files.`
+One combination prints two lines: the rates of the median round with what it wrote, and the latencies of all rounds. \
+Several values, separated by commas, or all, run alternately and are compared in tables. If their codecs differ, the \
+bars count the values before compression. --json prints one result, or a list for several. The partitions are written \
+below TMPDIR; --dir measures another disk and keeps the last round's files.
+
+--payload-file takes a value from each line that is not empty, up to 100,000 lines or 64 MiB. The values are written \
+in order and then repeated, whereas kafka-producer-perf-test picks them at random. A round also ends when they amount \
+to --size before compression.
+
+With --throughput, a batch is due when its last record is, and its latency counts from then. A stall therefore shows \
+in every batch that it delays. A round has the records of at most two seconds, unless you give --size or --records.`
   static override examples = [
     {
       description: 'Measure the engine alone.',
@@ -34,6 +52,11 @@ files.`
     {
       description: 'Measure all codecs, and save the result for a later comparison.',
       command: '<%= config.bin %> bench write --compression all --records 10000 --rounds 1 --json',
+    },
+    {
+      description: 'Measure the latency of your own values at a fixed rate.',
+      command:
+        "<%= config.bin %> read data/orders-0 --template '%s\\n' | <%= config.bin %> bench write --payload-file - --throughput 5000 --records 5000",
     },
   ]
   static override flags = {
@@ -50,6 +73,19 @@ files.`
       helpGroup: 'SIZE',
       min: 1,
       exclusive: ['size'],
+    }),
+    'payload-file': Flags.string({
+      summary: 'Take the values from the lines of FILE, or of stdin for -.',
+      helpValue: 'FILE',
+      exclusive: ['record-size'],
+    }),
+    throughput: throughputFlag,
+    partitions: Flags.integer({
+      summary: 'Append the batches to N partitions in turn, from one thread.',
+      helpValue: 'N',
+      default: 1,
+      min: 1,
+      max: 10_000,
     }),
     rounds: roundsFlag,
     from: Flags.option({
@@ -71,16 +107,30 @@ files.`
   }
 
   override async run(): Promise<BenchResult | readonly BenchResult[]> {
-    const { flags } = await this.parse(BenchWrite)
-    const { records } = flags
-    const sizes = {
+    const { flags, metadata } = await this.parse(BenchWrite)
+    const { 'payload-file': file, throughput = -1, partitions } = flags
+    const payload =
+      file === undefined ? undefined : await readPayload(file, (text) => this.note(text))
+    const recordSize = Math.round(payload?.meanBytes ?? flags['record-size'])
+    const sizeOf = (count: number): number => count * Math.max(1, recordSize)
+    let { records } = flags
+    if (throughput > 0 && metadata.flags['size']?.setFromDefault === true) {
+      const pacedRecords = Math.ceil(throughput * PACED_ROUND_SECONDS)
+      if (sizeOf(pacedRecords) < flags.size) records ??= pacedRecords
+    }
+    // The defaults are left out, so that a result has the same settings as one of an earlier release.
+    const load = {
       ...benchSizesOf(flags),
-      ...(records !== undefined && { records, size: records * Math.max(1, flags['record-size']) }),
+      recordSize,
+      ...(records !== undefined && { records, size: sizeOf(records) }),
+      ...(payload !== undefined && { payload }),
+      ...(throughput > 0 && { throughput }),
+      ...(partitions > 1 && { partitions }),
     }
     const fsyncs = withAll(flags.fsync, FSYNC_MODES)
     const modes = withAll(flags.from, SOURCES).flatMap((from) =>
       codecsOf(flags).flatMap((compression) =>
-        fsyncs.map((fsync) => ({ bench: 'write' as const, ...sizes, from, compression, fsync })),
+        fsyncs.map((fsync) => ({ bench: 'write' as const, ...load, from, compression, fsync })),
       ),
     )
     return this.measure(modes, flags)

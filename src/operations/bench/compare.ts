@@ -53,7 +53,7 @@ const PERCENTILES = ['p50', 'p95', 'p99', 'p999', 'max'] as const
 
 /**
  * Pairs what two files of `bench --json` have in common, in the order of the first: runs with the same settings, and then
- * those that differ only in numbers (sizes), which the pair names.
+ * those that differ only in their load (sizes, rate, partitions and payload), which the pair names.
  *
  * Throws InvalidArgumentError for a file that is not one, and if no run is in both.
  */
@@ -135,9 +135,11 @@ function exactKey(result: ReadResult): string {
   return JSON.stringify([result.bench, Object.entries(configOf(result)).sort()])
 }
 
-/** What is done, whatever the amounts: source, codec, fsync and their like are words. */
+/** What is done, whatever the load: source, codec, fsync and their like are words. */
 function kindKey(result: ReadResult): string {
-  const words = Object.entries(configOf(result)).filter(([, value]) => typeof value !== 'number')
+  const words = Object.entries(configOf(result)).filter(
+    ([name, value]) => typeof value !== 'number' && name !== 'payloadDigest',
+  )
   return JSON.stringify([result.bench, words.sort()])
 }
 

@@ -50,9 +50,9 @@ export class BenchFolder {
     return join(this.path, `bench-${this.#partitions++}`)
   }
 
-  /** Removes a partition that an earlier round wrote, for the next one. Throws as {@link nextPartition} does. */
-  renew(partition: string, bytes: number): void {
-    rmSync(partition, { recursive: true, force: true })
+  /** Removes the partitions that an earlier round wrote, for the next one. Throws as {@link nextPartition} does. */
+  renew(partitions: readonly string[], bytes: number): void {
+    for (const partition of partitions) rmSync(partition, { recursive: true, force: true })
     this.#ensureRoom(bytes)
   }
 

@@ -1,6 +1,7 @@
 import { cpus } from 'node:os'
 import type { CompressionType } from '../../records/compression.ts'
 import { LatencyHistogram, type LatencyMs } from './latency.ts'
+import type { Payload } from './payload.ts'
 
 export const BENCHES = ['write', 'read', 'verify', 'open'] as const
 
@@ -26,6 +27,7 @@ export interface BenchMode {
   readonly size: number
   /** Of `write` alone: a round ends after this many records, and `size` is only that of their values. */
   readonly records?: number
+  /** The bytes of each value, or their rounded mean for a payload file. */
   readonly recordSize: number
   readonly recordsPerBatch: number
   readonly compression: CompressionType
@@ -33,6 +35,12 @@ export interface BenchMode {
   readonly from?: (typeof SOURCES)[number]
   /** Of `write` alone. */
   readonly fsync?: (typeof FSYNC_MODES)[number]
+  /** Of `write` alone: the user's values. A round also ends when they amount to `size`. */
+  readonly payload?: Payload
+  /** Of `write` alone: the fixed rate in records per second, if there is one. */
+  readonly throughput?: number
+  /** Of `write` alone: the number of partitions, if there are several. */
+  readonly partitions?: number
   /** Of `open` alone. */
   readonly state?: FolderState
   /** Of `open` alone: `segment.bytes`. */
@@ -40,7 +48,9 @@ export interface BenchMode {
 }
 
 /** The mode, and what else was decided for the run. */
-export interface BenchConfig extends Omit<BenchMode, 'bench'> {
+export interface BenchConfig extends Omit<BenchMode, 'bench' | 'payload'> {
+  /** Identifies the values of a payload file. */
+  readonly payloadDigest?: string
   /** Bytes that went first and are not counted. */
   readonly warmUpBytes: number
   /** How often the whole log was read or opened in the median round. */
@@ -52,6 +62,8 @@ export interface BenchResult {
   readonly bench: Bench
   /** Of batches, as they are in the log. */
   readonly bytes: number
+  /** The bytes of the values from a payload file. Without one, each record has `config.recordSize`. */
+  readonly payloadBytes?: number
   readonly records: number
   readonly batches: number
   readonly seconds: number
@@ -59,7 +71,7 @@ export interface BenchResult {
   readonly recordsPerSecond: number
   /**
    * Over all rounds. Of one batch: from its records (or bytes) to the end of the append and its fsync; or of decoding or
-   * checking it. For `open` of one opening.
+   * checking it. For `open` of one opening. At a fixed rate it counts from when the batch was due.
    */
   readonly latencyMs: LatencyMs
   /** MiB/s of each round, as they went; those of several modes took turns. */
@@ -80,6 +92,7 @@ export interface BenchWatch {
 /** What was done so far. */
 export class Tally {
   bytes = 0
+  payloadBytes = 0
   records = 0
   batches = 0
   readonly latency: LatencyHistogram
@@ -102,6 +115,7 @@ export interface Round {
   readonly bytes: number
   readonly records: number
   readonly batches: number
+  readonly payloadBytes?: number
   readonly ms: number
   readonly warmUpBytes: number
   readonly passes?: number
@@ -123,21 +137,26 @@ export function resultOf(
   rounds: readonly Round[],
   latency: LatencyHistogram,
 ): BenchResult {
-  const { bench, ...given } = mode
-  const { bytes, records, batches, ms, warmUpBytes, passes } = medianRound(rounds)
+  const { bench, payload, ...given } = mode
+  const { bytes, payloadBytes = 0, records, batches, ms, warmUpBytes, passes } = medianRound(rounds)
   const seconds = ms / 1000
   return {
     bench,
     bytes,
+    ...(payload !== undefined && { payloadBytes }),
     records,
     batches,
     seconds: Math.round(seconds * 1e6) / 1e6,
     mibPerSecond: rateOf({ bytes, ms }),
-    recordsPerSecond: Math.round(records / seconds),
+    recordsPerSecond:
+      mode.throughput === undefined
+        ? Math.round(records / seconds)
+        : roundedRate(records / seconds),
     latencyMs: latency.summary(),
     rounds: rounds.map(rateOf),
     config: {
       ...given,
+      ...(payload !== undefined && { payloadDigest: payload.digest }),
       warmUpBytes,
       ...(passes !== undefined && { passes }),
     },
@@ -154,7 +173,12 @@ function medianRound(rounds: readonly Round[]): Round {
   return median
 }
 
-/** MiB/s, to a hundredth. */
+/** In MiB/s. */
 function rateOf({ bytes, ms }: { readonly bytes: number; readonly ms: number }): number {
-  return Math.round((bytes / 2 ** 20 / (ms / 1000)) * 100) / 100
+  return roundedRate(bytes / 2 ** 20 / (ms / 1000))
+}
+
+/** Rounds to a hundredth, but keeps three digits of a low rate, which could otherwise become 0. */
+function roundedRate(rate: number): number {
+  return rate < 1 ? Number(rate.toPrecision(3)) : Math.round(rate * 100) / 100
 }

@@ -4,6 +4,8 @@ import { Tally, type BenchMode, type BenchWatch } from './result.ts'
 import { BenchWorkload } from './workload.ts'
 
 const MAX_WARM_UP_BYTES = 64 * 1024 * 1024
+/** A round at a low rate is too small to warm up the compiler with a quarter of it. */
+const MIN_PACED_WARM_UP_BYTES = 16 * 1024 * 1024
 /** Of the log, between two checks of the clock and of signals. Appends with fsync are slow, so they check more often. */
 const LOOK_UP_APPENDING_BYTES = 64 * 1024
 const LOOK_UP_WALKING_BYTES = 1024 * 1024
@@ -20,12 +22,12 @@ export class BenchWorkloads {
   readonly #made = new Map<string, BenchWorkload>()
 
   of(mode: BenchMode): BenchWorkload {
-    const { recordSize, recordsPerBatch, compression } = mode
+    const { recordSize, recordsPerBatch, compression, payload } = mode
     const key = keyOf(mode)
     let workload = this.#made.get(key)
     if (workload === undefined) {
       const now = BigInt(Date.now())
-      workload = new BenchWorkload({ recordSize, recordsPerBatch, compression, now })
+      workload = new BenchWorkload({ recordSize, recordsPerBatch, compression, payload, now })
       this.#made.set(key, workload)
     }
     return workload
@@ -37,13 +39,14 @@ export class BenchWorkloads {
   }
 }
 
-function keyOf({ recordSize, recordsPerBatch, compression }: BenchMode): string {
-  return [recordSize, recordsPerBatch, compression].join(' ')
+function keyOf({ recordSize, recordsPerBatch, compression, payload }: BenchMode): string {
+  return [recordSize, recordsPerBatch, compression, payload?.digest].join(' ')
 }
 
 /** How much is processed first and not counted. */
-export function warmUpBytes({ size }: BenchMode): number {
-  return Math.min(MAX_WARM_UP_BYTES, Math.ceil(size / 4))
+export function warmUpBytes({ size, throughput }: BenchMode): number {
+  const least = throughput === undefined ? 0 : MIN_PACED_WARM_UP_BYTES
+  return Math.min(MAX_WARM_UP_BYTES, Math.max(least, Math.ceil(size / 4)))
 }
 
 /** `segment.bytes` is Kafka's default unless the mode sets it; batches may have any size. */
@@ -56,7 +59,7 @@ export function logConfigOf({ segmentSize }: BenchMode): Record<string, string> 
 
 /** Does `step` until `bytes` are done, or `records` if they are given, or until `maxMs` are over. */
 export async function repeat(
-  step: (tally: Tally) => void,
+  step: (tally: Tally) => Promise<void> | void,
   options: {
     readonly text: string
     readonly watch: BenchWatch
@@ -70,13 +73,17 @@ export async function repeat(
   const progress = await watch.start(options.text, bytes)
   const startedAt = performance.now()
   let lookUpAt = 0
+  let doneBytes = 0
   try {
-    while (records === undefined ? tally.bytes < bytes : tally.records < records) {
-      step(tally)
-      if (tally.bytes < lookUpAt && maxMs === Infinity) continue
-      lookUpAt = tally.bytes + LOOK_UP_APPENDING_BYTES
+    while (records === undefined ? doneBytes < bytes : tally.records < records) {
+      const waiting = step(tally)
+      if (waiting !== undefined) await waiting
+      // A payload can compress so well that the log would hardly grow.
+      doneBytes = Math.max(tally.bytes, tally.payloadBytes)
+      if (doneBytes < lookUpAt && maxMs === Infinity && waiting === undefined) continue
+      lookUpAt = doneBytes + LOOK_UP_APPENDING_BYTES
       progress.update(
-        records === undefined ? tally.bytes : Math.round((bytes * tally.records) / records),
+        records === undefined ? doneBytes : Math.round((bytes * tally.records) / records),
       )
       await watch.yieldToEventLoop()
       if (performance.now() - startedAt > maxMs) break

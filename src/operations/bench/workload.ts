@@ -2,14 +2,23 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
+import type { Payload } from './payload.ts'
 
 export interface WorkloadOptions {
   /** Bytes of a record's value; it has no key, as with Kafka's own producer benchmark. */
   readonly recordSize: number
+  /** These values are taken in order, in place of generated ones. `recordSize` is their mean size. */
+  readonly payload?: Payload | undefined
   readonly recordsPerBatch: number
   readonly compression: CompressionType
   /** Timestamp of the ready batches, in milliseconds. */
   readonly now: bigint
+}
+
+interface Template {
+  readonly batch: Buffer
+  readonly header: Buffer
+  readonly valueBytes: number
 }
 
 const MAX_BATCH_BYTES = 256 * 1024 * 1024
@@ -21,13 +30,16 @@ const WORDS =
   )
 
 /**
- * Records that are always the same, of words and digits, which the codecs shrink to about a third. Values and ready
- * batches come from a pool that does not fit the processor's nearer caches, so that no run measures one hot batch.
+ * The batches of a benchmark. Generated values are always the same words and digits, which the codecs shrink to about a
+ * third. They and the ready batches come from a pool that does not fit the processor's nearer caches, so that no run
+ * measures one hot batch.
  */
 export class BenchWorkload {
+  /** The size of the values in the batch that was returned last. */
+  lastValueBytes = 0
   readonly #options: WorkloadOptions
   readonly #values: readonly Buffer[]
-  #templates: readonly { readonly batch: Buffer; readonly header: Buffer }[] | undefined
+  #templates: readonly Template[] | undefined
   #next = 0
 
   /** Throws InvalidArgumentError for a batch of more than 256 MiB. */
@@ -36,13 +48,20 @@ export class BenchWorkload {
     if (batchBytes > MAX_BATCH_BYTES) {
       throw new InvalidArgumentError(
         `a batch of ${options.recordsPerBatch} records of ${options.recordSize} bytes would have ${batchBytes} bytes, but the benchmark allows at most ${MAX_BATCH_BYTES}`,
-        { hint: 'make --record-size or --records-per-batch smaller' },
+        { hint: `make ${options.payload ? '' : '--record-size or '}--records-per-batch smaller` },
       )
     }
     this.#options = options
     const count = poolSize(options.recordSize)
     const random = randomNumbers(42)
-    this.#values = Array.from({ length: count }, () => textOf(options.recordSize, random))
+    this.#values =
+      options.payload?.values ??
+      Array.from({ length: count }, () => textOf(options.recordSize, random))
+  }
+
+  /** Makes the next encoded batch begin with this record. After 0, the ready batches begin again too. */
+  seek(record: number): void {
+    this.#next = record
   }
 
   /** The next batch, encoded (and compressed) now from the next records. */
@@ -50,9 +69,13 @@ export class BenchWorkload {
     const { compression } = this.#options
     const values = this.#values
     const builder = new BatchBuilder({ compressionType: compression })
+    let valueBytes = 0
     for (let i = 0; i < count; i++) {
-      builder.append(timestamp, { key: null, value: values[this.#next++ % values.length] ?? null })
+      const value = values[this.#next++ % values.length] ?? null
+      builder.append(timestamp, { key: null, value })
+      valueBytes += value?.length ?? 0
     }
+    this.lastValueBytes = valueBytes
     const batch = builder.build()
     if (batch === undefined) throw new InvalidArgumentError('a batch needs at least one record')
     return batch
@@ -64,16 +87,29 @@ export class BenchWorkload {
     const template = templates[this.#next++ % templates.length]
     if (template === undefined) throw new InvalidArgumentError('there is no ready batch')
     template.header.copy(template.batch)
+    this.lastValueBytes = template.valueBytes
     return template.batch
   }
 
-  #makeTemplates(): { readonly batch: Buffer; readonly header: Buffer }[] {
-    const { recordSize, recordsPerBatch, now } = this.#options
-    return Array.from({ length: poolSize(recordSize * recordsPerBatch) }, () => {
-      const batch = this.encodeBatch(now)
-      return { batch, header: Buffer.from(batch.subarray(0, RECORD_BATCH_OVERHEAD)) }
+  #makeTemplates(): Template[] {
+    const { recordSize, recordsPerBatch, payload, now } = this.#options
+    const payloadBatches = Math.ceil((payload?.values.length ?? 0) / recordsPerBatch)
+    const length = Math.max(poolSize(recordSize * recordsPerBatch), payloadBatches)
+    return Array.from({ length }, () => {
+      // A producer's batch arrives as mere bytes, and the copy does not keep the builder's larger buffer alive.
+      const batch = Buffer.from(this.encodeBatch(now))
+      const header = Buffer.from(batch.subarray(0, RECORD_BATCH_OVERHEAD))
+      return { batch, header, valueBytes: this.lastValueBytes }
     })
   }
+}
+
+/** After so many records, the values of a workload repeat. */
+export function valueCountOf({
+  payload,
+  recordSize,
+}: Pick<WorkloadOptions, 'payload' | 'recordSize'>): number {
+  return payload?.values.length ?? poolSize(recordSize)
 }
 
 function poolSize(bytesEach: number): number {

@@ -6,7 +6,7 @@ import type {
 import { paint } from '../color.ts'
 import { bar } from '../bars.ts'
 import { formatBytes, renderTable } from '../table.ts'
-import { formatMs, nameWith, roomFor, TELLING, type TableOptions } from './layout.ts'
+import { formatMibRate, formatMs, nameWith, roomFor, TELLING, type TableOptions } from './layout.ts'
 
 const SIZES = ['size', 'recordSize', 'segmentSize', 'warmUpBytes']
 
@@ -16,8 +16,8 @@ export function renderComparison(files: BenchComparisons, options: TableOptions)
   const barWidth = roomFor(
     [
       pairs.map((pair) => pair.name),
-      ['A MiB/s', ...pairs.map(({ a }) => a.mibPerSecond.toFixed(1))],
-      ['B MiB/s', ...pairs.map(({ b }) => b.mibPerSecond.toFixed(1))],
+      ['A MiB/s', ...pairs.map(({ a }) => formatMibRate(a.mibPerSecond))],
+      ['B MiB/s', ...pairs.map(({ b }) => formatMibRate(b.mibPerSecond))],
       ['B to A', ...pairs.map(({ speedup }) => ratioText(speedup, true))],
     ],
     options.width,
@@ -30,8 +30,8 @@ export function renderComparison(files: BenchComparisons, options: TableOptions)
       const style = roundsOverlap ? 'yellow' : speedup >= 1 ? 'green' : 'red'
       return [
         name,
-        a.mibPerSecond.toFixed(1),
-        b.mibPerSecond.toFixed(1),
+        formatMibRate(a.mibPerSecond),
+        formatMibRate(b.mibPerSecond),
         paint(style, ratioText(speedup, roundsOverlap), options.color),
         paint(style, bar(speedup, 2, barWidth).padEnd(barWidth), options.color),
       ]
@@ -96,6 +96,6 @@ function differenceText({ name, a, b }: SettingDifference): string {
 }
 
 function settingText(name: string, value: unknown): string {
-  if (value === undefined) return 'not set'
+  if (value === undefined) return name === 'partitions' ? '1' : 'not set'
   return SIZES.includes(name) ? formatBytes(Number(value)) : JSON.stringify(value)
 }

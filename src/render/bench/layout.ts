@@ -1,4 +1,5 @@
 import type { BenchConfig } from '../../operations/bench/result.ts'
+import { formatCount } from '../format.ts'
 
 /** How wide a table is, and whether it has colours. */
 export interface TableOptions {
@@ -50,4 +51,14 @@ export function formatMs(ms: number): string {
       : ms >= 1
         ? ms.toFixed(2)
         : ms.toFixed(4)
+}
+
+/** A rate in MiB/s with one decimal, or with two digits if it is below 1. */
+export function formatMibRate(rate: number): string {
+  return rate < 1 && rate > 0 ? rate.toPrecision(2) : rate.toFixed(1)
+}
+
+/** Records per second, with decimals only for a low rate. */
+export function formatRecordRate(rate: number): string {
+  return rate < 100 ? String(Number(rate.toPrecision(3))) : formatCount(Math.round(rate))
 }

@@ -3,22 +3,37 @@ import { paint } from '../color.ts'
 import { plural } from '../format.ts'
 import { bar } from '../bars.ts'
 import { formatBytes, formatCount, formatDuration, renderTable } from '../table.ts'
-import { fieldOf, formatMs, nameWith, roomFor, TELLING, type TableOptions } from './layout.ts'
+import {
+  fieldOf,
+  formatMibRate,
+  formatMs,
+  formatRecordRate,
+  nameWith,
+  roomFor,
+  TELLING,
+  type TableOptions,
+} from './layout.ts'
 
 const RIGHT = 'right' as const
 const LEFT = 'left' as const
+const VALUES_CAPTION = 'MiB/s and the bars count the values, before compression.'
 
-/** Runs side by side: throughput with bars of one scale, then latencies; of openings the time with bars. */
+/** One run takes two lines. Several stand side by side, with bars of one scale. Openings always have a table of their times. */
 export function renderBenches(runs: readonly BenchResult[], options: TableOptions): string {
   const [first] = runs
   if (first === undefined) return ''
+  if (runs.length === 1 && first.bench !== 'open') return singleRunText(first)
   const differing = TELLING.filter((key) => new Set(runs.map((run) => fieldOf(run, key))).size > 1)
   const named = runs.map((run) => ({ ...run, name: nameWith(run, differing) }))
   const same = TELLING.filter((key) => !differing.includes(key))
+  // By the bytes of the log, the codec that compresses best would look slowest.
+  const countsValues = differing.includes('compression')
   const tables = runs.every((run) => run.bench === 'open')
     ? [openingTable(named, options)]
     : [
-        throughputTable(named, options),
+        countsValues
+          ? `${VALUES_CAPTION}\n${throughputTable(named.map(withValueRates), options)}`
+          : throughputTable(named, options),
         latencyTable(named, options),
         ...ratioTables(named, options),
       ]
@@ -27,13 +42,43 @@ export function renderBenches(runs: readonly BenchResult[], options: TableOption
 
 type NamedRun = BenchResult & { readonly name: string }
 
+function singleRunText(run: BenchResult): string {
+  const { recordSize, compression, partitions, fsync } = run.config
+  const rates = `${formatRecordRate(run.recordsPerSecond)} records/s, ${formatMibRate(run.mibPerSecond)} MiB/s`
+  const load = [
+    `${plural(run.records, 'record')} of ${formatBytes(recordSize)}`,
+    ...(compression === 'none' ? [] : [`${compression} ${ratioOf(run).toFixed(1)}:1`]),
+    ...(partitions === undefined ? [] : [plural(partitions, 'partition')]),
+    ...(fsync === undefined ? [] : [fsync === 'never' ? 'no fsync' : `fsync ${fsync}`]),
+  ]
+  const { p50, p95, p99, p999, max } = run.latencyMs
+  const latencies = Object.entries({ p50, p95, p99, 'p99.9': p999, max }).map(
+    ([name, ms]) => `${name} ${formatMs(ms)}`,
+  )
+  return `${rates}: ${load.join(', ')}\nBatch latency (ms): ${latencies.join(', ')}\n`
+}
+
+/** The bytes of the values for each byte of the log. */
+function ratioOf({ payloadBytes, records, bytes, config }: BenchResult): number {
+  return (payloadBytes ?? records * config.recordSize) / bytes
+}
+
+function withValueRates(run: NamedRun): NamedRun {
+  const ratio = ratioOf(run)
+  return {
+    ...run,
+    mibPerSecond: run.mibPerSecond * ratio,
+    rounds: run.rounds.map((rate) => rate * ratio),
+  }
+}
+
 function throughputTable(runs: readonly NamedRun[], options: TableOptions): string {
   const fastest = Math.max(...runs.map((run) => run.mibPerSecond))
   const withSpread = runs.some((run) => spreadOf(run) !== undefined)
   const columns = {
-    rate: runs.map((run) => run.mibPerSecond.toFixed(1)),
+    rate: runs.map((run) => formatMibRate(run.mibPerSecond)),
     last: runs.map((run) => (withSpread ? spreadText(run) : formatDuration(run.seconds * 1000))),
-    records: runs.map((run) => formatCount(run.recordsPerSecond)),
+    records: runs.map((run) => formatRecordRate(run.recordsPerSecond)),
   }
   const lastTitle = withSpread ? 'rounds, MiB/s' : 'time'
   const barWidth = roomFor(
@@ -71,15 +116,15 @@ function latencyTable(runs: readonly NamedRun[], options: TableOptions): string 
   })
 }
 
-/** The throughput counts compressed bytes, by which the codec that compresses best would look slowest. */
 function ratioTables(runs: readonly NamedRun[], options: TableOptions): string[] {
   if (runs.every(({ config }) => config.compression === 'none')) return []
-  const rows = runs.map(({ name, records, bytes, mibPerSecond, config }) => {
-    const ratio = (records * config.recordSize) / bytes
-    return [name, ratio.toFixed(2), (mibPerSecond * ratio).toFixed(1)]
-  })
-  const head = ['compression', 'ratio of values to log', 'MiB/s of values']
-  return [renderTable({ ...options, head, align: [LEFT, RIGHT, RIGHT], rows })]
+  const rows = runs.map((run) => [
+    run.name,
+    ratioOf(run).toFixed(2),
+    ...[withValueRates(run), run].map(({ mibPerSecond }) => formatMibRate(mibPerSecond)),
+  ])
+  const head = ['compression', 'ratio', 'MiB/s of values', 'MiB/s of log']
+  return [renderTable({ ...options, head, align: [LEFT, RIGHT, RIGHT, RIGHT], rows })]
 }
 
 /** Openings are few, so their higher percentiles would all be the slowest one. */
@@ -114,12 +159,18 @@ function headline(
 ): string {
   const [run] = runs
   if (run === undefined) return ''
+  const { partitions, throughput, payloadDigest } = run.config
   const facts = [
     nameWith(run, same),
     run.config.records === undefined
-      ? `${formatBytes(run.config.size)} of log`
+      ? `${formatBytes(run.config.size)}${payloadDigest === undefined ? ' of log' : ''}`
       : plural(run.config.records, 'record'),
     `${String(fieldOf(run, 'recordsPerBatch'))} records of ${formatBytes(Number(fieldOf(run, 'recordSize')))} a batch`,
+  ]
+  const load = [
+    ...(payloadDigest === undefined ? [] : ['values of a payload file']),
+    ...(partitions === undefined ? [] : [plural(partitions, 'partition')]),
+    ...(throughput === undefined ? [] : [`${formatRecordRate(throughput)} records/s offered`]),
   ]
   const rounds = runs.map((each) => each.rounds?.length ?? 1)
   const [fewest, most] = [Math.min(...rounds), Math.max(...rounds)]
@@ -131,7 +182,8 @@ function headline(
   ]
   const line = facts.join(' · ')
   const fitted = line.length > width ? line.replace(' · ', '\n') : line
-  return paint('dim', `${fitted}\n${machine.join(' · ')}`, color)
+  const lines = [fitted, load.join(' · '), machine.join(' · ')].filter((each) => each !== '')
+  return paint('dim', lines.join('\n'), color)
 }
 
 /** The slowest and the fastest round; undefined if there were not two. */
@@ -145,6 +197,8 @@ function spreadOf(run: {
 function spreadText(run: { readonly rounds?: readonly number[] | undefined }): string {
   const spread = spreadOf(run)
   if (spread === undefined) return ''
-  const [lowest, highest] = spread.map((rate) => rate.toFixed(rate < 100 ? 1 : 0))
+  const [lowest, highest] = spread.map((rate) =>
+    rate < 100 ? formatMibRate(rate) : rate.toFixed(0),
+  )
   return `${lowest ?? ''} – ${highest ?? ''}`
 }

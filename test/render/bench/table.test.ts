@@ -32,7 +32,30 @@ const fsync = (mode: string): object => ({
 })
 const widest = (text: string): number => Math.max(...text.split('\n').map((line) => line.length))
 
+it('one run takes two lines', () => {
+  expect(renderBenches([runOf({})], PLAIN).split('\n')).toEqual([
+    '128,000 records/s, 128.0 MiB/s: 64,000 records of 1.0 KiB, no fsync',
+    'Batch latency (ms): p50 0.0301, p95 0.5000, p99 1.23, p99.9 12.3, max 123',
+    '',
+  ])
+})
+
+it('a low rate is not shown as 0', () => {
+  const run = runOf({ recordsPerSecond: 0.5, mibPerSecond: 0.000_52 })
+  expect(renderBenches([run], PLAIN)).toContain('0.5 records/s, 0.00052 MiB/s')
+})
+
 describe('a table of runs', () => {
+  it('compares codecs by the bytes of the values', () => {
+    const none = runOf({ bytes: 4000, payloadBytes: 4000, mibPerSecond: 100 })
+    const config = { ...none.config, compression: 'zstd' as const }
+    const zstd = { ...none, config, bytes: 1000, mibPerSecond: 50, rounds: [40, 50, 60] }
+    const text = renderBenches([none, zstd], PLAIN)
+    expect(text).toMatch(/^write none +100\.0 +█{10} /m)
+    expect(text).toMatch(/^write zstd +200\.0 +█{20} .* 160 – 240$/m)
+    expect(text).toMatch(/^write zstd +4\.00 +200\.0 +50\.0$/m)
+  })
+
   it('has bars of one scale, the spread of the rounds, and latencies', () => {
     const text = renderBenches(
       [runOf({}), runOf({ ...fsync('batch'), mibPerSecond: 16, rounds: [10.04, 16, 18] })],
@@ -63,7 +86,8 @@ describe('a table of runs', () => {
   })
 
   it('shows the time if there were no rounds', () => {
-    const text = renderBenches([runOf({ bench: 'read', rounds: [] })], PLAIN)
+    const run = runOf({ bench: 'read', rounds: [] })
+    const text = renderBenches([run, run], PLAIN)
     expect(text).not.toContain('rounds')
     expect(text).toMatch(/records\/s +time\n/)
     expect(text).toMatch(/^read +128\.0 .* 500 ms$/m)
@@ -109,8 +133,8 @@ describe('a table of runs', () => {
   })
 
   it('has colour only if it is wanted, and the same text', () => {
-    const plain = renderBenches([runOf({})], PLAIN)
-    const coloured = renderBenches([runOf({})], { width: 80, color: true })
+    const plain = renderBenches([runOf({}), runOf({})], PLAIN)
+    const coloured = renderBenches([runOf({}), runOf({})], { width: 80, color: true })
     expect(forTerminal(plain, true)).not.toContain('\u001b')
     expect(forTerminal(coloured, true)).toContain('\u001b[36m█')
     expect(stripVTControlCharacters(forTerminal(coloured, true)).replaceAll(/ +$/gm, '')).toBe(

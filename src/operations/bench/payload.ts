@@ -1,0 +1,83 @@
+import { createHash } from 'node:crypto'
+import { InvalidInputError } from '../../base/errors.ts'
+import { CharsetError, Utf8Converter } from '../../base/text/charset.ts'
+import { Input } from '../../formats/input/input.ts'
+import { inMebibytes } from '../../formats/input/limits.ts'
+
+/** The values stay in memory, so that reading them is not measured. */
+const MAX_BYTES = 64 * 1024 * 1024
+const MAX_LINES = 100_000
+
+/** The user's own values for a benchmark. */
+export interface Payload {
+  /** There is at least one, and none is empty. */
+  readonly values: readonly Buffer[]
+  readonly meanBytes: number
+  /** It is the same for the same values, whatever the file's name, charset and line ends. */
+  readonly digest: string
+}
+
+/**
+ * Takes a value from each line that is not empty. Of a large file or an endless pipe it reads only the beginning.
+ * Throws InvalidInputError for a file that is not text or has no value.
+ *
+ * @param path `-` for stdin
+ */
+export async function readPayload(path: string, onNote: (text: string) => void): Promise<Payload> {
+  const input = Input.open(path)
+  const { name } = input
+  const text = await startOfText(input, onNote).finally(() => input.close())
+  if (text.includes(0)) throw unusable(`${name} is not text, because it has NUL bytes`)
+  const values: Buffer[] = []
+  const hash = createHash('sha256')
+  let bytes = 0
+  let isCut = text.length > MAX_BYTES
+  // In ISO 8859-1, the index of a character is that of its byte.
+  for (const { 0: line, index } of text.toString('latin1').matchAll(/[^\r\n]+/g)) {
+    const end = index + line.length
+    if (end > MAX_BYTES || values.length === MAX_LINES) {
+      isCut = true
+      break
+    }
+    const value = text.subarray(index, end)
+    values.push(value)
+    hash.update(value).update('\n')
+    bytes += value.length
+  }
+  if (values.length === 0) {
+    throw unusable(
+      isCut
+        ? `${name} has no complete value in its first ${inMebibytes(MAX_BYTES)}`
+        : `${name} is empty, or has only empty lines`,
+    )
+  }
+  if (isCut) onNote(`${name} is large, so only its first ${values.length} values are used`)
+  return { values, meanBytes: bytes / values.length, digest: hash.digest('hex').slice(0, 16) }
+}
+
+/** The input as UTF-8, until it ends or has exceeded {@link MAX_BYTES}. */
+async function startOfText(input: Input, onNote: (text: string) => void): Promise<Buffer> {
+  const converter = new Utf8Converter({
+    onWindows1252: () => onNote(`${input.name} is not UTF-8, so it is read as Windows-1252`),
+  })
+  const parts: Buffer[] = []
+  let bytes = 0
+  try {
+    for await (const chunk of input.chunks()) {
+      for (const part of converter.push(chunk)) {
+        parts.push(Buffer.from(part))
+        bytes += part.length
+      }
+      if (bytes > MAX_BYTES) return Buffer.concat(parts)
+    }
+    return Buffer.concat([...parts, ...converter.end()])
+  } catch (error) {
+    throw error instanceof CharsetError ? unusable(`${input.name}: ${error.message}`) : error
+  }
+}
+
+function unusable(message: string): InvalidInputError {
+  return new InvalidInputError(message, {
+    hint: '--payload-file takes text in UTF-8, with one value on each line',
+  })
+}

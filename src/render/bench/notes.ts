@@ -1,0 +1,45 @@
+import type { BenchMode, BenchResult } from '../../operations/bench/result.ts'
+import { valueCountOf } from '../../operations/bench/workload.ts'
+import { formatDuration, plural } from '../format.ts'
+import { formatRecordRate, nameWith, TELLING } from './layout.ts'
+
+const LONG_ROUND_MS = 30_000
+/** A round ends after its last batch was due, so it always stays a little below the fixed rate. */
+const REACHED_SHARE = 0.95
+
+/** What the user should know before a mode is measured. */
+export function modeNotes(mode: BenchMode): readonly string[] {
+  const { size, recordSize, recordsPerBatch, compression, payload, throughput = Infinity } = mode
+  const notes: string[] = []
+  const valueCount = valueCountOf(mode)
+  if (compression !== 'none' && valueCount < Math.min(recordsPerBatch, mode.records ?? Infinity)) {
+    const origin = payload === undefined ? 'the benchmark generates' : 'the payload file has'
+    notes.push(
+      `${origin} only ${plural(valueCount, 'value')} for batches of ${plural(recordsPerBatch, 'record')}, so values repeat within a batch and may compress far better than real data`,
+    )
+  }
+  const roundMs = (1000 * (mode.records ?? size / Math.max(1, recordSize))) / throughput
+  if (roundMs > LONG_ROUND_MS) {
+    notes.push(
+      `at this rate a round takes about ${formatDuration(roundMs)}; --records sets its length`,
+    )
+  }
+  return notes
+}
+
+/** Where a run has not had the load that was asked for. */
+export function resultNotes(run: BenchResult): readonly string[] {
+  const { throughput = 0, partitions = 1 } = run.config
+  const notes: string[] = []
+  if (run.recordsPerSecond < REACHED_SHARE * throughput) {
+    notes.push(
+      `the rate of ${formatRecordRate(throughput)} records/s was not reached (${nameWith(run, TELLING)}); the latency includes the wait behind earlier batches`,
+    )
+  }
+  if (run.batches < partitions) {
+    notes.push(
+      `a round has only ${plural(run.batches, 'batch', 'batches')} for ${plural(partitions, 'partition')}; give a larger --size or --records to measure all of them`,
+    )
+  }
+  return notes
+}
