@@ -83,16 +83,21 @@ export function errorToJson(error: unknown): ErrorJson {
 /** The error in human-readable form: the fact and its place, Kafka's name for it, and on a separate line what to do. */
 export function renderError(
   error: unknown,
-  options: { readonly color?: boolean; readonly width?: number; readonly debug?: boolean } = {},
+  options: {
+    readonly color?: boolean
+    readonly width?: number
+    readonly debug?: boolean
+    readonly isNote?: boolean
+  } = {},
 ): string {
-  const { color = false, width = 80, debug = false } = options
+  const { color = false, width = 80, debug = false, isNote = false } = options
   const { kafkaError, message, file, position, offset, hint } = errorToJson(error)
   const place = [
     file !== undefined && !message.includes(file) ? file : undefined,
     position === undefined ? undefined : `byte ${position}`,
     offset === undefined ? undefined : `offset ${offset.toString()}`,
   ].filter((part) => part !== undefined && !holds(message, part))
-  let fact = `Error: ${message}`
+  let fact = `${isNote ? 'Note' : 'Error'}: ${message}`
   if (place.length > 0) fact += ` (${place.join(', ')})`
   if (kafkaError !== undefined) fact += ` [${kafkaError}]`
   // Only oclif lays out its messages in lines. In others a line end belongs to a name.

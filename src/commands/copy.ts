@@ -1,6 +1,5 @@
 import { Args, Flags } from '@oclif/core'
 import { AppendCommand, type AppendResult } from '../cli/base/append-command.ts'
-import { EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import type { CommandLine } from '../cli/base/written-paths.ts'
 import { folderOptionsOf, topicOptionsOf, writeFlags } from '../cli/flags/append.ts'
@@ -123,10 +122,7 @@ and group offsets.`
       skipDamaged: flags['skip-damaged'],
       signal: this.interruption.signal,
       yieldToEventLoop,
-      onNote: (text: string, isDamage: boolean): void => {
-        if (isDamage) this.setExitStatus(EXIT.corrupt)
-        this.note(text)
-      },
+      onNote: (text: string, isDamage: boolean): void => this.tell(text, isDamage),
     }
     const progress = { text: 'Copying', totalBytes: sizeOfSources(sources) }
     const { topic, partition } = flags

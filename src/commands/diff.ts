@@ -17,6 +17,8 @@ interface ClusterResult {
   readonly partitions: readonly (PartitionStates | PartitionError)[]
 }
 
+const DAMAGED = 'at least one of the compared logs is damaged'
+
 export default class Diff extends ReadingCommand<PairResult | ClusterResult> {
   static override summary = 'Compare two replicas, two log directories, or a cluster.'
   static override description = `Compares the batches of two partition directories byte for byte, including their \
@@ -79,7 +81,7 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
       clusterDiffOf(source, progress),
     )
     if (partitions.some(({ replicas }) => replicas.some(({ state }) => state === 'damaged')))
-      this.setExitStatus(EXIT.corrupt)
+      this.concludeDamaged(DAMAGED)
     else if (partitions.some(({ same }) => !same)) this.setExitStatus(EXIT.different)
     const failed = failures.map(({ partition, error }) => this.partitionError(partition, error))
     if (!this.jsonEnabled()) {
@@ -95,7 +97,7 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
     const found = await withOperationProgress('Comparing', (progress) => diffOf(source, progress))
     const all = 'partitions' in found ? found.partitions : [found]
     if (all.some((each) => 'damage' in each && each.damage.length > 0))
-      this.setExitStatus(EXIT.corrupt)
+      this.concludeDamaged(DAMAGED)
     else if (all.some((each) => !('same' in each) || !each.same)) this.setExitStatus(EXIT.different)
     if (!('partitions' in found)) {
       this.print(diffText(found))

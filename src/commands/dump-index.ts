@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { EXIT } from '../cli/base/base-command.ts'
+import { plural } from '../render/format.ts'
 import { DumpCommand } from '../cli/base/dump-command.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import type { Dumped } from '../operations/dump/changing-files.ts'
@@ -82,7 +82,10 @@ that a broker preallocated are ignored.`
     format: Format,
   ): Generator<Dumped, void, void> {
     const total = { segments: 0, damaged: 0, entries: 0, problems: 0, failures: 0 }
-    const setDamaged = (): void => this.setExitStatus(EXIT.corrupt)
+    const setDamaged = (): void =>
+      this.concludeDamaged(
+        `the check found ${plural(total.problems, 'problem')} in ${plural(total.damaged, 'segment')}`,
+      )
     function* render(dump: IndexDump): Generator<Dumped, void, void> {
       const { checkedEntries = 0, problemCount = 0 } = dump.check ?? {}
       if (total.segments++ > 0 && format === 'text') yield { kind: 'text', text: '\n' }

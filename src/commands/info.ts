@@ -1,5 +1,4 @@
 import { Args } from '@oclif/core'
-import { EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { type CheckedInfo, checkedInfoOf } from '../operations/summary/info.ts'
@@ -37,7 +36,8 @@ directories get only quick checks; "kafkats verify" checks everything. The comma
     const quote = this.jsonEnabled() ? bashQuoted : shellQuoted
     const result = await checkedInfoOf(await this.open(argv, flags), {}, quote)
     const { found } = result
-    if (found !== null && found.fatal + found.error > 0) this.setExitStatus(EXIT.corrupt)
+    if (found !== null && found.fatal + found.error > 0)
+      this.concludeDamaged('the data does not pass verification; see the problems above')
     const { width, color } = this
     this.print(infoText(result, { width, color }))
     return result

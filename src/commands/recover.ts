@@ -127,7 +127,7 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
       from && 'Repair the rest?',
     )
     if (from !== undefined && [results].flat().some((result) => 'isStillDamaged' in result))
-      this.setExitStatus(EXIT.corrupt)
+      this.concludeDamaged('the copies of --from do not repair all of the damage')
     if (from === undefined) source.checkLostLogs()
     if (options.dryRun) for (const loss of source.losses.errors) this.reportError(loss)
     else source.losses.tolerate()
@@ -146,7 +146,7 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
       (acceptLoss) => reviveQuorum(plan, { ...options, acceptLoss }),
     )
     this.print(revivalText(result, layout))
-    if (options.dryRun && hasWork(result)) this.setExitStatus(EXIT.corrupt)
+    if (options.dryRun && hasWork(result)) this.concludeDamaged('the metadata log needs repair')
     return result
   }
 
@@ -180,7 +180,8 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
           `${result.salvaged} also has the deleted records below the log start offset ${start}, which only a log directory hides`,
         )
       }
-      if (result.batches === 0 && result.lostBytes.length > 0) this.setExitStatus(EXIT.corrupt)
+      if (result.batches === 0 && result.lostBytes.length > 0)
+        this.concludeDamaged(`${target.shown} has no valid batch to salvage`)
       return result
     }
     return this.printFailures((observers) => eachPartition(paths, targets, salvage, observers))

@@ -112,7 +112,9 @@ The page reveals the names of topics, groups, clients and hosts, and the configs
         ({ code, severity }) =>
           (severity === 'fatal' || severity === 'error') && code !== 'N5-unreadable',
       )
-      this.setExitStatus(isDamaged ? EXIT.corrupt : EXIT.failed)
+      if (isDamaged)
+        this.concludeDamaged('the data does not pass verification; the page lists the findings')
+      else this.setExitStatus(EXIT.failed)
     }
     const result = { file: path, bytes, ok, found: { ...counts } }
     if (!isPiped) this.print(reportText(result))

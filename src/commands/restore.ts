@@ -1,5 +1,4 @@
 import { Args, Flags } from '@oclif/core'
-import { EXIT } from '../cli/base/base-command.ts'
 import type { CommandLine } from '../cli/base/written-paths.ts'
 import { connectionOf } from '../cli/flags/cluster.ts'
 import {
@@ -96,7 +95,8 @@ undo several repairs, restore the newest backup first; a refusal names it.`
       ? this.consequences.addTo(undone, repairTarget(undone.partition))
       : undone
     this.print(repairText(result, this.layoutOf(flags)))
-    if (result.isStillDamaged) this.setExitStatus(EXIT.corrupt)
+    if (result.isStillDamaged)
+      this.concludeDamaged(`${result.partition} lacks offsets after the restore`)
     return result
   }
 
@@ -123,8 +123,7 @@ undo several repairs, restore the newest backup first; a refusal names it.`
       onError: (error) => this.reportError(error),
       onPlan: (plan) => {
         this.print(restorePlanText(plan, layout))
-        for (const each of plan.damage) this.note(damageText(each))
-        if (plan.damage.length > 0) this.setExitStatus(EXIT.corrupt)
+        for (const each of plan.damage) this.tell(damageText(each), true)
       },
       confirms: (plan) =>
         flags.yes || !canAsk()

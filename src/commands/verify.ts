@@ -125,6 +125,8 @@ matter, such as records that retention is about to delete. The exit status is 3 
     }
     const { color, width } = this
     if (!lines && !quiet) {
+      if (failOn === 'warning' && findings.some(({ severity }) => severity === 'warning'))
+        this.concludeDamaged('the warnings count as errors because of --fail-on warning')
       const base = paths.length === 1 ? paths[0] : undefined
       const root = verifiedRoot(source)
       const hasGaps = findings.some(({ code }) => code === 'N2-offset-gap')

@@ -14,6 +14,7 @@ import { MAGIC_POSITION, RECORD_BATCH_OVERHEAD, SIZE_POSITION } from '../../src/
 import { diskFileSystem, logFileName, segmentBases } from '../../src/storage/index.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { adopt } from '../../src/server/adopt/adopt.ts'
+import { lookingLines, lookingRootLines } from '../support/command-lines.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { unpackedFixture } from '../support/folders/unpacked.ts'
 import { followPrintedHints } from '../support/folders/hints.ts'
@@ -154,6 +155,43 @@ async function expectRestoreToAgree(root: string, topic = TOPIC): Promise<number
   return status
 }
 
+/** An error on stderr, or a finding of `verify`. */
+const ERROR_LABEL = /^Error: |^ {2}(error|fatal) [A-Z]\d+-/m
+
+/** Expects each command to print an error if its status is 3, and none if it is 0. */
+async function expectLabelsToAgree(root: string): Promise<void> {
+  const dir = join(root, `${TOPIC}-0`)
+  const out = temporaryFolder()
+  const brokers = temporaryFolder()
+  copyAsBroker(root, join(brokers, 'broker1'), 1)
+  copyAsBroker(intact, join(brokers, 'broker2'), 2)
+  const { flags } = await newTarget()
+  const lines = [
+    ...lookingLines(dir, join(intact, `${TOPIC}-0`)),
+    ...lookingRootLines(root),
+    ['verify', root, '--fail-on=warning'],
+    ['diff', root, intact],
+    ['diff', brokers],
+    ['dump-index', dir, '--check', '--format=kafka'],
+    ['export', dir, '--skip-damaged'],
+    ['report', root, '--html=-'],
+    ['copy', dir, join(out, 'copy-0'), '--skip-damaged'],
+    ['redact', dir, '--output', join(out, 'redacted')],
+    ['adopt', dir, '--into', join(out, 'adopted')],
+    ['recover', copyFixture(root), '--from', root, '--accept-loss'],
+    ['restore', root, '--dry-run', '--skip-damaged', ...flags],
+  ]
+  for (const line of lines.map((words) => words.map(shellQuoted).join(' '))) {
+    const { exitStatus, stdout, stderr } = await runLine(line)
+    const shown = `${line}\n${stderr}`
+    if (root === intact) expect.soft(exitStatus, shown).toBe(0)
+    if (exitStatus === 0 || exitStatus === 3)
+      expect.soft(ERROR_LABEL.test(`${stdout}\n${stderr}`), shown).toBe(exitStatus === 3)
+  }
+}
+
+it('errors and statuses agree on an intact log', () => expectLabelsToAgree(intact))
+
 describe.each(Object.entries(DAMAGES))('%s', (damage, [which, harm, reporters]) => {
   const root = harmed(which, harm)
   const before = folderState(root)
@@ -171,6 +209,8 @@ describe.each(Object.entries(DAMAGES))('%s', (damage, [which, harm, reporters]) 
     }
     expect(folderState(root)).toEqual(before)
   })
+
+  it('errors and statuses agree', () => expectLabelsToAgree(root))
 
   it('restore agrees with verify', () => expectRestoreToAgree(root))
 
@@ -262,6 +302,8 @@ describe.each(Object.entries(LOSSES))('%s', async (loss, [change, offsets, repor
       expect(folderState(root)).toEqual(before)
     },
   )
+
+  it('errors and statuses agree', () => expectLabelsToAgree(root))
 
   it('restore, and recover from an intact copy', async () => {
     expect(await expectRestoreToAgree(root)).toBe(3)

@@ -281,8 +281,8 @@ describe('damage', () => {
       const sound = partition([{ key: 'k', value: 'v' }])
       const { offsets: found, run } = await offsets([damage?.before ?? '', sound, '--skip-damaged'])
       expect(found.at(-1)).toBe(0n)
-      expect(run.stderr).toMatch(/^Note: left out the end of the log: the last \d+ bytes are/)
-      expect(run.stderr).not.toContain('Error')
+      expect(run.stderr).toMatch(/^Error: left out the end of the log: the last \d+ bytes are/)
+      expect(run.stderr.match(/Error/g)).toHaveLength(1)
       expect(run.exitStatus).toBe(3)
     },
   )
@@ -292,7 +292,7 @@ describe('damage', () => {
     const { offsets: found, run } = await offsets([damage?.before ?? '', '--skip-damaged'])
     expect(found).toHaveLength(300)
     expect(found.at(-1)).toBe(322n)
-    expect(run.stderr).toMatch(/^Note: skipped 166 bytes at byte 846 of [^\n]+\.log: crc differs/)
+    expect(run.stderr).toMatch(/^Error: skipped 166 bytes at byte 846 of [^\n]+\.log: crc differs/)
     expect(run.exitStatus).toBe(3)
   })
 

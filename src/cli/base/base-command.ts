@@ -14,7 +14,7 @@ import { stringify } from '../../render/json.ts'
 import { addressHint } from '../address-hint.ts'
 import { argumentHint } from '../argument-hint.ts'
 import { keyFilesOf, type SourceFlags } from '../flags/remote.ts'
-import { printNote } from '../note.ts'
+import { printDamage, printNote } from '../note.ts'
 import { OtherTools } from '../other-tools.ts'
 import { guardStandardStreams, wantsColor } from '../output.ts'
 import { withOperationProgress } from '../progress.ts'
@@ -39,6 +39,8 @@ export abstract class BaseCommand<T = void> extends Command {
   abstract override run(): Promise<T>
 
   #worst: ExitStatus = EXIT.ok
+
+  #conclusion: string | undefined
 
   #source: OpenedSource | undefined
 
@@ -104,7 +106,7 @@ export abstract class BaseCommand<T = void> extends Command {
     return { partition, error: errorToJson(this.#source?.shownError(error) ?? error) }
   }
 
-  /** The process ends with the worst status that was set. This does not end the command. */
+  /** The process ends with the worst status that was set. This does not end the command. Status 3 needs an error that says why. */
   protected setExitStatus(status: ExitStatus): void {
     this.#worst = Math.max(this.#worst, status) as ExitStatus
     process.exitCode = this.#worst
@@ -115,10 +117,23 @@ export abstract class BaseCommand<T = void> extends Command {
     return exitStatusFor(error)
   }
 
-  /** Shows an error on stderr and sets the exit status, for a command that has more to do or has printed already. */
+  /** Shows an error on stderr and sets the exit status, for a command that has more to do or has printed already. With status 0 it is labelled as a note. */
   protected reportError(error: unknown, status = this.exitStatusOf(error)): void {
     this.setExitStatus(status)
-    this.#printError(this.#source?.shownError(error) ?? error)
+    this.#printError(this.#source?.shownError(error) ?? error, status === EXIT.ok)
+  }
+
+  /** Prints what a reader tells while it continues. Damage is an error with status 3, and anything else is a note. */
+  protected tell(text: string, isDamage: boolean): void {
+    if (!isDamage) return this.note(text)
+    this.setExitStatus(EXIT.corrupt)
+    printDamage(this.#source?.shown(text) ?? text, this.#stderrColor)
+  }
+
+  /** Sets status 3 for damage that the result describes. Without `--json`, the command ends with the latest such text as an error. */
+  protected concludeDamaged(text: string): void {
+    this.setExitStatus(EXIT.corrupt)
+    if (!this.jsonEnabled()) this.#conclusion = text
   }
 
   /** Whether to colour stdout. */
@@ -181,6 +196,8 @@ export abstract class BaseCommand<T = void> extends Command {
 
   protected override async finally(error: Error | undefined): Promise<unknown> {
     for (const loss of this.#source?.losses.errors ?? []) this.reportError(loss)
+    if (this.#conclusion !== undefined && process.exitCode === EXIT.corrupt)
+      this.tell(this.#conclusion, true)
     const failure = this.#source?.failure
     if (failure !== undefined && this.#worst === EXIT.ok && !this.outlivesFailures)
       this.reportError(failure)
@@ -235,9 +252,13 @@ export abstract class BaseCommand<T = void> extends Command {
     if (hint !== undefined) error.hint = hint
   }
 
-  #printError(error: unknown): void {
-    const color = wantsColor(process.stderr, process.env, ['', ...this.argv])
-    const options = { color, width: settings.columns ?? 80, debug: debugging() }
+  get #stderrColor(): boolean {
+    return wantsColor(process.stderr, process.env, ['', ...this.argv])
+  }
+
+  #printError(error: unknown, isNote = false): void {
+    const color = this.#stderrColor
+    const options = { color, width: settings.columns ?? 80, debug: debugging(), isNote }
     printText('stderr', renderError(error, options), color)
   }
 }

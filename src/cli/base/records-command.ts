@@ -14,7 +14,6 @@ import { filterOf } from '../flags/filter.ts'
 import { emptyRangeNote, type rangeFlags, selectionOf } from '../flags/range.ts'
 import type { ProgressOptions } from '../progress.ts'
 import { withReadProgress } from '../read-progress.ts'
-import { EXIT } from './base-command.ts'
 import { ReadingCommand } from './reading-command.ts'
 
 type RecordFlags = Omit<Interfaces.InferredFlags<typeof rangeFlags>, 'json'> &
@@ -60,10 +59,7 @@ export abstract class RecordsCommand<T = void> extends ReadingCommand<T> {
       maxRecords: flags['max-records'] ?? Infinity,
       maxTotal: flags['max-messages'] ?? Infinity,
       skipDamaged: flags['skip-damaged'],
-      onNote: (text: string, isDamage: boolean): void => {
-        if (isDamage) this.setExitStatus(EXIT.corrupt)
-        this.note(text)
-      },
+      onNote: (text: string, isDamage: boolean): void => this.tell(text, isDamage),
     }
     return { flags, source, target, options }
   }

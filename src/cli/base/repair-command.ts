@@ -208,12 +208,16 @@ export abstract class PartitionsRepairCommand<
       : 'Remove these records for good?',
   ): Promise<OneOrList<RepairResult>> {
     const done: RepairResult[] = []
+    let damagedCount = 0
     const around: RepairObservers['around'] = async (repair) => {
       const result = await withConsent(options.acceptLoss, question, repair)
       this.print(repairText(result, layout))
       const isDamaged =
         hasWork(result) || result.isStillDamaged === true || (result.lacking ?? []).length > 0
-      if (options.dryRun && isDamaged) this.setExitStatus(EXIT.corrupt)
+      if (options.dryRun && isDamaged) {
+        damagedCount++
+        this.concludeDamaged(`${plural(damagedCount, 'partition needs', 'partitions need')} repair`)
+      }
       done.push(result)
       return result
     }

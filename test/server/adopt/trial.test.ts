@@ -73,6 +73,7 @@ it('adopts the others if a partition cannot be loaded, and says what to do about
     '0',
   ])
   expect(served.exitStatus).toBe(0)
+  expect(served.stderr).not.toContain('Error:')
   expect(served.stderr).toContain(`"kafkats reindex ${shellQuoted(bad)}"`)
   rmSync(join(from, 'ledger-0'), { recursive: true })
   const nothing = await runCommand(Serve, [
