@@ -1,5 +1,4 @@
 import { type Batch } from '../../records/batch.ts'
-import { DEFAULT_MAX_DECOMPRESSED_BYTES } from '../../records/compression.ts'
 import {
   CONTROL_MASK,
   LEGACY_HEADER_V1_BYTES,
@@ -16,40 +15,11 @@ import { BatchScanner, findNextBatch, type OpenFile, searchBudget } from '../../
 import { FindingReporter } from '../finding.ts'
 import { verifyRecords } from '../scan/record-check.ts'
 
-const YIELD_EVERY_BYTES = 8 * 1024 * 1024
-/** If a size is wrong, the checksum over all the bytes that it claims is computed in vain. */
-const MAX_BATCH_BYTES = DEFAULT_MAX_DECOMPRESSED_BYTES
 /** Larger batches are left to the walk, which checks what follows them before it computes a checksum. */
 export const MAX_CHUNK_BATCH_BYTES = 16 * 1024 * 1024
 /** A control batch of at most this size is returned whole: the walk reads its contents. */
 const MAX_CONTROL_BYTES = 1024
 const MAX_OFFSET = 0x7fffffffffffffffn
-
-/**
- * The part of checking a log that needs nothing but its bytes, and most of the time: checksums, and with `deep` the
- * records. Stops before the first batch that is not valid, or that `deep` needs more than its own bytes for. Yields the
- * position reached, every 8 MiB, and returns how far it came.
- * @throws CorruptBatchError, StorageIoError: what was yielded last is intact
- */
-export function* checkPrefix(file: OpenFile, deep: boolean): Generator<number, number, void> {
-  const scanner = new BatchScanner(file, { read: 'headers' })
-  const check = new SoundnessCheck(file, scanner, deep)
-  try {
-    let checkedTo = 0
-    let yieldAt = YIELD_EVERY_BYTES
-    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
-      const { position } = scanner
-      if (batch.sizeInBytes > MAX_BATCH_BYTES || !check.isSound(batch)) break
-      checkedTo = position
-      if (position < yieldAt) continue
-      yield position
-      yieldAt = position + YIELD_EVERY_BYTES
-    }
-    return checkedTo
-  } finally {
-    scanner.close()
-  }
-}
 
 /** Which batches of a log to check: those that begin from `from` on and before `to`; the log ends at `end`. */
 export interface ChunkRange {
@@ -59,8 +29,9 @@ export interface ChunkRange {
 }
 
 /**
- * {@link checkPrefix} in the middle of a log: finds where a batch begins, and continues to the first one that begins outside
- * of the range or is not valid. A batch is intact at its position whether or not the walk arrives there.
+ * Does the part of checking a log that needs only its bytes, and takes most of the time: the checksums, and with `deep` the records.
+ * It finds where a batch begins, and stops before the first one that begins outside of the range or is not valid. A batch is intact
+ * at its position whether or not the walk arrives there.
  * A header is valid until the next one; see {@link headerBytesOf} for its length.
  * @throws CorruptBatchError, StorageIoError: what was yielded is intact
  */

@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import Verify from '../../../src/commands/verify.ts'
 import type { Finding } from '../../../src/sources/finding.ts'
-import { checkPrefix } from '../../../src/sources/parallel/prefix.ts'
+import { checkChunk } from '../../../src/sources/parallel/prefix.ts'
 import { verifyInThreads } from '../../../src/operations/verify/threads.ts'
 import type { VerifyTotals } from '../../../src/operations/verify/run.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
@@ -163,8 +163,16 @@ describe('the part of a log that is checked ahead', () => {
   const checkedTo = (path: string, deep: boolean): number => {
     const file = diskFileSystem.open(path, 'read')
     try {
-      const walk = checkPrefix(file, deep)
-      for (let step = walk.next(); ; step = walk.next()) if (step.done === true) return step.value
+      const end = file.size()
+      let checked = 0
+      for (const { header, position } of checkChunk(
+        file,
+        undefined,
+        { from: 0, to: end, end },
+        deep,
+      ))
+        checked = position + header.readInt32BE(8) + 12
+      return checked
     } finally {
       file.close()
     }
