@@ -161,7 +161,7 @@ test('append notes the defaults that would refuse a record, and accepts it', asy
     cluster: { 'message.max.bytes': '100', 'log.cleanup.policy': 'compact' },
   })
   const { stderr } = await runCommand(Append, [dir, lineOf(200)])
-  expect(stderr).toMatch(/cleanup.policy=compact.*max.message.bytes=100/s)
+  expect(stderr).toMatch(/max.message.bytes=100.*cleanup.policy=compact/s)
   expect(await countIn(dir)).toBe(4)
 })
 

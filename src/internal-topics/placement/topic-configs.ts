@@ -1,40 +1,18 @@
 import type { ConfigProperties } from '../../storage/index.ts'
 import type { ConfigValues } from '../metadata/image.ts'
+import { TOPIC_CONFIGS } from '../configs/topic-config-table.ts'
 
 /** Which setting of the broker is the default of which setting of topics. Kafka: server/config/ServerTopicConfigSynonyms.java */
-export const TOPIC_SYNONYMS: Readonly<Record<string, string>> = {
-  'log.cleanup.policy': 'cleanup.policy',
-  'log.segment.bytes': 'segment.bytes',
-  'log.roll.ms': 'segment.ms',
-  'log.roll.jitter.ms': 'segment.jitter.ms',
-  'log.index.size.max.bytes': 'segment.index.bytes',
-  'log.index.interval.bytes': 'index.interval.bytes',
-  'log.flush.interval.messages': 'flush.messages',
-  'log.flush.interval.ms': 'flush.ms',
-  'log.retention.bytes': 'retention.bytes',
-  'log.retention.ms': 'retention.ms',
-  'message.max.bytes': 'max.message.bytes',
-  'log.segment.delete.delay.ms': 'file.delete.delay.ms',
-  'log.cleaner.delete.retention.ms': 'delete.retention.ms',
-  'log.cleaner.min.compaction.lag.ms': 'min.compaction.lag.ms',
-  'log.cleaner.max.compaction.lag.ms': 'max.compaction.lag.ms',
-  'log.cleaner.min.cleanable.ratio': 'min.cleanable.dirty.ratio',
-  'compression.type': 'compression.type',
-  'compression.gzip.level': 'compression.gzip.level',
-  'compression.lz4.level': 'compression.lz4.level',
-  'compression.zstd.level': 'compression.zstd.level',
-  'log.preallocate': 'preallocate',
-  'min.insync.replicas': 'min.insync.replicas',
-  'unclean.leader.election.enable': 'unclean.leader.election.enable',
-  'log.local.retention.ms': 'local.retention.ms',
-  'log.local.retention.bytes': 'local.retention.bytes',
-  'log.remote.copy.lag.ms': 'remote.copy.lag.ms',
-  'log.remote.copy.lag.bytes': 'remote.copy.lag.bytes',
-  'max.decompressed.message.bytes': 'max.decompressed.message.bytes',
-  'log.message.timestamp.type': 'message.timestamp.type',
-  'log.message.timestamp.before.max.ms': 'message.timestamp.before.max.ms',
-  'log.message.timestamp.after.max.ms': 'message.timestamp.after.max.ms',
-}
+export const TOPIC_SYNONYMS: Readonly<Record<string, string>> = Object.fromEntries(
+  [...TOPIC_CONFIGS].flatMap(
+    ([
+      name,
+      {
+        synonyms: [exact],
+      },
+    ]) => (exact === undefined ? [] : [[exact, name] as const]),
+  ),
+)
 
 /** Where the configs of a topic are set, with the strongest first. */
 export interface ConfigLayers {

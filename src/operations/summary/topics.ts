@@ -24,6 +24,7 @@ import { unlessDeleted, walkOnListing } from '../../sources/locate/live-partitio
 import type { Absence } from '../../sources/locate/absence.ts'
 import { addRate, newRate, type RateSums } from './stats-rate.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
+import { TOPIC_CONFIGS } from '../../internal-topics/configs/topic-config-table.ts'
 
 export interface TopicSummary {
   readonly topic: string
@@ -298,11 +299,9 @@ export function differingSettings(
   settings: ReadonlyMap<string, string> | undefined,
 ): Readonly<Record<string, string>> {
   const differing = [...(settings ?? [])].filter(([name, value]) => {
-    const other = OTHER_DEFAULTS.get(name)
-    if (other !== undefined) return value !== other
+    if (!LOG_SETTINGS.test(name)) return value !== defaultOf(name)
     try {
-      const isKnown = LOG_SETTINGS.test(name)
-      return !isKnown || !isDeepStrictEqual(parseLogConfig({ [name]: value }), LOG_DEFAULTS)
+      return !isDeepStrictEqual(parseLogConfig({ [name]: value }), LOG_DEFAULTS)
     } catch (error) {
       if (error instanceof KafkatsError) return true
       throw error
@@ -313,27 +312,11 @@ export function differingSettings(
 
 const LOG_DEFAULTS = parseLogConfig()
 
-/** Settings that {@link parseLogConfig} turns into something. */
+/** The settings that are compared as {@link parseLogConfig} reads them. The others are compared as text. */
 const LOG_SETTINGS =
-  /^(segment|index|flush|retention|max\.message|file\.delete|delete\.retention|min\.c|max\.c|cleanup|compression|preallocate|message\.timestamp|internal\.segment)/
+  /^(segment|index|flush|retention|max\.message|file\.delete|delete\.retention|min\.c|max\.c|cleanup|compression\.type|preallocate|message\.timestamp|internal\.segment)/
 
-/** Defaults of those that decide nothing in a log. */
-const OTHER_DEFAULTS: ReadonlyMap<string, string> = new Map([
-  ['compression.gzip.level', '-1'],
-  ['compression.lz4.level', '9'],
-  ['compression.zstd.level', '3'],
-  ['errors.deadletterqueue.group.enable', 'false'],
-  ['follower.replication.throttled.replicas', ''],
-  ['leader.replication.throttled.replicas', ''],
-  ['local.retention.bytes', '-2'],
-  ['local.retention.ms', '-2'],
-  ['max.decompressed.message.bytes', '2147483639'],
-  ['message.downconversion.enable', 'true'],
-  ['min.insync.replicas', '1'],
-  ['remote.copy.lag.bytes', '-1'],
-  ['remote.copy.lag.ms', '0'],
-  ['remote.log.copy.disable', 'false'],
-  ['remote.log.delete.on.disable', 'false'],
-  ['remote.storage.enable', 'false'],
-  ['unclean.leader.election.enable', 'false'],
-])
+function defaultOf(name: string): string | null | undefined {
+  // Kafka 4.0 has removed this config, so the table lacks it.
+  return name === 'message.downconversion.enable' ? 'true' : TOPIC_CONFIGS.get(name)?.defaultValue
+}
