@@ -17,33 +17,32 @@ export function isStdoutPiped(): boolean {
   return stat.isFIFO() || stat.isSocket()
 }
 
-/**
- * Shows progress while `work` reads records. It passes the stored partitions through `watched` before it searches them, so that
- * passes count too which find nothing or only choose the latest records.
- */
-export async function withReadProgress<T>(
+interface ReadProgress {
+  /** Wraps the stored partitions, so that passes count too which find nothing or only choose the latest records. */
+  readonly counted: Decoding
+  stop(): void
+}
+
+/** Starts a line of progress, which is not drawn before records are read. */
+export async function startReadProgress(
   options: ProgressOptions,
   flags: Parameters<typeof isWholeRange>[0] & { readonly 'latest-per-key': boolean },
-  work: (watched: Decoding) => Promise<T>,
-): Promise<T> {
-  if (!isProgressShown(options)) return work((sources) => sources)
+): Promise<ReadProgress> {
   const progress = await startProgress(options)
   const passCount = flags['latest-per-key'] ? 2 : 1
   let doneBytes = 0
-  try {
-    return await work((sources) => {
-      const size = isWholeRange(flags) ? sizeOfSources(sources) : undefined
-      return sources.map((source) =>
-        watchedSource(source, (event) => {
-          if (event.kind === 'batch') doneBytes += event.batch.sizeInBytes
-          else if (event.kind === 'passed') doneBytes += event.bytes
-          progress.update(doneBytes, size && size * passCount)
-          // The spinner catches Ctrl-C to show the cursor again, which needs the event loop.
-          return yieldToEventLoop()
-        }),
-      )
-    })
-  } finally {
-    progress.stop()
+  const counted: Decoding = (sources) => {
+    if (!isProgressShown(options)) return sources
+    const size = isWholeRange(flags) ? sizeOfSources(sources) : undefined
+    return sources.map((source) =>
+      watchedSource(source, (event) => {
+        if (event.kind === 'batch') doneBytes += event.batch.sizeInBytes
+        else if (event.kind === 'passed') doneBytes += event.bytes
+        progress.update(doneBytes, size && size * passCount)
+        // The spinner catches Ctrl-C to show the cursor again, which needs the event loop.
+        return yieldToEventLoop()
+      }),
+    )
   }
+  return { counted, stop: () => progress.stop() }
 }

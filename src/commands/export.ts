@@ -20,7 +20,7 @@ import {
   type ExportResult,
 } from '../formats/export/destination.ts'
 import { importCommandNote } from '../formats/input/import-command.ts'
-import { type RecordSource, sizeOfSources } from '../sources/read/record-source.ts'
+import { sizeOfSources } from '../sources/read/record-source.ts'
 import { exportText, uncommittedNote } from '../render/export-text.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { withSignal } from '../cli/signals.ts'
@@ -129,9 +129,15 @@ continues after the damage.`
     const isHidden = path === undefined && (process.stdout.isTTY || isStdoutPiped())
     // The export itself does not see the pass that chooses the latest or the last records.
     const hasFirstPass = !resume && (flags['latest-per-key'] || flags.last !== undefined)
-    const run = async (sources: readonly RecordSource[]): Promise<ExportResult | undefined> => {
+    const records = await this.openRecords(request, {
+      decoders: decodersOf({ ...flags, ...columns.decoders }),
+      progress: { text: 'Exporting', isHidden: isHidden || !hasFirstPass },
+    })
+    try {
+      const { sources } = records
       const totalBytes = isWholeRange(flags) && !resume ? sizeOfSources(sources) : undefined
       const progress = { text: 'Exporting', totalBytes, isHidden: isHidden || hasFirstPass }
+      let result: ExportResult | undefined
       if (path === undefined) {
         const stdout = new Output('data')
         const write = async (bytes: Uint8Array): Promise<boolean> => {
@@ -142,20 +148,20 @@ continues after the damage.`
           exportToStream(sources, { ...options, write, onProgress }).finally(() => stdout.end())
         const { uncommittedRecords } = await withProgress(progress, exporting)
         if (!stdout.closed) this.#noteAtEnd(uncommittedRecords, importNote)
-        return undefined
+      } else {
+        result = await withProgress(progress, (onProgress) =>
+          withSignal((signal) =>
+            exportToFile(sources, { ...options, path, resume, force, onProgress, signal }),
+          ),
+        )
+        if (result.interrupted === true) this.setExitStatus(EXIT.failed)
+        this.print(exportText(result))
+        this.#noteAtEnd(result.uncommittedRecords, importNote)
       }
-      const result = await withProgress(progress, (onProgress) =>
-        withSignal((signal) =>
-          exportToFile(sources, { ...options, path, resume, force, onProgress, signal }),
-        ),
-      )
-      if (result.interrupted === true) this.setExitStatus(EXIT.failed)
-      this.print(exportText(result))
-      this.#noteAtEnd(result.uncommittedRecords, importNote)
+      records.noteFindings()
       return result
+    } finally {
+      await records.close()
     }
-    const decoders = decodersOf({ ...flags, ...columns.decoders })
-    const progress = { text: 'Exporting', isHidden: isHidden || !hasFirstPass }
-    return this.withRecords(request, { decoders, progress }, run)
   }
 }

@@ -16,7 +16,7 @@ import { countRecords } from '../sources/read/count.ts'
 import { withDecoder } from '../sources/read/decoder-choice.ts'
 import { mergedSource } from '../sources/read/merge.ts'
 import type { PartitionName } from '../sources/read/record-pass.ts'
-import type { RecordSource, TopicChanges } from '../sources/read/record-source.ts'
+import type { RecordSource } from '../sources/read/record-source.ts'
 import { watchedSource } from '../sources/read/watched-source.ts'
 import { RECORD_FORMATS, recordFormat, type RecordFormat } from '../render/record-format.ts'
 import { replicaFlags } from '../cli/flags/topic.ts'
@@ -124,36 +124,6 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
         this.reportError(withSkipHint(error))
       },
     }
-    const print = async (
-      sources: readonly RecordSource[],
-      changes?: TopicChanges,
-    ): Promise<void> => {
-      const isOne = sources.length <= 1
-      const order = flags.merge ?? (flags.follow ? 'time' : undefined)
-      const isMerged = !isOne && order !== undefined
-      const mayGrow = flags.follow && changes !== undefined && flags.partition === undefined
-      const added = (): readonly RecordSource[] => changes?.added() ?? []
-      const inOrder =
-        isMerged || mayGrow ? [mergedSource(sources, order ?? 'time', added)] : sources
-      if (flags.count) {
-        this.print(`${await countRecords(inOrder, { ...options, yieldToEventLoop })}\n`)
-        return
-      }
-      if (isMerged && format === 'batches') {
-        throw new InvalidArgumentError('--format batches shows one partition after the other')
-      }
-      const headings = !isOne && !isMerged && format === 'text'
-      const isLabelled = ({ name }: PartitionName): boolean =>
-        format === 'text' ? isMerged || (mayGrow && name !== sources[0]?.name) : named.isList
-      const printer = new RecordPrinter({
-        ...options,
-        content: format === 'text' ? 'text' : format === 'template' ? 'raw' : 'data',
-        headings,
-        wait: changes && ((ms) => changes.wait(ms)),
-        formatOf: (source) => formatOf(source, isLabelled(source) ? source.name : undefined),
-      })
-      await printer.print(inOrder)
-    }
     // On a terminal, records that keep coming show progress themselves, and a line without its end would be drawn over.
     const hasRoom = process.stdout.isTTY
       ? isFiltered && /(\\n|\n)$/.test(flags.template ?? '\n')
@@ -163,15 +133,41 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       isHidden: flags.follow || !(flags.count || hasRoom),
     }
     const noteBatch = transactionNotes(selection.isolation, this.otherTools)
-    return this.withRecords(
-      request,
-      {
-        decoders: decodersOf(flags),
-        progress,
-        printedWith: (topic) => withDecoder(encodings, flags.decoder, topic).decoder,
-        watched: noteBatch && ((stored) => stored.map((it) => watchedSource(it, noteBatch))),
-      },
-      print,
-    )
+    const records = await this.openRecords(request, {
+      decoders: decodersOf(flags),
+      progress,
+      printedWith: (topic) => withDecoder(encodings, flags.decoder, topic).decoder,
+      watched: noteBatch && ((stored) => stored.map((it) => watchedSource(it, noteBatch))),
+    })
+    try {
+      const { sources, changes } = records
+      const isOne = sources.length <= 1
+      const order = flags.merge ?? (flags.follow ? 'time' : undefined)
+      const isMerged = !isOne && order !== undefined
+      const mayGrow = flags.follow && changes !== undefined && flags.partition === undefined
+      const added = (): readonly RecordSource[] => changes?.added() ?? []
+      const inOrder =
+        isMerged || mayGrow ? [mergedSource(sources, order ?? 'time', added)] : sources
+      if (flags.count) {
+        this.print(`${await countRecords(inOrder, { ...options, yieldToEventLoop })}\n`)
+      } else if (isMerged && format === 'batches') {
+        throw new InvalidArgumentError('--format batches shows one partition after the other')
+      } else {
+        const headings = !isOne && !isMerged && format === 'text'
+        const isLabelled = ({ name }: PartitionName): boolean =>
+          format === 'text' ? isMerged || (mayGrow && name !== sources[0]?.name) : named.isList
+        const printer = new RecordPrinter({
+          ...options,
+          content: format === 'text' ? 'text' : format === 'template' ? 'raw' : 'data',
+          headings,
+          wait: changes && ((ms) => changes.wait(ms)),
+          formatOf: (source) => formatOf(source, isLabelled(source) ? source.name : undefined),
+        })
+        await printer.print(inOrder)
+      }
+      records.noteFindings()
+    } finally {
+      await records.close()
+    }
   }
 }

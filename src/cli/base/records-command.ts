@@ -3,17 +3,13 @@ import { decodingOf, type DecodingOptions } from '../../formats/decode/decoding.
 import type { Source } from '../../sources/locate/source.ts'
 import type { Encodings } from '../../sources/read/record-json.ts'
 import { RecordSearch, type SearchOptions } from '../../sources/read/record-search.ts'
-import type {
-  RecordSource,
-  SourceSelection,
-  TopicChanges,
-} from '../../sources/read/record-source.ts'
+import type { SourceSelection, OpenedRecords } from '../../sources/read/record-source.ts'
 import { type ClusterTarget, consumerOf, needOneTarget } from '../flags/cluster.ts'
 import { encodingsOf } from '../flags/common.ts'
 import { filterOf } from '../flags/filter.ts'
 import { emptyRangeNote, type rangeFlags, selectionOf } from '../flags/range.ts'
 import type { ProgressOptions } from '../progress.ts'
-import { withReadProgress } from '../read-progress.ts'
+import { startReadProgress } from '../read-progress.ts'
 import { ReadingCommand } from './reading-command.ts'
 
 type RecordFlags = Omit<Interfaces.InferredFlags<typeof rangeFlags>, 'json'> &
@@ -64,30 +60,30 @@ export abstract class RecordsCommand<T = void> extends ReadingCommand<T> {
     return { flags, source, target, options }
   }
 
-  /** Opens the selected records for `work`, shows its progress, and issues the final notes. */
-  protected async withRecords(
+  /** Opens the selected records, and shows the progress of reading them until they are closed. */
+  protected async openRecords(
     { flags, source, target, options }: RecordRequest,
     { decoders, progress, printedWith, watched = (stored) => stored }: Reading,
-    work: (sources: readonly RecordSource[], changes?: TopicChanges) => Promise<T>,
-  ): Promise<T> {
+  ): Promise<OpenedRecords & Pick<RecordSearch, 'noteFindings'>> {
     const decoding = await decodingOf(decoders, (text) => this.note(text))
-    return withReadProgress(progress, flags, async (counted) => {
-      const search = new RecordSearch({
-        ...options,
-        decoding,
-        printedWith,
-        latestPerKey: flags['latest-per-key'],
-        watched: (stored) => watched(counted(stored)),
-      })
-      if (target === undefined) return search.runOnFiles(source, work)
-      const { withTopicSources } = await import('../../operations/cluster/topic-sources.ts')
-      return withTopicSources(target, (stored, topic) => {
-        const changes: TopicChanges = {
-          wait: (ms) => topic.wait(ms),
-          added: () => search.sourcesOf(topic.added()),
-        }
-        return search.run(stored, (sources) => work(sources, changes))
-      })
+    const line = await startReadProgress(progress, flags)
+    const search = new RecordSearch({
+      ...options,
+      decoding,
+      printedWith,
+      latestPerKey: flags['latest-per-key'],
+      watched: (stored) => watched(line.counted(stored)),
     })
+    let records: OpenedRecords
+    if (target === undefined) records = await search.openFiles(source)
+    else {
+      const { openTopic } = await import('../../operations/cluster/topic-sources.ts')
+      records = await search.open(await openTopic(target))
+    }
+    return {
+      ...records,
+      noteFindings: () => search.noteFindings(),
+      close: () => records.close().finally(() => line.stop()),
+    }
   }
 }

@@ -1,10 +1,5 @@
 import { BatchFetcher, type OffsetRange } from '../../client/batch-fetcher.ts'
-import {
-  type Cluster,
-  type ClusterOptions,
-  isRetriable,
-  withCluster,
-} from '../../client/cluster.ts'
+import { Cluster, type ClusterOptions, isRetriable } from '../../client/cluster.ts'
 import { isOfCluster } from '../../client/refusal.ts'
 import { type Isolation, TopicFetcher } from '../../client/topic-fetcher.ts'
 import { partitionsOfTopic, TopicPartition } from '../../client/topic-partition.ts'
@@ -15,6 +10,7 @@ import type {
   RecordSource,
   SourceSelection,
   TopicChanges,
+  OpenedRecords,
 } from '../../sources/read/record-source.ts'
 import { startOfLast } from './last-records.ts'
 import { PartitionReader } from './partition-reader.ts'
@@ -24,18 +20,22 @@ import { type OffsetListing, TopicOffsets } from './topic-offsets.ts'
 const READ_AHEAD_PARTITIONS = 64
 
 /**
- * Connects to a cluster while `work` reads the partitions of a topic.
+ * Connects to a cluster to read the partitions of a topic.
  *
  * Throws BrokerUnreachableError, and BrokerRefusedError for a topic or partition that does not exist.
  */
-export function withTopicSources<T>(
+export async function openTopic(
   target: ClusterOptions & TopicChoice & { readonly topic: string },
-  work: (sources: readonly RecordSource[], changes: TopicChanges) => Promise<T>,
-): Promise<T> {
-  return withCluster(target, async (cluster) => {
+): Promise<OpenedRecords> {
+  const cluster = await Cluster.connect(target)
+  try {
     const topic = new TopicSources(cluster, target.topic)
-    return work(topic.sourcesOf(await partitionsOfTopic(cluster, target.topic, target)), topic)
-  })
+    const sources = topic.sourcesOf(await partitionsOfTopic(cluster, target.topic, target))
+    return { sources, changes: topic, close: () => cluster.close() }
+  } catch (error) {
+    await cluster.close()
+    throw error
+  }
 }
 
 /** The same sources for a caller that is connected already, and does not follow the topic. */

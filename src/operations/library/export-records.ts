@@ -46,16 +46,21 @@ export async function exportRecords(
   if (parseS3Url(output) !== undefined) refuseStore(output)
   const result = await withSource(recordCallOf('exportRecords', path, options), async (source) => {
     const { search, ...request } = await recordRequestOf(source, options)
-    return search.runOnFiles(source, (sources) =>
-      exportToFile(sources, {
+    const records = await search.openFiles(source)
+    try {
+      const exported = await exportToFile(records.sources, {
         ...request,
         ...{ path: output, format, force, resume, signal, yieldToEventLoop },
         parquet: { ...columnKindsOf(options), codec: 'snappy' },
         maxRecords: Infinity,
         maxTotal: Infinity,
         onProgress: (doneBytes) => onProgress?.({ doneBytes, totalBytes: undefined }),
-      }),
-    )
+      })
+      search.noteFindings()
+      return exported
+    } finally {
+      await records.close()
+    }
   })
   if (result.interrupted === true) signal?.throwIfAborted()
   return result

@@ -14,6 +14,7 @@ import {
 import type { SelectedBatch } from '../../sources/read/record-pass.ts'
 import { recordCallOf, recordRequestOf, type RecordsOptions } from './record-selection.ts'
 import { passFailure, passLosses, sourceOfCall } from './source.ts'
+import { sourcesOf } from '../../sources/read/record-source.ts'
 
 /** Bytes in the chosen encoding. Under `utf8`, bytes that are not UTF-8 come as `{ base64 }`. */
 type EncodedBytes = string | { readonly base64: string } | null
@@ -94,7 +95,7 @@ async function* batchesOf(
     onProgress?.({ doneBytes: (doneBytes += bytes), totalBytes: undefined })
     return true
   }
-  for (const source of search.eachIn(named)) {
+  for (const source of search.sourcesOf(sourcesOf(named))) {
     const place = isLabelled ? partitionColumnsOf(source.name) : {}
     const found: DecodedRecordJson[] = []
     // Stopping the pass at each batch lets the caller set the pace.
@@ -112,6 +113,7 @@ async function* batchesOf(
       pass.close()
     }
   }
+  search.noteFindings()
 }
 
 function jsonOf(

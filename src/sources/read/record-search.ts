@@ -4,12 +4,16 @@ import { yieldToEventLoop } from '../operation.ts'
 import { countRecords } from './count.ts'
 import { type FilteredPartition, NO_FILTER, RecordFilter } from './filter.ts'
 import { type LatestOptions, latestSource } from './latest-source.ts'
-import { derivedSource, type RecordSource, sizeOfSources, sourcesOf } from './record-source.ts'
+import {
+  derivedSource,
+  type RecordSource,
+  sizeOfSources,
+  sourcesOf,
+  type OpenedRecords,
+} from './record-source.ts'
 
 /** Makes the records of partitions come decoded. */
 export type Decoding = (sources: readonly RecordSource[]) => readonly RecordSource[]
-
-type Work<T> = (sources: readonly RecordSource[]) => Promise<T>
 
 export interface SearchOptions extends LatestOptions {
   readonly decoding: Decoding
@@ -32,27 +36,32 @@ export class RecordSearch {
     this.#options = options
   }
 
-  /** Lets `work` read the selected records of these partitions, and then issues the final notes. */
-  async run<T>(stored: readonly RecordSource[], work: Work<T>): Promise<T> {
-    const result = await work(this.sourcesOf(stored))
-    this.noteFindings()
-    return result
-  }
-
-  /** {@link run} on the files of a source. With a filter, they are searched with all cores. */
-  async runOnFiles<T>(source: Source, work: Work<T>): Promise<T> {
+  /** Opens the selected records in the files of a source. With a filter, they are searched with all cores. */
+  async openFiles(source: Source): Promise<OpenedRecords> {
     if (this.#options.selection.filter === undefined || !source.allowsThreads)
-      return this.run(sourcesOf(source), work)
+      return this.open({ sources: sourcesOf(source), close: () => Promise.resolve() })
     const { SearchThreads } = await import('./search-threads.ts')
-    const threads = new SearchThreads({ totalBytes: () => sizeOfSources(stored) ?? 0 })
-    const stored = sourcesOf(source, threads)
-    return this.run(stored, work).finally(() => threads.close())
+    const threads = new SearchThreads({ totalBytes: () => sizeOfSources(sources) ?? 0 })
+    const sources = sourcesOf(source, threads)
+    return this.open({ sources, close: () => threads.close() })
   }
 
-  /** Yields the partitions of a source to a caller that sets the pace, and then issues the final notes. */
-  *eachIn(source: Source): Generator<RecordSource, void, void> {
-    yield* this.sourcesOf(sourcesOf(source))
-    this.noteFindings()
+  /** Opens the selected records of `stored`, which is closed with the result, or at once if this fails. */
+  async open(stored: OpenedRecords): Promise<OpenedRecords> {
+    const { sources, changes } = stored
+    try {
+      return {
+        sources: this.sourcesOf(sources),
+        changes: changes && {
+          wait: (ms) => changes.wait(ms),
+          added: () => this.sourcesOf(changes.added()),
+        },
+        close: () => stored.close(),
+      }
+    } catch (error) {
+      await stored.close()
+      throw error
+    }
   }
 
   /** Opening a source throws InvalidArgumentError for a condition whose doubtful text is in none of the sources of the first call. */
@@ -71,6 +80,7 @@ export class RecordSearch {
     return sources.map((source) => filteredSource(source, options, settle))
   }
 
+  /** Issues the final notes, such as that no record had a field. They would mislead after a search that has failed. */
   noteFindings(): void {
     const { selection, onNote } = this.#options
     selection.filter?.noteFindings((text) => onNote(text, false))

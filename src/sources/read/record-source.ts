@@ -38,14 +38,29 @@ export interface TopicChanges {
   wait(ms: number): Promise<void>
 }
 
+/** Partitions, with the threads or the connections through which they are read. Close it. */
+export interface OpenedRecords {
+  readonly sources: readonly RecordSource[]
+  /** Only a cluster has them. */
+  readonly changes?: TopicChanges | undefined
+  close(): Promise<void>
+}
+
 /** A source that opens another one in its own way. */
 export function derivedSource(
   from: RecordSource,
   own: Pick<RecordSource, 'open' | 'selectsLast'>,
 ): RecordSource {
-  const { name, topic, partition, folder, sizeInBytes, backwardStarts } = from
-  const isBeingWritten = (): boolean => from.isBeingWritten()
-  return { name, topic, partition, folder, sizeInBytes, backwardStarts, isBeingWritten, ...own }
+  const { name, topic, partition, folder, backwardStarts } = from
+  return {
+    ...{ name, topic, partition, folder, backwardStarts },
+    isBeingWritten: () => from.isBeingWritten(),
+    // In a bucket, the size can take many requests.
+    get sizeInBytes() {
+      return from.sizeInBytes
+    },
+    ...own,
+  }
 }
 
 /** The records of each chosen partition or segment, after notes on what the source lacks. @param threads for searches in them */

@@ -1,5 +1,5 @@
 import type { ReadEvent } from './record-pass.ts'
-import type { RecordSource } from './record-source.ts'
+import { type RecordSource, derivedSource } from './record-source.ts'
 
 /**
  * The same source, whose passes show each event to `onEvent` first. A pass waits if that returns a promise. A window is shown as
@@ -15,14 +15,8 @@ export function watchedSource(
     const waiting = event && onEvent(event)
     return waiting instanceof Promise ? waiting.then(() => event) : event
   }
-  const { name, topic, partition, folder, selectsLast, backwardStarts } = source
-  return {
-    ...{ name, topic, partition, folder, selectsLast, backwardStarts },
-    isBeingWritten: () => source.isBeingWritten(),
-    // `derivedSource` asks for the size at once, which in a bucket can take many requests.
-    get sizeInBytes() {
-      return source.sizeInBytes
-    },
+  return derivedSource(source, {
+    selectsLast: source.selectsLast,
     open: async (selection) => {
       const pass = await source.open(selection)
       return {
@@ -42,5 +36,5 @@ export function watchedSource(
         close: () => pass.close(),
       }
     },
-  }
+  })
 }
