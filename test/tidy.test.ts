@@ -89,6 +89,11 @@ const FORBIDDEN: readonly (readonly [what: string, pattern: RegExp])[] = [
     'a command line with a word that is not quoted',
     /"kafkats [a-z]+ [^"`]*\$\{(?!shellQuoted\(|[^}]*\.map\(shellQuoted\))/,
   ],
+  // Only a command that is made with base/text/advice.ts gets its directory.
+  [
+    'a hint whose command lacks a directory',
+    /hint: ['`].*"kafkats (recover|reindex|verify)( --[^"]*)?"(?! on the directory)/,
+  ],
   ['a switched-off check', /@ts-(ignore|expect-error|nocheck)|eslint-disable/],
 ]
 

@@ -3,6 +3,7 @@
  * A class stands for a thing that callers treat differently; the code is what scripts look at.
  */
 import type { ErrorName } from './error-codes.ts'
+import type { Advice } from './hint-parts.ts'
 
 /** Stable codes of {@link KafkatsError}; `--json` prints them as `error.code`. */
 export type ErrorCode =
@@ -107,6 +108,8 @@ export const MAX_RECORD_ERRORS = 10_000
 export interface KafkatsErrorOptions extends Place {
   /** What to do next, as a full sentence or a command. */
   readonly hint?: string | undefined
+  /** @internal */
+  readonly hintParts?: Advice['hintParts']
   readonly kafkaError?: KafkaErrorName | undefined
   readonly rejection?: RecordRejection | undefined
   readonly cause?: unknown
@@ -120,6 +123,8 @@ export class KafkatsError extends Error {
   readonly position: number | undefined
   readonly offset: bigint | undefined
   readonly hint: string | undefined
+  /** @internal They are empty for a hint that is only text, and undefined once the hint has its final words. */
+  declare hintParts: Advice['hintParts']
   /** If it is single records that were refused. */
   readonly rejection: RecordRejection | undefined
 
@@ -132,6 +137,8 @@ export class KafkatsError extends Error {
     this.position = options.position
     this.offset = options.offset
     this.hint = options.hint
+    // The property is not enumerable, so that a program that prints or compares errors does not see it.
+    Object.defineProperty(this, 'hintParts', { value: options.hintParts ?? [], writable: true })
     this.rejection = options.rejection
   }
 }

@@ -17,7 +17,6 @@ import {
   UnsupportedVersionError,
 } from '../base/errors.ts'
 import { isMachineFailure } from '../base/machine-failure.ts'
-import { isDamage } from '../sources/read/damage.ts'
 import { paint } from '../render/color.ts'
 import { wrap, wrapHint } from '../render/wrap.ts'
 import { errorCodeOf } from '../base/platform/system-errors.ts'
@@ -55,13 +54,6 @@ export function exitStatusFor(error: unknown): ExitStatus {
   if (error instanceof UnsupportedReleaseError) return EXIT.failed
   if (DATA_ERRORS.some((kind) => error instanceof kind)) return EXIT.corrupt
   return EXIT.failed
-}
-
-/** Adds to the hint of damage that a command can pass. */
-export function withSkipHint<E>(error: E): E {
-  if (!(error instanceof KafkatsError) || !isDamage(error)) return error
-  const hint = 'give --skip-damaged to continue after the damage'
-  return Object.assign(error, { hint: error.hint === undefined ? hint : `${error.hint}; ${hint}` })
 }
 
 /** What `--json` prints of an error, which may be one of oclif's parser. */

@@ -1,7 +1,6 @@
 import { Flags } from '@oclif/core'
 import { EXIT } from '../cli/base/base-command.ts'
 import { RecordsCommand } from '../cli/base/records-command.ts'
-import { withSkipHint } from '../cli/errors.ts'
 import { clusterFlags } from '../cli/flags/cluster.ts'
 import { columnFlags, columnsOf } from '../cli/flags/columns.ts'
 import { encodingFlags } from '../cli/flags/common.ts'
@@ -88,7 +87,7 @@ continues after the damage.`
   }
 
   protected override catch(error: Error): Promise<void> {
-    return super.catch(withOutputHint(withSkipHint(error)))
+    return super.catch(withOutputHint(this.stoppingError(error)))
   }
 
   #noteAtEnd(uncommittedRecords: number | null, importNote: string | undefined): void {

@@ -1,6 +1,5 @@
 import { Flags } from '@oclif/core'
 import { RecordsCommand } from '../cli/base/records-command.ts'
-import { withSkipHint } from '../cli/errors.ts'
 import { clusterFlags } from '../cli/flags/cluster.ts'
 import { encodingFlags } from '../cli/flags/common.ts'
 import { decoderFlag } from '../cli/flags/decoder.ts'
@@ -121,7 +120,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
     const options = {
       ...request.options,
       onError: (error: KafkatsError): void => {
-        this.reportError(withSkipHint(error))
+        this.reportError(this.stoppingError(error))
       },
     }
     // On a terminal, records that keep coming show progress themselves, and a line without its end would be drawn over.

@@ -2,6 +2,7 @@ import { int32At } from '../base/bytes/int32.ts'
 import { int64Of } from '../base/bytes/int64.ts'
 import { CorruptBatchError, InvalidRecordError, type Place } from '../base/errors.ts'
 import { LOG_OVERHEAD_BYTES, MAGIC_POSITION, OFFSET_POSITION, SIZE_POSITION } from './layout.ts'
+import { advice, kafkats } from '../base/text/advice.ts'
 
 /** What the views of all magics share: the first fields of the header and the checksum. See {@link Batch}. */
 export abstract class BatchView {
@@ -141,9 +142,8 @@ export function crcMismatch(stored: number, computed: number, place: Place): Cor
   const hex = (crc: number): string => `0x${crc.toString(16).padStart(8, '0')}`
   return new CorruptBatchError(`crc differs: stored ${hex(stored)}, computed ${hex(computed)}`, {
     ...place,
-    hint:
-      place.file === undefined
-        ? 'the bytes were changed after they were written; get them again from their source'
-        : 'the bytes were changed after they were written; "kafkats verify" shows how much is damaged, a replica or a backup may hold the batch',
+    ...(place.file === undefined
+      ? advice`the bytes were changed after they were written; get them again from their source`
+      : advice`the bytes were changed after they were written; ${kafkats('verify')} shows how much is damaged, a replica or a backup may hold the batch`),
   })
 }

@@ -1,6 +1,7 @@
 import { encodeVarint, encodeVarlong, sizeOfVarint, sizeOfVarlong } from '../base/bytes/varint.ts'
 import { bufferIn } from '../base/bytes/views.ts'
 import { DecompressedTooLargeError, InvalidRecordError, type Place } from '../base/errors.ts'
+import { advice, kafkats } from '../base/text/advice.ts'
 
 /**
  * One record inside a v2 batch.
@@ -139,7 +140,7 @@ export class RecordCursor {
   #error(what: string): InvalidRecordError {
     return new InvalidRecordError(what, {
       ...this.#batchPlace,
-      hint: 'the batch is damaged; "kafkats verify --deep" shows how much of the file is intact',
+      ...advice`the batch is damaged; ${kafkats('verify', { flags: ['--deep'] })} shows how much of the file is intact`,
     })
   }
 

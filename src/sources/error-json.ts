@@ -2,6 +2,7 @@ import { KafkatsError } from '../base/errors.ts'
 import { machineFailureOf } from '../base/machine-failure.ts'
 import { isSystemError, messageOf, systemErrorReason } from '../base/platform/system-errors.ts'
 import { hintFor } from './hints.ts'
+import { adviceOf } from '../base/text/advice.ts'
 
 /** What `--json` prints as `error`; fields that are not known are absent. */
 export interface ErrorJson {
@@ -23,7 +24,8 @@ export interface PartitionError {
 /** Describes any error, with a hint that works on its file. */
 export function errorJsonOf(error: unknown): ErrorJson {
   if (error instanceof KafkatsError) {
-    const { code, kafkaError, message, file, position, offset, hint } = error
+    const { code, kafkaError, message, file, position, offset } = error
+    const hint = adviceOf(error)
     return {
       code,
       ...(kafkaError !== undefined && { kafkaError }),
@@ -31,7 +33,7 @@ export function errorJsonOf(error: unknown): ErrorJson {
       ...(file !== undefined && { file }),
       ...(position !== undefined && { position }),
       ...(offset !== undefined && { offset }),
-      ...(hint !== undefined && { hint: file === undefined ? hint : hintFor(file, hint) }),
+      ...(hint !== undefined && { hint: hintFor(file, hint) }),
     }
   }
   if (isSystemError(error)) {

@@ -1,4 +1,5 @@
 import { StorageIoError } from '../base/errors.ts'
+import type { Advice } from '../base/hint-parts.ts'
 import { throwIfMachineFailure } from '../base/machine-failure.ts'
 import { errorCodeOf } from '../base/platform/system-errors.ts'
 import {
@@ -7,7 +8,8 @@ import {
   hintFor,
   KRAFT_WARNING,
   REBUILD_HINT,
-  REFILL_HINT,
+  refillHint,
+  type HintContext,
 } from './hints.ts'
 import {
   isPermissionDenied,
@@ -15,6 +17,7 @@ import {
   removeMacOsFilesHint,
 } from '../storage/index.ts'
 import { REMOTE_HINT } from '../internal-topics/placement/notes.ts'
+import { advice, adviceOf, kafkats } from '../base/text/advice.ts'
 
 /**
  * What `verify` finds. A code is an id of the list of invariants (L log file, I indexes, X transaction indexes,
@@ -30,6 +33,8 @@ export type Severity = 'fatal' | 'error' | 'warning' | 'info'
 /** What to do about a finding. */
 export interface Cure {
   readonly hint: string
+  /** @internal */
+  readonly hintParts?: Advice['hintParts']
   /** The hint is to do this with the partition. On some it does not work, or removes valid records: {@link Instead}. */
   readonly by?: Remedy
 }
@@ -38,7 +43,7 @@ export interface Cure {
 export type Remedy = 'recover' | 'reindex' | 'replica'
 
 /** Hints for one partition, in place of those of its findings that name a remedy. */
-export type Instead = Readonly<Partial<Record<Remedy, string>>>
+export type Instead = Readonly<Partial<Record<Remedy, Cure>>>
 
 interface Kind {
   readonly severity: Severity
@@ -58,25 +63,25 @@ function asCure(cure: Cure | string | undefined): Cure | undefined {
   return typeof cure === 'string' ? { hint: cure } : cure
 }
 
-export const RECOVER: Cure = { hint: '"kafkats recover" repairs it', by: 'recover' }
+export const RECOVER: Cure = { ...advice`${kafkats('recover')} repairs it`, by: 'recover' }
 export const REINDEX: Cure = {
-  hint: '"kafkats reindex" rebuilds it from the log',
+  ...advice`${kafkats('reindex')} rebuilds it from the log`,
   by: 'reindex',
 }
 const CUT: Cure = {
-  hint: '"kafkats recover" truncates the log there, as a broker does after a crash',
+  ...advice`${kafkats('recover')} truncates the log there, as a broker does after a crash`,
   by: 'recover',
 }
 const NEXT_START: Cure = {
-  hint: 'the broker removes it at its next startup, and so does "kafkats recover"',
+  ...advice`the broker removes it at its next startup, and so does ${kafkats('recover')}`,
   by: 'recover',
 }
 /** What to do about a log start beyond the log end. */
 export const WITHOUT_LOG_START = `remove the partition's line from ${LOG_START_OFFSET_CHECKPOINT_NAME}, and lower the count in the file's second line`
-const FROM_REPLICA: Cure = { hint: FROM_REPLICA_HINT, by: 'replica' }
+const FROM_REPLICA: Cure = { ...FROM_REPLICA_HINT, by: 'replica' }
 /** A batch with the right checksum was written as it is, so the other replicas have the same. */
 const SALVAGE: Cure = {
-  hint: 'copy all that can be read with "kafkats recover --salvage DIR"',
+  ...advice`copy all that can be read with ${kafkats('recover', { flags: ['--salvage', 'DIR'] })}`,
   by: 'replica',
 }
 const DUPLICATE_HINT =
@@ -84,8 +89,7 @@ const DUPLICATE_HINT =
 const PERMISSION_HINT =
   'give it the same owner and permissions as the files beside it, or run this command as a user who may read it'
 /** What to do about a damaged snapshot of the metadata. */
-export const FROM_CONTROLLER_HINT =
-  '"kafkats recover --from REPLICA" copies a snapshot from another node; without one, "kafkats adopt" makes a new log directory of the partitions'
+export const FROM_CONTROLLER_HINT: Advice = advice`${kafkats('recover', { needsReplica: true })} copies a snapshot from another node; without one, "kafkats adopt" makes a new log directory of the partitions`
 
 /** Every code with its severity and what to do; docs/verify.md explains each. */
 export const FINDING_KINDS = {
@@ -109,14 +113,14 @@ export const FINDING_KINDS = {
   'L13-attributes': warning(),
   'L13-unknown-codec': error(SALVAGE),
   'L14-epoch-decreased': warning(
-    `${REFILL_HINT}; without one, "kafkats recover --salvage DIR" writes a copy with the right epoch`,
+    advice`${refillHint()}; without one, ${kafkats('recover', { flags: ['--salvage', 'DIR'] })} writes a copy with the right epoch`,
   ),
   'L14-no-epoch': info(),
   'L15-producer-fields': error(),
   'L16-sequence-gap': warning(),
   'L16-producer-epoch': error(),
   'L17-not-transactional': error(
-    'a broker cannot load this log; "kafkats recover --salvage DIR" keeps what can be read',
+    advice`a broker cannot load this log; ${kafkats('recover', { flags: ['--salvage', 'DIR'] })} keeps what can be read`,
   ),
   'L18-control-batch': error(SALVAGE),
   'L19-coordinator-epoch': info(),
@@ -126,7 +130,7 @@ export const FINDING_KINDS = {
   'L23-far-timestamp': info(),
   'I1-index-missing': warning(REINDEX),
   'I1-orphan-index': warning(NEXT_START),
-  'I1-log-missing': error(REFILL_HINT),
+  'I1-log-missing': error(refillHint()),
   'I2-partial-entry': warning(REINDEX),
   'I3-zero-tail': warning(REINDEX),
   'I3-preallocated': info(),
@@ -164,7 +168,9 @@ export const FINDING_KINDS = {
   'E1-not-rising': warning(RECOVER),
   'E2-start-beyond-end': warning(RECOVER),
   'E2-start-at-end': info(),
-  'E3-epoch-start': warning('remove the file: "kafkats recover" then writes it from the batches'),
+  'E3-epoch-start': warning(
+    advice`remove the file: ${kafkats('recover')} then writes it from the batches`,
+  ),
   'E3-checkpoint-missing': warning(RECOVER),
   'E3-starts-later': info(),
   'E4-batch-epoch': warning(RECOVER),
@@ -188,17 +194,17 @@ export const FINDING_KINDS = {
   'P1-not-loaded': fatal(),
   'P2-recovery-removes': error(FROM_REPLICA),
   'P3-hidden-records': error({
-    hint: '"kafkats recover" makes the records visible again, unless a broker has written to the log since',
+    ...advice`${kafkats('recover')} makes the records visible again, unless a broker has written to the log since`,
     by: 'recover',
   }),
   'P4-lost-end': error(FROM_REPLICA),
   'P5-early-deletion': error({
-    hint: '"kafkats reindex" rebuilds the index; do it before a broker starts',
+    ...advice`${kafkats('reindex')} rebuilds the index; do it before a broker starts`,
     by: 'reindex',
   }),
   'P6-cut-in-batch': warning('the records are lost unless another replica has them'),
-  'P7-lost-start': error({ hint: REFILL_HINT, by: 'replica' }),
-  'P8-committed-beyond-end': warning({ hint: REFILL_HINT, by: 'replica' }),
+  'P7-lost-start': error({ ...refillHint(), by: 'replica' }),
+  'P8-committed-beyond-end': warning({ ...refillHint(), by: 'replica' }),
   'K1-recovery-point': warning('a broker lowers it to the log end'),
   'K2-log-start': error(
     `a broker would delete the whole log: before it starts, ${WITHOUT_LOG_START}`,
@@ -206,8 +212,8 @@ export const FINDING_KINDS = {
   'K3-log-start': info(),
   'K4-high-watermark': info('a broker moves it back into the log'),
   'K5-cleaner-offset': info('the log cleaner begins at the log start offset instead'),
-  'K6-format': fatal('"kafkats reindex" rebuilds it'),
-  'K6-not-read': warning('"kafkats reindex" rebuilds it'),
+  'K6-format': fatal(advice`${kafkats('reindex')} rebuilds it`),
+  'K6-not-read': warning(advice`${kafkats('reindex')} rebuilds it`),
   'K6-number': warning('a broker ignores the whole file, and so reads all logs again'),
   'K6-unknown-partition': info(),
   'K8-metadata-missing': warning(),
@@ -290,13 +296,15 @@ export interface Finding {
 /** A finding of a partition, of which it is not known yet whether its hint works there. */
 export interface UnprovenFinding {
   readonly finding: Finding
-  readonly remedy: Remedy | undefined
+  readonly cure: Cure | undefined
 }
 
-/** The finding with a hint that works on its partition. */
-export function withTrueHint({ finding, remedy }: UnprovenFinding, instead: Instead): Finding {
-  const hint = remedy === undefined ? undefined : instead[remedy]
-  return hint === undefined ? finding : { ...finding, hint: hintFor(finding.file, hint) }
+/** Receives a finding, and the cure from which its hint was worded. */
+export type FindingSink = (finding: Finding, cure?: Cure) => void
+
+/** The finding with the hint of a cure, worded for a context. */
+export function withCure(finding: Finding, cure: Cure | undefined, context?: HintContext): Finding {
+  return cure === undefined ? finding : { ...finding, hint: hintFor(finding.file, cure, context) }
 }
 
 /** The place and subject, for a {@link FindingReporter}. */
@@ -311,19 +319,13 @@ export const MAX_FINDINGS_OF_A_KIND = 100
 
 /** Takes findings, adds severity and hint, and keeps the number of one kind in one file bounded. */
 export class FindingReporter {
-  readonly #sink: (finding: Finding, remedy: Remedy | undefined) => void
+  readonly #sink: FindingSink
   readonly #mostOfAKind: number
   readonly #counts = new Map<string, number>()
   readonly #codes = new Set<FindingCode>()
 
-  /**
-   * @param sink receives each finding, and what its hint is to do with the partition
-   * @param mostOfAKind findings of one kind in one file that are passed on one by one
-   */
-  constructor(
-    sink: (finding: Finding, remedy: Remedy | undefined) => void,
-    mostOfAKind = MAX_FINDINGS_OF_A_KIND,
-  ) {
+  /** @param mostOfAKind findings of one kind in one file that are passed on one by one */
+  constructor(sink: FindingSink, mostOfAKind = MAX_FINDINGS_OF_A_KIND) {
     this.#sink = sink
     this.#mostOfAKind = mostOfAKind
   }
@@ -368,7 +370,7 @@ export class FindingReporter {
   ): void {
     const { severity, cure: cureOfKind }: Kind = FINDING_KINDS[code]
     this.#codes.add(code)
-    const { hint, by } = cureOfKind ?? asCure(cure) ?? {}
+    const chosen = cureOfKind ?? asCure(cure)
     const finding = {
       code,
       severity,
@@ -376,10 +378,10 @@ export class FindingReporter {
       ...(position !== undefined && { position }),
       ...(offset !== undefined && { offset }),
       message,
-      ...(hint !== undefined && { hint: hintFor(file, hint) }),
+      ...(chosen !== undefined && { hint: hintFor(file, chosen) }),
       ...(repeated !== undefined && { repeated }),
     }
-    this.#sink(finding, by)
+    this.#sink(finding, chosen)
   }
 }
 
@@ -397,7 +399,7 @@ export function isAtLeast(severity: Severity, least: Severity): boolean {
 export function reportUnreadable(reporter: FindingReporter, path: string, error: unknown): void {
   throwIfMachineFailure(error)
   if (!(error instanceof StorageIoError) || errorCodeOf(error.cause) === 'ENOENT') throw error
-  const hint = isPermissionDenied(error) ? PERMISSION_HINT : error.hint
+  const hint = isPermissionDenied(error) ? PERMISSION_HINT : adviceOf(error)
   reporter.report('N5-unreadable', { file: error.file ?? path }, error.message, hint)
 }
 

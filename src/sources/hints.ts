@@ -1,23 +1,30 @@
 import { basename, dirname } from 'node:path'
-import { CorruptBatchError, type KafkatsError } from '../base/errors.ts'
+import type { KafkatsError } from '../base/errors.ts'
+import type { Advice } from '../base/hint-parts.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { diskFileSystem, isFolder, parsePartitionFolder } from '../storage/index.ts'
 import { ifReadable } from '../base/machine-failure.ts'
 import { devNull } from 'node:os'
 import { hasWindowsShell } from '../base/platform/user.ts'
-
-/** The flag of a hint that knows of no other replica. */
-export const FROM_ANY_REPLICA = '--from REPLICA'
+import {
+  advice,
+  adviceOf,
+  type HintPlace,
+  hintText,
+  kafkats,
+  partsOf,
+} from '../base/text/advice.ts'
 
 /** What to do where a whole segment is lost. */
-export const REFILL_HINT = '"kafkats recover --from REPLICA" repairs it from a replica or a backup'
+export function refillHint(dirs?: readonly string[]): Advice {
+  return advice`${kafkats('recover', { dirs, needsReplica: true })} repairs it from a replica or a backup`
+}
 
 /** What to do where a partition directory is lost. */
-export const REBUILD_HINT =
-  'before the broker starts, rebuild it with "kafkats recover --from REPLICA"'
+export const REBUILD_HINT: Advice = advice`before the broker starts, rebuild it with ${kafkats('recover', { needsReplica: true })}`
 
 /** What to do where records are lost. */
-export const FROM_REPLICA_HINT = `${REFILL_HINT}; without one, copy all that can be read with "kafkats recover --salvage DIR"`
+export const FROM_REPLICA_HINT: Advice = advice`${refillHint()}; without one, copy all that can be read with ${kafkats('recover', { flags: ['--salvage', 'DIR'] })}`
 
 /** What happens to the log directory of a broker with ZooKeeper after a switch to KRaft. */
 export const KRAFT_WARNING =
@@ -27,37 +34,39 @@ export const KRAFT_WARNING =
 export const EXPIRY_HINT =
   'to keep them, start the broker with log.initial.task.delay.ms=86400000, and raise retention.ms of the topics within that day'
 
-/** Damage whose hint is to repair it with {@link FROM_ANY_REPLICA}. */
-export class RefillableError extends CorruptBatchError {
-  override readonly name = 'CorruptBatchError'
+/** What the caller knows about an error or a finding, beyond its file. */
+export interface HintContext extends Omit<HintPlace, 'dir'> {
+  /** Gives a directory as the user wrote it. */
+  readonly shownDir?: (dir: string) => string
 }
 
-/** The errors whose hints name the other replicas already. An error can be shown more than once. */
-const namingReplicas = new WeakSet<KafkatsError>()
-
-/** Adds the hint that names the other replicas, once. It replaces a hint that knows of none. */
-export function withReplicaHint(error: KafkatsError, hint: string | undefined): KafkatsError {
-  if (hint === undefined || namingReplicas.has(error)) return error
-  namingReplicas.add(error)
-  const kept = error instanceof RefillableError ? undefined : error.hint
-  return Object.assign(error, { hint: kept === undefined ? hint : `${kept}; ${hint}` })
+export interface ErrorContext extends HintContext {
+  /** How the other replicas help. It replaces a hint that asks for a replica. */
+  readonly replicaHint?: string | undefined
+  /** What the running command offers, such as a flag. */
+  readonly commandHint?: string | undefined
 }
 
-/** Commands of a hint that name no directory; of a cluster it is not known. */
-const BARE = /"kafkats (recover|reindex|verify)((?: --[^"]*)?)"(?! on the directory of)/g
+/** Words a hint for `file`, which is a partition directory, or a file in one or in a log directory. */
+export function hintFor(file: string | undefined, hint: Advice, context: HintContext = {}): string {
+  if (file === undefined) return hint.hint
+  const dir = (): string => {
+    const isOwn = parsePartitionFolder(basename(file)) !== undefined || isDirectory(file)
+    const found = isOwn ? file : dirname(file)
+    return context.shownDir?.(found) ?? found
+  }
+  return hintText(partsOf(hint), { ...context, dir })
+}
 
-/**
- * A hint whose commands can be pasted: where they name no directory they get that of `file`, which is a partition directory, or a file in one or
- * in a log directory.
- */
-export function hintFor(file: string, hint: string): string {
-  if (hint.search(BARE) === -1) return hint
-  const isOwn = parsePartitionFolder(basename(file)) !== undefined || isDirectory(file)
-  const folder = isOwn ? file : dirname(file)
-  return hint.replace(
-    BARE,
-    (_, command: string, flags: string) => `"kafkats ${command} ${shellQuoted(folder)}${flags}"`,
-  )
+/** Gives the hint of an error its final words. An error can be shown more than once, and later calls add only a `commandHint`. */
+export function finishHint(error: KafkatsError, context: ErrorContext): void {
+  const { file, hintParts } = error
+  const replicaHint = hintParts && context.replicaHint
+  const needsReplica = hintParts?.some((part) => typeof part !== 'string' && part.needsReplica)
+  const own = needsReplica === true && replicaHint !== undefined ? undefined : adviceOf(error)
+  const hints = [own && hintFor(file, own, context), context.commandHint, replicaHint]
+  const hint = hints.filter((each) => each !== undefined).join('; ')
+  Object.assign(error, { hint: hint || error.hint, hintParts: undefined })
 }
 
 /** A copy of a partition may have any name. */

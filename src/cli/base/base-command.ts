@@ -1,6 +1,6 @@
 import { Command, Errors, Flags, settings, type Interfaces } from '@oclif/core'
 import type { PartitionError } from '../../sources/error-json.ts'
-import { type OpenedSource, type OpenOptions, openSource } from '../../sources/mount/open-source.ts'
+import { OpenedSource, type OpenOptions, openSource } from '../../sources/mount/open-source.ts'
 import { walkToEnd } from '../../sources/operation.ts'
 import {
   errorToJson,
@@ -103,7 +103,7 @@ export abstract class BaseCommand<T = void> extends Command {
   ): PartitionError {
     if (this.jsonEnabled()) this.setExitStatus(status)
     else this.reportError(error, status)
-    return { partition, error: errorToJson(this.#source?.shownError(error) ?? error) }
+    return { partition, error: errorToJson(this.shownError(error)) }
   }
 
   /** The process ends with the worst status that was set. This does not end the command. Status 3 needs an error that says why. */
@@ -120,7 +120,7 @@ export abstract class BaseCommand<T = void> extends Command {
   /** Shows an error on stderr and sets the exit status, for a command that has more to do or has printed already. With status 0 it is labelled as a note. */
   protected reportError(error: unknown, status = this.exitStatusOf(error)): void {
     this.setExitStatus(status)
-    this.#printError(this.#source?.shownError(error) ?? error, status === EXIT.ok)
+    this.#printError(this.shownError(error), status === EXIT.ok)
   }
 
   /** Prints what a reader tells while it continues. Damage is an error with status 3, and anything else is a note. */
@@ -134,6 +134,11 @@ export abstract class BaseCommand<T = void> extends Command {
   protected concludeDamaged(text: string): void {
     this.setExitStatus(EXIT.corrupt)
     if (!this.jsonEnabled()) this.#conclusion = text
+  }
+
+  /** Finishes the hint of an error, also if no source is open. @param commandHint what this command offers */
+  protected shownError<E>(error: E, commandHint?: string): E {
+    return (this.#source ?? new OpenedSource([])).shownError(error, commandHint)
   }
 
   /** Whether to colour stdout. */
@@ -215,7 +220,7 @@ export abstract class BaseCommand<T = void> extends Command {
 
   protected override catch(error: Error): Promise<void> {
     if (error instanceof Errors.ExitError) return Promise.reject(error)
-    this.#source?.shownError(error)
+    this.shownError(error)
     this.#addHint(error)
     // The error is answered here, and oclif would warn that arguments which are wrong were not parsed.
     this.parsed = true

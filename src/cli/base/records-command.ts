@@ -11,6 +11,7 @@ import { emptyRangeNote, type rangeFlags, selectionOf } from '../flags/range.ts'
 import type { ProgressOptions } from '../progress.ts'
 import { startReadProgress } from '../read-progress.ts'
 import { ReadingCommand } from './reading-command.ts'
+import { isDamage } from '../../sources/read/damage.ts'
 
 type RecordFlags = Omit<Interfaces.InferredFlags<typeof rangeFlags>, 'json'> &
   Parameters<typeof consumerOf>[0] &
@@ -55,9 +56,15 @@ export abstract class RecordsCommand<T = void> extends ReadingCommand<T> {
       maxRecords: flags['max-records'] ?? Infinity,
       maxTotal: flags['max-messages'] ?? Infinity,
       skipDamaged: flags['skip-damaged'],
-      onNote: (text: string, isDamage: boolean): void => this.tell(text, isDamage),
+      onNote: (text: string, isOfDamage: boolean): void => this.tell(text, isOfDamage),
     }
     return { flags, source, target, options }
+  }
+
+  /** Finishes the hint of an error at which reading has stopped. */
+  protected stoppingError<E>(error: E): E {
+    const hint = isDamage(error) ? 'give --skip-damaged to continue after the damage' : undefined
+    return this.shownError(error, hint)
   }
 
   /** Opens the selected records, and shows the progress of reading them until they are closed. */

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { CorruptBatchError, CorruptSnapshotError } from '../../base/errors.ts'
+import type { Advice } from '../../base/hint-parts.ts'
 import {
   damageOf,
   type FileSystem,
@@ -17,7 +18,7 @@ import { MetadataReplay, unusableRecord } from './replay.ts'
 import type { MetadataState } from './state.ts'
 import { QUORUM_STATE_NAME, readQuorumState, type QuorumState } from './quorum-state.ts'
 import { type SnapshotFile, snapshotsIn } from './snapshot-files.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** The directory of the metadata log in a log directory. */
 export const METADATA_FOLDER = '__cluster_metadata-0'
@@ -39,8 +40,8 @@ const HINT =
  * @param dir the directory of the log
  * @param offset at which the snapshot ends
  */
-export function snapshotHint(dir: string, offset: bigint): string {
-  return `the snapshot at offset ${offset} covers the damaged part: run "kafkats recover ${shellQuoted(dir)} --salvage DIR", and put the copy in place of the directory`
+export function snapshotHint(dir: string, offset: bigint): Advice {
+  return advice`the snapshot at offset ${String(offset)} covers the damaged part: run ${kafkats('recover', { dirs: [dir], flags: ['--salvage', 'DIR'] })}, and put the copy in place of the directory`
 }
 
 /** The contents of a metadata log, read without changing anything. */
@@ -260,7 +261,7 @@ function* readSegments(
         file: path,
         position: end.position,
         offset: end.endOffset,
-        hint: isHeldBySnapshot(end, from) ? snapshotHint(dir, from) : HINT,
+        ...(isHeldBySnapshot(end, from) ? snapshotHint(dir, from) : { hint: HINT }),
         cause: end.fault,
       })
     }

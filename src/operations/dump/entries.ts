@@ -29,6 +29,7 @@ import {
 } from '../../storage/index.ts'
 import type { DumpTarget } from '../../sources/locate/file-target.ts'
 import type { IndexUse } from '../../sources/locate/segment-index.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** One entry of a file that is not a log. */
 export type DumpEntry =
@@ -218,7 +219,7 @@ function requireWhole(use: IndexUse, target: DumpTarget): void {
   if (use.oddBytes === 0) return
   throw new CorruptIndexError(`${use.oddBytes} bytes after the last entry are not a whole entry`, {
     file: target.path,
-    hint: '"kafkats reindex" rebuilds the indexes of a directory from its logs',
+    ...advice`${kafkats('reindex')} rebuilds the indexes of a directory from its logs`,
   })
 }
 

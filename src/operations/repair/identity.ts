@@ -172,7 +172,7 @@ export function ensureIdentity(fs: FileSystem, root: string, sources: IdentitySo
   const { nodeId, clusterId } = sources.ids ?? {}
   const named = namedIds(fs, root)
   const beside = idsBeside(fs, root, sources.roots ?? [])
-  const refuse = (problem: string, hint = `leave it out: ${idsHint(fs, root)}`): never => {
+  const refuse = (problem: string, hint = `leave it out: ${idsHint(fs, root).hint}`): never => {
     const file = join(root, META_PROPERTIES_NAME)
     throw new InvalidArgumentError(`${problem}; nothing was changed`, { file, hint })
   }
@@ -230,7 +230,8 @@ export function withoutIdentity(
       // What was given has to be given again.
       hint: isLeftToBroker
         ? `the directory is ZooKeeper's, and such a broker writes the file itself; for KRaft, ${adoptNodeCommand(fs, [root])} makes a copy`
-        : modeHint(mode, idsHint(fs, root, knownIds(fs, root, { ...sources, ids: undefined }))),
+        : modeHint(mode, idsHint(fs, root, knownIds(fs, root, { ...sources, ids: undefined })))
+            .hint,
     },
   )
 }

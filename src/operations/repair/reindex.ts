@@ -15,6 +15,7 @@ import {
   InvalidRecordError,
   type KafkatsError,
 } from '../../base/errors.ts'
+import type { Advice } from '../../base/hint-parts.ts'
 import {
   backupFolderIn,
   corruptionOf,
@@ -55,9 +56,9 @@ import {
   type TopicIds,
 } from './side-files.ts'
 import { RepairThreads } from './threads.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { hasRemoteOffsets } from './tiered.ts'
 import { withLocks } from './writer-pass.ts'
+import { advice, adviceOf, kafkats } from '../../base/text/advice.ts'
 
 /** Options of {@link reindexPartition}. */
 export interface ReindexOptions extends RepairOptions, IdentitySources, TopicIds {
@@ -140,7 +141,7 @@ function afterRootFiles(
   return new RepairRefusedError(
     `${target.shown} cannot be indexed as it is, so only ${names} ${dryRun ? 'would be' : were} rebuilt`,
     refusal.reason,
-    refusal.hint ?? '',
+    adviceOf(refusal) ?? '',
   )
 }
 
@@ -206,9 +207,9 @@ function rebuild(
     }
     const cure = cureOfLog(target, withSideFiles(options.fs, overlay, sideFiles))
     if (sideFiles.size === 0) {
-      throw new InvalidRecordError(message, { file, position: finding?.position, hint: cure })
+      throw new InvalidRecordError(message, { file, position: finding?.position, ...cure })
     }
-    const next = `the log is damaged, so it and its indexes are left unchanged (${message}): ${cure}`
+    const next = `the log is damaged, so it and its indexes are left unchanged (${message}): ${cure.hint}`
     const findings = [...sideFiles.values(), ...left, { file, message: next }]
     return { logStartOffset, findings, isStillDamaged: true }
   }
@@ -246,17 +247,18 @@ function withSideFiles(
 }
 
 /** What to do about a damaged log. Recovery is tried in memory: with its indexes it may remove what it leaves without them. */
-function cureOfLog({ dir, shown }: RepairTarget, fs: FileSystem): string {
+function cureOfLog({ dir, shown }: RepairTarget, fs: FileSystem): Advice {
   const { logStartOffset, recoveryPoint } = readRootState(fs, dir) ?? {}
   const trial = tryLoading(fs, dir, { cleanShutdown: false, logStartOffset, recoveryPoint })
   if (trial?.refusal !== undefined) return remedyFor(fs, trial.refusal, shown)
   // Recovery does not see damage below the recovery point.
   if (trial?.changesLogs !== true) return salvageHint(shown)
   const { records, endOffset } = trial.lost
-  if (endOffset !== undefined && endOffset < trial.logStartOffset) return WITHOUT_LOG_START
+  if (endOffset !== undefined && endOffset < trial.logStartOffset)
+    return { hint: WITHOUT_LOG_START }
   return records === 0
-    ? `"kafkats recover ${shellQuoted(shown)}" repairs the log and its indexes`
-    : `${salvageHint(shown)}; without --salvage it truncates the log at the damage`
+    ? advice`${kafkats('recover', { dirs: [shown] })} repairs the log and its indexes`
+    : advice`${salvageHint(shown)}; without --salvage it truncates the log at the damage`
 }
 
 function guardRoot(fs: FileSystem, root: string, options: RepairOptions): void {
@@ -468,7 +470,7 @@ function withoutMetadata(
   return [
     {
       file: join(target.shown, PARTITION_METADATA_NAME),
-      message: `the file stays missing, because no other file has the topic id, so a broker would rename the directory as a stray partition: ${missingTopicIdHint(fs, target.shown, topicIdOf, undefined, target.node?.metadata.found?.state)}`,
+      message: `the file stays missing, because no other file has the topic id, so a broker would rename the directory as a stray partition: ${missingTopicIdHint(fs, target.shown, topicIdOf, undefined, target.node?.metadata.found?.state).hint}`,
     },
   ]
 }
@@ -480,7 +482,7 @@ function withoutTopicId(
 ): CorruptCheckpointError {
   return new CorruptCheckpointError(
     `${damage.message}, and neither the metadata log nor another partition names the topic id`,
-    { file: damage.file, hint: noTopicIdHint(shown) },
+    { file: damage.file, ...noTopicIdHint(shown) },
   )
 }
 

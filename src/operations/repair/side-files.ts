@@ -207,12 +207,12 @@ export function ensureTopicId(
     const topics = unknown.map(([name]) => name).join(', ')
     refuse(
       `an id belongs to one topic, but several lack theirs: ${topics}`,
-      noTopicIdHint(target.shown),
+      noTopicIdHint(target.shown).hint,
     )
   } else {
     const beside = topicIdsBeside(fs, target.dir, (each) => each !== topic)
     const known = [{ topic: METADATA_TOPIC, id: METADATA_TOPIC_ID }, ...beside]
     const other = known.find(({ id }) => id === topicId)
-    if (other !== undefined) refuse(`topic ${other.topic} has it`, noTopicIdHint(target.shown))
+    if (other !== undefined) refuse(`topic ${other.topic} has it`, noTopicIdHint(target.shown).hint)
   }
 }

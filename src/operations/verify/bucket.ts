@@ -9,7 +9,6 @@ import { REQUESTS_AT_ONCE } from '../../sources/objects/store.ts'
 import { type Finding, FindingReporter, isAtLeast } from '../../sources/finding.ts'
 import type { JoinedPartitions } from '../../sources/mount/joined-partitions.ts'
 import type { MountedPaths } from '../../sources/mount/mounted-paths.ts'
-import { withDiskStep } from '../../sources/mount/store-paths.ts'
 import { verifyPartition } from './partition.ts'
 
 export interface BucketCheckOptions {
@@ -86,10 +85,7 @@ function findingOfObject(mounted: MountedPaths, finding: Finding): Finding {
     ...others,
     file: mounted.shown(object ?? finding.file),
     message: mounted.shown(finding.message),
-    ...(object === undefined &&
-      hint !== undefined && {
-        hint: withDiskStep(mounted.shown(hint), mounted.shown(finding.file)),
-      }),
+    ...(object === undefined && hint !== undefined && { hint: mounted.shown(hint) }),
   }
 }
 

@@ -5,14 +5,14 @@ import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { type FileSystem, META_PROPERTIES_NAME } from '../../storage/index.ts'
-import { type Finding, FindingReporter } from '../../sources/finding.ts'
+import { FindingReporter, type FindingSink } from '../../sources/finding.ts'
 import type { ClusterPaths } from '../../sources/locate/cluster-paths.ts'
 import type { MetadataCopy } from '../../sources/locate/metadata-copy.ts'
 import type { DataRootPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 
 /** Reports copies of the metadata that are each intact, and with which a cluster would still lose committed changes. */
-export function checkMetadataCopies(source: Source, onFinding: (finding: Finding) => void): void {
+export function checkMetadataCopies(source: Source, onFinding: FindingSink): void {
   const reporter = new FindingReporter(onFinding)
   for (const cluster of source.clusters) checkCluster(source.fs, cluster, reporter)
 }

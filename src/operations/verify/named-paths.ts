@@ -14,6 +14,7 @@ import {
   parsePartitionFolder,
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /**
  * The paths to check, so that the verdict does not depend on how they were named. All entries of a log directory or a partition
@@ -60,7 +61,7 @@ function logsOfBackup(fs: FileSystem, dir: string): readonly string[] | undefine
   if (logs.length > 0) return logs.map((name) => join(dir, name))
   throw new NotAPartitionError(`${dir} is the backup of a repair, and holds no whole .log file`, {
     file: dir,
-    hint: `"kafkats restore ${shellQuoted(dir)} --dry-run" checks whether it can be put back`,
+    ...advice`${kafkats('restore', { dirs: [dir], flags: ['--dry-run'] })} checks whether it can be put back`,
   })
 }
 

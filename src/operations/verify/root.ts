@@ -40,7 +40,6 @@ import {
 } from '../../sources/start-checks/metadata-log.ts'
 import { checkStray, type PlacedRoot, strayHint } from '../../sources/start-checks/placement.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { remoteOffsetsOf, tieringOf } from '../../internal-topics/placement/tiering.ts'
 import { remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
@@ -48,6 +47,7 @@ import { expiryText, expiryTimeOf } from '../../sources/start-checks/expiry.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
 import { type MetadataMode, stoppedBy } from '../../internal-topics/placement/zookeeper.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** The directories of a log directory that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */
 const OWN_FOLDERS = ['remote-log-index-cache', CLEAN_SHUTDOWN_NAME, REPLACED_TOPICS_FOLDER]
@@ -452,7 +452,7 @@ export class RootFiles implements PlacedRoot {
         'K9-not-clean',
         { file: join(this.dir, partition), offset: logEndOffset },
         `the log directory is marked as shut down cleanly, but ${what}`,
-        report.instead.recover ?? RECOVER.hint,
+        report.instead.recover ?? RECOVER,
       )
     }
   }
@@ -497,7 +497,7 @@ export class RootFiles implements PlacedRoot {
       'K10-meta-properties',
       { file: join(this.dir, META_PROPERTIES_NAME) },
       `a broker does not start with it: it names node ${nodeId}, and the metadata log knows only node ${nodes.join(', ')}`,
-      `remove the line node.id from the file, and "kafkats reindex ${shellQuoted(this.dir)}" then writes the right id or asks for it`,
+      advice`remove the line node.id from the file, and ${kafkats('reindex', { dirs: [this.dir] })} then writes the right id or asks for it`,
     )
   }
 

@@ -19,7 +19,8 @@ import {
   reportMacOsFiles,
   reportUnreadable,
   type UnprovenFinding,
-  withTrueHint,
+  withCure,
+  type FindingSink,
 } from '../../sources/finding.ts'
 import { faultOf, type PartitionOutcome, type VerifyAhead } from './ahead.ts'
 import type { PartitionWatcher } from './watcher.ts'
@@ -83,7 +84,7 @@ export interface VerifyOptions {
   /** The cluster of each log directory that has one, by its absolute path. */
   readonly layouts?: ReadonlyMap<string, NodeLayout> | undefined
   /** Receives each finding as it is found. */
-  readonly onFinding: (finding: Finding) => void
+  readonly onFinding: FindingSink
   /** It is asked before each walk over a partition directory, which may be repeated. */
   readonly watch?: ((dir: string) => PartitionWatcher | undefined) | undefined
   /** What other threads do ahead of the walk; absent if it does everything itself. */
@@ -301,7 +302,7 @@ class VerifyRun {
       const { fs, shown: dir, name } = partition
       const task = { dir, deep, load, root: rootOf(partition)?.of({ name, logNames: fs.logNames }) }
       findings = []
-      const reporter = new FindingReporter((finding, remedy) => findings.push({ finding, remedy }))
+      const reporter = new FindingReporter((finding, cure) => findings.push({ finding, cure }))
       const report = yield* verifyPartition(fs, task, reporter, ahead, watch?.(dir))
       return { partition, report, findings }
     }
@@ -313,9 +314,12 @@ class VerifyRun {
     }
   }
 
-  /** Passes on all findings of a partition. */
+  /** Passes on all findings of a partition, each with a cure that works there. */
   #pass(findings: readonly UnprovenFinding[], instead: Instead): void {
-    for (const finding of findings) this.#options.onFinding(withTrueHint(finding, instead))
+    for (const { finding, cure } of findings) {
+      const other = cure?.by && instead[cure.by]
+      this.#options.onFinding(withCure(finding, other), other ?? cure)
+    }
   }
 
   #compareTopicId(dir: string, { topicId, partition }: PartitionReport): void {
@@ -365,8 +369,8 @@ class VerifyRun {
       yield* this.#logFile(path, parsed?.baseOffset ?? offsetOfFileName(name))
       return
     }
-    const reporter = new FindingReporter((finding) => {
-      if (resolve(finding.file) === resolve(path)) onFinding(finding)
+    const reporter = new FindingReporter((finding, cure) => {
+      if (resolve(finding.file) === resolve(path)) onFinding(finding, cure)
     })
     if (ROOT_FILE_NAMES.includes(name)) {
       new RootFiles(fileSystem, dir, reporter)

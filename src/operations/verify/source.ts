@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { isDataRoot } from '../../storage/index.ts'
-import { type Finding, isAtLeast } from '../../sources/finding.ts'
+import { type Finding, isAtLeast, type FindingSink, withCure } from '../../sources/finding.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import type { OpenedSource } from '../../sources/mount/open-source.ts'
 import { type OperationOptions, walkToEnd } from '../../sources/operation.ts'
@@ -11,7 +11,7 @@ import { THREADS_FROM_BYTES } from '../../sources/parallel/chunks.ts'
 import type { BucketChecks } from './bucket.ts'
 import { pathNotes, pathsToVerify } from './named-paths.ts'
 import { bytesToVerify } from './plan.ts'
-import { replicaHints } from './replica-hints.ts'
+import { otherReplicas } from './other-replicas.ts'
 import { verify, type VerifyOptions, type VerifyTotals } from './run.ts'
 import { verifyInThreads } from './threads.ts'
 import { checkTopicPlacement } from './topic-placement.ts'
@@ -21,6 +21,7 @@ import { modeAmong } from '../../sources/start-checks/log-directories.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { KRAFT_WARNING } from '../../sources/hints.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
+import { isInStore } from '../../sources/mount/store-paths.ts'
 
 const CHECKED_APART =
   'the log directories are copies or belong to different clusters, so each is checked by itself; one broker cannot start with all of them'
@@ -60,9 +61,12 @@ export async function verifySource(
   let ok = true
   let taken: Promise<void> | undefined
   const ready = (): Promise<void> | undefined => taken
-  const withReplicas = replicaHints(source)
-  const onFinding = (finding: Finding): void => {
-    const found = withReplicas(finding)
+  const replicasOf = otherReplicas(source)
+  const onFinding: FindingSink = (finding, cure) => {
+    const found = withCure(finding, cure, {
+      replicas: () => replicasOf(finding.file),
+      isInStore: () => isInStore(source.shown(finding.file)),
+    })
     if (isAtLeast(found.severity, failOn)) ok = false
     taken = takeFinding(buckets?.shown(found) ?? found) ?? taken
   }

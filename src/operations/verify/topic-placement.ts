@@ -1,6 +1,6 @@
 import { basename } from 'node:path'
 import { parsePartitionFolder } from '../../storage/index.ts'
-import { type Finding, FindingReporter } from '../../sources/finding.ts'
+import { FindingReporter, type FindingSink } from '../../sources/finding.ts'
 import { checkTwins } from '../../sources/start-checks/data-root.ts'
 import { metadataLogs } from '../../sources/start-checks/metadata-log.ts'
 import { checkPlacement } from '../../sources/start-checks/placement.ts'
@@ -9,13 +9,13 @@ import { RootFiles } from './root.ts'
 import { groupBy } from '../../base/collections/group-by.ts'
 
 /** Reports the partitions of a chosen topic that a node has lost or has twice, which a walk over their directories cannot see. */
-export function checkTopicPlacement(source: Source, onFinding: (finding: Finding) => void): void {
+export function checkTopicPlacement(source: Source, onFinding: FindingSink): void {
   if (source.topic === undefined) return
   const { fs } = source
   const logs = metadataLogs(fs)
-  const reporter = new FindingReporter((finding) => {
+  const reporter = new FindingReporter((finding, cure) => {
     const partition = parsePartitionFolder(basename(finding.file))
-    if (partition !== undefined && isChosen(source, partition)) onFinding(finding)
+    if (partition !== undefined && isChosen(source, partition)) onFinding(finding, cure)
   })
   const roots = source.chosen
     .filter((found) => found.kind === 'data-root')

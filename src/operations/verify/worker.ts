@@ -27,7 +27,7 @@ async function partition({ task }: PartitionUnit): Promise<void> {
   const { PartitionListing } = await import('../../sources/scan/partition-listing.ts')
   const listing = new PartitionListing(diskFileSystem, task.dir)
   const findings: UnprovenFinding[] = []
-  const reporter = new FindingReporter((finding, remedy) => findings.push({ finding, remedy }))
+  const reporter = new FindingReporter((finding, cure) => findings.push({ finding, cure }))
   const walk = verifyPartition(listing, task, reporter)
   for (let step = walk.next(); ; step = walk.next()) {
     if (step.done === true) {

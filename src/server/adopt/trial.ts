@@ -18,7 +18,7 @@ import type { KafkatsError } from '../../base/errors.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import { isPartOfLog } from './copy-partition.ts'
 import type { Source } from './source.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 export type OnRefused = (partition: Pick<Source, 'name' | 'dir'>, error: KafkatsError) => void
 
@@ -56,7 +56,7 @@ export function tryLogs(
   })
   ensureLossAccepted(copies, acceptLoss, (dirs) => {
     const folders = dirs.length === 1 ? dirs : [...new Set(dirs.map((dir) => dirname(dir)))]
-    return `"kafkats recover ${folders.map(shellQuoted).join(' ')} --salvage DIR" copies them, to be adopted instead; --accept-loss adopts the rest`
+    return advice`${kafkats('recover', { dirs: folders, flags: ['--salvage', 'DIR'] })} copies them, to be adopted instead; --accept-loss adopts the rest`
   })
   if (existsSync(root)) ensureRootKeeps(root, areClosed, options)
   return new Map(copies.map(({ name, records }) => [name, records]))

@@ -26,10 +26,11 @@ import {
   METADATA_VERSION_FEATURE,
   NEWEST_LEVEL,
 } from '../../internal-topics/metadata/releases.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** Kafka 3.0 to 3.2 named no level in the log. Kafka: MetadataVersion.java, 3.0-IV1 */
 const UNNAMED_LEVEL = 1
-const REBUILD = '"kafkats reindex" writes it again from the metadata log'
+const REBUILD = advice`${kafkats('reindex')} writes it again from the metadata log`
 
 /** Which node of which cluster a log directory belongs to. */
 export interface Identity {
@@ -117,7 +118,7 @@ function identityOf(
     if (found !== undefined && found.endOffset > 0n) {
       throw new InvalidArgumentError(`${root} has a metadata log but no ${META_PROPERTIES_NAME}`, {
         file: path,
-        hint: `${REBUILD}, or restore it from a backup: it names the cluster and the node that the log belongs to`,
+        ...advice`${REBUILD}, or restore it from a backup: it names the cluster and the node that the log belongs to`,
       })
     }
     const { clusterId = randomUuid(), nodeId = 1 } = options
@@ -136,10 +137,9 @@ function identityOf(
   if (version === 0 && nodeId === undefined) {
     throw new CorruptCheckpointError(`${META_PROPERTIES_NAME} names no node`, {
       file: path,
-      hint:
-        found === undefined
-          ? 'remove the file, and the broker writes a new one at startup'
-          : REBUILD,
+      ...(found === undefined
+        ? advice`remove the file, and the broker writes a new one at startup`
+        : REBUILD),
     })
   }
   if (version !== 1 || clusterId === undefined || nodeId === undefined) {

@@ -11,6 +11,7 @@ import { seed } from '../testing/seed.ts'
 import { findLeader, type TestTarget, waitFor } from '../testing/test-target.ts'
 import { newTopic } from '../topics/topic-manager.ts'
 import type { TopicPiece, TopicPosition } from './calls.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 const PIECE_BYTES = 128 * 1024
 /** How long a write waits for a leader, and then for the replicas. */
@@ -32,7 +33,7 @@ export class SchemasTopic {
     if (target.brokers().some(({ logs }) => logs.offline.has(SCHEMAS_PARTITION)))
       throw new InvalidArgumentError(
         `the schema registry cannot start, because ${SCHEMAS_PARTITION} is offline`,
-        { hint: '"kafkats verify" shows what is wrong with it' },
+        advice`${kafkats('verify')} shows what is wrong with it`,
       )
     if (!this.#readOnly) return this.prepareWrite()
     if (typeof findLeader(target, SCHEMAS_TOPIC, 0) !== 'string') return

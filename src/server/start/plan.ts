@@ -46,7 +46,7 @@ import { ReplicaManager } from '../replicas/replica-manager.ts'
 import type { StrayFolder } from '../topics/folders.ts'
 import { TopicManager } from '../topics/topic-manager.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** What a start takes away from one log. */
 export interface LogLoss extends LostRecords {
@@ -195,7 +195,7 @@ function ensureLogStarts(root: string, disk: UntouchedFileSystem): void {
     `${LOG_START_OFFSET_CHECKPOINT_NAME} cannot be read, and records that were deleted would come back: ${damage}`,
     {
       file,
-      hint: `"kafkats reindex ${shellQuoted(root)}" rebuilds it from the lines that are whole`,
+      ...advice`${kafkats('reindex', { dirs: [root] })} rebuilds it from the lines that are whole`,
     },
   )
 }
@@ -370,13 +370,13 @@ function ensureMoreIsKept(
   const cure =
     aside > removed
       ? `${adoptNodeCommand(diskFileSystem, [logs.root])} copies the partitions to a log directory that knows them`
-      : `"kafkats recover ${shellQuoted(logs.root)} --salvage DIR" copies what can be read, and "kafkats serve DIR --read-only" gives it to clients`
+      : advice`${kafkats('recover', { dirs: [logs.root], flags: ['--salvage', 'DIR'] })} copies what can be read, and "kafkats serve DIR --read-only" gives it to clients`
   throw new LossNotAcceptedError(
     `nothing was changed, because more would be lost than kept: ${parts.join(', ')}`,
     {
       file: first?.file ?? logs.root,
       position: first?.position,
-      hint: `"kafkats verify ${shellQuoted(logs.root)}" shows what is wrong; ${cure}; --accept-loss starts the broker anyway`,
+      ...advice`${kafkats('verify', { dirs: [logs.root] })} shows what is wrong; ${cure}; --accept-loss starts the broker anyway`,
     },
   )
 }

@@ -1,7 +1,7 @@
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
 import { offsetsAre } from '../finding.ts'
-import { hintFor, REFILL_HINT, RefillableError } from '../hints.ts'
+import { refillHint } from '../hints.ts'
 
 /** The offsets from `from` on and below `to`. */
 export interface OffsetSpan {
@@ -65,9 +65,9 @@ interface Shown {
 }
 
 export function lossError({ shown, fs }: Shown, absence: Absence): KafkatsError {
-  const message = absenceText(absence, shown)
-  const options = { file: shown, kafkaError: undefined }
-  return fs.mounts === undefined
-    ? new RefillableError(message, { ...options, hint: hintFor(shown, REFILL_HINT) })
-    : new CorruptBatchError(message, options)
+  return new CorruptBatchError(absenceText(absence, shown), {
+    file: shown,
+    kafkaError: undefined,
+    ...(fs.mounts === undefined && refillHint([shown])),
+  })
 }

@@ -28,7 +28,7 @@ export function damageNotes(partitions: readonly PartitionPath[]): readonly stri
         basename(file) === PARTITION_METADATA_NAME &&
         !mayFindTopicId(siblings(fs), dir)
       const cure = isLost
-        ? noTopicIdHint(shown)
+        ? noTopicIdHint(shown).hint
         : `"kafkats reindex ${shellQuoted(shown)}" rebuilds it`
       return `${file} cannot be read and is left out (${reason})${isCorrupt ? `; ${cure}` : ''}`
     })

@@ -84,6 +84,7 @@ export class Source implements TopicChoice {
   readonly #takesLost: boolean
   readonly #namedTopics: SourceOptions['namedTopics']
   #named: readonly ResolvedPath[] | undefined
+  #shownDirs: ReadonlyMap<string, string> | undefined
   #node: NodePaths | undefined
   #clusters: readonly ClusterPaths[] | undefined
   readonly #noted = new Set<string>()
@@ -295,6 +296,13 @@ export class Source implements TopicChoice {
   /** A path, or a sentence that names paths, as the user would write them. */
   shown(text: string): string {
     return shownOn(this.fs, text)
+  }
+
+  /** The directory of a named partition as the user wrote it. Any other path stays as it is. */
+  protected shownDir(dir: string): string {
+    if (this.#named === undefined) return dir
+    this.#shownDirs ??= new Map(this.#named.flatMap(partitionsAt).map((it) => [it.dir, it.shown]))
+    return this.#shownDirs.get(dir) ?? dir
   }
 
   note(text: string): void {

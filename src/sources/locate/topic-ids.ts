@@ -2,6 +2,7 @@ import { basename, dirname, join } from 'node:path'
 import { groupBy } from '../../base/collections/group-by.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import { CorruptCheckpointError } from '../../base/errors.ts'
+import type { Advice } from '../../base/hint-parts.ts'
 import {
   corruptionOf,
   dataRootOf,
@@ -13,7 +14,7 @@ import {
   readPartitionMetadata,
   writePartitionMetadata,
 } from '../../storage/index.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** Topic ids from elsewhere, such as the metadata log of the log directory. */
 export type TopicIdSource = (root: string | undefined, topic: string) => string | undefined
@@ -23,8 +24,8 @@ export type TopicIdSource = (root: string | undefined, topic: string) => string 
  *
  * @param shown the partition directory as the user named it
  */
-export function noTopicIdHint(shown: string): string {
-  return `"kafkats reindex ${shellQuoted(shown)} --topic-id ID" rebuilds it; "kafka-topics.sh --describe" shows the id, and if no cluster has the topic, remove the file`
+export function noTopicIdHint(shown: string): Advice {
+  return advice`${kafkats('reindex', { dirs: [shown], flags: ['--topic-id', 'ID'] })} rebuilds it; "kafka-topics.sh --describe" shows the id, and if no cluster has the topic, remove the file`
 }
 
 /** What is wrong with the `partition.metadata` of a directory. A copy outside of a log directory may do without the file. */

@@ -2,7 +2,7 @@ import { basename, dirname, join, resolve, sep } from 'node:path'
 import {
   type CorruptObjectError,
   InvalidArgumentError,
-  type KafkatsError,
+  KafkatsError,
   NotAPartitionError,
 } from '../../base/errors.ts'
 import {
@@ -28,7 +28,8 @@ import type { ResolvedPath } from '../locate/resolve-path.ts'
 import { BucketsAlone } from './buckets-alone.ts'
 import { JoinedPartitions } from './joined-partitions.ts'
 import { StoreMounts } from './store-mounts.ts'
-import { withDiskStep } from './store-paths.ts'
+import { isInStore } from './store-paths.ts'
+import { type ErrorContext, finishHint } from '../hints.ts'
 
 /** Room for the chunks and indexes that a few readers are at. */
 const DECODED_CACHE_BYTES = 32 * 1024 * 1024
@@ -156,17 +157,16 @@ export class MountedPaths implements Mounts {
   }
 
   /** Makes an error name the object and not the file that stands for it, and buckets by their URLs. */
-  shownError<E>(error: E): E {
+  shownError<E>(error: E, context?: ErrorContext): E {
     if (!(error instanceof Error)) return error
-    const { file, hint } = error as { file?: string; hint?: string }
+    const { file } = error as { file?: string }
     const object = file === undefined ? undefined : this.objectOf(file)
     const shown = (text: string): string =>
       this.shown(file && object ? text.replaceAll(file, object) : text)
-    return Object.assign(error, {
-      message: shown(error.message),
-      file: file && shown(file),
-      hint: hint && withDiskStep(shown(hint), this.shown(file ?? '')),
-    })
+    Object.assign(error, { message: shown(error.message), file: file && shown(file) })
+    if (!(error instanceof KafkatsError)) return error
+    finishHint(error, { ...context, isInStore: () => isInStore(this.shown(file ?? '')) })
+    return Object.assign(error, { hint: error.hint && shown(error.hint) })
   }
 
   close(): void {

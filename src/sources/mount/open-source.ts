@@ -1,6 +1,6 @@
-import { CorruptBatchError, InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
+import { CorruptBatchError, InvalidArgumentError, KafkatsError } from '../../base/errors.ts'
 import { diskFileSystem, inStoredCase } from '../../storage/index.ts'
-import { withReplicaHint } from '../hints.ts'
+import { finishHint } from '../hints.ts'
 import { Source, type SourceOptions } from '../locate/source.ts'
 import type { MountedPaths, MountOptions } from './mounted-paths.ts'
 import { isInStore, isOrdinary, refuseOtherArchive, refuseOtherUrl } from './store-paths.ts'
@@ -39,10 +39,19 @@ export class OpenedSource extends Source {
     return this.mounted?.failure
   }
 
-  /** Makes an error name the object and not the file that stands for it, and buckets by their URLs. Damage names the other replicas. */
-  shownError<E>(error: E): E {
-    if (error instanceof CorruptBatchError) withReplicaHint(error, this.replicaHint(error))
-    return this.mounted?.shownError(error) ?? error
+  /**
+   * Finishes the hint of an error with what this source knows. The error then names buckets and objects as the user knows them.
+   * @param commandHint what the running command offers
+   */
+  shownError<E>(error: E, commandHint?: string): E {
+    const context = {
+      commandHint,
+      replicaHint: error instanceof CorruptBatchError ? this.replicaHint(error) : undefined,
+      shownDir: (dir: string): string => this.shownDir(dir),
+    }
+    if (this.mounted !== undefined) return this.mounted.shownError(error, context)
+    if (error instanceof KafkatsError) finishHint(error, context)
+    return error
   }
 
   close(): void {

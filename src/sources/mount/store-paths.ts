@@ -85,11 +85,3 @@ export function refuseOtherArchive(path: string): void {
     hint: 'unpack it and name its directory; .tar, .tar.gz, .tgz and .zip need no unpacking',
   })
 }
-
-const DISK_STEP = 'unpack or download the files first, because repairs work only on a disk'
-
-/** Repairs refuse a path in an archive or a bucket, so a hint that names one says what comes first. */
-export function withDiskStep(hint: string, file: string): string {
-  const isRepair = /"kafkats (recover|reindex|truncate|restore)\b/.test(hint)
-  return isRepair && !hint.includes(DISK_STEP) && isInStore(file) ? `${hint}; ${DISK_STEP}` : hint
-}

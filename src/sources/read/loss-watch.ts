@@ -1,6 +1,6 @@
 import { highest } from '../../base/collections/highest.ts'
 import type { KafkatsError } from '../../base/errors.ts'
-import { withReplicaHint } from '../hints.ts'
+import { finishHint } from '../hints.ts'
 import { type Absence, absenceText, lossError, reportedPart } from '../locate/absence.ts'
 import { MissingOffsets } from '../locate/missing-offsets.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
@@ -83,6 +83,7 @@ export class LossWatch {
     if (absence.fate !== 'lost' || isLater)
       return { kind: 'note', text: absenceText(absence, partition.shown) }
     const error = lossError(partition, absence)
-    return { kind: 'lost', error: withReplicaHint(error, this.#replicaHint?.(error)) }
+    finishHint(error, { replicaHint: this.#replicaHint?.(error) })
+    return { kind: 'lost', error }
   }
 }

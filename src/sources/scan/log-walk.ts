@@ -1,4 +1,5 @@
 import { CorruptBatchError } from '../../base/errors.ts'
+import type { Advice } from '../../base/hint-parts.ts'
 import type { Batch } from '../../records/batch.ts'
 import {
   HEADER_SIZE_UP_TO_MAGIC,
@@ -21,13 +22,13 @@ import {
   searchBudget,
   type SearchBudget,
 } from '../../storage/index.ts'
-import { FROM_REPLICA_HINT, RefillableError } from '../hints.ts'
+import { FROM_REPLICA_HINT } from '../hints.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** Of a key and a value that are both null. */
 const LEGACY_LENGTHS_BYTES = 8
 const OFFSET_BYTES = 8
-const CRASH_HINT =
-  'a crash or "preallocate" leaves such an end; "kafkats recover" truncates it, as a broker does'
+const CRASH_HINT = advice`a crash or "preallocate" leaves such an end; ${kafkats('recover')} truncates it, as a broker does`
 
 /** What is wrong at a position at which a batch should begin. */
 export interface LogProblem {
@@ -336,16 +337,15 @@ export class LogWalk {
   }
 
   #endError(position: number, message: string): CorruptBatchError {
-    return this.#options.isFollowed?.() === true
-      ? this.#error(position, message, FROM_REPLICA_HINT, RefillableError)
-      : this.#error(position, message, CRASH_HINT)
+    const isFollowed = this.#options.isFollowed?.() === true
+    return this.#error(position, message, isFollowed ? FROM_REPLICA_HINT : CRASH_HINT)
   }
 
   #tooMuch(position: number): CorruptBatchError {
     return this.#error(
       position,
       `there is too much damage: the search for batches in the last ${this.end - position} bytes was given up`,
-      'a replica or a backup may hold the segment',
+      advice`a replica or a backup may hold the segment`,
     )
   }
 
@@ -363,18 +363,13 @@ export class LogWalk {
     }
   }
 
-  #error(
-    position: number,
-    message: string,
-    hint?: string,
-    ErrorClass: typeof CorruptBatchError = CorruptBatchError,
-  ): CorruptBatchError {
+  #error(position: number, message: string, hint?: Advice): CorruptBatchError {
     const { first } = this.#options.bounds()
-    return new ErrorClass(message, {
+    return new CorruptBatchError(message, {
       file: this.#name,
       position,
       ...(first > 0n && { offset: first }),
-      ...(hint !== undefined && { hint }),
+      ...hint,
     })
   }
 }

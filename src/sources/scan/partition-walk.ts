@@ -27,6 +27,7 @@ import { type DamagedBatch, LogWalk, type LostRange } from './log-walk.ts'
 import { offsetBefore, positionAfterIntact } from './segment-walk.ts'
 import { countUnproven, type DamagedRange } from './unproven-batches.ts'
 import { highest } from '../../base/collections/highest.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** Intact batches of one log that may be passed together: each has higher offsets than the one before. */
 export interface PassedRange {
@@ -471,7 +472,7 @@ export class PartitionWalk {
     if (problem === undefined) return undefined
     return new CorruptBatchError(`a batch's ${problem}`, {
       ...batch.place,
-      hint: '"kafkats verify" shows how much of the file is intact',
+      ...advice`${kafkats('verify')} shows how much of the file is intact`,
     })
   }
 

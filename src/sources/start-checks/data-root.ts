@@ -26,6 +26,8 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { isOfZooKeeper, type MetadataMode } from '../../internal-topics/placement/zookeeper.ts'
 import { checkTopicConfigs } from './metadata-configs.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
+import type { Advice } from '../../base/hint-parts.ts'
 
 /** What keeps a broker from starting on a log directory, apart from its partitions. */
 
@@ -76,11 +78,10 @@ export function namedIds(fs: FileSystem, root: string): Partial<Identity> {
 }
 
 /** What to do about a damaged `meta.properties`. @param forKraft see {@link idsHint} */
-export function modeHint(mode: MetadataMode, forKraft: string): string {
+export function modeHint(mode: MetadataMode, forKraft: Advice): Advice {
   if (mode === 'kraft') return forKraft
-  const forZooKeeper =
-    'with ZooKeeper, remove the file, and the broker writes it again with the broker.id of its config'
-  return mode === 'zookeeper' ? forZooKeeper : `${forZooKeeper}; with KRaft, ${forKraft}`
+  const forZooKeeper = advice`with ZooKeeper, remove the file, and the broker writes it again with the broker.id of its config`
+  return mode === 'zookeeper' ? forZooKeeper : advice`${forZooKeeper}; with KRaft, ${forKraft}`
 }
 
 /**
@@ -95,19 +96,19 @@ export function idsHint(
     fs,
     root,
   ),
-): string {
+): Advice {
   if (!hasPartitions(fs, root))
-    return 'create the file with the lines version=1, node.id=N and cluster.id=ID, as in another log directory of the node'
+    return advice`create the file with the lines version=1, node.id=N and cluster.id=ID, as in another log directory of the node`
   const missing = [
-    nodeId === undefined && ['--node-id N', 'server.properties has node.id'],
-    clusterId === undefined && [
-      '--cluster-id ID',
-      'you can find cluster.id in the meta.properties of another log directory or node',
-    ],
+    nodeId === undefined && { flag: ['--node-id', 'N'], source: 'server.properties has node.id' },
+    clusterId === undefined && {
+      flag: ['--cluster-id', 'ID'],
+      source: 'you can find cluster.id in the meta.properties of another log directory or node',
+    },
   ].filter((each) => each !== false)
-  const command = ['kafkats reindex', shellQuoted(root), ...missing.map(([flag]) => flag)].join(' ')
-  const sources = missing.map(([, source]) => source).join(', and ')
-  return `"${command}" rebuilds it${sources === '' ? ', with the ids that the file still has' : `; ${sources}`}`
+  const command = kafkats('reindex', { dirs: [root], flags: missing.flatMap(({ flag }) => flag) })
+  const sources = missing.map(({ source }) => source).join(', and ')
+  return advice`${command} rebuilds it${sources === '' ? ', with the ids that the file still has' : `; ${sources}`}`
 }
 
 /** Checks the files that a broker reads before it loads a log: of the metadata log, and of a new cluster. */
@@ -181,7 +182,11 @@ export function checkTwins(
  *
  * @param folders one of each topic
  */
-export function sharedIdHint(fs: FileSystem, folders: readonly string[], topicId: string): string {
+export function sharedIdHint(
+  fs: FileSystem,
+  folders: readonly string[],
+  topicId: string,
+): Advice | string {
   const roots = [...new Set(folders.map((dir) => dirname(dir)))].sort()
   const [root = ''] = roots
   const metadata = loadMetadata(fs, root)
@@ -191,7 +196,7 @@ export function sharedIdHint(fs: FileSystem, folders: readonly string[], topicId
       return `${dir} holds the records of another topic: if it was renamed, its name was ${right}; if it is a copy, move it out of the log directory`
   }
   if (folders.some((dir) => losesRecords(fs, dir))) {
-    return `one of them is a copy, and valid records follow damage: "kafkats recover ${roots.map(shellQuoted).join(' ')} --salvage DIR" copies them, and "adopt" gives each copy an id of its own`
+    return advice`one of them is a copy, and valid records follow damage: ${kafkats('recover', { dirs: roots, flags: ['--salvage', 'DIR'] })} copies them, and "adopt" gives each copy an id of its own`
   }
   return roots.length === 1 && fs.exists(join(root, METADATA_FOLDER))
     ? `one of them is a copy: move its directories out of the log directory; "kafkats adopt DIR --into ${shellQuoted(root)}" then takes them back with a topic id of their own`

@@ -17,7 +17,7 @@ import {
   remedyOf,
 } from '../finding.ts'
 import { falseNames } from '../scan/false-names.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { advice, adviceOf, kafkats } from '../../base/text/advice.ts'
 
 const UNKNOWN: LoadState = {
   cleanShutdown: false,
@@ -42,7 +42,8 @@ export function verifyLoad(
   const codes = [...reporter.takeCodes()]
   if (!codes.some((code) => mayMatter(code, state))) return {}
   reportFalseNames(fileSystem, dir, codes, reporter)
-  const foreign = foreignName(fileSystem, dir)?.hint
+  const stranger = foreignName(fileSystem, dir)
+  const foreign = stranger && adviceOf(stranger)
   if (foreign !== undefined) return { recover: foreign, reindex: foreign }
   const trial = tryLoading(fileSystem, dir, state)
   // A log that was closed in order is not recovered at the next start, but "kafkats recover" does it.
@@ -54,7 +55,7 @@ export function verifyLoad(
     const { refusal } = trial
     const { file, position, offset } = refusal
     const isRecovered = recovered !== undefined && recovered.refusal === undefined
-    const repair = instead.recover ?? `"kafkats recover ${shellQuoted(dir)}" repairs it`
+    const repair = instead.recover ?? advice`${kafkats('recover', { dirs: [dir] })} repairs it`
     reporter.report(
       'P1-not-loaded',
       { file: file === undefined ? dir : join(dir, basename(file)), position, offset },
@@ -97,7 +98,7 @@ function reportFalseNames(
       'N7-segment-name',
       { file: join(dir, logFileName(name)), offset: right },
       `the segment was renamed: its offsets belong in a file named ${logFileName(right)}`,
-      `"kafkats recover ${shellQuoted(dir)} --salvage DIR" copies all segments under their right names`,
+      advice`${kafkats('recover', { dirs: [dir], flags: ['--salvage', 'DIR'] })} copies all segments under their right names`,
     )
   }
 }
@@ -114,13 +115,13 @@ function insteadOf(
       const cure = remedyFor(fs, recovered.refusal, dir)
       return { recover: cure, reindex: cure }
     }
-    const first = `first ${rebuild.hint}`
+    const first = advice`first ${rebuild.hint}`
     // The same run rebuilds the indexes of a log that is whole.
     const isAlike = !rebuild.needsId && !codes.some(isOfLog)
     return { recover: first, ...(!isAlike && { reindex: first }) }
   }
   if (recovered.lost.records > 0) return { recover: FROM_REPLICA_HINT, reindex: FROM_REPLICA_HINT }
-  if (recovered.changesLogs) return { reindex: RECOVER.hint }
+  if (recovered.changesLogs) return { reindex: RECOVER }
   // Recovery does not see damage below the recovery point.
   const isDamaged = codes.some((code) => remedyOf(code) === 'replica')
   return isDamaged ? { reindex: FROM_REPLICA_HINT } : {}
@@ -132,7 +133,7 @@ function insteadOfMetadata(fs: FileSystem, dir: string, recovered: LoadTrial): I
   if (held !== undefined && isDamageHeld(fs, dir, held)) return { replica: snapshotHint(dir, held) }
   const root = dirname(dir)
   const { voters = [] } = loadMetadata(fs, root) ?? {}
-  const cure = metadataCure(fs, root, voters, namedIds(fs, root).nodeId)
+  const cure = { hint: metadataCure(fs, root, voters, namedIds(fs, root).nodeId) }
   const isLossy = recovered.refusal !== undefined || recovered.lost.records > 0
   return { replica: cure, ...(isLossy && { recover: cure, reindex: cure }) }
 }

@@ -6,11 +6,12 @@ import {
   type MetaProperties,
   parsePartitionFolder,
 } from '../../storage/index.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { FindingReporter } from '../finding.ts'
 import { type Identity, idsHint, namedIds, modeHint } from './data-root.ts'
 import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
 import { type MetadataMode, metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
+import type { Advice } from '../../base/hint-parts.ts'
 
 /** Log directories that are named together can be the log directories of one node, which have the ids of the node in common. */
 
@@ -73,25 +74,21 @@ function areOfOneNode(folders: readonly (readonly string[])[]): boolean {
   return new Set(names).size === names.length
 }
 
-function reindexCommand(words: readonly string[]): string {
-  return `"${['kafkats reindex', ...words.map(shellQuoted)].join(' ')}"`
-}
-
 /**
  * How to get a `meta.properties` with which a broker starts.
  *
  * @param roots all log directories that were named
  */
-export function identityHint(fs: FileSystem, root: string, roots: readonly string[]): string {
+export function identityHint(fs: FileSystem, root: string, roots: readonly string[]): Advice {
   const beside = rootsBeside(fs, root, roots)
   const all = [root, ...beside]
-  const command = reindexCommand(all)
+  const command = kafkats('reindex', { dirs: all })
   const named = beside.map((other) => namedIds(fs, other))
   if (commonId(named, 'nodeId') !== undefined && commonId(named, 'clusterId') !== undefined) {
-    return `${command} rebuilds it with the ids from the node's other log directories`
+    return advice`${command} rebuilds it with the ids from the node's other log directories`
   }
   const forKraft = all.some((dir) => fs.exists(join(dir, METADATA_FOLDER)))
-    ? `${command} rebuilds it from the metadata log, or says which ids it needs`
+    ? advice`${command} rebuilds it from the metadata log, or says which ids it needs`
     : idsHint(fs, root)
   return modeHint(metadataModeOf(fs, root, { beside }), forKraft)
 }
@@ -116,18 +113,18 @@ export function compareRoots(roots: readonly CheckedRoot[], reporter: FindingRep
   const canBeOne = areOfOneNode(roots.map(({ folders }) => folders))
   let isOneBroker = true
   for (const { dir, meta } of others) {
-    const say = (message: string, cure: string): void => {
+    const say = (message: string, cure: Advice | string): void => {
       const file = join(dir, META_PROPERTIES_NAME)
       const apart = 'list in log.dirs only directories of one node, and no copies'
       reporter.report(
         'K10-meta-properties',
         { file },
         `a broker does not start with both directories: ${message}`,
-        canBeOne ? `if they belong to one node, ${cure}; otherwise ${apart}` : apart,
+        canBeOne ? advice`if they belong to one node, ${cure}; otherwise ${apart}` : apart,
       )
     }
-    const same = (...flag: readonly string[]): string =>
-      `${reindexCommand([...roots.map((root) => root.dir), ...flag])} gives all of them this id`
+    const same = (...flags: readonly string[]): Advice =>
+      advice`${kafkats('reindex', { dirs: roots.map((root) => root.dir), flags })} gives all of them this id`
     const { clusterId, nodeId, directoryId } = meta ?? {}
     if (clusterId !== first.meta?.clusterId) {
       say(

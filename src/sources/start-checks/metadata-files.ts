@@ -1,5 +1,6 @@
 import { basename, dirname, join } from 'node:path'
 import type { KafkatsError } from '../../base/errors.ts'
+import type { Advice } from '../../base/hint-parts.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import { walkMetadataFile } from '../../internal-topics/metadata/file.ts'
 import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
@@ -153,7 +154,7 @@ export function heldBySnapshot(fs: FileSystem, dir: string): bigint | undefined 
   return basename(dir) === METADATA_FOLDER ? soundSnapshots(fs, dir).at(-1)?.offset : undefined
 }
 
-function snapshotCure(fs: FileSystem, dir: string): string {
+function snapshotCure(fs: FileSystem, dir: string): Advice | string {
   const [newest, before] = snapshotsIn(fs, dir).toReversed()
   const isSound = before === undefined || isSoundSnapshot(fs, before.file)
   return isSound && isSpare(fs, dir, before?.offset ?? 0n, newest?.offset ?? 0n)

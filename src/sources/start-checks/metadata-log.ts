@@ -26,10 +26,10 @@ import {
 import { type FindingReporter, offsetsAre } from '../finding.ts'
 import type { TopicIdSource } from '../locate/topic-ids.ts'
 import { newestSnapshot, problemWith, readRecords } from './metadata-files.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** What a broker knows when it has loaded the metadata log of a log directory. */
 export interface LoadedMetadata {
@@ -230,7 +230,7 @@ export function checkMetadataLog(
       { file, position, offset },
       `a broker does not start, because it cannot apply the metadata: ${reason}`,
       isFailureLast && gap === undefined
-        ? `"kafkats truncate ${shellQuoted(join(dir, METADATA_FOLDER))} --to-offset ${shellQuoted(String(offset))}" removes the record and all later changes; do so on every node that has the record`
+        ? advice`${kafkats('truncate', { dirs: [join(dir, METADATA_FOLDER)], flags: ['--to-offset', String(offset)] })} removes the record and all later changes; do so on every node that has the record`
         : cure(),
     )
   } else if (gap !== undefined) {

@@ -18,6 +18,7 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { AbsentPartition, NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { absenceNotes } from '../../internal-topics/placement/notes.ts'
 import { adoptPartitionCommand } from '../../internal-topics/placement/adopt-hint.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** A log directory, as far as its metadata decides which partitions it has. */
 export interface PlacedRoot {
@@ -53,7 +54,7 @@ export function checkStray(
       { file: join(dir, PARTITION_METADATA_NAME) },
       `a broker would rename the directory as a stray partition: its topic id is ${topicId}, but the metadata log has ${known.topicId}`,
       owner === undefined
-        ? `if the records belong to this topic, remove the file, and "kafkats reindex ${shellQuoted(dir)}" then writes the right one`
+        ? advice`if the records belong to this topic, remove the file, and ${kafkats('reindex', { dirs: [dir] })} then writes the right one`
         : `the id belongs to topic ${owner}: if the directory was renamed, its name was ${owner}-${partition}`,
     )
     return

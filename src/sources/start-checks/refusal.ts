@@ -5,6 +5,7 @@ import {
   PartitionLockedError,
   StorageIoError,
 } from '../../base/errors.ts'
+import type { Advice } from '../../base/hint-parts.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import { osErrorCode } from '../../storage/index.ts'
 
@@ -25,13 +26,13 @@ export function isRefusal(error: unknown): error is KafkatsError {
 export class RepairRefusedError extends KafkatsError {
   readonly reason: KafkatsError
 
-  constructor(message: string, reason: KafkatsError, hint: string) {
+  constructor(message: string, reason: KafkatsError, hint: Advice | string) {
     super(reason.code, `${message}: ${reason.message}`, {
       kafkaError: reason.kafkaError,
       file: reason.file,
       position: reason.position,
       offset: reason.offset,
-      hint,
+      ...(typeof hint === 'string' ? { hint } : hint),
       cause: reason,
     })
     this.reason = reason

@@ -1,5 +1,6 @@
 import { basename, join, resolve } from 'node:path'
 import { CorruptBatchError, CorruptCheckpointError, type KafkatsError } from '../../base/errors.ts'
+import type { Advice } from '../../base/hint-parts.ts'
 import {
   type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,
@@ -18,26 +19,26 @@ import {
   type TopicIdSource,
 } from '../locate/topic-ids.ts'
 import { topicIdsInLogs } from './metadata-log.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { adoptPartitionCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
+import { advice, adviceOf, kafkats } from '../../base/text/advice.ts'
 
 /**
  * What to do about a partition that a broker does not load.
  *
  * @param shown its directory as the user named it
  */
-export function remedyFor(fs: FileSystem, refusal: KafkatsError, shown: string): string {
+export function remedyFor(fs: FileSystem, refusal: KafkatsError, shown: string): Advice {
   const rebuild = rebuildOf(fs, refusal, shown)
   if (rebuild !== undefined) return rebuild.hint
   const salvage = salvageHint(shown)
   const hint = directRemedyFor(fs, refusal)
-  return hint === undefined ? salvage : `${hint}; or ${salvage}`
+  return hint === undefined ? salvage : advice`${hint}; or ${salvage}`
 }
 
 /** A file beside the log that `reindex` rebuilds. */
 export interface Rebuild {
-  readonly hint: string
+  readonly hint: Advice
   /** Only with the topic id, which the user has to find. */
   readonly needsId: boolean
 }
@@ -58,24 +59,24 @@ export function rebuildOf(
   return {
     hint: needsId
       ? noTopicIdHint(shown)
-      : `"kafkats reindex ${shellQuoted(shown)}" rebuilds ${name}`,
+      : advice`${kafkats('reindex', { dirs: [shown] })} rebuilds ${name}`,
     needsId,
   }
 }
 
 /** What works whatever the damage is. @param shown the partition directory as the user named it */
-export function salvageHint(shown: string): string {
-  return `"kafkats recover ${shellQuoted(shown)} --salvage DIR" copies the valid batches to a new directory`
+export function salvageHint(shown: string): Advice {
+  return advice`${kafkats('recover', { dirs: [shown], flags: ['--salvage', 'DIR'] })} copies the valid batches to a new directory`
 }
 
 /** What removes the reason itself; undefined if only the batches can be saved. */
-export function directRemedyFor(fs: FileSystem, refusal: KafkatsError): string | undefined {
-  const { file, hint } = refusal
+export function directRemedyFor(fs: FileSystem, refusal: KafkatsError): Advice | undefined {
+  const { file } = refusal
   if (file?.endsWith(LOG_SUFFIX + SWAP_SUFFIX) && fs.exists(file.slice(0, -SWAP_SUFFIX.length))) {
-    return 'the segments that the .swap files were to replace still exist: move all .swap files out of the directory, and try again'
+    return advice`the segments that the .swap files were to replace still exist: move all .swap files out of the directory, and try again`
   }
   // That of a damaged batch leads to "verify", which leads here.
-  return refusal instanceof CorruptBatchError ? undefined : hint
+  return refusal instanceof CorruptBatchError ? undefined : adviceOf(refusal)
 }
 
 /**
@@ -90,12 +91,12 @@ export function missingTopicIdHint(
   topicIdOf?: TopicIdSource,
   siblings?: Siblings,
   state?: MetadataState,
-): string {
+): Advice {
   const { overlay } = withTopicId(fs, shown, topicIdOf, siblings)
   if (overlay.exists(join(resolve(shown), PARTITION_METADATA_NAME))) {
-    return `"kafkats reindex ${shellQuoted(shown)}" writes it`
+    return advice`${kafkats('reindex', { dirs: [shown] })} writes it`
   }
-  return `"kafkats reindex ${shellQuoted(shown)} --topic-id ID" writes it, and "kafka-topics.sh --describe" shows the id; if no cluster has the topic, ${adoptPartitionCommand(shown, state)} gives it one`
+  return advice`${kafkats('reindex', { dirs: [shown], flags: ['--topic-id', 'ID'] })} writes it, and "kafka-topics.sh --describe" shows the id; if no cluster has the topic, ${adoptPartitionCommand(shown, state)} gives it one`
 }
 
 /** Whether `reindex` finds the topic id of a partition whose `partition.metadata` cannot be read. */

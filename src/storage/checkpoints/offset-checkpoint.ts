@@ -42,8 +42,8 @@ export function parseOffsets(bytes: Buffer, path: string): Map<string, bigint> {
     const partition = parseInt32(partitionText)
     const offset = parseInt64(offsetText)
     const fail = (message: string): Error => {
-      const { message: text, hint } = error(message)
-      return new CheckpointNumberError(text, { file: path, hint })
+      const { message: text, hint, hintParts } = error(message)
+      return new CheckpointNumberError(text, { file: path, hint, hintParts })
     }
     if (partition === undefined) throw fail(`${quoted(partitionText)} is not a partition number`)
     if (offset === undefined) throw fail(`${quoted(offsetText)} is not an offset`)

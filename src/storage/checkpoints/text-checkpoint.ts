@@ -2,6 +2,7 @@ import { CorruptCheckpointError, StorageIoError } from '../../base/errors.ts'
 import { byteOrderMarkProblem } from '../../base/text/charset.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile } from '../files/file-operations.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /**
  * The text format of all checkpoint files, UTF-8:
@@ -84,11 +85,14 @@ export function* checkpointLines(
   if (countLine === undefined) return
   const count = parseInt32(countLine)
   if (count === undefined || count < 0) {
-    const { message, hint } = fail(`line 2 must be the number of entries, not ${quoted(countLine)}`)
+    const { message, hint, hintParts } = fail(
+      `line 2 must be the number of entries, not ${quoted(countLine)}`,
+    )
     const isNumber = count !== undefined
     throw new (isNumber ? CheckpointNumberError : CorruptCheckpointError)(message, {
       file: path,
       hint,
+      hintParts,
     })
   }
   const entries = lines.slice(2)
@@ -115,7 +119,7 @@ export function damagedSideFile(path: string): (message: string) => CorruptCheck
   return (message) =>
     new CorruptCheckpointError(message, {
       file: path,
-      hint: '"kafkats reindex" rebuilds it',
+      ...advice`${kafkats('reindex')} rebuilds it`,
     })
 }
 

@@ -23,6 +23,7 @@ import { readNextOffset } from '../segments/segment-end.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { pauses, withUnpacked, type BatchCodecs } from '../segments/unpacking.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 export interface CleanParams {
   /** Everything below was cleaned before. */
@@ -227,7 +228,7 @@ export class Cleaner {
     throw new CorruptBatchError('a batch reaches beyond the end of its segment', {
       file,
       position: scanner.position,
-      hint: '"kafkats verify" shows how much of the file is intact',
+      ...advice`${kafkats('verify')} shows how much of the file is intact`,
     })
   }
 

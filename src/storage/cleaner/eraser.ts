@@ -8,6 +8,7 @@ import { createCleanedSegment, replaceSegments, setSegmentModified } from '../se
 import type { LocalLog } from '../segments/local-log.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { type BatchFate, ErasedBatches, type Erasure } from './erased-batches.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 interface ErasedLog {
   readonly local: LocalLog
@@ -181,7 +182,7 @@ function* validBatches(segment: LogSegment): Generator<Batch, void> {
     throw new CorruptBatchError('a batch reaches beyond the end of its segment', {
       file: segment.logPath,
       position: scanner.position,
-      hint: '"kafkats verify" shows how much of the file is intact',
+      ...advice`${kafkats('verify')} shows how much of the file is intact`,
     })
   } finally {
     scanner.close()

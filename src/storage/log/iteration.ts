@@ -5,6 +5,7 @@ import { collectAbortedTxns } from '../segments/fetch.ts'
 import { abortedTxnAt } from '../segments/txn-index.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import type { LogSegments } from '../segments/segments.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 export interface IterationParams {
   readonly segments: LogSegments
@@ -39,7 +40,7 @@ export function* iterateBatches(params: IterationParams): Generator<CursorBatch,
           throw new CorruptBatchError('a batch reaches beyond the end of its segment', {
             file: segment.logPath,
             position,
-            hint: '"kafkats verify" shows how much of the file is intact',
+            ...advice`${kafkats('verify')} shows how much of the file is intact`,
           })
         }
       } finally {

@@ -1,13 +1,14 @@
 import { basename } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { LossNotAcceptedError } from '../../base/errors.ts'
+import type { Advice } from '../../base/hint-parts.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { LOG_SUFFIX, offsetOfFileName, SWAP_SUFFIX } from '../files/names.ts'
 import { isZero } from '../files/zeros.ts'
 import type { LoadFinding } from './loader.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
 import { findNextBatch, searchBudget } from '../segments/batch-search.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** What a log loses when it is recovered. */
 export interface LostRecords {
@@ -86,8 +87,8 @@ function lostByCompaction(
 export function ensureLossAccepted(
   logs: readonly { readonly dir: string; readonly records: number }[],
   acceptLoss: boolean | undefined,
-  hintOf = ([dir = '']: readonly string[]): string =>
-    `"kafkats recover ${shellQuoted(dir)} --from REPLICA" repairs the damage, and "kafkats recover ${shellQuoted(dir)} --salvage DIR" copies them; --accept-loss removes them`,
+  hintOf = ([dir = '']: readonly string[]): Advice =>
+    advice`${kafkats('recover', { dirs: [dir], needsReplica: true })} repairs the damage, and ${kafkats('recover', { dirs: [dir], flags: ['--salvage', 'DIR'] })} copies them; --accept-loss removes them`,
 ): void {
   const losing = logs.filter(({ records }) => records > 0)
   const [first] = losing
@@ -97,7 +98,7 @@ export function ensureLossAccepted(
   if (parts.length > MAX_NAMED) shown.push(`others of ${parts.length - MAX_NAMED} partitions`)
   throw new LossNotAcceptedError(
     `recovery would remove valid records that follow damage: ${shown.join(', ')}; nothing was changed`,
-    { file: first.dir, hint: hintOf(losing.map(({ dir }) => dir)) },
+    { file: first.dir, ...hintOf(losing.map(({ dir }) => dir)) },
   )
 }
 

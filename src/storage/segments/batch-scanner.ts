@@ -26,6 +26,7 @@ import {
   releaseIoBuffer,
 } from '../files/io-buffer.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** A batch this large is skipped by reading only its header, unless more is asked for: copying 8 KiB costs as much as a call. */
 const HOP_FROM_BYTES = 8 * 1024
@@ -149,7 +150,7 @@ export class BatchScanner {
           file: this.#name,
           position,
           offset: window.readBigInt64BE(at),
-          hint: '"kafkats verify" shows how much of the file is intact',
+          ...advice`${kafkats('verify')} shows how much of the file is intact`,
         },
       )
     }

@@ -9,6 +9,7 @@ import {
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { isZeroBytes } from '../files/zeros.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** The default of `segment.index.bytes`. */
 export const DEFAULT_MAX_INDEX_BYTES = 10_485_760
@@ -433,7 +434,7 @@ export abstract class IndexFile {
         {
           file: this.#path,
           position: length,
-          hint: 'raise segment.index.bytes (--config segment.index.bytes=…), or rebuild the index with "kafkats reindex"',
+          ...advice`raise segment.index.bytes (--config segment.index.bytes=…), or rebuild the index with ${kafkats('reindex')}`,
         },
       )
     }

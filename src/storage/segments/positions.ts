@@ -7,6 +7,7 @@ import type { BatchScanner } from './batch-scanner.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { OffsetIndex } from './offset-index.ts'
 import type { LogFile } from './log-file.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** An offset index is sparse if it has fewer entries than one for so many bytes. */
 const SPARSE_BYTES = 2 * 1024 * 1024
@@ -109,7 +110,7 @@ export class SegmentPositions {
     throw new CorruptIndexError(`the entry for offset ${offset} has position ${position}`, {
       file: this.#segment.offsetIndex.path,
       offset,
-      hint: '"kafkats reindex" rebuilds the indexes from the log',
+      ...advice`${kafkats('reindex')} rebuilds the indexes from the log`,
     })
   }
 

@@ -3,6 +3,7 @@ import { CorruptIndexError, InvalidOffsetError } from '../../base/errors.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { IndexFile, type IndexOptions, type OpenedIndex, openIndexFile } from './index-file.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /**
  * A `.timeindex` file: from timestamps to offsets. Entries of 12 bytes, big-endian:
@@ -96,7 +97,11 @@ export class TimeIndex extends IndexFile {
     if (this.entries > 0 && timestamp < last.timestamp) {
       throw new CorruptIndexError(
         `timestamp ${timestamp} is below ${last.timestamp}, the last one in the time index`,
-        { file: this.path, offset, hint: '"kafkats reindex" rebuilds the indexes from the log' },
+        {
+          file: this.path,
+          offset,
+          ...advice`${kafkats('reindex')} rebuilds the indexes from the log`,
+        },
       )
     }
     if (timestamp <= last.timestamp) return

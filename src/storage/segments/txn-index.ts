@@ -7,6 +7,7 @@ import {
 } from '../../base/errors.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { runToCompletion } from '../../base/concurrency/steps.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /**
  * One entry of a `.txnindex` file: an aborted transaction. 34 bytes, big-endian, no checksum.
@@ -69,7 +70,7 @@ export function ensureTxnVersion(
   const { file, position = 0 } = place
   throw new UnsupportedVersionError('an aborted transaction', version, {
     ...{ file, position: position + at },
-    hint: '"kafkats reindex" rebuilds the index from the log',
+    ...advice`${kafkats('reindex')} rebuilds the index from the log`,
   })
 }
 
@@ -250,7 +251,7 @@ export class TransactionIndex {
       if (lastOffset <= previous && ++count > MAX_OUT_OF_ORDER) {
         throw new CorruptIndexError(`the markers of ${count} entries do not rise`, {
           file: this.#path,
-          hint: '"kafkats reindex" rebuilds the index from the log',
+          ...advice`${kafkats('reindex')} rebuilds the index from the log`,
         })
       }
       previous = lastOffset

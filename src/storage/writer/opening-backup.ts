@@ -12,6 +12,7 @@ import { Log } from '../log/log.ts'
 import { ensureLossAccepted, lostRecords } from '../opening/lost-records.ts'
 import { OverlayFileSystem, type FileChange } from '../files/overlay-file-system.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** What opening a log has cut. */
 export interface OpeningCut {
@@ -62,7 +63,7 @@ export function planOpening(
     throw new CorruptBatchError('no batch of Kafka was found in the log', {
       file: first.path,
       position: 0,
-      hint: 'nothing was changed; "kafkats recover" would empty the log and keep a backup of it',
+      ...advice`nothing was changed; ${kafkats('recover')} would empty the log and keep a backup of it`,
     })
   }
   const { records: validRecords } = lostRecords(fs, loadFindings)

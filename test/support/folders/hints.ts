@@ -7,7 +7,6 @@ import Recover from '../../../src/commands/recover.ts'
 import Reindex from '../../../src/commands/reindex.ts'
 import Verify from '../../../src/commands/verify.ts'
 import type { Finding } from '../../../src/sources/finding.ts'
-import { FROM_ANY_REPLICA } from '../../../src/sources/hints.ts'
 import { parseJsonExact } from '../../../src/render/json.ts'
 import { temporaryFolder } from './temporary.ts'
 import { runCommand, shellWords } from '../run-command.ts'
@@ -127,7 +126,7 @@ function commandsIn(
   return (
     [...hint.matchAll(/"kafkats ([^"]+)"( on the log directory)?/g)]
       // These directories have no replica. The tests of "recover --from" follow that hint.
-      .filter(([line]) => !line.includes(FROM_ANY_REPLICA))
+      .filter(([line]) => !line.includes('--from REPLICA'))
       .map(([, line = '', onRoot]) => {
         const [name = '', ...words] = shellWords(line).map((word) => WORDS[word] ?? word)
         if (words[0] !== undefined && !words[0].startsWith('--')) return [name, ...words]

@@ -1,7 +1,6 @@
 import { join } from 'node:path'
 import { CorruptBatchError, InvalidArgumentError, type KafkatsError } from '../../../base/errors.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
-import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import {
   METADATA_FOLDER,
   type MetadataLog,
@@ -29,6 +28,7 @@ import { ensureNoBroker, META_PROPERTIES_NAME, parseFileName } from '../../../st
 import type { RepairOptions } from '../run.ts'
 import { refuseRunningBrokers } from '../target.ts'
 import { highest } from '../../../base/collections/highest.ts'
+import { advice, kafkats } from '../../../base/text/advice.ts'
 
 /** Lost voters that return can elect a leader among themselves, and must not reach the epoch of the new quorum. */
 const EPOCH_MARGIN = 1000
@@ -136,7 +136,7 @@ export function damagedCopy(
   return new RepairRefusedError(
     `nothing was changed, because the newest metadata, in ${shown}, is damaged`,
     damage,
-    `"kafkats recover ${shellQuoted(shown)} --from OTHER" repairs it from another node; to use an older copy instead, move this one away`,
+    advice`${kafkats('recover', { dirs: [shown], flags: ['--from', 'OTHER'] })} repairs it from another node; to use an older copy instead, move this one away`,
   )
 }
 

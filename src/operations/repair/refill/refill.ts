@@ -139,7 +139,7 @@ function refuseUnsettled(
   }
   // The batches of a renamed segment count as damage, and would be lost.
   if (lacking.length > 0 && falseNames(fs, dir).size > 0)
-    refuse('segments that were renamed', salvageHint(shown))
+    refuse('segments that were renamed', salvageHint(shown).hint)
   if (fs.list(dir).some((name) => name.endsWith(LOG_SUFFIX + SWAP_SUFFIX))) {
     refuse(
       'an unfinished compaction',

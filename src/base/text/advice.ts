@@ -1,0 +1,68 @@
+/**
+ * Hints that keep their commands as data. The code that finds damage knows which command helps. Only its callers know how the user
+ * wrote the directory, which other replicas there are, and whether the files are on a disk.
+ */
+import type { KafkatsError } from '../errors.ts'
+import type { Advice, HintCommand, HintPart } from '../hint-parts.ts'
+import { shellQuoted } from './shell-quoted.ts'
+
+const DISK_STEP = 'unpack or download the files first, because repairs work only on a disk'
+
+/** What is known about the file that a hint is for. Each function is called only if a command needs its answer. */
+export interface HintPlace {
+  /** The partition directory or the log directory. */
+  readonly dir?: () => string
+  /** The directories of the other replicas. */
+  readonly replicas?: () => readonly string[]
+  /** Whether the file is in an archive or a bucket. */
+  readonly isInStore?: () => boolean
+}
+
+/** A command for {@link advice}. */
+export function kafkats(
+  name: HintCommand['name'],
+  options: Omit<HintCommand, 'name'> = {},
+): HintCommand {
+  return { name, ...options }
+}
+
+/** Makes a hint of a template with commands and other hints in it. Spread the result into the options of an error. */
+export function advice(
+  texts: TemplateStringsArray,
+  ...values: readonly (HintPart | Advice)[]
+): Advice {
+  const hintParts = texts.flatMap((text, i) => [text, ...partsOf(values[i] ?? '')])
+  return { hint: hintText(hintParts), hintParts }
+}
+
+/** The hint of an error with its commands, for another error or a finding. */
+export function adviceOf({ hint, hintParts }: KafkatsError): Advice | undefined {
+  return hint === undefined ? undefined : { hint, hintParts }
+}
+
+export function partsOf(value: HintPart | Advice): readonly HintPart[] {
+  if (typeof value === 'string' || !('hint' in value)) return [value]
+  const { hint, hintParts = [] } = value
+  return hintParts.length === 0 ? [hint] : hintParts
+}
+
+/** Words a hint, with commands that can be pasted as far as `place` is known. */
+export function hintText(parts: readonly HintPart[], place: HintPlace = {}): string {
+  const text = parts
+    .map((part) => (typeof part === 'string' ? part : commandText(part, place)))
+    .join('')
+  const hasRepair = parts.some((part) => typeof part !== 'string' && part.name !== 'verify')
+  return hasRepair && place.isInStore?.() === true ? `${text}; ${DISK_STEP}` : text
+}
+
+function commandText(
+  { name, dirs, needsReplica, flags = [] }: HintCommand,
+  place: HintPlace,
+): string {
+  const words = [name, dirs ?? place.dir?.() ?? []].flat()
+  if (needsReplica === true) {
+    const replicas = place.replicas?.() ?? []
+    for (const dir of replicas.length === 0 ? ['REPLICA'] : replicas) words.push('--from', dir)
+  }
+  return `"kafkats ${[...words, ...flags].map(shellQuoted).join(' ')}"`
+}
