@@ -29,7 +29,7 @@ export interface TableInput {
 
 const GAP = '  '
 const NARROWEST = 8
-/** cli-table3 compares each row with all others of its table, so a long table is drawn as several with the same columns. */
+/** cli-table3 compares each row with all others, so its time grows with the square of the rows. A long table is drawn as several with the same columns. */
 const LINES_AT_ONCE = 32
 
 /** There is no frame, only a rule under the head. */

@@ -68,6 +68,7 @@ function describe({ kind, baseOffset }: DumpTarget): string {
 
 /** Cells of these widths, two blanks between them; positive is to the right, negative to the left. */
 function columns(widths: readonly number[], cells: readonly (string | bigint | number)[]): string {
+  // The columns are fixed, because a file can have millions of entries, which are printed as they are read.
   return cells
     .map((cell, i) => {
       const width = widths[i] ?? 0

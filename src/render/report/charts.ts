@@ -1,3 +1,4 @@
+// These two packages draw SVG without a DOM, so a report needs no script.
 import { scaleLinear, scaleUtc } from 'd3-scale'
 import { area, curveStepAfter } from 'd3-shape'
 import type { DamageMark, IndexDensity, SegmentBlock } from '../../operations/report/partition.ts'

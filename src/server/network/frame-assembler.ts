@@ -108,6 +108,7 @@ export class FrameAssembler {
     const joined = this.#joined
     const { size, frame } = joined
     if (frame.length < size && this.#bytes - SIZE_BYTES >= frame.length) {
+      // Frames are not pooled, because a pool gains no more than the difference between two runs.
       joined.frame = Buffer.allocUnsafe(size)
       frame.copy(joined.frame, 0, 0, joined.filled)
     }

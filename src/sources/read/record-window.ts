@@ -6,7 +6,7 @@ import type { RecordFilter } from './filter.ts'
 import { type NextView, RecordView } from './record-view.ts'
 import { hasTimes, type TimeRange } from './time-range.ts'
 
-/** A window takes no further batch once its records have so many bytes. It stays in the processor's cache until it is printed. */
+/** A window takes no further batch once its records have so many bytes after decompression. It stays in the processor's cache until it is printed. */
 const WINDOW_BYTES = 256 * 1024
 const NO_BYTES = Buffer.alloc(0)
 
@@ -27,6 +27,8 @@ export type IsCommitted = (view: RecordView) => boolean
 /**
  * The selected records of some batches that follow each other. A pass has one window, which it fills again and again. A row is
  * tested only when it is asked for, so that a filter notes nothing about the records behind the last one that is wanted.
+ *
+ * A window takes only bytes that are in memory already, so it never waits. In a merge or a followed directory, each batch comes alone.
  */
 export class RecordWindow {
   readonly table = new RecordTable()

@@ -63,6 +63,8 @@ class Job implements WriteJob {
 /**
  * A thread that writes for a busy event loop. A write to the page cache waits whenever the disk is behind, up to seconds. The thread
  * starts when much is written or a write has waited, and ends after a while without work; it keeps the process alive only while it has some.
+ *
+ * Writing on the event loop is faster, but other clients then wait more than twice as long (`npm run attack -- --only full-speed`).
  */
 export class WriterThread implements Writer {
   readonly #slotCount: number

@@ -24,6 +24,7 @@ export function isZero(file: OpenFile, from: number, end: number): boolean {
 /**
  * The parts of the first bytes of an index that may have entries. Preallocated space is a hole, and reading it would fill the page
  * cache with zeros. Entries follow each other from the start, so the first bytes of the last hole show whether the mount is right.
+ * Only Linux reports holes. On other systems, and in a copy without holes, all the zeros are read.
  */
 function dataRanges(file: OpenFile, end: number): readonly ByteRange[] {
   const whole = [0, end] as const

@@ -65,6 +65,9 @@ export interface BatchScannerOptions {
  * A batch is a view of the reused buffer: it is valid until the next call of `next` or `seek`, and its header stays valid
  * through {@link whole} and {@link computeCrc}. Close the scanner to return the buffer.
  *
+ * Producers often send one record in each batch, so the cost of a batch matters. It is therefore not copied, and one native call
+ * checks the checksums of several small batches.
+ *
  * Kafka: common/record/FileLogInputStream.java
  */
 export class BatchScanner {
