@@ -6,6 +6,7 @@ import { join, sep } from 'node:path'
  * and without their extension.
  */
 export const MODULES_WITH_PACKAGES = [
+  'base/aws-settings',
   'base/platform/proxy-agents',
   'client/key-stores',
   'formats/decode/avro',

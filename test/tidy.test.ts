@@ -46,6 +46,7 @@ const ORDERS: Readonly<Record<string, readonly string[]>> = {
   base: [
     ...['platform', 'collections', 'concurrency'],
     ...['error-codes.ts', 'errors.ts', 'lock-errors.ts', 'bytes', 'machine-failure.ts', 'text'],
+    'aws-settings.ts',
   ],
   sources: [
     ...['objects', 'tiered'],

@@ -1,11 +1,12 @@
 /** The thread in which the AWS SDK runs, so that the synchronous engine can wait for it. See s3-store.ts. */
 import { GetObjectCommand } from '@aws-sdk/client-s3'
+import { IDLE_TIMEOUT_MS } from '../../base/aws-settings.ts'
 import type { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { parentPort, workerData } from 'node:worker_threads'
 import { errorCodeOf, messageOf } from '../../base/platform/system-errors.ts'
 import { findHomeDirectory } from '../../base/platform/user.ts'
-import { IDLE_TIMEOUT_MS, s3Client } from './s3-client.ts'
+import { s3Client } from './s3-client.ts'
 import { listPrefix } from './s3-listing.ts'
 import type { S3Failure, S3Outcome, S3Range, S3Request, S3WorkerData } from './s3-messages.ts'
 
