@@ -8,6 +8,7 @@ import { join, sep } from 'node:path'
 export const MODULES_WITH_PACKAGES = [
   'base/aws-settings',
   'base/platform/proxy-agents',
+  'client/jks',
   'client/key-stores',
   'formats/decode/avro',
   'formats/decode/protobuf',

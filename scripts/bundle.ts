@@ -35,10 +35,10 @@ const STORAGE_INDEX = join(SRC, 'storage/index.ts')
 const CORE = join(COMMANDS, 'read.ts')
 
 /**
- * Bundled packages try to load these, for TypeScript plugins and for a proxy's Negotiate, and kafkats uses neither. An import that
- * stayed would make a user's bundler look for them.
+ * Bundled packages try to load these, for a proxy's Negotiate, for RSA keys on an old Node and for TypeScript plugins. kafkats needs
+ * none of them, and an import that stayed would make a user's bundler look for them.
  */
-const ABSENT = ['kerberos', 'typescript']
+const ABSENT = ['kerberos', 'node-rsa', 'typescript']
 
 /** Packages that oclif seldom uses get files of their own, so that they are not parsed. That saves 30 million instructions. */
 const SELDOM = ['cli-spinners', 'ejs', 'lilconfig', 'minimatch', 'semver', 'tinyglobby']

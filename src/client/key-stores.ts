@@ -17,8 +17,8 @@ interface Store {
   readonly blocks: readonly PemBlock[]
 }
 
-/** The first bytes of Java's own formats, JKS and JCEKS. */
-const JAVA_STORE = /^(feedfeed|cececece)/
+/** The first bytes of Java's own formats. */
+const [JKS, JCEKS] = ['feedfeed', 'cececece']
 /** PKCS#12 and a certificate in DER begin with a long SEQUENCE of ASN.1. */
 const ASN1 = /^308[0-4]/
 
@@ -38,7 +38,7 @@ export async function authoritiesOf(
     (get(`${ofLibrdkafka}.location`) === 'probe'
       ? undefined
       : await storeOf(get, ofLibrdkafka, ['pem']))
-  return store && Buffer.from([...new Set(certificatesIn(store).map(String))].join(''))
+  return store && Buffer.from(certificatesIn(store).join(''))
 }
 
 /**
@@ -103,10 +103,19 @@ async function blocksAt(location: string, get: Setting, store: string): Promise<
   }
   // The first bytes decide, because Java too reads PKCS#12 where the type is JKS, which is Kafka's default.
   const start = bytes.toString('hex', 0, 4)
-  if (JAVA_STORE.test(start)) {
-    const [from, to] = [location, `${location.replace(/\.\w+$/, '')}.p12`].map(shellQuoted)
-    throw new InvalidConfigError(`${place} is a JKS store, and kafkats reads PKCS#12 and PEM`, {
-      hint: `convert it with "keytool -importkeystore -srckeystore ${from} -destkeystore ${to} -deststoretype PKCS12", and name the new file there; Kafka's tools read that too`,
+  if (start === JCEKS) {
+    throw new InvalidConfigError(
+      `${place} is a JCEKS store, and kafkats reads JKS, PKCS#12 and PEM`,
+      {
+        hint: conversionHint(location),
+      },
+    )
+  }
+  if (start === JKS) {
+    const found = (await import('./jks.ts')).readJks(bytes, get, store)
+    if ('pem' in found) return pemBlocks(found.pem)
+    throw new InvalidConfigError(`${place} cannot be opened: ${found.problem}`, {
+      hint: found.needsConversion === true ? conversionHint(location) : undefined,
     })
   }
   if (!ASN1.test(start)) return pemBlocks(decodeText(bytes, location))
@@ -116,9 +125,14 @@ async function blocksAt(location: string, get: Setting, store: string): Promise<
   } catch (error) {
     const reason = /password|decrypt/i.test(messageOf(error))
       ? `${store}.password is ${password === undefined ? 'missing' : 'wrong'}`
-      : 'it is neither PKCS#12 nor PEM'
+      : 'it is damaged, or is not JKS, PKCS#12 or PEM'
     throw new InvalidConfigError(`${place} cannot be opened: ${reason}`)
   }
+}
+
+function conversionHint(location: string): string {
+  const [from, to] = [location, `${location.replace(/\.\w+$/, '')}.p12`].map(shellQuoted)
+  return `convert it with "keytool -importkeystore -srckeystore ${from} -destkeystore ${to} -deststoretype PKCS12", and name the new file there; Kafka's tools read that too`
 }
 
 /** OpenSSL finds the authorities of a directory by the links that `openssl rehash` makes, and trusts no other file there. */
@@ -150,7 +164,8 @@ function certificatesIn({ name, blocks }: Store): X509Certificate[] {
   const found = blocks.filter(({ label }) => label.endsWith('CERTIFICATE'))
   if (found.length === 0) throw new InvalidConfigError(`${name} holds no certificate`)
   try {
-    return found.map(({ text }) => new X509Certificate(text))
+    // Each key of a store has its own copy of the chain.
+    return Array.from(new Set(found.map(({ text }) => text)), (text) => new X509Certificate(text))
   } catch {
     throw new InvalidConfigError(`${name} holds a certificate that cannot be read`)
   }

@@ -183,7 +183,7 @@ describe('TLS', () => {
 
   it.each([
     ['is a JKS store', () => inStore(saved(Buffer.from('feedfeed00000002', 'hex'), 'a.jks'))],
-    ['keytool -importkeystore', () => inStore(saved(Buffer.from('feedfeed', 'hex'), 'a.jks'))],
+    ['keytool -importkeystore', () => inStore(saved(Buffer.from('cececece', 'hex'), 'a.jks'))],
     [
       'ssl.keystore.password is wrong',
       () => [...inStore(pkcs12(ec)), 'ssl.keystore.password=s3cret'],

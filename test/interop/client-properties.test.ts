@@ -52,6 +52,20 @@ function store(name: string, { certFile, keyFile }: typeof own): string {
   return join(folder, name)
 }
 
+const keytool = (name: string, ...argv: string[]): Buffer =>
+  execFileSync(
+    'keytool',
+    [...argv, '-keystore', join(folder, name), '-storetype', 'JKS', '-storepass', 'changeit'],
+    { stdio: 'pipe' },
+  )
+
+/** Makes a key in a JKS store of its own, and returns its certificate. */
+function makeJks(algorithm: string): Buffer {
+  const key = ['-keyalg', algorithm, '-dname', 'CN=localhost', '-keypass', 'other-password']
+  keytool(`${algorithm}.jks`, '-genkeypair', ...key)
+  return keytool(`${algorithm}.jks`, '-exportcert', '-rfc')
+}
+
 const truststore = (): string[] => [
   `ssl.truststore.location=${join(folder, 'trust.p12')}`,
   'ssl.truststore.password=changeit',
@@ -93,6 +107,9 @@ beforeAll(async () => {
     'changeit',
   ]
   execFileSync('keytool', ['-importcert', '-noprompt', ...trusted], { stdio: 'ignore' })
+  keytool('trust.jks', '-importcert', '-noprompt', '-file', own.certFile)
+  const clients = join(folder, 'clients.pem')
+  writeFileSync(clients, [client.cert, makeJks('RSA'), makeJks('EC')].join(''))
   for (const name of Object.keys(ports) as Listener[]) ports[name] = await freePort()
   const listeners = Object.entries(ports).map(([name, port]) => `${name}://127.0.0.1:${port}`)
   const ofOauth = 'listener.name.oauth.oauthbearer'
@@ -104,7 +121,7 @@ beforeAll(async () => {
       `controller.quorum.bootstrap.servers=127.0.0.1:${ports.CONTROLLER}`,
       'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,MUTUAL:SSL,SCRAM:SASL_SSL,OAUTH:SASL_SSL',
       ...[`ssl.keystore.location=${store('broker.p12', own)}`, 'ssl.keystore.password=changeit'],
-      ...['ssl.truststore.type=PEM', `ssl.truststore.location=${client.certFile}`],
+      ...['ssl.truststore.type=PEM', `ssl.truststore.location=${clients}`],
       'listener.name.mutual.ssl.client.auth=required',
       'listener.name.scram.sasl.enabled.mechanisms=SCRAM-SHA-512',
       `listener.name.scram.scram-sha-512.sasl.jaas.config=${SECURITY}.scram.ScramLoginModule required;`,
@@ -168,6 +185,19 @@ test.each(['MUTUAL', 'SCRAM', 'OAUTH'] as const)(
     expect(run.output).toBe('of Kafka\nof kafkats\n')
   },
 )
+
+test.each(['RSA', 'EC'])('logs in with an %s key that keytool has made in JKS', async (name) => {
+  const lines = [
+    'security.protocol=SSL',
+    `ssl.truststore.location=${join(folder, 'trust.jks')}`,
+    `ssl.keystore.location=${join(folder, `${name}.jks`)}`,
+    'ssl.keystore.password=changeit',
+    'ssl.key.password=other-password',
+  ]
+  const argv = flags('MUTUAL', lines, name)
+  expect((await runCommand(Append, argv, { stdin: 'a\n' })).stderr).toBe('')
+  expect((await runCommand(Read, [...argv, '--template', '%s\\n'])).output).toBe('a\n')
+})
 
 test('finds the key of a keystore that Kafka trusts', async () => {
   const keys = join(folder, 'two.pem')

@@ -268,7 +268,7 @@ function authoritiesIn(file: string): Buffer {
   const blocks = pemBlocks(readTextFile(file)).filter(({ label }) => label.endsWith('CERTIFICATE'))
   if (blocks.length > 0) return Buffer.from(pemText(blocks))
   throw new InvalidArgumentError(`--tls-ca: ${file} holds no certificate in PEM`, {
-    hint: 'a truststore in PKCS#12 goes into the file of --command-config, as ssl.truststore.location',
+    hint: 'a truststore in JKS or PKCS#12 goes into the file of --command-config, as ssl.truststore.location',
   })
 }
 

@@ -75,7 +75,7 @@ export function truststoreOf(properties: PropertyReader, listener: string): Trus
 
 function needPem(setting: string, type = 'JKS', location: string | undefined): void {
   if (type.toUpperCase() === 'PEM') return
-  throw new InvalidConfigError(`${setting} is ${type}, and kafkats reads PEM`, {
+  throw new InvalidConfigError(`${setting} is ${type}, and the broker of kafkats reads only PEM`, {
     file: location,
     hint: '"openssl pkcs12 -in STORE.p12 -nodes -out STORE.pem" converts a store; "keytool -importkeystore" makes the .p12 of a .jks',
   })
