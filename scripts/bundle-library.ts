@@ -8,6 +8,9 @@ import { join, sep } from 'node:path'
 export const MODULES_WITH_PACKAGES = [
   'base/aws-settings',
   'base/platform/proxy-agents',
+  'client/iam/key-source',
+  'client/iam/region',
+  'client/iam/signature',
   'client/jks',
   'client/key-stores',
   'formats/decode/avro',

@@ -4,9 +4,9 @@ import { jaasOptions } from '../base/text/jaas.ts'
 import type { ClientSettings, GivenSettings } from './client-settings.ts'
 import { readConfigFile } from './config-file.ts'
 import { ConfigValues, type Setting } from './config-values.ts'
-import { PASSWORD_MECHANISMS, type PasswordLogin, type TokenLogin } from './credentials.ts'
+import { type ClientLogin, PASSWORD_MECHANISMS } from './credentials.ts'
 import { authoritiesOf, certificatesOf } from './key-stores.ts'
-import { tokenLoginOf } from './oauth.ts'
+import { hasTokenSource, tokenLoginOf } from './oauth.ts'
 
 const PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
 const JAAS = 'sasl.jaas.config'
@@ -86,7 +86,7 @@ async function loginOf(
   values: ConfigValues,
   options: ConfigValues,
   { sasl: given, onNote }: GivenSettings,
-): Promise<PasswordLogin | TokenLogin> {
+): Promise<ClientLogin> {
   const { get } = values
   const name = get('sasl.mechanism') ?? get('sasl.mechanisms')
   const mechanism = PASSWORD_MECHANISMS.find((each) => each === name)
@@ -94,13 +94,16 @@ async function loginOf(
     values.takeAll('sasl.')
     return { ...given, mechanism: given.mechanism ?? mechanism ?? 'SCRAM-SHA-512' }
   }
+  if (name === 'AWS_MSK_IAM' || (name === 'OAUTHBEARER' && hasTokensOfAws(values, options))) {
+    return (await import('./iam/iam-login.ts')).iamLoginOf(name, values, options, onNote)
+  }
   if (mechanism === undefined && name !== 'OAUTHBEARER') {
     const problem =
       name === undefined
         ? 'sasl.mechanism is missing, and kafkats does not support its default, GSSAPI (Kerberos)'
         : `sasl.mechanism: kafkats does not support ${/^[\w-]+$/.test(name) ? name : 'this one'}`
     throw new InvalidConfigError(problem, {
-      hint: `it supports ${PASSWORD_MECHANISMS.join(', ')} and OAUTHBEARER`,
+      hint: `it supports ${PASSWORD_MECHANISMS.join(', ')}, OAUTHBEARER and AWS_MSK_IAM`,
     })
   }
   if (mechanism === undefined) return tokenLoginOf(get, options, onNote)
@@ -125,6 +128,13 @@ async function loginOf(
   }
   const isDelegationToken = options.get('tokenauth')?.toLowerCase() === 'true'
   return { mechanism, user, password, isDelegationToken }
+}
+
+function hasTokensOfAws(values: ConfigValues, options: ConfigValues): boolean {
+  return (
+    values.matches('sasl.login.callback.handler.class', /\.IAMOAuthBearerLoginCallbackHandler$/) &&
+    !hasTokenSource(values.get, options)
+  )
 }
 
 function timeoutOf(get: Setting, name: string): number | undefined {

@@ -11,7 +11,7 @@ import type { ClientSettings, GivenSettings } from './client-settings.ts'
 import { type Exchange, FETCH, METADATA } from './exchanges.ts'
 import { type Address, NodeConnection } from './node-connection.ts'
 import { protocolMismatch } from './protocol-mismatch.ts'
-import { isOfCluster, refusal } from './refusal.ts'
+import { isOfCluster, LoginDeferredError, refusal } from './refusal.ts'
 import { resolveSettings } from './resolve-settings.ts'
 import { type TopicLeaders, topicLeadersIn } from './topic-leaders.ts'
 import { isCertificateProblem } from './unreachable.ts'
@@ -74,7 +74,10 @@ export class Cluster {
   static async connect(options: ClusterOptions): Promise<Cluster> {
     const cluster = new Cluster(options, await resolveSettings(options))
     try {
-      await cluster.#makeFirstContact()
+      await cluster.retrying(
+        () => cluster.#makeFirstContact(),
+        (error) => error instanceof LoginDeferredError,
+      )
       return cluster
     } catch (error) {
       await cluster.close()
@@ -287,6 +290,8 @@ export class Cluster {
     const key = formatHostPort(address) + (request.apiKey === FETCH.request.apiKey ? ' fetch' : '')
     let link = this.#links.get(key)
     if (link === undefined || link.opened?.isClosed === true) {
+      // A connection that was closed during a renewal could otherwise open again.
+      link?.closing.abort()
       const closing = new AbortController()
       const { settings } = this
       const node = NodeConnection.open(address, settings, settings.requestTimeoutMs, closing.signal)

@@ -6,6 +6,7 @@ export type Setting = (name: string) => string | undefined
 /** These settings decide about security, or about which records a client reads or writes, and how. The others only tune it. */
 const COULD_MATTER = [
   /^(ssl|sasl|security|oauth|https)\./,
+  /^aws(Role|Region)/,
   /^(audience|interceptor\.classes|plugin\.library\.paths|schema\.registry\.url)$/,
   /^(topic\.)?(group\.id|auto\.offset\.reset|isolation\.level|(key|value)\.deserializer)$/,
   /^(topic\.)?(transactional\.id|compression\.(type|codec)|partitioner(\.class|\.ignore\.keys)?|(key|value)\.serializer)$/,
@@ -48,6 +49,15 @@ export class ConfigValues {
   exact(name: string): string | undefined {
     this.#used.add(name)
     return this.#values.get(name)
+  }
+
+  /** Whether a setting has such a value. That does not count as a use. */
+  matches(name: string, pattern: RegExp): boolean {
+    return pattern.test(this.#values.get(name)?.trim() ?? '')
+  }
+
+  names(): string[] {
+    return [...this.#values.keys()]
   }
 
   /** A value that is none of the choices counts as ignored. */

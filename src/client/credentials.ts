@@ -1,4 +1,5 @@
 import { createSecureContext, type SecureContext } from 'node:tls'
+import type { KafkatsError } from '../base/errors.ts'
 
 export const PASSWORD_MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
 
@@ -17,6 +18,24 @@ export interface TokenLogin {
   /** Sent with the token, such as the `logicalCluster` of a hosted service. */
   readonly extensions: ReadonlyMap<string, string>
 }
+
+/** The login to Amazon MSK. */
+export interface IamLogin {
+  readonly mechanism: 'AWS_MSK_IAM' | 'OAUTHBEARER'
+  /** Signs for one login to a broker. */
+  readonly sign: (host: string) => Promise<Proof>
+  /** Returns the error for the message of a rejected login, if it knows the cause. */
+  readonly rejection: (message: string) => KafkatsError | undefined
+}
+
+/** A token or a signed message. */
+export interface Proof {
+  readonly text: string
+  /** What no output may show of it. */
+  readonly secrets: readonly string[]
+}
+
+export type ClientLogin = PasswordLogin | TokenLogin | IamLogin
 
 /** A certificate with its chain, and its key, in PEM and not encrypted. */
 export interface ClientCertificate {
@@ -42,7 +61,7 @@ export interface ClientCredentials extends Pick<Credentials, 'tlsCa'> {
   readonly checksCertificate?: boolean | undefined
   /** False takes a trusted certificate for any host. */
   readonly checksHostName?: boolean | undefined
-  readonly sasl?: PasswordLogin | TokenLogin | undefined
+  readonly sasl?: ClientLogin | undefined
 }
 
 /** The authorities of a system take 50 ms to parse. The key is the certificate if there is one, and otherwise the authorities. */

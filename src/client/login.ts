@@ -2,19 +2,20 @@ import { createHash, createHmac, pbkdf2, randomBytes } from 'node:crypto'
 import { promisify } from 'node:util'
 import { SerialQueue } from '../base/concurrency/serial-queue.ts'
 import { ERROR_CODES, errorName } from '../base/error-codes.ts'
-import type { PasswordLogin, TokenLogin } from './credentials.ts'
+import type { ClientLogin, PasswordLogin, Proof, TokenLogin } from './credentials.ts'
 import { type Exchange, SASL_AUTHENTICATE, SASL_HANDSHAKE } from './exchanges.ts'
 import { refusal } from './refusal.ts'
 
 /** A connection while it logs in. */
 export interface LoginChannel {
   readonly address: string
+  readonly host: string
   readonly isClosed: () => boolean
   readonly send: <Q, A>(exchange: Exchange<Q, A>, value: Q) => Promise<A>
 }
 
-/** Sends one message of a mechanism, and returns that of the node. */
-type Step = (message: string) => Promise<string>
+/** Sends one message of a mechanism, and returns that of the node. An error shows none of the secrets. */
+type Step = (message: string, secrets?: Proof['secrets']) => Promise<string>
 
 /** Kafka's clients refuse fewer iterations of SCRAM. */
 const MIN_ITERATIONS = 4096
@@ -22,6 +23,8 @@ const MIN_ITERATIONS = 4096
 const USUAL_ITERATIONS = 16_384
 const MAX_ITERATIONS = 1_000_000
 const NONCE_BYTES = 18
+/** A message does not have so many characters in a row of a secret by chance. */
+const SECRET_PART_LENGTH = 12
 /** One hash at a time leaves threads to the disk. */
 const hashing = { usual: new SerialQueue(), long: new SerialQueue() }
 
@@ -30,28 +33,43 @@ const hashing = { usual: new SerialQueue(), long: new SerialQueue() }
  *
  * Kafka: common/security/authenticator/SaslClientAuthenticator.java
  * @returns how long the login lasts; 0 if it does not end
- * @throws BrokerRefusedError
+ * @throws BrokerRefusedError, BrokerUnreachableError if another attempt may succeed
  */
-export async function logIn(
-  channel: LoginChannel,
-  login: PasswordLogin | TokenLogin,
-): Promise<number> {
+export async function logIn(channel: LoginChannel, login: ClientLogin): Promise<number> {
   await agreeOn(channel, login.mechanism)
   let lifetimeMs = 0
-  const step: Step = async (message) => {
+  const step: Step = async (message, secrets = []) => {
     const response = await channel.send(SASL_AUTHENTICATE, { authBytes: Buffer.from(message) })
     const { errorCode, errorMessage, authBytes, sessionLifetimeMs = 0n } = response
     if (errorCode !== ERROR_CODES.NONE) {
       const name = errorName(errorCode)
-      throw refusal(name, `${channel.address} rejected the login: ${errorMessage ?? name}`)
+      const reason = secrets.reduce(withoutSecret, errorMessage ?? name)
+      const text = `${channel.address} rejected the login: ${reason}`
+      throw ('sign' in login ? login.rejection(text) : undefined) ?? refusal(name, text)
     }
     lifetimeMs = Number(sessionLifetimeMs)
     return authBytes.toString()
   }
-  if (login.mechanism === 'OAUTHBEARER') await withToken(step, login)
-  else if (login.mechanism === 'PLAIN') await step(`\0${login.user}\0${login.password}`)
+  if ('sign' in login) {
+    const proof = await login.sign(channel.host)
+    if (login.mechanism === 'OAUTHBEARER') await withToken(step, proof)
+    else await step(proof.text, proof.secrets)
+  } else if (login.mechanism === 'OAUTHBEARER') {
+    const text = await login.token()
+    await withToken(step, { text, secrets: [text] }, login.extensions)
+  } else if (login.mechanism === 'PLAIN') await step(`\0${login.user}\0${login.password}`)
   else await withScram(step, login, channel)
   return lifetimeMs
+}
+
+/** A node may repeat what it was sent, whole or in part. */
+function withoutSecret(text: string, secret: string): string {
+  const length = Math.min(secret.length, SECRET_PART_LENGTH)
+  const shown = text.split('')
+  for (let at = 0; at + length <= text.length; at++) {
+    if (secret.includes(text.slice(at, at + length))) shown.fill('*', at, at + length)
+  }
+  return shown.join('').replace(/\*{4,}/g, '***')
 }
 
 async function agreeOn({ address, send }: LoginChannel, mechanism: string): Promise<void> {
@@ -70,11 +88,15 @@ async function agreeOn({ address, send }: LoginChannel, mechanism: string): Prom
 }
 
 /** RFC 7628 */
-async function withToken(step: Step, { token, extensions }: TokenLogin): Promise<void> {
+async function withToken(
+  step: Step,
+  { text, secrets }: Proof,
+  extensions: TokenLogin['extensions'] = new Map(),
+): Promise<void> {
   const pairs = Array.from(extensions, ([name, value]) => `${name}=${value}\x01`).join('')
-  const challenge = await step(`n,,\x01auth=Bearer ${await token()}\x01${pairs}\x01`)
+  const challenge = await step(`n,,\x01auth=Bearer ${text}\x01${pairs}\x01`, secrets)
   // A challenge is a rejection. The node sends its error once the client has acknowledged that.
-  if (challenge !== '') await step('\x01')
+  if (challenge !== '') await step('\x01', secrets)
 }
 
 /** RFC 5802. Like Kafka, it does not normalize names and passwords. */

@@ -1,5 +1,6 @@
 import { SerialQueue } from '../base/concurrency/serial-queue.ts'
 import { ERROR_CODES, errorName } from '../base/error-codes.ts'
+import { BrokerRefusedError } from '../base/errors.ts'
 import { nextTurn, performance } from '../base/platform/timers.ts'
 import { readResponse, readResponseInSteps, writeRequest } from '../protocol/frame.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
@@ -44,25 +45,23 @@ export class NodeConnection {
   readonly address: string
   /** How many requests may be on their way at once. */
   maxInFlight = 1
-  readonly #socket: FrameSocket
+  readonly #at: Address
   readonly #credentials: ClientCredentials
   readonly #timeoutMs: number
   readonly #queue = new SerialQueue()
   /** Each resolves when its request has a response or has failed. */
   readonly #inFlight = new Set<Promise<void>>()
+  #socket: FrameSocket
+  #isClosedByCaller = false
   #versions: ServedVersions = new Map()
   #correlationId = 0
   #renewAtMs = Infinity
   #failures = 0
 
-  private constructor(
-    address: string,
-    socket: FrameSocket,
-    credentials: ClientCredentials,
-    timeoutMs: number,
-  ) {
-    this.address = address
-    this.#socket = socket
+  private constructor(at: Address, credentials: ClientCredentials, timeoutMs: number) {
+    this.address = formatHostPort(at)
+    this.#at = at
+    this.#socket = new FrameSocket(at, credentials, connectMsOf(timeoutMs))
     this.#credentials = credentials
     this.#timeoutMs = timeoutMs
   }
@@ -90,23 +89,24 @@ export class NodeConnection {
     timeoutMs: number,
     signal: AbortSignal | undefined,
   ): Promise<NodeConnection> {
-    const address = formatHostPort(at)
-    const connectMs = Math.min(Math.max(timeoutMs, TIMEOUT_MS), MAX_CONNECT_MS)
-    let socket: FrameSocket | undefined
+    let node: NodeConnection | undefined
     try {
-      await HOST_NAMES.check(at.host, connectMs, signal)
+      await HOST_NAMES.check(at.host, connectMsOf(timeoutMs), signal)
       signal?.throwIfAborted()
-      socket = new FrameSocket(at, credentials, connectMs)
-      signal?.addEventListener('abort', () => socket?.close())
-      await socket.connected
-      const node = new NodeConnection(address, socket, credentials, timeoutMs)
-      node.#versions = await node.#servedVersions()
-      await node.#logIn()
+      node = new NodeConnection(at, credentials, timeoutMs)
+      signal?.addEventListener('abort', () => void node?.close())
+      await node.#begin()
       return node
     } catch (error) {
-      socket?.close()
-      throw unreachable(address, error, credentials)
+      void node?.close()
+      throw unreachable(formatHostPort(at), error, credentials)
     }
+  }
+
+  async #begin(): Promise<void> {
+    await this.#socket.connected
+    this.#versions = await this.#servedVersions()
+    await this.#logIn()
   }
 
   /** By either side. Kafka closes a connection that was idle for ten minutes. */
@@ -139,6 +139,7 @@ export class NodeConnection {
   }
 
   close(): Promise<void> {
+    this.#isClosedByCaller = true
     this.#socket.close()
     return Promise.resolve()
   }
@@ -150,7 +151,23 @@ export class NodeConnection {
       if (++this.#failures % FAILURES_PER_TURN === 0) await nextTurn()
     } else if (performance.now() >= this.#renewAtMs) {
       await Promise.all(this.#inFlight)
+      await this.#renewLogin()
+    }
+  }
+
+  /**
+   * New credentials of AWS can have another session name, and so another principal, which a broker takes only on a new connection.
+   * Nothing is in flight, so the requests that wait can go there.
+   */
+  async #renewLogin(): Promise<void> {
+    try {
       await this.#logIn()
+    } catch (error) {
+      const isIam = 'sign' in (this.#credentials.sasl ?? {})
+      if (!isIam || !(error instanceof BrokerRefusedError) || this.#isClosedByCaller) throw error
+      this.#socket.close()
+      this.#socket = new FrameSocket(this.#at, this.#credentials, connectMsOf(this.#timeoutMs))
+      await this.#begin()
     }
   }
 
@@ -223,8 +240,17 @@ export class NodeConnection {
       const frame = await this.#frameFor(exchange, version, value, MAX_LOGIN_RESPONSE_BYTES)
       return readResponse(exchange.response, frame, version).value
     }
-    const channel = { address: this.address, isClosed: () => this.isClosed, send }
+    const channel = {
+      address: this.address,
+      host: this.#at.host,
+      isClosed: () => this.isClosed,
+      send,
+    }
     const lifetimeMs = await logIn(channel, sasl)
     this.#renewAtMs = lifetimeMs > 0 ? startMs + RENEW_AFTER * lifetimeMs : Infinity
   }
+}
+
+function connectMsOf(timeoutMs: number): number {
+  return Math.min(Math.max(timeoutMs, TIMEOUT_MS), MAX_CONNECT_MS)
 }

@@ -84,6 +84,12 @@ export async function tokenLoginOf(
   return { ...login, token: cached(() => requestToken(request, routes, secret)) }
 }
 
+/** Whether a file says where {@link tokenLoginOf} gets its tokens. */
+export function hasTokenSource(get: Setting, options: ConfigValues): boolean {
+  const isSource = (name: string): boolean => /^oauth\.(token\.endpoint|access\.token)/.test(name)
+  return get(ENDPOINT) !== undefined || options.names().some(isSource)
+}
+
 function extensionsOf(get: Setting, options: ConfigValues): Map<string, string> {
   const listed = commaList(get('sasl.oauthbearer.extensions') ?? '').map((pair) => {
     const [, name, value = ''] = /^([^=]+)=(.*)$/.exec(pair) ?? []

@@ -11,6 +11,11 @@ const NEEDED_ACLS: Readonly<Record<string, string>> = {
   GROUP_AUTHORIZATION_FAILED: 'the user to DESCRIBE the group',
 }
 
+/** A broker has rejected a login for a reason that passes. */
+export class LoginDeferredError extends BrokerUnreachableError {
+  override readonly name = 'BrokerUnreachableError'
+}
+
 /**
  * What a broker answered, as an error.
  *

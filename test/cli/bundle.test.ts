@@ -127,6 +127,18 @@ describe('what is loaded', () => {
     expect(filesOf(bundledCommand('read')).length).toBeLessThan(10)
   })
 
+  test('for a client.properties: the packages of a login only when it is used', () => {
+    const [path = ''] =
+      Object.entries(metafile.outputs).find(
+        ([, { entryPoint }]) => entryPoint === 'src/client/client-properties.ts',
+      ) ?? []
+    const inputs = [path.split('/').at(-1) ?? '', bundledCommand('mirror')].flatMap(inputsOf)
+    expect(inputs).toContain('src/client/key-stores.ts')
+    expect(
+      inputs.filter((each) => /\/(@aws-sdk|@smithy|jks-js|node-forge|iam)\//.test(each)),
+    ).toEqual([])
+  })
+
   test('the files of dump-index hold no package that only others need', () => {
     const inputs = inputsOf(bundledCommand('dump-index'))
     expect(inputs).toContain('src/render/dump/index-text.ts')
@@ -258,6 +270,7 @@ describe('the bundle', () => {
         '@aws-sdk/client-s3',
         '@oclif/core',
         'cli-table3',
+        'jks-js',
         'node-forge',
         'semver',
         'tar',

@@ -1,0 +1,96 @@
+import { InvalidConfigError } from '../../base/errors.ts'
+import type { ConfigValues } from '../config-values.ts'
+
+/** AWS's library uses this name. It is part of the principal, so a policy may depend on it. */
+const SESSION_NAME = 'aws-msk-iam-auth'
+/** What these options mean for the identity is known. `awsRegion` means nothing to AWS's library. */
+const KNOWN =
+  /^aws(ProfileName|Role(Arn|SessionName|ExternalId|AccessKeyId|SecretAccessKey|SessionToken)|(Sts)?Region|AddDefaultProviders|DebugCreds|MaxRetries|MaxBackOffTimeMs)$/
+
+export interface AwsKeys {
+  readonly accessKeyId: string
+  readonly secretAccessKey: string
+  readonly sessionToken?: string
+  readonly expiration?: Date
+}
+
+export interface AwsRole {
+  readonly arn: string
+  readonly sessionName: string
+  readonly externalId: string | undefined
+  readonly stsRegion: string | undefined
+}
+
+/** Who logs in. The keys, or else the profile, or else the default credentials assume the role if there is one. */
+export interface AwsIdentity {
+  readonly keys?: AwsKeys | undefined
+  readonly profile?: string | undefined
+  readonly role?: AwsRole | undefined
+}
+
+/**
+ * Reads the options of AWS's login module. As there, a profile goes before a role.
+ *
+ * aws-msk-iam-auth: internals/MSKCredentialProvider.java
+ * @throws InvalidConfigError
+ */
+export function identityOf(options: ConfigValues, onNote: (text: string) => void): AwsIdentity {
+  const unknown = options.names().find((name) => /^aws/i.test(name) && !KNOWN.test(name))
+  if (unknown !== undefined) {
+    throw invalid(
+      `kafkats does not support ${unknown}`,
+      'correct or remove it; awsProfileName or awsRoleArn chooses who logs in',
+    )
+  }
+  const profile = nameIn(options, 'awsProfileName')
+  if (profile !== undefined) return { profile }
+  const role = roleOf(options)
+  if (role === undefined && options.get('awsAddDefaultProviders')?.toLowerCase() === 'false') {
+    throw invalid('awsAddDefaultProviders is false, and neither a profile nor a role is named')
+  }
+  const keys = role && keysOf(options)
+  const { AWS_PROFILE, AWS_ACCESS_KEY_ID } = process.env
+  // Java would take the keys, and the SDK takes the profile for S3.
+  if (keys === undefined && AWS_PROFILE && AWS_ACCESS_KEY_ID) {
+    onNote('kafkats ignores AWS_ACCESS_KEY_ID, because AWS_PROFILE is set')
+  }
+  return { keys, profile: AWS_PROFILE || undefined, role }
+}
+
+/** Names an identity in a message. */
+export function identityName({ profile, role }: AwsIdentity): string {
+  if (role !== undefined) return `the role ${role.arn}`
+  return profile === undefined ? 'the default AWS identity' : `the AWS profile ${profile}`
+}
+
+function roleOf(options: ConfigValues): AwsRole | undefined {
+  const arn = nameIn(options, 'awsRoleArn')
+  if (arn === undefined) return undefined
+  return {
+    arn,
+    sessionName: options.get('awsRoleSessionName') ?? SESSION_NAME,
+    externalId: options.get('awsRoleExternalId'),
+    stsRegion: options.get('awsStsRegion'),
+  }
+}
+
+function keysOf(options: ConfigValues): AwsKeys | undefined {
+  const accessKeyId = nameIn(options, 'awsRoleAccessKeyId')
+  const secretAccessKey = options.get('awsRoleSecretAccessKey')
+  const sessionToken = options.get('awsRoleSessionToken')
+  if ((accessKeyId ?? secretAccessKey ?? sessionToken) === undefined) return undefined
+  if (accessKeyId === undefined) throw invalid('awsRoleAccessKeyId is missing')
+  if (secretAccessKey === undefined) throw invalid('awsRoleSecretAccessKey is missing')
+  return { accessKeyId, secretAccessKey, ...(sessionToken !== undefined && { sessionToken }) }
+}
+
+/** An empty name, which a template leaves for a variable that is not set, must not stand for the default credentials. */
+function nameIn(options: ConfigValues, option: string): string | undefined {
+  const name = options.exact(option)?.trim()
+  if (name === '') throw invalid(`${option} is empty`)
+  return name
+}
+
+function invalid(problem: string, hint?: string): InvalidConfigError {
+  return new InvalidConfigError(`sasl.jaas.config: ${problem}`, { hint })
+}
