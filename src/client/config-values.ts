@@ -6,7 +6,7 @@ export type Setting = (name: string) => string | undefined
 /** These settings decide about security, or about which records a client reads or writes, and how. The others only tune it. */
 const COULD_MATTER = [
   /^(ssl|sasl|security|oauth|https)\./,
-  /^aws(Role|Region)/,
+  /^aws(Profile|Role|Region)/,
   /^(audience|interceptor\.classes|plugin\.library\.paths|schema\.registry\.url)$/,
   /^(topic\.)?(group\.id|auto\.offset\.reset|isolation\.level|(key|value)\.deserializer)$/,
   /^(topic\.)?(transactional\.id|compression\.(type|codec)|partitioner(\.class|\.ignore\.keys)?|(key|value)\.serializer)$/,

@@ -56,8 +56,13 @@ function keysOf(entries: readonly Entry[], get: Setting, store: string): JksCont
   const failures: string[] = []
   let pem = ''
   for (const { chain, protectedKey } of entries) {
+    if (protectedKey === undefined) continue
     try {
-      if (protectedKey !== undefined) pem += decrypt(protectedKey, password ?? '') + chain.join('')
+      // The library returns keys of some other types too, which TLS then cannot use.
+      const type = chain[0]?.publicKey.asymmetricKeyType
+      if (type === 'rsa' || type === 'ec')
+        pem += decrypt(protectedKey, password ?? '') + chain.join('')
+      else failures.push(`its type is ${type}`)
     } catch (error) {
       failures.push(messageOf(error))
     }

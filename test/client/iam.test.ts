@@ -43,6 +43,14 @@ source_profile=work
 region=eu-north-1
 [process]
 credential_process=exit 1 s3cret
+[mfa]
+role_arn=${ARN}
+source_profile=process
+mfa_serial=device
+[behind-mfa]
+role_arn=${ARN}
+source_profile=mfa
+${keysOf('sourceless', 'OWN')}role_arn=${ARN}
 `
 let certificate: Certificate
 let sts: MockSts
@@ -269,6 +277,8 @@ describe('the identity', () => {
     ['awsProfileName="empty"', undefined, 'the AWS profile empty'],
     ['awsProfileName="process"', undefined, 'its credential_process has failed'],
     ['awsProfileName="assuming"', undefined, 'is not authorized to perform: sts:AssumeRole'],
+    ['awsProfileName="behind-mfa"', undefined, 'the profile mfa needs an MFA code'],
+    ['awsProfileName="sourceless"', undefined, 'needs either source_profile or credential_source'],
     ['', 'missing', 'the AWS profile missing'],
     [ROLE, 'missing', 'the AWS profile missing'],
     [ROLE, undefined, 'cannot be assumed: AWS responded with status 403 (AccessDenied)'],
@@ -280,6 +290,26 @@ describe('the identity', () => {
     expect(output).not.toContain('s3cret')
     expect(sts.requests.filter(({ Action }) => Action !== 'AssumeRole')).toEqual([])
   })
+
+  it.each([
+    [`role_arn=${ARN}\nsource_profile=gone`, `the role ${ARN} of the AWS profile default cannot`],
+    ['credential_process=exit 1', 'its credential_process has failed'],
+    ['region=eu-north-1', `the role ${ARN} of the default AWS identity cannot`],
+  ])(
+    'names what failed with the default profile %j, and does not fall back',
+    async (lines, message) => {
+      const file = saved(`[default]\n${lines}\n`)
+      setEnv({
+        AWS_ACCESS_KEY_ID: undefined,
+        AWS_SHARED_CREDENTIALS_FILE: file,
+        ...container(),
+        ...webIdentity(),
+      })
+      sts.isDenying = true
+      const { exitStatus, output } = await topics()
+      expect([exitStatus, output, msk.logins]).toEqual([1, expect.stringContaining(message), []])
+    },
+  )
 
   it('stays that of the default profile while another program rewrites its file', async () => {
     const file = saved(keysOf('default', 'OLD'))

@@ -54,6 +54,7 @@ it.each([
   ['keypass.jks', /ssl.key.password is missing/, 'changeit', ''],
   ['keypass.jks', /ssl.key.password is wrong/, 'changeit', 's3cret'],
   ['trust.jks', /holds no private key/, 'changeit', ''],
+  ['dsa.jks', /only RSA and EC keys/, 'changeit', ''],
   ['ed.jks', /only RSA and EC keys.*keytool -importkeystore/s, 'changeit', ''],
   ['rsa.jceks', /is a JCEKS store.*keytool -importkeystore/s, 'changeit', ''],
 ])('%s is refused with %s', async (name, message, password, keyPassword) => {

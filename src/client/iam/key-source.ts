@@ -1,12 +1,14 @@
 import { fromIni } from '@aws-sdk/credential-provider-ini'
 import { defaultProvider } from '@aws-sdk/credential-provider-node'
 import { getDefaultRoleAssumer } from '@aws-sdk/nested-clients/sts'
+import { parseKnownFiles } from '@smithy/core/config'
 import { BrokerUnreachableError, type KafkatsError } from '../../base/errors.ts'
 import type { AwsSettings } from '../../base/aws-settings.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { wallClockMs } from '../../base/platform/timers.ts'
 import { refusal } from '../refusal.ts'
 import { type AwsIdentity, type AwsKeys, identityName } from './identity.ts'
+import { checkRoles, usesDefaultProfile } from './profiles.ts'
 
 /** A broker rejects keys that are about to expire. */
 const RENEW_BEFORE_MS = 300_000
@@ -63,16 +65,13 @@ export class KeySource {
     try {
       return await assume(keys, { RoleArn, RoleSessionName, ExternalId })
     } catch (error) {
-      throw this.#failure(
-        error,
-        `${identityName({ role })} cannot be assumed`,
-        'STS must be reachable, and the role must allow sts:AssumeRole to your credentials',
-      )
+      throw this.#roleFailure(error, identityName({ role }))
     }
   }
 
   async #find(region: string): Promise<AwsKeys> {
-    const profile = this.#profile
+    const profiles = await parseKnownFiles({ ignoreCache: true })
+    const profile = (this.#profile ??= usesDefaultProfile(profiles) ? 'default' : undefined)
     const init = {
       ignoreCache: true,
       clientConfig: { requestHandler: this.#requestHandler },
@@ -80,11 +79,16 @@ export class KeySource {
     }
     try {
       // After a profile that fails, the default chain would go on to the identity of the container or the machine.
-      if (profile !== undefined) return await fromIni({ ...init, profile })()
-      const keys = await defaultProvider(init)()
-      if (isOfProfile(keys)) this.#profile = 'default'
-      return keys
+      if (profile === undefined) return await defaultProvider(init)()
+      checkRoles(profiles, profile)
+      return await fromIni({ ...init, profile })()
     } catch (error) {
+      const { AWS_WEB_IDENTITY_TOKEN_FILE, AWS_ROLE_ARN } = process.env
+      const arn =
+        profile === undefined
+          ? AWS_WEB_IDENTITY_TOKEN_FILE && AWS_ROLE_ARN
+          : profiles[profile]?.['role_arn']
+      if (arn) throw this.#roleFailure(error, `the role ${arn} of ${identityName({ profile })}`)
       throw this.#failure(
         error,
         `no credentials were found for ${identityName({ profile })}`,
@@ -95,6 +99,14 @@ export class KeySource {
     }
   }
 
+  #roleFailure(error: unknown, role: string): KafkatsError {
+    return this.#failure(
+      error,
+      `${role} cannot be assumed`,
+      'STS must be reachable, and the trust policy of the role must allow your credentials',
+    )
+  }
+
   /** A source that has worked before may work again. The SDK's error is not kept as the cause, because it can hold secrets. */
   #failure(error: unknown, problem: string, hint: string): KafkatsError {
     const message = `${problem}: ${reasonOf(error)}`
@@ -102,10 +114,6 @@ export class KeySource {
       ? refusal('SASL_AUTHENTICATION_FAILED', message, { hint })
       : new BrokerUnreachableError(message, { hint })
   }
-}
-
-function isOfProfile({ $source = {} }: AwsKeys & { readonly $source?: object }): boolean {
-  return Object.keys($source).some((name) => name.startsWith('CREDENTIALS_PROFILE'))
 }
 
 /** Leaves out what may quote a secret: a server's text, a command with its output, and the input of a parser. */
