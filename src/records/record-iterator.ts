@@ -27,13 +27,19 @@ export class RecordIterator implements Generator<LogRecord, void, void> {
     this.#options = options
   }
 
+  /** The result is made in one place, so that V8 can leave it out. */
   next(): Step {
+    const value = this.#nextRecord()
+    return { value, done: value === undefined } as Step
+  }
+
+  #nextRecord(): LogRecord | undefined {
     try {
       const cursor = this.#cursor ?? this.#begin()
       while (cursor?.next() === true) {
         if (this.#options?.accepts?.(cursor) === false) continue
         const base = this.#baseSequence
-        const value = {
+        return {
           offset: cursor.offset(),
           timestamp: cursor.timestamp(),
           key: cursor.key(),
@@ -41,12 +47,11 @@ export class RecordIterator implements Generator<LogRecord, void, void> {
           headers: cursor.headers(),
           sequence: base < 0 ? NO_SEQUENCE : incrementSequence(base, cursor.offsetDelta),
         }
-        return { value, done: false }
       }
     } catch (error) {
       return this.throw(error)
     }
-    return this.return()
+    return undefined
   }
 
   #begin(): BatchCursor | undefined {

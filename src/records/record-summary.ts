@@ -74,10 +74,12 @@ function summaryOfAny(cursor: RecordCursor): RecordSummary {
 
 /** A varint before its zigzag is undone: the lowest bit is the sign, and the other one says that a third byte follows. */
 const NEGATIVE_OR_LONG = 0x4001
+/** The same for a fourth byte. */
+const NEGATIVE_OR_LONGER = 0x20_0001
 const NULL_LENGTH = 1
 
 /**
- * The same for what producers mostly send: consecutive records without headers, whose varints have one or two bytes. Those are within
+ * The same for what producers mostly send: consecutive records without headers, below 1 MiB, with keys and deltas below 8192. Those are within
  * any bounds. It keeps its state in local variables, and returns undefined for everything else.
  */
 function summaryOfPlain(bytes: Buffer, start: number, count: number): RecordSummary | undefined {
@@ -89,14 +91,14 @@ function summaryOfPlain(bytes: Buffer, start: number, count: number): RecordSumm
   for (let index = 0; index < count; index++) {
     let length = bytes[at++] ?? 0
     if (length >= 0x80) length = (length & 0x7f) | ((bytes[at++] ?? 0) << 7)
+    if (length >= 0x4000) length = (length & 0x3fff) | ((bytes[at++] ?? 0) << 14)
     const end = at + (length >> 1)
     at++ // attributes
     let time = bytes[at++] ?? 0
     if (time >= 0x80) time = (time & 0x7f) | ((bytes[at++] ?? 0) << 7)
     let offset = bytes[at++] ?? 0
     if (offset >= 0x80) offset = (offset & 0x7f) | ((bytes[at++] ?? 0) << 7)
-    if (((length | time | offset) & NEGATIVE_OR_LONG) !== 0 || offset !== index << 1)
-      return undefined
+    if (((time | offset) & NEGATIVE_OR_LONG) !== 0 || offset !== index << 1) return undefined
     let key = bytes[at++] ?? 0
     if (key >= 0x80) key = (key & 0x7f) | ((bytes[at++] ?? 0) << 7)
     if (key === NULL_LENGTH) hasNullKeys = true
@@ -104,7 +106,9 @@ function summaryOfPlain(bytes: Buffer, start: number, count: number): RecordSumm
     at += key >> 1
     let value = bytes[at++] ?? 0
     if (value >= 0x80) value = (value & 0x7f) | ((bytes[at++] ?? 0) << 7)
-    if ((value & NEGATIVE_OR_LONG) !== 0 && value !== NULL_LENGTH) return undefined
+    if (value >= 0x4000) value = (value & 0x3fff) | ((bytes[at++] ?? 0) << 14)
+    if (value === NULL_LENGTH) value = 0
+    if (((length | value) & NEGATIVE_OR_LONGER) !== 0) return undefined
     if (at + (value >> 1) !== end - 1 || bytes[end - 1] !== 0) return undefined
     if (time < minTime) minTime = time
     if (time > maxTime) maxTime = time

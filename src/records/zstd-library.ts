@@ -71,6 +71,17 @@ interface WasmModule {
   _ZSTD_isError(code: number): number
   _ZSTD_compressBound(bytes: number): number
   _ZSTD_compress(to: number, room: number, from: number, bytes: number, level: number): number
+  _ZSTD_createCCtx(): number
+  _ZSTD_compress_usingDict(
+    context: number,
+    to: number,
+    room: number,
+    from: number,
+    bytes: number,
+    dictionary: 0,
+    dictionaryBytes: 0,
+    level: number,
+  ): number
   _ZSTD_createDCtx(): number
   _ZSTD_decompress_usingDict(
     context: number,
@@ -97,6 +108,8 @@ export function wasmZstd(): ZstdLibrary {
   const module = loadingCodec(WASM_PACKAGE, loadWasm)
   let context = 0
   let smallAddress = 0
+  /** It saves clearing new tables for each batch. A large input gets a context of its own, whose memory is freed again. */
+  let compressor = 0
   /** Returns the size of the content, or an error. A context begins each frame anew, also after an error. */
   const decompress = (to: number, room: number, from: number, bytes: number): number => {
     context ||= module._ZSTD_createDCtx()
@@ -108,7 +121,11 @@ export function wasmZstd(): ZstdLibrary {
     compress: (bytes, level) => {
       const room = module._ZSTD_compressBound(bytes.length)
       return withMemory(module, bytes, room, (to, from) => {
-        const size = module._ZSTD_compress(to, room, from, bytes.length, level)
+        compressor ||= module._ZSTD_createCCtx()
+        const size =
+          compressor === 0 || bytes.length > CHUNK_BYTES
+            ? module._ZSTD_compress(to, room, from, bytes.length, level)
+            : module._ZSTD_compress_usingDict(compressor, to, room, from, bytes.length, 0, 0, level)
         if (size === ERROR_NO_MEMORY) throw noMemory()
         if (module._ZSTD_isError(size) !== 0)
           throw new Error(`zstd cannot compress: error ${-size}`)

@@ -25,7 +25,12 @@ function attempt(work: () => unknown): unknown {
   }
 }
 
-const bytes = fc.nat(70).map((size) => Buffer.alloc(size, size))
+const bytes = fc
+  .oneof(
+    { weight: 9, arbitrary: fc.nat(70) },
+    { weight: 1, arbitrary: fc.integer({ min: 8180, max: 8200 }) },
+  )
+  .map((size) => Buffer.alloc(size, size))
 const records = fc.array(
   fc.record({
     time: fc.oneof(
