@@ -72,7 +72,8 @@ const CUT: Cure = {
   ...advice`${kafkats('recover')} truncates the log there, as a broker does after a crash`,
   by: 'recover',
 }
-const NEXT_START: Cure = {
+/** What to do about a file that nothing needs. */
+export const NEXT_START: Cure = {
   ...advice`the broker removes it at its next startup, and so does ${kafkats('recover')}`,
   by: 'recover',
 }
@@ -129,7 +130,7 @@ export const FINDING_KINDS = {
   'L22-file-too-large': error('a broker cannot load a segment of 2 GiB or more'),
   'L23-far-timestamp': info(),
   'I1-index-missing': warning(REINDEX),
-  'I1-orphan-index': warning(NEXT_START),
+  'I1-orphan-index': warning(),
   'I1-log-missing': error(refillHint()),
   'I2-partial-entry': warning(REINDEX),
   'I3-zero-tail': warning(REINDEX),

@@ -15,7 +15,7 @@ import {
   timeIndexFileName,
   txnIndexFileName,
 } from '../../storage/index.ts'
-import type { FindingReporter } from '../../sources/finding.ts'
+import { type FindingReporter, NEXT_START } from '../../sources/finding.ts'
 import { holdsLog } from '../../sources/locate/below.ts'
 import { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
 import { reportUnchecked } from './unchecked.ts'
@@ -132,7 +132,8 @@ export function listPartition(
   for (const { name, kind, base } of orphans) {
     if (logs.has(base)) continue
     missing ??= new MissingOffsets({ fs: fileSystem, dir })
-    const isLost = kind === 'offset-index' && !isDeleted && missing.isLostSegment(base)
+    const isOfLost = !isDeleted && missing.isLostSegment(base)
+    const isLost = isOfLost && kind === 'offset-index'
     const message = isLost
       ? `its log ${logFileName(base)} is missing`
       : `an index without its log ${logFileName(base)}`
@@ -140,6 +141,8 @@ export function listPartition(
       isLost ? 'I1-log-missing' : 'I1-orphan-index',
       { file: join(dir, name), offset: base },
       message,
+      // The indexes of a lost segment may be all that shows how its transactions ended.
+      isOfLost ? 'keep it until the log of its segment is restored' : NEXT_START,
     )
   }
   const byOffset = (a: bigint, b: bigint): number => (a < b ? -1 : a > b ? 1 : 0)

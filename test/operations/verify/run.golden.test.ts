@@ -1,4 +1,4 @@
-import { cpSync, readdirSync } from 'node:fs'
+import { cpSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import type { Finding } from '../../../src/sources/finding.ts'
@@ -114,4 +114,17 @@ it('needs no log directory around a partition', () => {
   expect(names(verified([copy], { deep: true }).findings)).toEqual([
     'info S2-stray-snapshot 00000000000000001762.snapshot',
   ])
+})
+
+it('does not advise removing the indexes of a lost segment', () => {
+  const copy = join(temporaryFolder(), 'payments-0')
+  cpSync(join(FIXTURES, 'broker-4.1.0/payments-0'), copy, { recursive: true })
+  const [, second = ''] = readdirSync(copy)
+    .filter((name) => name.endsWith('.log'))
+    .sort()
+  rmSync(join(copy, second))
+  const orphans = verified([copy]).findings.filter(({ code }) => code === 'I1-orphan-index')
+  expect(new Set(orphans.map(({ hint }) => hint))).toEqual(
+    new Set(['keep it until the log of its segment is restored']),
+  )
 })
