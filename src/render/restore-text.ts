@@ -130,10 +130,10 @@ function expiryText(topics: readonly RestoredTopic[]): string {
   if (topics[0]?.expiringRecords === null)
     return 'The cluster does not tell its default, which may delete restored records at once.'
   const count = topics.reduce((sum, { expiringRecords }) => sum + (expiringRecords ?? 0), 0)
-  if (count === 0) return 'The limits below delete none of the restored records now.'
+  if (count === 0) return 'Turning it on would delete none of the restored records now.'
   const all = sumOf(topics, 'records')
   const share = count === all ? 'all' : `up to ${formatCount(count)} of the`
-  return `The limits below would delete ${share} ${plural(all, 'restored record')} at once, so raise them if you need those.`
+  return `Turning it on would delete ${share} ${plural(all, 'restored record')} at once. To keep them, set higher retention limits instead.`
 }
 
 function retentionFlags({ retention, hasSourceConfigs }: RestoredTopic): string {
