@@ -313,7 +313,8 @@ export class BatchBuilder {
     const record = checkedRecord(given)
     let end = -1
     if (typeof delta === 'number' && (record.headers?.length ?? 0) === 0) {
-      const limit = Math.min(maxBytes, this.#capacity)
+      // A program in plain JavaScript may leave the limit undefined, of which Math.min would make NaN.
+      const limit = maxBytes < this.#capacity ? maxBytes : this.#capacity
       end = encodePlainRecord(this.#buffer, this.#length, limit, offsetDelta, delta, record)
     }
     if (end === -1) end = this.#encodeAny(offsetDelta, delta, record, maxBytes)

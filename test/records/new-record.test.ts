@@ -51,3 +51,12 @@ test('an offset or a producer id that is a number is refused', () => {
   expect(() => new BatchBuilder({ producerId: one })).toThrow('producerId must be a bigint')
   expect(() => new BatchBuilder().appendWithOffset(one, 1n, {})).toThrow('an offset must be')
 })
+
+test('a limit that is not a number leaves a batch unlimited', () => {
+  const [given, unlimited] = [NaN, Infinity].map((maxBytes) => {
+    const builder = new BatchBuilder({ memory: Buffer.alloc(100) })
+    while (builder.count < 20) builder.appendWithin(maxBytes, 1n, { value: Buffer.from('value') })
+    return builder.build()
+  })
+  expect(given).toEqual(unlimited)
+})
