@@ -106,7 +106,12 @@ test.each(STAGES.slice(1))(
     const answer = link.send(ENVELOPE, LETTER, { isElsewhere: () => false, giveUpMs: Infinity })
     await reached
     using open = vi.spyOn(NodeConnection, 'open')
-    open.mockResolvedValueOnce(connection(() => Promise.resolve('an answer')))
+    // Files share their worker, so a client of an earlier one may connect first.
+    open.mockImplementation((at) =>
+      at === ADDRESS
+        ? Promise.resolve(connection(() => Promise.resolve('an answer')))
+        : Promise.reject(new BrokerUnreachableError('not the leader')),
+    )
     leader = ADDRESS
     expect(await answer).toBe('an answer')
   },

@@ -2,7 +2,7 @@ import { ConfigResourceTypes, Kafka, logLevel } from 'kafkajs'
 import { randomBytes } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { Cluster } from '../../../src/client/cluster.ts'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
@@ -294,6 +294,8 @@ test('cannot go on when its disk fails', async () => {
   controller.createTopic('orders', [NODE])
   const { producer } = await clientOf(broker)
   await producer.send({ topic: 'orders', messages: [{ value: 'a' }] })
+  // The broker looks for its files only once in a turn of the event loop.
+  await nextTurn()
   rmSync(join(dir, 'orders-0'), { recursive: true })
   const { replicas } = broker.services
   const partition = replicas.partition('orders', 0)
