@@ -16,7 +16,6 @@ export {
 export { assignRanges } from './assignors/server-range.ts'
 export { assignCooperatively, assignSticky } from './assignors/sticky.ts'
 export { assignUniformly } from './assignors/uniform.ts'
-export type { BatchCursor } from './records/batch-cursor.ts'
 export type { Batch, CursorBatch, ReadRecordsOptions, TimestampType } from './records/batch.ts'
 export {
   BatchBuilder,

@@ -231,7 +231,7 @@ function appendRecords(command: Command): object {
   return answer
 }
 
-function touchRecords(batch: Library.CursorBatch): number {
+function touchRecords(batch: Library.Batch): number {
   let touched = 0
   for (const { key, value } of batch.records()) {
     if (key !== null) touched += key.length + (key[0] ?? 0)
@@ -260,7 +260,7 @@ function readAll({ dir, withCursor = false }: Command): object {
     batch.ensureValid()
     bytes += batch.sizeInBytes
     records += batch.count ?? 0
-    touched += withCursor ? touchWithCursor(batch) : touchRecords(batch)
+    touched += withCursor ? touchWithCursor(batch as Library.CursorBatch) : touchRecords(batch)
   }
   const answer = told(bytes, records)
   log.close()

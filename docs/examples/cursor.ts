@@ -1,8 +1,8 @@
-import { Log } from '../../src/index.ts'
+import { type CursorBatch, Log } from '../../src/index.ts'
 
 const log = Log.open('backup/keyed-0', { readOnly: true })
 const key = Buffer.from('user-1')
-for (const batch of log.batches()) {
+for (const batch of log.batches() as Iterable<CursorBatch>) {
   batch.ensureValid()
   const cursor = batch.cursor()
   while (cursor.next()) {

@@ -1,5 +1,4 @@
 import type { Place } from '../base/errors.ts'
-import type { BatchCursor } from './batch-cursor.ts'
 import type { CompressionType } from './compression.ts'
 import type { LogRecord, RecordBounds, RecordCursor } from './record.ts'
 
@@ -68,8 +67,8 @@ export interface Batch {
   records(options?: ReadRecordsOptions): Generator<LogRecord, void, void>
 }
 
-/** A batch that the library has read. The method is not in {@link Batch}, because programs may implement that themselves. */
+/** Every batch that the library returns is one. The method is not in {@link Batch}, because programs may implement that themselves. */
 export interface CursorBatch extends Batch {
   /** Reads the records without making an object for each, which is faster than {@link records}. It ignores `accepts`. */
-  cursor(options?: ReadRecordsOptions): BatchCursor
+  cursor(options?: ReadRecordsOptions): RecordCursor
 }

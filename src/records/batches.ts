@@ -1,5 +1,5 @@
 import { CorruptBatchError } from '../base/errors.ts'
-import type { Batch, CursorBatch } from './batch.ts'
+import type { Batch } from './batch.ts'
 import { LegacyBatch } from './legacy-message.ts'
 import { RecordBatch } from './record-batch.ts'
 import {
@@ -21,7 +21,7 @@ import {
  *
  * Kafka: common/record/ByteBufferLogInputStream.java
  */
-export function* batchesIn(buffer: Buffer, file?: string): Generator<CursorBatch, void, void> {
+export function* batchesIn(buffer: Buffer, file?: string): Generator<Batch, void, void> {
   let at = 0
   while (buffer.length - at >= HEADER_SIZE_UP_TO_MAGIC) {
     const size = checkedSize(buffer, at, file)
@@ -70,7 +70,7 @@ export function offsetAfter(batch: Batch): bigint {
 }
 
 /** A view of the batch that begins at the start of `buffer`; the magic decides which. Magic 3 and above read as 2. */
-export function batchAt(buffer: Buffer, file?: string, position?: number): CursorBatch {
+export function batchAt(buffer: Buffer, file?: string, position?: number): Batch {
   return buffer.readInt8(MAGIC_POSITION) < MAGIC_VALUE_V2
     ? new LegacyBatch(buffer, file, position)
     : new RecordBatch(buffer, file, position)

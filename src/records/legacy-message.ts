@@ -12,7 +12,6 @@ import {
   type TimestampType,
 } from './batch.ts'
 import { compressionTypeForId, decompress, type CompressionType } from './compression.ts'
-import { BatchCursor } from './batch-cursor.ts'
 import { BatchView } from './batch-view.ts'
 import {
   COMPRESSION_MASK,
@@ -28,7 +27,13 @@ import {
   SIZE_POSITION,
   TIMESTAMP_TYPE_MASK,
 } from './layout.ts'
-import { encodeRecord, type LogRecord, sizeOfRecord, sizeOfRecordBody } from './record.ts'
+import {
+  encodeRecord,
+  type LogRecord,
+  RecordCursor,
+  sizeOfRecord,
+  sizeOfRecordBody,
+} from './record.ts'
 
 interface LegacyFields {
   readonly timestamp: bigint
@@ -132,7 +137,7 @@ export class LegacyBatch extends BatchView implements CursorBatch {
   }
 
   /** The cursor reads a copy of the messages in the layout of magic 2, so it is no faster than {@link records} here. */
-  cursor(options?: ReadRecordsOptions): BatchCursor {
+  cursor(options?: ReadRecordsOptions): RecordCursor {
     let payload = Buffer.alloc(0)
     let length = 0
     let count = 0
@@ -147,8 +152,8 @@ export class LegacyBatch extends BatchView implements CursorBatch {
       length = encodeRecord(payload, length, bodySize, delta, message.timestamp, message)
       count++
     }
-    const bases = { place: this.place, baseOffset: baseOffset ?? 0n, baseTimestamp: 0n }
-    return new BatchCursor(payload.subarray(0, length), count, bases, 0)
+    const cursor = new RecordCursor(payload.subarray(0, length), count, this)
+    return cursor.withBases(baseOffset ?? 0n, 0n, true)
   }
 
   /** Checks the messages inside a wrapper as an append does: checksum (CorruptBatchError) and magic (InvalidRecordError). */

@@ -1,5 +1,4 @@
 import { crc32c } from '../base/bytes/checksum.ts'
-import { BatchCursor } from './batch-cursor.ts'
 import { BatchView } from './batch-view.ts'
 import {
   NO_SEQUENCE,
@@ -34,7 +33,7 @@ import {
   type CompressionType,
 } from './compression.ts'
 import { RecordIterator } from './record-iterator.ts'
-import type { RecordCursor, LogRecord } from './record.ts'
+import { RecordCursor, type LogRecord } from './record.ts'
 import { incrementSequence } from './sequences.ts'
 
 export interface BatchAttributes {
@@ -199,19 +198,20 @@ export class RecordBatch extends BatchView implements CursorBatch {
     return payload
   }
 
-  cursor(options?: ReadRecordsOptions): BatchCursor {
+  cursor(options?: ReadRecordsOptions): RecordCursor {
     const { count } = this
-    if (count === 0) return new BatchCursor(Buffer.alloc(0), 0, this, 0)
+    if (count === 0) return new RecordCursor(Buffer.alloc(0), 0, this, 0)
     const isPlain = this.compressionId === 0
-    const cursor = new BatchCursor(
+    const cursor = new RecordCursor(
       isPlain ? this.whole() : (options?.payload ?? this.payload(options)),
       count,
       this,
       isPlain ? RECORD_BATCH_OVERHEAD : 0,
-      this.timestampType === 'LogAppendTime' ? this.maxTimestamp : undefined,
     )
     cursor.bounds = options?.bounds
-    return cursor
+    const hasOwnTimes = this.timestampType === 'CreateTime'
+    const time = hasOwnTimes ? this.baseTimestamp : this.maxTimestamp
+    return cursor.withBases(this.baseOffset, time, hasOwnTimes)
   }
 
   records(options?: ReadRecordsOptions): Generator<LogRecord, void, void> {

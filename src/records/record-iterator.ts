@@ -1,6 +1,5 @@
-import type { BatchCursor } from './batch-cursor.ts'
 import { type CursorBatch, NO_SEQUENCE, type ReadRecordsOptions } from './batch.ts'
-import type { LogRecord } from './record.ts'
+import type { LogRecord, RecordCursor } from './record.ts'
 import { incrementSequence } from './sequences.ts'
 
 type Step = IteratorResult<LogRecord, void>
@@ -12,7 +11,7 @@ type Step = IteratorResult<LogRecord, void>
 export class RecordIterator implements Generator<LogRecord, void, void> {
   /** It is undefined once the work has begun. */
   #batch: CursorBatch | undefined
-  #cursor: BatchCursor | undefined
+  #cursor: RecordCursor | undefined
   readonly #options: ReadRecordsOptions | undefined
   #baseSequence = NO_SEQUENCE
 
@@ -54,7 +53,7 @@ export class RecordIterator implements Generator<LogRecord, void, void> {
     return undefined
   }
 
-  #begin(): BatchCursor | undefined {
+  #begin(): RecordCursor | undefined {
     const batch = this.#batch
     if (batch === undefined) return undefined
     this.#batch = undefined

@@ -77,6 +77,12 @@ export class RecordCursor {
   /** Where the payload lies. To ask it takes longer than to make a view, so that is done once, for the first view. */
   #memory: ArrayBufferLike | undefined
   #memoryOffset = 0
+  #baseOffset = 0n
+  #baseTimestamp = 0n
+  #hasOwnTimes = true
+  /** Neighbours often share their timestamp, so the last one is kept with its delta. */
+  #timestamp = 0n
+  #delta: number | bigint = 0
 
   /** Size of the current record with its length field. */
   sizeInBytes = 0
@@ -351,6 +357,32 @@ export class RecordCursor {
       if (this.#payload[keyStart + i] !== key[i]) return false
     }
     return true
+  }
+
+  /**
+   * Tells a new cursor what the deltas refer to.
+   * @param hasOwnTimes false for LogAppendTime, where all records have `baseTimestamp`
+   * @internal
+   */
+  withBases(baseOffset: bigint, baseTimestamp: bigint, hasOwnTimes: boolean): this {
+    this.#baseOffset = baseOffset
+    this.#timestamp = this.#baseTimestamp = baseTimestamp
+    this.#hasOwnTimes = hasOwnTimes
+    return this
+  }
+
+  offset(): bigint {
+    return this.#baseOffset + BigInt(this.offsetDelta)
+  }
+
+  /** Milliseconds since 1970, -1 for none. */
+  timestamp(): bigint {
+    const delta = this.bigTimestampDelta ?? this.timestampDelta
+    if (delta !== this.#delta && this.#hasOwnTimes) {
+      this.#delta = delta
+      this.#timestamp = BigInt.asIntN(64, this.#baseTimestamp + BigInt(delta))
+    }
+    return this.#timestamp
   }
 
   #view(start: number, length: number): Buffer {

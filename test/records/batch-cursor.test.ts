@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import {
+  type Batch,
   BatchBuilder,
   type BatchBuilderOptions,
   batchAt,
@@ -10,16 +11,16 @@ import {
   type CursorBatch,
 } from '../../src/index.ts'
 
-function batchOf(options: BatchBuilderOptions = {}): CursorBatch {
+function batchOf(options: BatchBuilderOptions = {}): Batch {
   const builder = new BatchBuilder({ baseOffset: 7n, ...options })
   for (const time of [5n, 2n ** 62n, 2n ** 62n + 1n, 5n])
     builder.append(time, { value: Buffer.from('value') })
   return batchAt(builder.build() ?? Buffer.alloc(0))
 }
 
-function byCursor(batch: CursorBatch): unknown[][] {
+function byCursor(batch: Batch): unknown[][] {
   const rows = []
-  for (const cursor = batch.cursor(); cursor.next();) {
+  for (const cursor = (batch as CursorBatch).cursor(); cursor.next();) {
     const { payload, valueStart, valueLength } = cursor
     const value =
       valueLength < 0 ? undefined : payload.toString('latin1', valueStart, valueStart + valueLength)

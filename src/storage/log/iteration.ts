@@ -1,5 +1,5 @@
 import { CorruptBatchError } from '../../base/errors.ts'
-import type { Batch, CursorBatch } from '../../records/batch.ts'
+import type { Batch } from '../../records/batch.ts'
 import { AbortedFilter } from '../segments/aborted-filter.ts'
 import { collectAbortedTxns } from '../segments/fetch.ts'
 import { abortedTxnAt } from '../segments/txn-index.ts'
@@ -19,7 +19,7 @@ export interface IterationParams {
 }
 
 /** Walks batches over all segments in offset order; see `Log.batches`. */
-export function* iterateBatches(params: IterationParams): Generator<CursorBatch, void, void> {
+export function* iterateBatches(params: IterationParams): Generator<Batch, void, void> {
   const { segments, startOffset, endOffset } = params
   let segment = segments.floor(startOffset) ?? segments.first
   while (segment !== undefined) {

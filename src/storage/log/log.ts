@@ -10,7 +10,7 @@ import {
 import { isMachineFailure } from '../../base/machine-failure.ts'
 import type { BatchWorkers } from '../append/batch-workers.ts'
 import { planPrepared } from '../append/prepared.ts'
-import type { CursorBatch } from '../../records/batch.ts'
+import type { Batch } from '../../records/batch.ts'
 import { batchesIn } from '../../records/batches.ts'
 import type { AppendInfo } from '../append/info.ts'
 import { planPlainAppend } from '../append/plain.ts'
@@ -489,7 +489,7 @@ export class Log {
    *
    * Throws CorruptBatchError if no batch can be.
    */
-  batches(options: IterateOptions = {}): Generator<CursorBatch, void, void> {
+  batches(options: IterateOptions = {}): Generator<Batch, void, void> {
     this.#state.ensureOpen()
     const { endOffset } = options
     const bound = this.#state.isolationEnd(options.isolation ?? 'log_end')

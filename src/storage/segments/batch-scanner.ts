@@ -1,7 +1,7 @@
 import { crc32, crc32c } from '../../base/bytes/checksum.ts'
 import { asDataView } from '../../base/bytes/views.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
-import type { Batch, CursorBatch } from '../../records/batch.ts'
+import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import {
   ATTRIBUTES_POSITION,
@@ -122,7 +122,7 @@ export class BatchScanner {
   }
 
   /** The next batch, undefined at the end. */
-  next(): CursorBatch | undefined {
+  next(): Batch | undefined {
     return this.advance() ? this.#withOwnBuffer() : undefined
   }
 
@@ -239,7 +239,7 @@ export class BatchScanner {
     this.#position = this.#windowStart + at
   }
 
-  #withOwnBuffer(): CursorBatch {
+  #withOwnBuffer(): Batch {
     const size = this.#lastSize
     const position = this.#position - size
     if (size <= this.#wholeBytes && size > LARGEST_IN_WINDOW) {
