@@ -78,7 +78,7 @@ export const SWEEPS = [
     axis: 'way',
     steps: [
       {
-        label: '100 B, keys and a producer',
+        label: '100 B, keys and producer',
         only: 'append',
         load: { recordSize: 100, hasProducer: true },
       },
