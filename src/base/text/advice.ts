@@ -36,7 +36,8 @@ export function advice(
 }
 
 /** The hint of an error with its commands, for another error or a finding. */
-export function adviceOf({ hint, hintParts }: KafkatsError): Advice | undefined {
+export function adviceOf(error: KafkatsError): Advice | undefined {
+  const { hint, hintParts } = error
   return hint === undefined ? undefined : { hint, hintParts }
 }
 
