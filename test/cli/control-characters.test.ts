@@ -160,7 +160,7 @@ test('data is exact in a pipe and escaped on a terminal', async () => {
       await output.write(Buffer.of(byte))
       await output.flush()
     }
-    return String(stream.read())
+    return String(Buffer.concat(await stream.end().toArray()))
   }
   expect(await written(false)).toBe('ü\t\u001b\u009b\n')
   expect(await written(true)).toBe('ü\t\\u001b\\u009b\n')

@@ -127,7 +127,9 @@ test.each([
   ['registry.ts', "[ '127.0.0.1:PORT' ] http://127.0.0.1:PORT\n"],
 ])('docs/examples/%s runs as it stands', async (name, printed) => {
   const outfile = await bundledScript(`docs/examples/${name}`)
-  const { stdout, stderr, status } = spawnSync(process.execPath, [outfile], {
+  // kafkajs sets a timer with a negative delay, of which newer releases of Node warn.
+  const flags = name === 'broker.ts' ? ['--disable-warning=TimeoutNegativeWarning'] : []
+  const { stdout, stderr, status } = spawnSync(process.execPath, [...flags, outfile], {
     cwd: dirname(outfile),
     encoding: 'utf8',
     env: { ...process.env, KAFKAJS_NO_PARTITIONER_WARNING: '1' },

@@ -124,7 +124,7 @@ describe('every codec', () => {
 })
 
 it('keeps no more memory than the decompressed bytes need', () => {
-  const chunk = Buffer.alloc(64 * 1024)
+  const chunk = Buffer.alloc(2 * Buffer.poolSize)
   const output = new DecompressedOutput(1024, {})
   output.add(chunk.subarray(0, 10))
   expect(output.join().buffer).not.toBe(chunk.buffer)
