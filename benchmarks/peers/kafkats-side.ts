@@ -32,6 +32,8 @@ interface Command {
   /** So many batches go to one call of `appendAllAsLeader`. */
   readonly together?: number
   readonly withCursor?: boolean
+  /** True by default, unlike that of `Log.batches`. */
+  readonly reuseBuffer?: boolean
   readonly threads: number
   readonly shares: readonly number[]
   readonly what: 'timestamp' | 'offset'
@@ -250,13 +252,13 @@ function touchWithCursor(batch: Library.CursorBatch): number {
   return touched
 }
 
-function readAll({ dir, withCursor = false }: Command): object {
+function readAll({ dir, withCursor = false, reuseBuffer = true }: Command): object {
   const log = Log.open(dir, { readOnly: true })
   const told = startClock()
   let bytes = 0
   let records = 0
   let touched = 0
-  for (const batch of log.batches()) {
+  for (const batch of log.batches({ reuseBuffer })) {
     batch.ensureValid()
     bytes += batch.sizeInBytes
     records += batch.count ?? 0
@@ -292,7 +294,7 @@ function lookup({ dir, what, targets }: Command): object {
 }
 
 function firstFrom(log: EngineLog, offset: bigint): bigint | undefined {
-  for (const batch of log.batches({ startOffset: offset })) {
+  for (const batch of log.batches({ startOffset: offset, reuseBuffer: true })) {
     batch.ensureValid()
     for (const record of batch.records()) if (record.offset >= offset) return record.offset
   }

@@ -13,7 +13,10 @@ export function repeatsStart(log: Log, records: Buffer): boolean {
     const fetched = firstRecord(batchesIn(records), log.logEndOffset)
     return (
       fetched !== undefined &&
-      isDeepStrictEqual(fetched, firstRecord(log.batches(), log.logStartOffset))
+      isDeepStrictEqual(
+        fetched,
+        firstRecord(log.batches({ reuseBuffer: true }), log.logStartOffset),
+      )
     )
   }
   return ifReadable(isRepeated) === true

@@ -62,7 +62,7 @@ export class ReadSubject implements BenchSubject {
 
 function* decodeRecords(log: Log): Generator<Step, void, void> {
   const step = { bytes: 0, records: 0 }
-  for (const batch of log.batches()) {
+  for (const batch of log.batches({ reuseBuffer: true })) {
     let records = 0
     for (const record of batch.records()) {
       if (record.value !== null) records++

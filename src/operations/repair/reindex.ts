@@ -295,7 +295,10 @@ function completeBelow(dir: string, fs: FileSystem): bigint {
   const log = Log.open(dir, { fs, readOnly: true })
   try {
     let next = 0n
-    for (const { baseOffset, lastOffset, count } of log.batches({ startOffset: 0n })) {
+    for (const { baseOffset, lastOffset, count } of log.batches({
+      startOffset: 0n,
+      reuseBuffer: true,
+    })) {
       const isFull = count === undefined || BigInt(count) === lastOffset - baseOffset + 1n
       if (baseOffset > next || !isFull) return next
       next = lastOffset + 1n

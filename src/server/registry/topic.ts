@@ -124,6 +124,7 @@ function readPiece(
       startOffset,
       endOffset: end < log.logEndOffset ? end : undefined,
       missesNothing: true,
+      reuseBuffer: true,
     })) {
       bytes += batch.sizeInBytes
       batches.push(new Uint8Array(batch.buffer))

@@ -32,7 +32,11 @@ export async function readTopic(target: TestTarget, topic: string): Promise<Topi
 /** The records that a `read_committed` consumer gets from an offset on. Each is valid until the next one is requested. */
 export function* committedRecords(log: Log, from = 0n): Generator<LogRecord, void, void> {
   const startOffset = from > log.logStartOffset ? from : log.logStartOffset
-  for (const batch of log.batches({ startOffset, isolation: 'read_committed' })) {
+  for (const batch of log.batches({
+    startOffset,
+    isolation: 'read_committed',
+    reuseBuffer: true,
+  })) {
     batch.ensureValid()
     if (batch.isControl) continue
     for (const record of batch.records()) if (record.offset >= startOffset) yield record

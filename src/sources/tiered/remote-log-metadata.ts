@@ -92,7 +92,7 @@ export class RemoteLogMetadata {
         fs: this.#fs,
         readOnly: true,
       })
-      for (const batch of log.batches()) {
+      for (const batch of log.batches({ reuseBuffer: true })) {
         if (batch.computeCrc() !== batch.crc) return new Map()
         for (const { value } of batch.isControl ? [] : batch.records()) {
           const record = value === null ? undefined : readFramedRecord(REMOTE_LOG_CODECS, value)

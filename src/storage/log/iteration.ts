@@ -1,5 +1,6 @@
 import { CorruptBatchError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
+import { batchAt } from '../../records/batches.ts'
 import { AbortedFilter } from '../segments/aborted-filter.ts'
 import { collectAbortedTxns } from '../segments/fetch.ts'
 import { abortedTxnAt } from '../segments/txn-index.ts'
@@ -16,6 +17,7 @@ export interface IterationParams {
   /** Leaves out batches of aborted transactions. */
   readonly committedOnly: boolean
   readonly missesNothing: boolean
+  readonly reuseBuffer: boolean
 }
 
 /** Walks batches over all segments in offset order; see `Log.batches`. */
@@ -32,7 +34,7 @@ export function* iterateBatches(params: IterationParams): Generator<Batch, void,
         for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
           if (endOffset !== undefined && beginsAtOrAbove(batch, endOffset)) return
           if (params.missesNothing) nextOffset = batch.lastOffset + 1n
-          if (filter?.isAborted(batch) !== true) yield batch
+          if (filter?.isAborted(batch) !== true) yield params.reuseBuffer ? batch : copyOf(batch)
         }
         const { position } = scanner
         const isCutShort = params.missesNothing && position < scanner.end
@@ -49,6 +51,10 @@ export function* iterateBatches(params: IterationParams): Generator<Batch, void,
     }
     segment = segments.higher(segment.baseOffset)
   }
+}
+
+function copyOf({ buffer, place }: Batch): Batch {
+  return batchAt(Buffer.from(buffer), place.file, place.position)
 }
 
 /** Where in the segment to begin; undefined if all of it lies below. */

@@ -483,8 +483,8 @@ export class Log {
   }
 
   /**
-   * Walks batches in offset order, beginning with the one that holds `startOffset`, in bounded memory. A batch is a
-   * view that is valid until the next one is requested. Checksums are not checked: `batch.ensureValid()` does.
+   * Walks batches in offset order, beginning with the one that holds `startOffset`, in bounded memory. A batch is
+   * the caller's to keep, unless `reuseBuffer` is set. Checksums are not checked: `batch.ensureValid()` does.
    * With `read_committed` aborted batches are left out, and the walk ends at the last stable offset.
    *
    * Throws CorruptBatchError if no batch can be.
@@ -501,6 +501,7 @@ export class Log {
       logEndOffset: this.logEndOffset,
       committedOnly: options.isolation === 'read_committed',
       missesNothing: options.missesNothing === true,
+      reuseBuffer: options.reuseBuffer === true,
     })
   }
 

@@ -144,4 +144,9 @@ export interface IterateOptions {
   readonly isolation?: Isolation | undefined
   /** A batch that reaches beyond its segment throws CorruptBatchError if it hides offsets. Otherwise the rest of the segment is left out. */
   readonly missesNothing?: boolean | undefined
+  /**
+   * Saves a copy of each batch. A batch, and the keys and values of its records, are then valid
+   * only until the next batch is requested. False by default.
+   */
+  readonly reuseBuffer?: boolean | undefined
 }
