@@ -4,24 +4,17 @@ import type { CompressionType } from '../../records/compression.ts'
 import {
   type AppendTotals,
   BatchAppender,
-  diskFileSystem,
   type FileSystem,
-  lastBatchEpoch,
   LEADER_EPOCH_CHECKPOINT_NAME,
-  LeaderEpochs,
   type Log,
   nextSequenceOf,
-  parseLogConfig,
-  PartitionWriter,
+  type PartitionWriter,
   type RootSession,
 } from '../../storage/index.ts'
-import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
-import { topicSettings } from '../../sources/locate/topic-settings.ts'
 import { defaultNotes } from './default-notes.ts'
+import { openAsLeader } from './leader.ts'
 import { DEFAULT_BATCH_BYTES, type AppendOutcome } from './sink.ts'
-import { hasRemoteOffsets } from '../repair/tiered.ts'
-import { type NodeLookup, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
-import { nodeAround } from '../../sources/locate/resolve-path.ts'
+import type { NodeLookup } from '../../internal-topics/placement/node-layout.ts'
 
 /** A producer to write as. */
 export interface AppendProducer {
@@ -103,9 +96,6 @@ export class FolderAppender {
   }
 
   /**
-   * Batches get the greatest epoch in `leader-epoch-checkpoint` as it is on disk before the log is opened, because opening
-   * drops an epoch that has no records yet. Without one they get that of the last batch, else 0.
-   *
    * @param rootSession of the log directory, if several of its partitions are written at once
    * @param isFirst false if another partition has already noted the defaults of the topic
    * @param nodes shared by the partitions, so that the metadata log is read once
@@ -115,28 +105,20 @@ export class FolderAppender {
     options: FolderAppendOptions,
     rootSession?: RootSession,
     isFirst = true,
-    nodes: NodeLookup = nodeLookup(diskFileSystem),
+    nodes?: NodeLookup,
   ): FolderAppender {
-    refuseNewStranger(diskFileSystem, dir, undefined, nodes)
-    const epochOnDisk = LeaderEpochs.read(
-      diskFileSystem,
-      join(dir, LEADER_EPOCH_CHECKPOINT_NAME),
-    ).latestEpoch
-    const node = nodeAround(diskFileSystem, dir, nodes)
-    const settings = topicSettings(diskFileSystem, nodes)(dir, options.config)
-    const writer = PartitionWriter.open(dir, {
-      config: parseLogConfig(settings.applied),
-      isTiered: hasRemoteOffsets({ dir, node }, { fs: diskFileSystem, config: options.config }),
-      fs: options.fs ?? diskFileSystem,
+    const opening = {
+      config: options.config,
+      fs: options.fs,
       now: options.now,
       topicId: options.topicId,
       maxDecompressedBytes: options.maxDecompressedBytes,
       brokerIsStopped: options.brokerIsStopped,
-      alwaysRebuilds: true,
       keepCutsFor: options.command,
       acceptLoss: options.acceptLoss,
       rootSession,
-    })
+    }
+    const { writer, settings, latestEpoch, isOnlyReplica } = openAsLeader(dir, opening, nodes)
     const { log } = writer
     if (isFirst) for (const text of defaultNotes(settings)) options.onNote(text)
     for (const { message, file } of log.loadFindings) {
@@ -148,9 +130,8 @@ export class FolderAppender {
       if (options.fs === undefined) options.onNote(`a backup of what was truncated is in ${backup}`)
     }
     try {
-      const appender = new BatchAppender(log, appenderOptions(log, epochOnDisk, options))
-      const replicas = node?.topic(log.topic)?.partitions.get(log.partition)?.replicas
-      return new FolderAppender(writer, appender, options, replicas?.length === 1)
+      const appender = new BatchAppender(log, appenderOptions(log, latestEpoch, options))
+      return new FolderAppender(writer, appender, options, isOnlyReplica)
     } catch (error) {
       writer.discard()
       throw error
@@ -180,12 +161,12 @@ export class FolderAppender {
 
 function appenderOptions(
   log: Log,
-  epochOnDisk: number | undefined,
+  latestEpoch: number,
   options: FolderAppendOptions,
 ): ConstructorParameters<typeof BatchAppender>[1] {
   const { producer, batchBytes = DEFAULT_BATCH_BYTES } = options
   return {
-    leaderEpoch: leaderEpochOf(log, epochOnDisk, options),
+    leaderEpoch: leaderEpochOf(log, latestEpoch, options),
     batchBytes: Math.min(batchBytes, log.config.maxMessageBytes, log.config.segmentBytes),
     compressionType: options.compressionType,
     ...(producer !== undefined && {
@@ -202,10 +183,9 @@ function appenderOptions(
 
 function leaderEpochOf(
   log: Log,
-  epochOnDisk: number | undefined,
+  latest: number,
   { leaderEpoch, allowLowerEpoch }: FolderAppendOptions,
 ): number {
-  const latest = epochOnDisk ?? lastBatchEpoch(log) ?? 0
   const wanted = leaderEpoch ?? latest
   if (wanted >= latest || allowLowerEpoch === true) return wanted
   throw new InvalidArgumentError(
