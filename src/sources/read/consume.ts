@@ -40,7 +40,7 @@ export interface ConsumeOptions {
  */
 export async function consume(
   pass: SourcePass,
-  source: RecordSource,
+  source: Pick<RecordSource, 'isBeingWritten'>,
   options: ConsumeOptions,
 ): Promise<'end' | 'done' | 'stopped'> {
   const waitFor = whileWaiting(options.onWait)

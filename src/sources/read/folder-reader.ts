@@ -21,9 +21,9 @@ import type { SearchThreads } from './search-threads.ts'
 
 export interface FolderOptions {
   /** Base offset of the one segment to read. */
-  readonly segment: bigint | undefined
-  readonly threads: SearchThreads | undefined
-  readonly replicaHint: ReplicaHint | undefined
+  readonly segment?: bigint | undefined
+  readonly threads?: SearchThreads | undefined
+  readonly replicaHint?: ReplicaHint | undefined
 }
 
 /** Opens the passes over a partition directory. They share one listing for as long as it holds. */
@@ -133,14 +133,14 @@ export class FolderReader {
   #readerOf(
     { fs, dir, node }: ListedPartition,
     state: RootState | undefined,
-    { includesDeleted, corrects, follow }: SourceSelection,
+    { includesDeleted, corrects, follow, highWatermark }: SourceSelection,
     segment: bigint | undefined,
   ): RecordReader {
     return new RecordReader(dir, {
       fs,
       node,
       logStartOffset: includesDeleted === true ? undefined : state?.logStartOffset,
-      highWatermark: state?.highWatermark,
+      highWatermark: highWatermark?.() ?? state?.highWatermark,
       segment,
       corrects: corrects === true && follow !== true,
       threads: this.#options.threads,

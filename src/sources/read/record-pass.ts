@@ -13,6 +13,9 @@ import type { TimeRange } from './time-range.ts'
 import type { LogSearch } from './search-threads.ts'
 import type { TransactionView } from './transaction-view.ts'
 
+/** After so many bytes without a selected batch, the reader gets a chance to pause. */
+const PASSED_BYTES = 8 * 1024 * 1024
+
 export interface Selection extends TimeRange {
   /** The log start by default. */
   readonly startOffset?: bigint | undefined
@@ -29,6 +32,12 @@ export interface Selection extends TimeRange {
   readonly asksCommitted?: boolean | undefined
   /** Reading may continue when the log has grown. */
   readonly follow?: boolean | undefined
+  /**
+   * The high watermark of a writer in this process, in place of the checkpoint. Nothing from there
+   * on is read, whatever the isolation.
+   * @internal
+   */
+  readonly highWatermark?: (() => bigint) | undefined
   readonly maxDecompressedBytes?: number | undefined
   /** Only records that it accepts. */
   readonly filter?: RecordFilter | undefined
@@ -161,16 +170,22 @@ export class RecordPass {
 
   /** What comes next; undefined at the end, after which `follow` allows asking again after {@link refresh}. */
   next(): ReadEvent | undefined {
+    const { follow, highWatermark } = this.#selection
+    const endOffset = this.#endOffset
+    let passedBytes = 0
     while (!this.#isDone) {
+      if (passedBytes >= PASSED_BYTES) return { kind: 'passed', bytes: passedBytes }
+      // A pass that follows would otherwise wait for a batch beyond its end.
+      this.#isDone = follow === true && endOffset !== undefined && this.nextOffset >= endOffset
+      if (this.#isDone || (highWatermark && this.nextOffset >= highWatermark())) break
       const event = this.#walker.next()
       if (event?.kind !== 'batch') return event
       const { batch, claim } = event
-      const stable = this.#transactions?.lastStableOffset
+      const stable = this.#transactions?.lastStableOffset ?? highWatermark?.()
       if (stable !== undefined && claim.lastOffset >= stable) {
         this.#walker.unread()
         return undefined
       }
-      const endOffset = this.#endOffset
       if (
         endOffset !== undefined &&
         claim.baseOffset >= endOffset &&
@@ -179,6 +194,7 @@ export class RecordPass {
         this.#isDone = true
         return undefined
       }
+      passedBytes += batch.sizeInBytes
       if (!this.#selects(batch)) continue
       if (batch.isTransactional && !this.#hasShownTransaction) {
         this.#hasShownTransaction = true
@@ -201,7 +217,9 @@ export class RecordPass {
   nextWindow(): RecordWindow | undefined {
     // A window would run into the ranges that threads have searched already.
     if (this.#isDone || this.#search?.hasEnded === false) return undefined
-    const stable = Number(this.#transactions?.lastStableOffset ?? Infinity)
+    const stable = Number(
+      this.#transactions?.lastStableOffset ?? this.#selection.highWatermark?.() ?? Infinity,
+    )
     this.#window.clear()
     this.#walker.passBuffered(Math.min(Number(this.#endOffset ?? Infinity), stable), this.#take)
     return this.#window.sizeInBytes > 0 ? this.#window : undefined
@@ -242,7 +260,7 @@ export class RecordPass {
 
   /** Sees what was appended. @param highWatermark of the log directory, if it has one */
   refresh(highWatermark?: bigint): void {
-    this.#transactions?.refresh(highWatermark)
+    this.#transactions?.refresh(this.#selection.highWatermark?.() ?? highWatermark)
   }
 
   close(): void {
