@@ -1,4 +1,29 @@
 /** kafkats as a library: Kafka's log engine and its record formats. */
+import type { OpenLogOptions, RecordLog } from './operations/record-log/record-log.ts'
+
+/**
+ * Opens or creates a partition directory, such as `events-0`, to append and read records. Close the
+ * log, or the next opening has to check all of it.
+ *
+ * Rejects with PartitionLockedError if the log has another writer, and with LossNotAcceptedError if
+ * its recovery would remove valid records.
+ */
+export async function openLog(dir: string, options?: OpenLogOptions): Promise<RecordLog> {
+  // The readers of the toolkit are loaded on first use, which keeps importing the engine quick.
+  const { openRecordLog } = await import('./operations/record-log/open.ts')
+  return openRecordLog(dir, options)
+}
+
+export type {
+  AppendedOffsets,
+  OpenLogOptions,
+  ReadLogOptions,
+  RecordField,
+  RecordLog,
+  RecordToAppend,
+  StoredRecord,
+  TruncateLogOptions,
+} from './operations/record-log/record-log.ts'
 export * from './base/errors.ts'
 export type {
   Assignment,

@@ -38,7 +38,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   // The command line.
   cli: ['base', ...TOOLKIT, 'server'],
   commands: [...SHARED, ...TOOLKIT, 'server', 'mirror', 'cli'],
-  'index.ts': [...ENGINE, 'assignors'],
+  'index.ts': [...ENGINE, 'assignors', 'operations'],
 }
 
 /** The order inside a layer. Each part imports only those before it, and whatever is not listed comes first. */
@@ -55,7 +55,7 @@ const ORDERS: Readonly<Record<string, readonly string[]>> = {
   formats: ['decode', 'export', 'input', 'encode'],
   operations: [
     ...['verify', 'dump', 'repair', 'summary', 'diff', 'append', 'stream', 'groups', 'copy'],
-    ...['report', 'bench', 'assign', 'library', 'cluster', 'index.ts'],
+    ...['report', 'bench', 'assign', 'library', 'record-log', 'cluster', 'index.ts'],
   ],
   server: ['controller', 'cluster-broker', 'test-cluster', 'index.ts'],
 }
@@ -223,6 +223,13 @@ describe('imports', () => {
       'server/cluster-broker',
       'server/test-cluster',
     ])
+  })
+
+  it('keep the toolkit out of the engine until a program calls openLog', () => {
+    const { outputText } = ts.transpileModule(texts.get('index.ts') ?? '', {
+      compilerOptions: { module: ts.ModuleKind.ESNext, verbatimModuleSyntax: true },
+    })
+    expect(outputText.match(/\w+.'\.\/operations/g)).toEqual(["import('./operations"])
   })
 
   it('form no cycle', () => {

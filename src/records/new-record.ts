@@ -58,7 +58,7 @@ function isCompleteHeader(header: Header | null | undefined): boolean {
 }
 
 /** `instanceof` is quick, but it fails for the arrays of another realm, such as Jest's. */
-function isBytes(value: unknown): value is Uint8Array {
+export function isBytes(value: unknown): value is Uint8Array {
   return value instanceof Uint8Array || types.isUint8Array(value)
 }
 

@@ -77,6 +77,7 @@ export {
   makeDurableDirectory,
   replaceFile,
   restoreModified,
+  syncAside,
 } from './files/file-operations.ts'
 export { leaveToFolderOwner } from './files/permissions.ts'
 export { acquireIoBuffer, alignedMemory, PAGE_BYTES, releaseIoBuffer } from './files/io-buffer.ts'
@@ -154,8 +155,9 @@ export {
 } from './locks/partition-lock.ts'
 export { lockDataRoot } from './locks/root-lock.ts'
 export { ChangeRefused, UntouchedFileSystem } from './locks/untouched-file-system.ts'
+export { compressionLevel } from './append/plan.ts'
 export type { AppendOutcome } from './log/append.ts'
-export { cleanableRange, type CleanableRange } from './log/cleanable.ts'
+export { cleanableRange, type CleanableRange, isWorthCleaning } from './log/cleanable.ts'
 export {
   type BrokerLogs,
   type LogRegistry,

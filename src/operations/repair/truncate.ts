@@ -30,7 +30,7 @@ export type TruncateGoal =
   | { readonly kind: 'before-offset'; readonly offset: bigint }
 
 /** Only the log start may remove segments here: what is old or too much is the business of retention. */
-const NO_RETENTION: ConfigProperties = { 'retention.ms': '-1', 'retention.bytes': '-1' }
+export const NO_RETENTION: ConfigProperties = { 'retention.ms': '-1', 'retention.bytes': '-1' }
 
 /**
  * Cuts the end of a partition or moves its start, as Kafka's truncateTo and deleteRecords do, and closes it.
@@ -98,7 +98,7 @@ function isBelow(goal: TruncateGoal, log: Log, recoveredEnd: bigint): boolean {
   return goal.kind === 'to-offset' ? goal.offset <= recoveredEnd : log.logEndOffset < recoveredEnd
 }
 
-function cutEnd(
+export function cutEnd(
   log: Log,
   target: RepairTarget,
   offset: bigint,
@@ -163,7 +163,7 @@ function remoteConsequences(
 }
 
 /** @param checkpointed the epochs before the log was opened */
-function endOfEpoch(log: Log, checkpointed: readonly EpochEntry[], epoch: number): bigint {
+export function endOfEpoch(log: Log, checkpointed: readonly EpochEntry[], epoch: number): bigint {
   const { entries: used, latestEpoch: latestUsed = -1 } = log.leaderEpochs
   const entries = [...used, ...checkpointed.filter((entry) => entry.epoch > latestUsed)]
   const latestEpoch = entries.at(-1)?.epoch

@@ -102,7 +102,8 @@ export function planLeaderAppend(
   }
 }
 
-function compressionLevel(config: LogConfig, type: CompressionType): number | undefined {
+/** The level that a topic sets for a codec. */
+export function compressionLevel(config: LogConfig, type: CompressionType): number | undefined {
   switch (type) {
     case 'gzip':
       return config.compressionGzipLevel

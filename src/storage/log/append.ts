@@ -123,19 +123,13 @@ class GatheredAppends {
     const state = this.#state
     if (plan === undefined) return nothingAppended(state.logStartOffset)
     const { bytes, batches, lastOffset } = plan
-    const { segmentBytes } = state.config
     if (changesEpochs(state, batches)) {
       this.write()
       takeBack(state)
     }
     state.flusher?.settleTopicId()
     assignEpochs(state, batches)
-    if (bytes.length > segmentBytes) {
-      throw new RecordListTooLargeError(
-        `an append has ${bytes.length} bytes, but segment.bytes allows ${segmentBytes}`,
-        { hint: 'make batches smaller, or raise segment.bytes (--config segment.bytes=…)' },
-      )
-    }
+    ensureFitsSegment(state, plan)
     const rolled = this.#maybeRoll(plan)
     const checked = checkProducers(this.#knownProducers(), batches, plan)
     const info = {
@@ -242,6 +236,17 @@ class GatheredAppends {
     }
     this.#hasFailed = false
     this.onWritten?.()
+  }
+}
+
+/** Throws RecordListTooLargeError for an append that no segment can hold. */
+export function ensureFitsSegment(state: LogState, { bytes }: AppendPlan): void {
+  const { segmentBytes } = state.config
+  if (bytes.length > segmentBytes) {
+    throw new RecordListTooLargeError(
+      `an append has ${bytes.length} bytes, but segment.bytes allows ${segmentBytes}`,
+      { hint: 'make batches smaller, or raise segment.bytes (--config segment.bytes=…)' },
+    )
   }
 }
 

@@ -66,12 +66,22 @@ export function* prepareCleanableRange(
   if (lag > 0n) yield* learnTimestamps(dirtyPart(log, checkpoint).dirty, now - lag + 1n)
 }
 
+/** Whether a cleaner takes up a log, because enough of it is dirty or has been for too long. */
+export function* isWorthCleaning(
+  log: Log,
+  { cleanableBytes, dirtyRatio }: CleanableRange,
+  from: Parameters<typeof cleanableRange>[1],
+): Steps<boolean> {
+  const isDirty = dirtyRatio > log.config.minCleanableDirtyRatio
+  return cleanableBytes > 0 && (isDirty || (yield* isOverdue(log, from)))
+}
+
 /**
  * Whether a dirty segment begins with a batch that is older than `max.compaction.lag.ms`. The log may change meanwhile.
  *
  * Kafka: LogCleanerManager.maxCompactionDelay
  */
-export function* isOverdue(
+function* isOverdue(
   log: Log,
   { checkpoint, now }: Parameters<typeof cleanableRange>[1],
 ): Steps<boolean> {

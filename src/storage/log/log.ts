@@ -26,7 +26,7 @@ import { collectAbortedTxns, fetch, type FetchData } from '../segments/fetch.ts'
 import { currentLogOptions } from '../former-names.ts'
 import { parsePartitionFolder } from '../files/names.ts'
 import type { EpochEndOffset, LeaderEpochs } from '../checkpoints/leader-epochs.ts'
-import { append, appendAll, takeBack, type AppendOutcome } from './append.ts'
+import { append, appendAll, ensureFitsSegment, takeBack, type AppendOutcome } from './append.ts'
 import { AsyncAppends, type ExpectedAppend } from './append-async.ts'
 import { ownTurn } from '../../base/concurrency/serial-queue.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
@@ -214,6 +214,15 @@ export class Log {
   appendAsLeader(bytes: Buffer, options: Omit<LogAppend, 'bytes'> = {}): AppendInfo {
     this.#state.ensureWritable()
     return append(this.#state, this.#planAsLeader(bytes, options, this.logEndOffset))
+  }
+
+  /**
+   * Throws what {@link appendAsLeader} would throw for a batch without a producer, and changes nothing.
+   * @internal
+   */
+  checkAsLeader(bytes: Buffer): void {
+    const plan = this.#planAsLeader(Buffer.from(bytes), {}, this.logEndOffset)
+    if (plan !== undefined) ensureFitsSegment(this.#state, plan)
   }
 
   /**

@@ -3,7 +3,7 @@ import { isTransientFailure } from '../../base/machine-failure.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
-import { cleanableRange, isOverdue, prepareCleanableRange } from '../log/cleanable.ts'
+import { cleanableRange, isWorthCleaning, prepareCleanableRange } from '../log/cleanable.ts'
 import type { Log } from '../log/log.ts'
 import { applyRetention } from './log-maintenance.ts'
 
@@ -136,9 +136,9 @@ export class LogCleanerManager {
         yield* prepareCleanableRange(log, { checkpoint: this.#offsets.get(name), now })
         if (!log.isOpen) continue
         const from = { checkpoint: this.#offsets.get(name), now }
-        const { cleanableBytes, dirtyRatio, firstUncleanableOffset } = cleanableRange(log, from)
-        const isDirty = dirtyRatio > log.config.minCleanableDirtyRatio
-        if (cleanableBytes > 0 && (isDirty || (yield* isOverdue(log, from)))) {
+        const range = cleanableRange(log, from)
+        const { dirtyRatio, firstUncleanableOffset } = range
+        if (yield* isWorthCleaning(log, range, from)) {
           if (log.recoveryPoint < firstUncleanableOffset) {
             if (codecs === undefined) log.flush()
             else yield* log.flushInSteps()

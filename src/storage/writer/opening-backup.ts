@@ -1,7 +1,7 @@
 import { basename, dirname, join } from 'node:path'
 import { CorruptBatchError, CorruptIndexError } from '../../base/errors.ts'
 import { BackupFileSystem, backupFolderIn } from './backup-file-system.ts'
-import { LOG_SUFFIX, parseFileName } from '../files/names.ts'
+import { LOG_SUFFIX, offsetOfFileName, parseFileName } from '../files/names.ts'
 import { PARTITION_LOCK_NAME } from '../locks/partition-lock.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile, restoreModified } from '../files/file-operations.ts'
@@ -42,7 +42,7 @@ export interface OpeningPlan {
 export function planOpening(
   fs: FileSystem,
   dir: string,
-  options: LogOptions,
+  options: LogOptions & { readonly cutsTornFirstBatch?: boolean | undefined },
   command: string,
 ): OpeningPlan | undefined {
   if (!fs.exists(dir)) return undefined
@@ -59,7 +59,10 @@ export function planOpening(
     const restore = isAsItWas ? restoring(fs, dir, overlay) : undefined
     return { keep: () => undefined, restore }
   }
-  if (sizeInBytes === 0) {
+  if (
+    sizeInBytes === 0 &&
+    !(options.cutsTornFirstBatch === true && beginsLikeLog(fs, first.path))
+  ) {
     throw new CorruptBatchError('no batch of Kafka was found in the log', {
       file: first.path,
       position: 0,
@@ -74,6 +77,19 @@ export function planOpening(
     return backup === undefined ? undefined : { backup, validRecords }
   }
   return { keep, restore: undefined }
+}
+
+/** Whether a file begins with the offset in its name, as far as those bytes have reached the disk. */
+function beginsLikeLog(fs: FileSystem, path: string): boolean {
+  const [found, expected] = [Buffer.alloc(8), Buffer.alloc(8)]
+  expected.writeBigInt64BE(offsetOfFileName(basename(path)) ?? 0n)
+  const file = fs.open(path, 'read')
+  try {
+    file.read(found, 0, found.length, 0)
+  } finally {
+    file.close()
+  }
+  return found.every((byte, at) => byte === 0 || byte === expected[at])
 }
 
 /** An index that does not belong to the last segment makes a log that was closed end where that segment begins. */

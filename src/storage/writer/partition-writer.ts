@@ -29,6 +29,11 @@ export interface PartitionWriterOptions extends LogOptions {
   readonly keepCutsFor?: string | undefined
   /** With {@link keepCutsFor}: open the log even if that removes valid records, which follow damage. */
   readonly acceptLoss?: boolean | undefined
+  /**
+   * With {@link keepCutsFor}: a log whose first append was torn is emptied, and not refused.
+   * @internal
+   */
+  readonly cutsTornFirstBatch?: boolean | undefined
   /** The session of the log directory, if several of its partitions are written at once; its owner ends it. */
   readonly rootSession?: RootSession | undefined
 }

@@ -1,0 +1,171 @@
+/** Checks the arguments of `openLog` and of its log, because a program may have no compiler. */
+import { inspect, types } from 'node:util'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { queueMicrotask } from '../../base/platform/timers.ts'
+import { COMPRESSION_TYPES } from '../../records/compression.ts'
+import { isBytes } from '../../records/new-record.ts'
+import type { RecordInput } from '../../records/record.ts'
+import type { SourceSelection } from '../../sources/read/record-pass.ts'
+import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
+import { checkChoice } from '../library/options.ts'
+import type { TruncateGoal } from '../repair/truncate.ts'
+import type {
+  OpenLogOptions,
+  ReadLogOptions,
+  RecordToAppend,
+  TruncateLogOptions,
+} from './record-log.ts'
+
+/** {@link OpenLogOptions} with their defaults. */
+export type LogSettings = {
+  readonly [Name in Exclude<keyof OpenLogOptions, 'config'>]-?: NonNullable<OpenLogOptions[Name]>
+} & { readonly config: ConfigProperties }
+
+export interface Selection extends SourceSelection {
+  readonly startAt: bigint | undefined
+  readonly follow: boolean
+}
+
+export type EndGoal = Exclude<TruncateGoal, { kind: 'before-offset' }>
+
+export function settingsOf(dir: string, options: OpenLogOptions): LogSettings {
+  if (typeof dir !== 'string' || dir === '') throw wrong('the directory', 'a path', dir)
+  checkNames(options, 'openLog', 'sync compression config readOnly acceptLoss onNote')
+  const { sync = true, compression = 'none', readOnly = false, acceptLoss = false } = options
+  const { config: given = {}, onNote = warn } = options
+  checkBooleans({ sync, readOnly, acceptLoss })
+  checkChoice('compression', compression, COMPRESSION_TYPES)
+  if (typeof onNote !== 'function') throw wrong('the option onNote', 'a function', onNote)
+  if (!isPlain(given)) throw wrong('the option config', 'an object', given)
+  const config = Object.fromEntries(
+    Object.entries(given).map(([name, value]) => [name, String(value)]),
+  )
+  parseLogConfig(config)
+  // A program's function runs outside the log's work, so that its error cannot interrupt that.
+  const noteLater = (text: string): void => queueMicrotask(() => onNote(text))
+  return { sync, compression, config, readOnly, acceptLoss, onNote: noteLater }
+}
+
+function warn(text: string): void {
+  process.emitWarning(text, { type: 'KafkatsWarning', code: 'KAFKATS_LOG_NOTE' })
+}
+
+export function selectionOf(options: ReadLogOptions): Selection {
+  checkNames(options, 'read', 'offset untilOffset timestamp untilTimestamp isolation follow signal')
+  const { isolation, follow = false } = options
+  checkBooleans({ follow })
+  checkChoice('isolation', isolation, ['read_uncommitted', 'read_committed'])
+  const optional = (name: keyof ReadLogOptions, convert: typeof timeOf): bigint | undefined =>
+    options[name] === undefined ? undefined : convert(options[name], `the option ${name}`)
+  return {
+    startAt: optional('offset', integerOf),
+    endOffset: optional('untilOffset', integerOf),
+    startTimestamp: optional('timestamp', timeOf),
+    endTimestamp: optional('untilTimestamp', timeOf),
+    isolation,
+    follow,
+  }
+}
+
+export function goalOf(options: TruncateLogOptions): EndGoal {
+  checkNames(options, 'truncate', 'toOffset toEpoch')
+  const { toOffset, toEpoch } = options
+  if ((toOffset === undefined) === (toEpoch === undefined))
+    throw new InvalidArgumentError('truncate needs either toOffset or toEpoch')
+  return toEpoch === undefined
+    ? { kind: 'to-offset', offset: integerOf(toOffset, 'the option toOffset') }
+    : { kind: 'to-epoch', epoch: Number(integerOf(toEpoch, 'the option toEpoch')) }
+}
+
+/** The other fields of the records that our readers yield. The log assigns them anew. */
+const IGNORED_FIELDS = new Set([
+  ...['topic', 'partition', 'offset', 'timestampType', 'partitionLeaderEpoch'],
+  ...['producerId', 'producerEpoch', 'sequence', 'isTransactional'],
+])
+
+/** An unknown field is refused, because an event that is passed as a record would be stored empty. */
+export function inputOf(record: RecordToAppend): RecordInput {
+  if (record?.value === undefined && !isPlain(record))
+    throw wrong('a record', 'an object such as { key, value }', record)
+  for (const name in record) {
+    if (name === 'value' || name === 'key' || name === 'headers' || name === 'timestamp') continue
+    if ('offset' in record && IGNORED_FIELDS.has(name)) continue
+    throw new InvalidArgumentError(
+      `a record has no field ${name}, only key, value, headers and timestamp`,
+      { hint: 'store an object as { value: JSON.stringify(object) }' },
+    )
+  }
+  const key = bytesOf(record.key, 'the key of a record')
+  const value = bytesOf(record.value, 'the value of a record')
+  const { headers } = record
+  return headers === undefined || headers === null
+    ? { key, value }
+    : { key, value, headers: headersOf(headers) }
+}
+
+function headersOf(headers: unknown): NonNullable<RecordInput['headers']> {
+  const isList = typeof headers === 'object' && headers !== null && Symbol.iterator in headers
+  if (!isList && !isPlain(headers))
+    throw wrong('the headers of a record', 'an object or a list', headers)
+  const list = isList ? (headers as Iterable<unknown>) : Object.entries(headers as object)
+  return Array.from(list, (header) => {
+    const isPair = Array.isArray(header) && header.length === 2
+    const { key, value, ...others } = (
+      isPair ? { key: header[0] as unknown, value: header[1] as unknown } : Object(header)
+    ) as Record<string, unknown>
+    const name = bytesOf(key, 'the key of a header')
+    if (name === null || Object.keys(others).length > 0)
+      throw wrong('a header', '{ key, value } or [key, value]', header)
+    return { key: name, value: bytesOf(value, 'the value of a header') }
+  })
+}
+
+function bytesOf(field: unknown, what: string): Uint8Array | null {
+  if (field === undefined || field === null) return null
+  if (typeof field === 'string') return Buffer.from(field)
+  if (isBytes(field)) return field
+  const isMemory = types.isAnyArrayBuffer(field) || ArrayBuffer.isView(field)
+  const way = isMemory
+    ? 'a Uint8Array over its bytes'
+    : typeof field === 'object'
+      ? 'JSON.stringify'
+      : 'String'
+  throw new InvalidArgumentError(
+    `${what} must be a string, bytes or null, but it is of type ${typeof field}; convert it with ${way}`,
+  )
+}
+
+export function timeOf(value: unknown, what: string): bigint {
+  return integerOf(types.isDate(value) ? value.getTime() : value, what, 'a valid Date, ')
+}
+
+function integerOf(value: unknown, what: string, other = ''): bigint {
+  if (typeof value === 'bigint') return value
+  if (Number.isSafeInteger(value)) return BigInt(value as number)
+  throw wrong(what, `${other}a bigint or a safe integer`, value)
+}
+
+/** Any unknown option is refused, because ignoring one such as `limit` gives a wrong result. */
+function checkNames(options: object, owner: string, names: string): void {
+  const known = names.split(' ')
+  if (!isPlain(options))
+    throw wrong(`the options of ${owner}`, `an object such as { ${known[0]} }`, options)
+  for (const [name, value] of Object.entries(options)) {
+    if (value === undefined || known.includes(name)) continue
+    throw new InvalidArgumentError(`${owner} has no option ${name}, only ${known.join(', ')}`)
+  }
+}
+
+function checkBooleans(options: Readonly<Record<string, unknown>>): void {
+  for (const [name, value] of Object.entries(options))
+    if (typeof value !== 'boolean') throw wrong(`the option ${name}`, 'true or false', value)
+}
+
+function isPlain(value: unknown): boolean {
+  return Object.prototype.toString.call(value) === '[object Object]'
+}
+
+function wrong(what: string, expected: string, value: unknown): InvalidArgumentError {
+  const found = inspect(value, { depth: 0, maxStringLength: 40, maxArrayLength: 3 })
+  return new InvalidArgumentError(`${what} must be ${expected}, but it is ${found}`)
+}

@@ -1,0 +1,64 @@
+import { basename, dirname } from 'node:path'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { destinationOf } from '../../sources/locate/destination.ts'
+import { type FileSystem, isDataRoot, type LogOptions } from '../../storage/index.ts'
+import { type Leader, openAsLeader } from '../append/leader.ts'
+import { refuseTiered } from '../repair/tiered.ts'
+import { NO_RETENTION } from '../repair/truncate.ts'
+import type { LogSettings } from './arguments.ts'
+import { asksForCleanup } from './cleanup.ts'
+
+/** Opens or creates a program's partition as `append` does, and makes all that is in it durable. */
+export function openDurably(
+  fs: FileSystem,
+  path: string,
+  { config, acceptLoss, onNote }: LogSettings,
+  options: Pick<LogOptions, 'now' | 'backgroundSync'>,
+): Leader {
+  const dir = destinationOf(path, { followLinks: false }, fs)
+  if (isDataRoot(fs, dir) || basename(dir) === METADATA_FOLDER) {
+    const what = isDataRoot(fs, dir) ? 'a log directory' : "Kafka's metadata log"
+    throw new InvalidArgumentError(`${path} is ${what}, and not a partition of a topic`, {
+      file: dir,
+    })
+  }
+  if (asksForCleanup(config) && fs.exists(dir))
+    refuseTiered(
+      { dir, shown: path },
+      { fs, config },
+      'retention and compaction would not see its remote segments',
+    )
+  const newFolders: string[] = []
+  for (let folder = dirname(dir); !fs.exists(folder); folder = dirname(folder))
+    newFolders.push(folder)
+  const leader = openAsLeader(dir, {
+    ...options,
+    fs,
+    acceptLoss,
+    config: { ...NO_RETENTION, ...config },
+    keepCutsFor: 'openLog',
+    cutsTornFirstBatch: true,
+  })
+  const { log, cut } = leader.writer
+  try {
+    // A process that was killed may have left records and names that are not on the disk yet.
+    log.flush()
+    fs.syncDirectory(dir)
+    if (log.logEndOffset === 0n)
+      for (const folder of [dir, ...newFolders]) fs.syncDirectory(dirname(folder))
+    if (cut !== undefined) {
+      const what =
+        cut.validRecords > 0
+          ? `damage and ${cut.validRecords} valid records after it`
+          : 'an incomplete or damaged end'
+      onNote(
+        `recovery has removed ${what} from ${dir}, which now ends at offset ${log.logEndOffset}; a backup is in ${cut.backup}`,
+      )
+    }
+  } catch (error) {
+    leader.writer.abandon()
+    throw error
+  }
+  return leader
+}

@@ -1,0 +1,108 @@
+/** The public interface of `openLog`. This file has only types, so importing `kafkats` skips it. */
+import type { CompressionType } from '../../records/compression.ts'
+
+export interface OpenLogOptions {
+  /**
+   * Whether an append waits until its records are on the disk; true by default. Without that they
+   * survive the process, but not a power cut.
+   */
+  readonly sync?: boolean | undefined
+  /** The codec of new batches; `none` by default. */
+  readonly compression?: CompressionType | undefined
+  /**
+   * Topic configs by Kafka's names. Retention runs only with `retention.ms` or `retention.bytes`
+   * here, and compaction only with `compact` in `cleanup.policy`.
+   */
+  readonly config?: Readonly<Record<string, string | number | bigint | boolean>> | undefined
+  /** Takes no lock and changes nothing, so another process may be writing. */
+  readonly readOnly?: boolean | undefined
+  /** Opens a damaged log even if its recovery removes valid records. */
+  readonly acceptLoss?: boolean | undefined
+  /**
+   * Takes each note, such as what opening has removed. By default a note is a process warning with
+   * the code `KAFKATS_LOG_NOTE`.
+   */
+  readonly onNote?: ((text: string) => void) | undefined
+}
+
+/** A string is stored as UTF-8, and undefined as null. */
+export type RecordField = string | Uint8Array | null | undefined
+
+export interface RecordToAppend {
+  readonly key?: RecordField
+  readonly value?: RecordField
+  /** In a list, a name can occur more than once. */
+  readonly headers?:
+    | Readonly<Record<string, RecordField>>
+    | Iterable<
+        | { readonly key: string | Uint8Array; readonly value?: RecordField }
+        | readonly [key: string, value: RecordField]
+      >
+    | undefined
+  /** Milliseconds since 1970; the time of the call by default. */
+  readonly timestamp?: bigint | number | Date | undefined
+}
+
+/** A record that was read. It is the caller's to keep, and can be appended as it is. */
+export interface StoredRecord {
+  readonly offset: bigint
+  /** Milliseconds since 1970, or -1 for none. */
+  readonly timestamp: bigint
+  readonly key: Buffer | null
+  readonly value: Buffer | null
+  readonly headers: readonly { readonly key: string; readonly value: Buffer | null }[]
+}
+
+export interface AppendedOffsets {
+  readonly firstOffset: bigint
+  /** It is included. For an empty list it is one below `firstOffset`. */
+  readonly lastOffset: bigint
+}
+
+export interface ReadLogOptions {
+  /** Begin at this offset; at the log start by default. */
+  readonly offset?: bigint | number | undefined
+  /** Stop before this offset. */
+  readonly untilOffset?: bigint | number | undefined
+  /** Only records of this time or later. */
+  readonly timestamp?: bigint | number | Date | undefined
+  /** Only records before this time. */
+  readonly untilTimestamp?: bigint | number | Date | undefined
+  /** `read_committed` leaves out open and aborted transactions; the other one is the default. */
+  readonly isolation?: 'read_uncommitted' | 'read_committed' | undefined
+  /** Wait for new records until the loop is left, the log is closed or the signal aborts. */
+  readonly follow?: boolean | undefined
+  /** Its abort rejects the read with its reason. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** The offset at which the log is to end, or the last leader epoch that is to stay. */
+export type TruncateLogOptions =
+  | { readonly toOffset: bigint | number; readonly toEpoch?: undefined }
+  | { readonly toEpoch: number; readonly toOffset?: undefined }
+
+/**
+ * The records of one partition. Appends, truncations and flushes take effect in the order of their
+ * calls. After a failed write or sync they all reject, until the log is opened again.
+ */
+export interface RecordLog extends AsyncDisposable {
+  readonly logStartOffset: bigint
+  /** The offset after the last record that can be read. An unfinished append does not count. */
+  readonly logEndOffset: bigint
+  /**
+   * Appends all records, or none if one is refused. Their bytes are copied during the call. If they
+   * fit `max.message.bytes`, they are one batch, which survives a crash whole or not at all.
+   */
+  append(records: RecordToAppend | readonly RecordToAppend[]): Promise<AppendedOffsets>
+  /**
+   * Yields records in offset order, without transaction markers. At damage it rejects after the
+   * records before it, and for lost offsets after the last record.
+   */
+  read(options?: ReadLogOptions): AsyncIterableIterator<StoredRecord>
+  /** Removes the end of the log. It refuses an offset inside a batch or below the log start. */
+  truncate(options: TruncateLogOptions): Promise<void>
+  /** Resolves when all earlier appends are on the disk. Only `sync: false` needs it. */
+  flush(): Promise<void>
+  /** Waits for the earlier calls, syncs the log and releases its lock. */
+  close(): Promise<void>
+}

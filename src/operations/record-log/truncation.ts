@@ -1,0 +1,65 @@
+import { highest } from '../../base/collections/highest.ts'
+import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.ts'
+import {
+  type Log,
+  type PartitionWriter,
+  RECOVERY_POINT_CHECKPOINT_NAME,
+  REPLICATION_OFFSET_CHECKPOINT_NAME,
+} from '../../storage/index.ts'
+import { cutEnd, endOfEpoch } from '../repair/truncate.ts'
+import {
+  checkpointedOffset,
+  lowerCleanerCheckpoint,
+  writeCheckpointedOffset,
+} from '../repair/writer-pass.ts'
+import type { EndGoal } from './arguments.ts'
+
+/**
+ * The offset of a goal. Throws where Kafka would remove more than was asked for.
+ * @param epoch that of new batches, which may have no records yet
+ */
+export function truncationOffset(log: Log, goal: EndGoal, epoch: number): bigint {
+  const { dir: file, logEndOffset } = log
+  const offset =
+    goal.kind === 'to-offset'
+      ? goal.offset
+      : endOfEpoch(log, [{ epoch, startOffset: logEndOffset }], goal.epoch)
+  const start = highest(log.logStartOffset, log.segments[0]?.baseOffset)
+  if (offset < start) {
+    throw new OffsetOutOfRangeError(
+      `the log was not truncated to offset ${offset}, because it begins at ${start}`,
+      {
+        file,
+        offset,
+        hint: `toOffset: ${start} removes all records`,
+      },
+    )
+  }
+  const [batch] = log.batches({ startOffset: offset })
+  if (batch === undefined || batch.baseOffset >= offset) return offset
+  const { baseOffset, lastOffset } = batch
+  throw new InvalidArgumentError(
+    `the log was not truncated to offset ${offset}, which is inside the batch from offset ${baseOffset} to ${lastOffset}`,
+    {
+      file,
+      offset: baseOffset,
+      hint: `toOffset: ${baseOffset} removes the whole batch, and ${lastOffset + 1n} keeps it`,
+    },
+  )
+}
+
+/** Truncates a log that stays open, so that a crash may follow at any time. */
+export function truncateOpenLog(writer: PartitionWriter, offset: bigint): void {
+  const { log, root } = writer
+  const { fs, dir } = log
+  // A checkpoint beyond the log end would look like a loss, and exempt new records from recovery.
+  const lowerCheckpoints = (end: bigint): void => {
+    for (const name of [RECOVERY_POINT_CHECKPOINT_NAME, REPLICATION_OFFSET_CHECKPOINT_NAME])
+      if ((checkpointedOffset(fs, writer, name) ?? 0n) > end)
+        writeCheckpointedOffset(fs, writer, name, end)
+  }
+  lowerCheckpoints(offset)
+  cutEnd(log, { dir, shown: dir }, offset, undefined)
+  lowerCheckpoints(log.logEndOffset)
+  if (root !== undefined) lowerCleanerCheckpoint(fs, root, log)
+}

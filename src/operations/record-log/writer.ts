@@ -1,0 +1,308 @@
+import { KafkatsError, LogClosedError, StorageIoError } from '../../base/errors.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
+import { nextTick } from '../../base/platform/timers.ts'
+import { yieldToEventLoop } from '../../sources/operation.ts'
+import {
+  type FileSystem,
+  type Log,
+  type LogAppend,
+  type LogSegment,
+  syncAside,
+} from '../../storage/index.ts'
+import type { Leader } from '../append/leader.ts'
+import type { EndGoal, LogSettings } from './arguments.ts'
+import { asksForCleanup, Cleanup } from './cleanup.ts'
+import { CallEncoder } from './encoder.ts'
+import { forProgram } from './hints.ts'
+import { openDurably } from './opening.ts'
+import type { AppendedOffsets, RecordToAppend } from './record-log.ts'
+import { truncateOpenLog, truncationOffset } from './truncation.ts'
+
+interface AppendCall {
+  readonly batches: readonly Buffer[]
+  readonly resolve: (offsets: AppendedOffsets) => void
+  readonly reject: (error: unknown) => void
+  /** It is set once the batches are written. */
+  offsets: AppendedOffsets | undefined
+}
+
+/** Appends that follow each other and share a write and a sync, or other work that never rejects. */
+type Job = AppendCall[] | (() => Promise<void>)
+
+/** What the readers of a log have to learn. */
+export type LogChange = 'appended' | 'truncated' | 'failed'
+
+/**
+ * Runs the calls that change a program's log, one job at a time.
+ *
+ * - An append syncs only the active segment's `.log`. A roll syncs the older segment, and recovery
+ *   rebuilds the indexes, so the recovery point stays where it is.
+ * - A job ends only after the log's background syncs, so the next one may close any file.
+ * - A failure releases the lock at once, so that the program can open the log again.
+ */
+export class LogWriter {
+  readonly log: Log
+  /** The offset after the last append that has finished. */
+  endOffset: bigint
+  readonly #leader: Leader
+  readonly #settings: LogSettings
+  readonly #onChange: (change: LogChange) => void
+  readonly #encoder: CallEncoder
+  readonly #cleanup: Cleanup | undefined
+  readonly #jobs: Job[] = []
+  #isRunning = false
+  #leaderEpoch: number
+  /** The log's clock stands still while calls are checked and written, so that both agree. */
+  #now = BigInt(Date.now())
+  #hasUnsyncedAppends = false
+  #failure: unknown
+  #isAbandoned = false
+
+  constructor(
+    fs: FileSystem,
+    path: string,
+    settings: LogSettings,
+    onChange: (change: LogChange) => void,
+  ) {
+    const leader = openDurably(fs, path, settings, {
+      now: () => this.#now,
+      backgroundSync: { run: (job) => job(), onFailure: (error) => (this.#failure ??= error) },
+    })
+    this.#leader = leader
+    this.#settings = settings
+    this.#onChange = onChange
+    this.log = leader.writer.log
+    this.endOffset = this.log.logEndOffset
+    this.#leaderEpoch = leader.latestEpoch
+    this.#encoder = new CallEncoder(this.log.config, settings.compression)
+    this.#cleanup = asksForCleanup(settings.config)
+      ? new Cleanup(leader.writer, settings.config)
+      : undefined
+  }
+
+  /** Throws LogClosedError after a failed write or sync. */
+  ensureSound(): void {
+    const cause = this.#failure
+    if (cause === undefined) return
+    const { dir } = this.log
+    throw new LogClosedError(`${dir} must be opened again after a failure: ${messageOf(cause)}`, {
+      file: dir,
+      cause,
+    })
+  }
+
+  /** Throws for a record that cannot be encoded. Every other outcome goes to one of the functions. */
+  append(
+    records: readonly RecordToAppend[],
+    resolve: AppendCall['resolve'],
+    reject: AppendCall['reject'],
+  ): void {
+    const batches = this.#encoder.encode(records, BigInt(Date.now()))
+    const call = { batches, resolve, reject, offsets: undefined }
+    const last = this.#jobs.at(-1)
+    if (Array.isArray(last)) last.push(call)
+    else this.#enqueue([call])
+  }
+
+  truncate(goal: EndGoal): Promise<void> {
+    return this.#inTurn(async () => {
+      const { log } = this
+      this.ensureSound()
+      const offset = truncationOffset(log, goal, this.#leaderEpoch)
+      if (offset >= log.logEndOffset) return
+      await this.#writing(async () => {
+        truncateOpenLog(this.#leader.writer, offset)
+        this.#leaderEpoch = log.leaderEpochs.latestEpoch ?? this.#leaderEpoch
+        this.#cleanup?.onTruncated()
+        this.endOffset = log.logEndOffset
+        this.#onChange('truncated')
+        await this.#settle()
+      })
+    })
+  }
+
+  flush(): Promise<void> {
+    return this.#inTurn(() => this.#writing(() => this.#syncResolved()))
+  }
+
+  /** After a failure it rejects only if a resolved append may not be on the disk. */
+  close(): Promise<void> {
+    return this.#inTurn(async () => {
+      if (this.#failure !== undefined && !this.#hasUnsyncedAppends) return
+      await this.#writing(() => this.#syncResolved())
+      const { writer, isOnlyReplica } = this.#leader
+      writer.close({ flush: true, isOnlyReplica })
+    })
+  }
+
+  /** Runs retention and compaction. Their failure is a note, because it belongs to no append. */
+  async cleanUp(): Promise<void> {
+    try {
+      for (const wait of this.#cleanup?.run(this.#now) ?? []) {
+        const pause = wait ?? yieldToEventLoop()
+        if (pause !== undefined) await pause
+      }
+      await this.#settle()
+    } catch (error) {
+      if (!this.log.isOpen) await this.#fail(error)
+      this.#settings.onNote(
+        `retention or compaction of ${this.log.dir} has failed: ${messageOf(error)}`,
+      )
+    }
+  }
+
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    return new Promise((resolve, reject) => this.#enqueue(() => work().then(resolve, reject)))
+  }
+
+  #enqueue(job: Job): void {
+    this.#jobs.push(job)
+    if (this.#isRunning) return
+    this.#isRunning = true
+    nextTick(this.#runNext)
+  }
+
+  /** A tick comes after all promise callbacks, so the callers of one job can all join the next. */
+  readonly #runNext = (): void => {
+    const pause = yieldToEventLoop()
+    if (pause !== undefined) return void pause.then(this.#runNext)
+    const job = this.#jobs.shift()
+    this.#isRunning = job !== undefined
+    if (job === undefined) return
+    this.#now = BigInt(Date.now())
+    void (Array.isArray(job) ? this.#commit(job) : job()).then(() => nextTick(this.#runNext))
+  }
+
+  async #commit(calls: readonly AppendCall[]): Promise<void> {
+    const { log } = this
+    const segment = this.#activeSegment
+    const { size } = segment
+    try {
+      this.ensureSound()
+      const prepared = this.#prepare(calls)
+      if (prepared !== undefined) await prepared
+      this.#write(calls)
+      if (this.#jobs.length === 0) this.#encoder.reuseMemory()
+      if (log.pending !== undefined) await this.#settle()
+      if (this.#settings.sync) await this.#sync()
+      else this.#hasUnsyncedAppends = true
+    } catch (error) {
+      await this.#fail(error, this.#activeSegment === segment ? size : 0)
+      for (const { reject } of calls) reject(error)
+      return
+    }
+    this.endOffset = log.logEndOffset
+    this.#onChange('appended')
+    if (this.#activeSegment !== segment) await this.cleanUp()
+    for (const { offsets, resolve } of calls) if (offsets !== undefined) resolve(offsets)
+  }
+
+  /** Lets other threads sync what a roll or the first batch of an epoch has to wait for. */
+  #prepare(calls: readonly AppendCall[]): Promise<void> | undefined {
+    let bytes = 0
+    for (const { batches } of calls) for (const { length } of batches) bytes += length
+    return this.log
+      .prepareAppend({ bytes, leaderEpoch: this.#leaderEpoch, isWanted: () => true })
+      ?.then(() => this.#settle())
+  }
+
+  /** Gives the calls their offsets, rejects those that the log refuses, and throws for a failure. */
+  #write(calls: readonly AppendCall[]): void {
+    const { log } = this
+    const leaderEpoch = this.#leaderEpoch
+    const accepted = calls.filter((call) => call.batches.length < 2 || this.#isAcceptable(call))
+    const appends: LogAppend[] = []
+    for (const { batches } of accepted)
+      for (const bytes of batches) appends.push({ bytes, leaderEpoch })
+    let lastOffset = log.logEndOffset - 1n
+    const outcomes = log.appendAllAsLeader(appends)
+    for (const outcome of outcomes)
+      if ('error' in outcome && (outcome.error instanceof StorageIoError || !log.isOpen))
+        throw outcome.error
+    let end = 0
+    for (const call of accepted) {
+      end += call.batches.length
+      const outcome = call.batches.length === 0 ? undefined : outcomes[end - 1]
+      if (outcome !== undefined && 'error' in outcome) {
+        call.reject(forProgram(outcome.error))
+        continue
+      }
+      const firstOffset = lastOffset + 1n
+      lastOffset = outcome?.info.lastOffset ?? lastOffset
+      call.offsets = { firstOffset, lastOffset }
+    }
+  }
+
+  /** Rejects a call before any of its batches is written, if the log would refuse one of them. */
+  #isAcceptable({ batches, reject }: AppendCall): boolean {
+    try {
+      for (const bytes of batches) this.log.checkAsLeader(bytes)
+      return true
+    } catch (error) {
+      reject(forProgram(error))
+      return false
+    }
+  }
+
+  get #activeSegment(): LogSegment {
+    return this.log.segments.at(-1) as LogSegment
+  }
+
+  async #sync(): Promise<void> {
+    const synced = syncAside(this.#activeSegment.file)
+    try {
+      this.log.ensureInPlace()
+    } finally {
+      await synced
+    }
+  }
+
+  async #syncResolved(): Promise<void> {
+    if (this.#hasUnsyncedAppends) await this.#sync()
+    this.#hasUnsyncedAppends = false
+  }
+
+  /** Waits for the log's background syncs, and throws their failure. */
+  async #settle(): Promise<void> {
+    while (this.log.pending !== undefined) await this.log.pending
+    if (this.#failure !== undefined) throw this.#failure as Error
+  }
+
+  async #writing(work: () => Promise<void>): Promise<void> {
+    this.ensureSound()
+    try {
+      await work()
+    } catch (error) {
+      await this.#fail(error)
+      throw error
+    }
+  }
+
+  /**
+   * After a failed sync the system shows bytes that may never reach the disk. The rejected appends
+   * are therefore truncated, or the next writer's records would follow a hole.
+   * @param keptBytes of the active segment
+   */
+  async #fail(error: unknown, keptBytes?: number): Promise<void> {
+    if (this.#isAbandoned) return
+    this.#isAbandoned = true
+    this.#failure ??= error
+    this.#onChange('failed')
+    while (this.log.pending !== undefined) await this.log.pending
+    if (keptBytes !== undefined)
+      despiteDisk(() => {
+        const { file } = this.#activeSegment
+        if (file.size() > keptBytes) file.truncate(keptBytes)
+      })
+    despiteDisk(() => this.#leader.writer.abandon())
+  }
+}
+
+/** A disk that has failed may fail again, and the caller is to see the first error. */
+function despiteDisk(work: () => void): void {
+  try {
+    work()
+  } catch (error) {
+    if (!(error instanceof KafkatsError)) throw error
+  }
+}
