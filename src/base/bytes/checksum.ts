@@ -7,7 +7,7 @@ import { packagedFile } from '../platform/packaged-files.ts'
  * CRC-32C (Castagnoli) of v2 batches and snapshots, and CRC-32 (IEEE) of magic 0 and 1.
  *
  * All codes return the same sums, so the choice affects only speed. Small buffers go to `crc-32` (JavaScript): a native
- * call costs about as much as 150 bytes there. Larger ones go to the first of {@link CRC32C} that loads on this machine
+ * call costs as much as 60 to 150 bytes there. Larger ones go to the first of {@link CRC32C} that loads on this machine
  * and computes a known sum right. benchmarks/checksum.bench.ts measures where each one wins.
  */
 
@@ -19,6 +19,8 @@ interface Crc {
 
 /** From this many bytes on the native code is faster. */
 export const NATIVE_FROM_BYTES = 192
+/** The same for CRC-32C, because a call of our own module costs less. */
+export const NATIVE_CRC32C_FROM_BYTES = 80
 
 const require = createRequire(import.meta.url)
 
@@ -71,7 +73,7 @@ export function checksumImplementation(): keyof typeof CRC32C {
 
 /** CRC-32C of `bytes` as an unsigned number; `initial` continues an earlier sum. */
 export function crc32c(bytes: Uint8Array, initial = 0): number {
-  if (bytes.length < NATIVE_FROM_BYTES) return crc32cjs.buf(bytes, initial) >>> 0
+  if (bytes.length < NATIVE_CRC32C_FROM_BYTES) return crc32cjs.buf(bytes, initial) >>> 0
   largeCrc32c ??= firstSound(CRC32C)
   return largeCrc32c[1](bytes, initial)
 }

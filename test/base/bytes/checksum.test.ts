@@ -9,6 +9,7 @@ import {
   countMatchesInTurn,
   crc32,
   crc32c,
+  NATIVE_CRC32C_FROM_BYTES,
   NATIVE_FROM_BYTES,
 } from '../../../src/base/bytes/checksum.ts'
 import { runs } from '../../support/part.ts'
@@ -21,7 +22,11 @@ function sample(length: number): Buffer {
   return bytes
 }
 
-const AROUND_CROSSOVER = [NATIVE_FROM_BYTES - 1, NATIVE_FROM_BYTES, NATIVE_FROM_BYTES + 1]
+const AROUND_CROSSOVER = [NATIVE_CRC32C_FROM_BYTES, NATIVE_FROM_BYTES].flatMap((n) => [
+  n - 1,
+  n,
+  n + 1,
+])
 
 type Crc = (bytes: Uint8Array, initial: number) => number
 
