@@ -17,6 +17,7 @@ import {
   type Group,
 } from './cases.ts'
 import { logFiles, makePartition, makeSparse, randomTargets, sizeOfLogs } from './data.ts'
+import { EMBEDDED, EMBEDDED_MEMORY } from './embedded.ts'
 import { LineServer, sampleOf } from './processes.ts'
 import { LATENCY_SHARES } from './results.ts'
 
@@ -403,6 +404,8 @@ export const GROUPS: readonly PeersGroup[] = [
     }),
   },
   { id: 'lookup', title: 'random lookups', times: 4, cases: lookups },
+  EMBEDDED,
+  { ...EMBEDDED_MEMORY, isBig: true },
   {
     id: 'memory',
     title: 'memory',

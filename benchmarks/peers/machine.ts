@@ -64,14 +64,10 @@ export function makePeers(dir: string): Peers {
   execFileSync('javac', ['-nowarn', '-proc:none', '-cp', classPath, '-d', dir, source], {
     stdio: 'inherit',
   })
-  const script = readFileSync(join(HERE, 'kafkats-side.ts'), 'utf8')
-  const side = join(dir, 'kafkats-side.mjs')
-  const compilerOptions = { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2023 }
-  writeFileSync(side, ts.transpileModule(script, { compilerOptions }).outputText)
   const withPeers = ['-cp', `${classPath}:${dir}`]
   return {
     ...native,
-    side: [side, dist],
+    side: sideProgram('kafkats-side', dir),
     kafkats: join(ROOT, 'bin/run.js'),
     java: {
       classPath,
@@ -80,6 +76,15 @@ export function makePeers(dir: string): Peers {
       engine: [...ENGINE_OPTIONS, ...COMMON_OPTIONS, QUIET, ...withPeers, 'KafkaPeers'],
     },
   }
+}
+
+/** Writes a program of this directory into `dir` as JavaScript. @returns its path and dist/ */
+export function sideProgram(name: string, dir: string): readonly string[] {
+  const script = readFileSync(join(HERE, `${name}.ts`), 'utf8')
+  const side = join(dir, `${name}.mjs`)
+  const compilerOptions = { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2023 }
+  writeFileSync(side, ts.transpileModule(script, { compilerOptions }).outputText)
+  return [side, join(ROOT, 'dist')]
 }
 
 /** Kafka's jars. The first call fetches them with Maven. */

@@ -27,6 +27,8 @@ export interface CaseResult {
 
 /** Cases that ran in turns, A B A B, so that they may be compared. */
 export interface GroupResult {
+  /** It is set if the group was recorded apart from the others. */
+  readonly machine?: Machine
   /** ISO 8601. */
   readonly takenAt: string
   /** Over one minute, before the first run and after the last. */

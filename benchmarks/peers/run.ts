@@ -130,7 +130,11 @@ async function main(): Promise<void> {
 function merged(results: Results): Results {
   const before = recorded()
   const bigBytes = results.data.bigBytes || before.data.bigBytes
-  const groups = inOrderOf(GROUPS, { ...before.groups, ...results.groups })
+  const { machine } = results
+  const added = Object.entries(results.groups).map(
+    ([id, group]) => [id, { machine, ...group }] as const,
+  )
+  const groups = inOrderOf(GROUPS, { ...before.groups, ...Object.fromEntries(added) })
   return { ...before, data: { ...before.data, bigBytes }, groups }
 }
 

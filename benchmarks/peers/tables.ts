@@ -1,7 +1,8 @@
 import { format } from 'prettier'
 import { renderTable } from '../../src/render/table.ts'
 import { compareAll, LIMIT_MB, memoryRows, type Comparison } from './rows.ts'
-import { figureOf, UNITS, type GroupResult, type Results } from './results.ts'
+import { EMBEDDED_WORKS, PEER_PACKAGES, STORES } from './embedded.ts'
+import { caseOf, figureOf, spreadOfCase, UNITS, type GroupResult, type Results } from './results.ts'
 import { median, spreadOf, threeDigits, type Spread } from './statistics.ts'
 
 /** Columns, then lines of cells. */
@@ -120,6 +121,35 @@ function pageComparisons(results: Results): Cells {
   }
 }
 
+/** @param withTargets a run prints them, and the page does not */
+function embedded(results: Results, withTargets = false): Cells {
+  const rows = EMBEDDED_WORKS.map(({ id, work, load, target }) => {
+    const rates = Object.keys(STORES).map((store) => {
+      const ms = spreadOfCase(results, 'embedded', `${id}-${store}`, 'time')?.median ?? Number.NaN
+      return (1000 * load.records) / ms
+    })
+    const [own = Number.NaN, ...peers] = rates
+    const ratio = own / Math.max(...peers)
+    const figures = [...rates.map((rate) => Number(rate.toPrecision(3))), ratio].map(threeDigits)
+    return [work, ...figures, ...(withTargets ? [String(target), reached(ratio >= target)] : [])]
+  })
+  const head = ['records a second', ...Object.values(STORES), 'times as fast as the better peer']
+  return { head: [...head, ...(withTargets ? ['target', 'reached'] : [])], texts: 1, rows }
+}
+
+function embeddedMemory(results: Results): string[] {
+  return (caseOf(results, 'embedded-memory', 'big-kafkats')?.samples ?? []).map(
+    (sample) =>
+      `Appending ${gib(sample.bytes)} in arrays and reading it took at most ${threeDigits(figureOf(sample, 'memory'))} MB of memory.`,
+  )
+}
+
+function embeddedSection(results: Results): string {
+  const { cores, processor, node } = results.groups['embedded']?.machine ?? results.machine
+  const machine = `Measured on ${cores} cores (${processor}) with Node ${node}, ${PEER_PACKAGES.join(' and ').replaceAll('@', ' ')}.`
+  return [markdown(embedded(results)), ...embeddedMemory(results), machine].join('\n\n')
+}
+
 export function text({ head, rows, texts }: Cells, width: number): string {
   const align = head.map((_, column) => (column < texts ? 'left' : 'right'))
   const plain = rows.map((row) => row.map((cell) => cell.replaceAll('`', '')))
@@ -138,7 +168,8 @@ export function renderText(results: Results, width: number): string {
   const parts = [text(comparisons(results), width)]
   if (results.groups['memory'] !== undefined) parts.push(text(memory(results), width))
   if (results.groups['limits'] !== undefined) parts.push(text(limits(results), width))
-  return parts.join('\n\n')
+  if (results.groups['embedded'] !== undefined) parts.push(text(embedded(results, true), width))
+  return [...parts, ...embeddedMemory(results)].join('\n\n')
 }
 
 /** The machine on which the figures were recorded. */
@@ -150,6 +181,7 @@ export function origin({ machine }: Pick<Results, 'machine'>): string {
 export function sectionsOf(results: Results): Readonly<Record<string, string>> {
   return {
     origin: origin(results),
+    embedded: embeddedSection(results),
     table: markdown(pageComparisons(results)),
   }
 }

@@ -8,7 +8,7 @@ export interface ScaleResults {
   readonly command: string
   readonly machine: Machine
   /** A group has a machine of its own if it was kept from an earlier recording on another one. */
-  readonly groups: Readonly<Record<string, GroupResult & { readonly machine?: Machine }>>
+  readonly groups: Readonly<Record<string, GroupResult>>
 }
 
 /** Undefined if it was not measured. */

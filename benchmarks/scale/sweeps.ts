@@ -17,6 +17,7 @@ export interface Step {
     readonly hasProducer?: true
     readonly together?: number
     readonly withCursor?: true
+    readonly reuseBuffer?: false
   }
 }
 
@@ -93,6 +94,11 @@ export const SWEEPS = [
         load: { recordSize: 1000, compression },
       })),
       { label: '100 B, cursor()', only: 'read', load: { recordSize: 100, withCursor: true } },
+      ...RECORD_STEPS.slice(0, 2).map(({ label, value = 0 }) => ({
+        label: `${label}, copied batches`,
+        only: 'read',
+        load: { recordSize: value, reuseBuffer: false as const },
+      })),
     ],
     panels: ENGINE,
   },
