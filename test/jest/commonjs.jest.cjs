@@ -1,5 +1,8 @@
+const { mkdtempSync, rmSync } = require('node:fs')
+const { tmpdir } = require('node:os')
+const { join } = require('node:path')
 const { Kafka, logLevel, Partitioners } = require('kafkajs')
-const { KafkatsError } = require('kafkats')
+const { KafkatsError, openLog } = require('kafkats')
 const { startBroker, startCluster } = require('kafkats/server')
 
 /* Run by Jest in its default mode, see jest.test.ts. */
@@ -20,4 +23,15 @@ test.each([startBroker, startCluster])('%p serves a client under fake timers', a
 
 test('both entry points have the same classes', async () => {
   await expect(startBroker({ brokers: 3 })).rejects.toBeInstanceOf(KafkatsError)
+})
+
+test("openLog takes the sandbox's bytes and dates under fake timers", async () => {
+  jest.useFakeTimers()
+  const folder = mkdtempSync(join(tmpdir(), 'kafkats-jest-'))
+  const log = await openLog(join(folder, 'events-0'))
+  await log.append([{ value: Uint8Array.of(97), timestamp: new Date(5), headers: { a: 'b' } }])
+  const { value: record } = await log.read().next()
+  await log.close()
+  rmSync(folder, { recursive: true })
+  expect(`${record.timestamp} ${record.value}`).toBe('5 a')
 })

@@ -10,7 +10,7 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** What the library does not load. */
-const NOT_OF_THE_LIBRARY = /^(cli|commands|formats|operations|render|sources)\//
+const NOT_OF_THE_LIBRARY = /^(cli|commands|render)\//
 
 /** As `tsc` does, an import of a TypeScript file becomes that of what was made of it. */
 const IMPORTED_TS = /(["'])(\.{1,2}\/[^"'\n]*)\.ts\1/g
@@ -60,7 +60,7 @@ let built: Promise<string> | undefined
 
 test.each([
   ['ESM', ['--experimental-vm-modules', '--no-warnings'], '**/*.jest.js', 6],
-  ['default', [], '**/*.jest.cjs', 3],
+  ['default', [], '**/*.jest.cjs', 4],
 ])(
   'a test of Jest starts a broker, in its %s mode',
   { timeout: 300_000 },

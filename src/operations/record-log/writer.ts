@@ -289,11 +289,8 @@ export class LogWriter {
     this.#failure ??= error
     this.#onChange('failed')
     while (this.log.pending !== undefined) await this.log.pending
-    if (keptBytes !== undefined)
-      despiteDisk(() => {
-        const { file } = this.#activeSegment
-        if (file.size() > keptBytes) file.truncate(keptBytes)
-      })
+    const { file, size } = this.#activeSegment
+    despiteDisk(() => file.truncate(Math.min(file.size(), keptBytes ?? size)))
     despiteDisk(() => this.#leader.writer.abandon())
   }
 }

@@ -1,0 +1,204 @@
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it, vi } from 'vitest'
+import { performance } from '../../../src/base/platform/timers.ts'
+import type { StoredRecord } from '../../../src/index.ts'
+import { readRecords } from '../../../src/operations/index.ts'
+import { atEndOfTest } from '../../support/cleanup.ts'
+import { openDescriptors, openedSince } from '../../support/descriptors.ts'
+import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
+import { needLinux } from '../../support/linux.ts'
+import { all, diskWith, flipBit, logFiles, newDir, numbered, opened, valuesOf } from './opened.ts'
+
+const nextValue = async (reader: AsyncIterator<StoredRecord, undefined>) =>
+  String((await reader.next()).value?.value)
+
+it.each(['none', 'lz4'] as const)(
+  'leaves 30,000 records that a program keeps: %s',
+  async (compression) => {
+    const { log } = await opened(newDir(), { compression })
+    const texts = Array.from({ length: 30_000 }, (_, n) => `${n}`.padEnd(50))
+    for (let at = 0; at < texts.length; at += 100)
+      void log.append(
+        texts.slice(at, at + 100).map((text) => ({ key: text, value: text, headers: { text } })),
+      )
+    await log.flush()
+    const records = await all(log.read())
+    expect(
+      records.map(({ key, value, headers }) => [key, value, headers[0]?.value].join('')),
+    ).toEqual(texts.map((text) => text.repeat(3)))
+  },
+)
+
+describe.each([
+  'broker-4.1.0/payments-0',
+  'broker-4.1.0/compacted-0',
+  'broker-4.1.0/disorder-0',
+  'broker-4.1.0/trimmed-0',
+  'legacy/v1-gzip-0',
+])('%s', (name) => {
+  it('gives the records of readRecords', async () => {
+    const { log, dir, notes } = await opened(join(FIXTURES, name), { readOnly: true })
+    const whole = await all(log.read())
+    const [from, to] = [whole[3], whole.at(-3)]
+    for (const options of [
+      {},
+      { isolation: 'read_committed' as const },
+      { offset: from?.offset, untilOffset: to?.offset },
+      { timestamp: from?.timestamp, untilTimestamp: to?.timestamp },
+    ]) {
+      const expected = await all(readRecords(dir, { ...options, encoding: 'hex' }))
+      const found = await all(log.read(options))
+      expect(
+        found.map(({ offset, timestamp, value }) => [
+          offset,
+          timestamp,
+          value?.toString('hex') ?? null,
+        ]),
+      ).toEqual(expected.map(({ offset, timestamp, value }) => [offset, timestamp, value]))
+    }
+    expect(whole.length).toBeGreaterThan(6)
+    expect(notes).toEqual([])
+  })
+})
+
+it.each([
+  [{ ofset: 1 }, 'read has no option ofset'],
+  [{ offset: '1' }, 'a bigint or a safe integer'],
+  [{ offset: 2 }, 'outside the log'],
+  [{ isolation: 'committed' }, 'must be one of'],
+  [1, 'must be an object'],
+])('refuses the options %j', async (options, message) => {
+  const { log } = await opened()
+  await log.append({})
+  await expect(all(log.read(options as never))).rejects.toThrow(message)
+})
+
+it.each([
+  ['value', 138, false],
+  ['value', 138, true],
+  ['size', 79, false],
+  ['size', 79, true],
+])(
+  'rejects at a flipped bit in the last %s, after the records before it',
+  async (_, position, follow) => {
+    const { log, dir } = await opened()
+    for (const record of numbered(2)) await log.append(record)
+    flipBit(logFiles(dir)[0], position)
+    const found: StoredRecord[] = []
+    await expect(all(log.read({ follow }), found)).rejects.toMatchObject({
+      code: 'KAFKATS_CORRUPT_BATCH',
+    })
+    expect(found).toHaveLength(1)
+  },
+)
+
+it.each([false, true])(
+  'rejects for a lost segment after the last record, follow: %s',
+  async (follow) => {
+    const dir = copyFixture('broker-4.1.0/orders-none-0')
+    rmSync(logFiles(dir)[1] ?? '')
+    const { log } = await opened(dir, { readOnly: true })
+    const found: StoredRecord[] = []
+    await expect(all(log.read({ follow }), found)).rejects.toThrow(/offsets .* lost/)
+    expect(found.at(-1)?.offset).toBe(1999n)
+  },
+)
+
+it('shows the writer a record only once it is durable', async () => {
+  let finishSync: (() => void) | undefined
+  const fs = diskWith(() => ({ syncAhead: () => new Promise((resolve) => (finishSync = resolve)) }))
+  const { log } = await opened(newDir(), {}, fs)
+  const appended = log.append({ value: 'a' })
+  await expect.poll(() => finishSync).toBeDefined()
+  const found: StoredRecord[] = []
+  const followed = all(log.read({ follow: true, untilOffset: 1 }), found)
+  expect([await all(log.read()), await all(log.read()), found, log.logEndOffset]).toEqual([
+    [],
+    [],
+    [],
+    0n,
+  ])
+  finishSync?.()
+  await appended
+  expect(await followed).toHaveLength(1)
+})
+
+describe.each([false, true])('follow, readOnly: %s', (readOnly) => {
+  async function pair() {
+    const writer = await opened(newDir(), { config: { 'segment.bytes': 200 } })
+    return { writer: writer.log, ...(readOnly ? await opened(writer.dir, { readOnly }) : writer) }
+  }
+
+  it('continues in new segments, and after a truncation with a note', async () => {
+    const { writer, log, notes } = await pair()
+    const reader = log.read({ follow: true })
+    for (const record of numbered(5)) {
+      const next = nextValue(reader)
+      await writer.append(record)
+      expect(await next).toBe(record.value)
+    }
+    expect(log.logEndOffset).toBe(5n)
+    await writer.truncate({ toOffset: 3 })
+    await writer.append({ value: 'new' })
+    expect(await nextValue(reader)).toBe('new')
+    expect(notes).toEqual([expect.stringContaining('reading continues at offset 3')])
+  })
+
+  it('ends while it waits, by return, the signal and close, and leaves no file open', async () => {
+    needLinux()
+    const before = openDescriptors()
+    const { writer, log } = await pair()
+    await writer.append({ value: 'a' })
+    const controller = new AbortController()
+    const readers = [undefined, controller.signal, undefined, undefined].map((signal) =>
+      log.read({ follow: true, signal }),
+    )
+    for (const reader of readers) expect(await nextValue(reader)).toBe('a')
+    const [returned, aborted, closed] = readers.slice(0, 3).map((reader) => reader.next())
+    await readers[0]?.return?.()
+    expect(await returned).toMatchObject({ done: true })
+    controller.abort(new Error('enough'))
+    await expect(aborted).rejects.toThrow('enough')
+    await Promise.all([log.close(), writer.close()])
+    expect(await closed).toMatchObject({ done: true })
+    expect(openedSince(before).filter((each) => each.includes('events-0'))).toEqual([])
+  })
+})
+
+it('yields what the log had when it was closed', async () => {
+  const { log } = await opened()
+  const followed = valuesOf(log.read({ follow: true }))
+  void log.append(numbered(2))
+  await log.close()
+  expect(await followed).toEqual(['v0', 'v1'])
+})
+
+it('yields no truncated record, and none that has taken its place', async () => {
+  const { log } = await opened()
+  for (const record of numbered(4)) await log.append(record)
+  const reader = log.read()
+  await reader.next()
+  await log.truncate({ toOffset: 2 })
+  await log.append(numbered(2, 7))
+  expect(await valuesOf(reader)).toEqual(['v1'])
+})
+
+it.each([{}, { untilTimestamp: 1 }])(
+  'lets the event loop turn in a long read: %j',
+  async (options) => {
+    const { log } = await opened(newDir(), { sync: false })
+    await log.append(Array(30).fill({ value: Buffer.alloc(900_000) }))
+    // The clock says that a turn is due whenever it is asked before one.
+    const clock = vi.spyOn(performance, 'now')
+    let calls = 0
+    clock.mockImplementation(() => (calls++ % 2 === 0 ? Infinity : 0))
+    atEndOfTest(() => clock.mockRestore())
+    let [turns, isReading] = [0, true]
+    const count = () => isReading && (turns++, setImmediate(count))
+    setImmediate(count)
+    await all(log.read(options))
+    isReading = false
+    expect(turns).toBeGreaterThan(4)
+  },
+)

@@ -1,0 +1,141 @@
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { createInterface } from 'node:readline'
+import { expect, it } from 'vitest'
+import { KafkatsError, type OpenLogOptions } from '../../../src/index.ts'
+import { FaultFileSystem, type PowerLoss, seededRandom } from '../../support/fault-file-system.ts'
+import { bundledScript } from '../../support/folders/bundled-script.ts'
+import { runs, SEED } from '../../support/part.ts'
+import { errorsOf, newDir, opened, valuesOf } from './opened.ts'
+
+const DIR = '/kafkats-test/new/events-0'
+const config = { 'segment.bytes': 400, 'index.interval.bytes': 100, 'segment.index.bytes': 240 }
+
+/** What a program has appended, in calls of two records, and how many of those records are certain. */
+class History {
+  values: string[] = []
+  certain = 0
+
+  async run(fs: FaultFileSystem) {
+    for (const opening of [0, 1]) {
+      const { log } = await opened(DIR, { config }, fs)
+      const append = async (name: string) => {
+        const values = [`${opening}${name}1`, `${opening}${name}2`]
+        const end = this.values.push(...values)
+        await log.append(values.map((value) => ({ value })))
+        this.certain = end
+      }
+      for (const names of ['a', 'bcdefghijkl', 'm']) await Promise.all([...names].map(append))
+      await log.truncate({ toOffset: (this.certain -= 10) })
+      this.values.length = this.certain
+      await Promise.all([...'no'].map(append))
+      await log.close()
+    }
+  }
+}
+
+/** The process of the lock has died with the machine. */
+function afterPowerCut(fs: FaultFileSystem, loss: PowerLoss) {
+  const after = fs.powerLoss(loss)
+  if (!after.exists(`${DIR}/.lock`)) return after
+  const lock = after.open(`${DIR}/.lock`, 'read-write')
+  lock.truncate(0)
+  lock.close()
+  return after
+}
+
+async function expectKept(
+  fs: FaultFileSystem,
+  { values, certain }: Omit<History, 'run'>,
+  what: string,
+  options: OpenLogOptions = {},
+) {
+  const { log, notes } = await opened(DIR, { config, ...options }, fs).catch((cause: unknown) => {
+    throw new Error(what, { cause })
+  })
+  const found = await valuesOf(log.read())
+  expect(found, what).toEqual(values.slice(0, Math.max(certain, found.length)))
+  expect(found.length % 2, what).toBe(0)
+  expect(
+    notes.filter((text) => !text.startsWith('recovery has removed')),
+    what,
+  ).toEqual([])
+  return { log, found }
+}
+
+it.each([
+  ['none', 'none'],
+  ['none', 'all'],
+  ['all', 'none'],
+  ['all', 'all'],
+  ['prefix', 'prefix'],
+  ['subset', 'prefix'],
+  ['none', 'removals'],
+] as const)(
+  'a power cut before any operation loses no resolved append: data %s, names %s',
+  async (data, names) => {
+    const fs = new FaultFileSystem()
+    const history = new History()
+    const cuts: [FaultFileSystem, Omit<History, 'run'>, string][] = []
+    fs.onOperation = (operation, n, path) =>
+      cuts.push([
+        afterPowerCut(fs, { data, names, seed: SEED + n }),
+        structuredClone(history),
+        `${n}: ${operation} ${path}`,
+      ])
+    await history.run(fs)
+    expect(cuts.length).toBeGreaterThan(100)
+    // A disk that writes out of order can leave unfinished appends intact behind a hole.
+    for (const cut of cuts) await expectKept(...cut, { acceptLoss: data === 'subset' })
+  },
+)
+
+it('a failure of any operation loses no resolved append, also in a later power cut', async () => {
+  const sound = new FaultFileSystem()
+  await new History().run(sound)
+  for (let failing = 1; failing <= sound.operations; failing++) {
+    const fs = new FaultFileSystem()
+    const history = new History()
+    let what = ''
+    fs.failWhen(
+      (operation, n, path) => n === failing && Boolean((what = `${n}: ${operation} ${path}`)),
+    )
+    await history
+      .run(fs)
+      .catch((error: unknown) => expect(error, what).toBeInstanceOf(KafkatsError))
+    expect(fs.openFiles, what).toEqual([])
+    const { log, found } = await expectKept(fs, history, what)
+    await log.append([{ value: 'y' }, { value: 'z' }])
+    const values = [...found, 'y', 'z']
+    await expectKept(
+      afterPowerCut(fs, { data: 'none', names: 'none', seed: 0 }),
+      { values, certain: values.length },
+      what,
+    )
+  }
+})
+
+it(`${runs(5)} kills lose no resolved append, and an idle log lets its process end`, async () => {
+  const program = await bundledScript('test/operations/record-log/appending-program.ts')
+  const random = seededRandom(SEED)
+  const dir = newDir()
+  const resolved: string[] = []
+  for (let run = 0; run < runs(5); run++) {
+    const child = spawn(process.execPath, [program, dir, `${run}`], {
+      stdio: ['ignore', 'pipe', 'ignore'],
+    })
+    const exit = once(child, 'exit')
+    let left = 1 + Math.floor(random() * 300)
+    for await (const line of createInterface({ input: child.stdout })) {
+      resolved.push(line)
+      if (--left === 0) child.kill('SIGKILL')
+    }
+    expect(await exit).toEqual([null, 'SIGKILL'])
+  }
+  execFileSync(process.execPath, [program, dir, 'once'], { timeout: 120_000 })
+  const { log } = await opened(dir)
+  const found = new Set((await valuesOf(log.read())).map((value, offset) => `${offset} ${value}`))
+  expect(resolved.filter((line) => !found.has(line))).toEqual([])
+  await log.close()
+  expect(errorsOf(dir)).toEqual([])
+})

@@ -1,0 +1,115 @@
+import { expect, it } from 'vitest'
+import { COMPRESSION_TYPES, type RecordLog } from '../../../src/index.ts'
+import { seededRandom } from '../../support/fault-file-system.ts'
+import { runs, SEED } from '../../support/part.ts'
+import { all, errorsOf, newDir, opened, valuesOf } from './opened.ts'
+
+const SEEDS = Array.from({ length: runs(5) }, (_, n) => SEED + n)
+
+function dice(seed: number) {
+  const random = seededRandom(seed)
+  return (end: number) => Math.floor(random() * end)
+}
+
+/** The values that a program has when it follows a log and overwrites those that were truncated. */
+async function replicaOf(log: RecordLog) {
+  const values: string[] = []
+  for await (const { offset, value } of log.read({ follow: true })) {
+    expect(offset).toBeLessThanOrEqual(values.length)
+    values.splice(Number(offset), Infinity, String(value))
+  }
+  return values.slice(0, Number(log.logEndOffset))
+}
+
+it.each(SEEDS)('a log agrees with an array, seed %d', async (seed) => {
+  const below = dice(seed)
+  const dir = newDir()
+  const model: { value: string; timestamp: number; beginsCall: boolean }[] = []
+  const values = (records = model) => records.map(({ value }) => value)
+  let serial = 0
+
+  function append(log: RecordLog) {
+    const records = Array.from({ length: 1 + below(4) }, () => ({
+      value: `${serial++}`.padEnd(below(60)),
+      timestamp: serial + below(20),
+    }))
+    const firstOffset = BigInt(model.length)
+    model.push(...records.map((record, n) => ({ ...record, beginsCall: n === 0 })))
+    return expect(log.append(records)).resolves.toEqual({
+      firstOffset,
+      lastOffset: BigInt(model.length - 1),
+    })
+  }
+
+  function truncate(log: RecordLog) {
+    const toOffset = Math.max(0, model.length + 1 - below(30))
+    if (model[toOffset]?.beginsCall === false)
+      return expect(log.truncate({ toOffset })).rejects.toThrow('inside the batch')
+    model.splice(toOffset)
+    return log.truncate({ toOffset })
+  }
+
+  async function read(log: RecordLog) {
+    const [offset, untilOffset] = [below(model.length + 1), below(model.length + 9)]
+    const [timestamp, untilTimestamp] = [below(serial), below(serial + 30)]
+    expect(log.logEndOffset).toBe(BigInt(model.length))
+    expect(await valuesOf(log.read({ offset, untilOffset }))).toEqual(
+      values().slice(offset, untilOffset),
+    )
+    expect(await valuesOf(log.read({ timestamp, untilTimestamp }))).toEqual(
+      values(
+        model.filter((each) => each.timestamp >= timestamp && each.timestamp < untilTimestamp),
+      ),
+    )
+  }
+
+  for (let opening = 0; opening < 4; opening++) {
+    const preallocate = below(4) === 0
+    const { log, notes } = await opened(dir, {
+      sync: below(2) === 0,
+      compression: COMPRESSION_TYPES[below(5)],
+      config: {
+        'segment.bytes': 500 + below(2000),
+        'index.interval.bytes': below(400),
+        preallocate,
+      },
+    })
+    const replica = replicaOf(log)
+    for (let round = 0; round < 5; round++) {
+      const calls: Promise<unknown>[] = []
+      for (let left = below(12); left >= 0; left--) {
+        calls.push(below(5) === 0 ? truncate(log) : append(log))
+        if (below(4) === 0) await calls[below(calls.length)]
+      }
+      await Promise.all(calls)
+      await read(log)
+    }
+    await log.close()
+    expect(await replica).toEqual(values())
+    // A reader cannot tell the trimming of a preallocated segment from a truncation.
+    const expected = preallocate ? /truncated/ : /was truncated; reading continues/
+    expect(notes.filter((text) => !expected.test(text))).toEqual([])
+    await read((await opened(dir, { readOnly: true })).log)
+  }
+  expect(errorsOf(dir)).toEqual([])
+})
+
+it.each(SEEDS)('a compacted log agrees with a map, seed %d', async (seed) => {
+  const below = dice(seed)
+  const dir = newDir()
+  const config = { 'cleanup.policy': 'compact', 'segment.bytes': 200 + below(400) }
+  const keyCount = 2 + below(40)
+  const model = new Map<string, string>()
+  for (let opening = 0; opening < 3; opening++) {
+    const { log, notes } = await opened(dir, { config })
+    for (let n = 0; n < 20; n++) {
+      const [key, value] = [`${below(keyCount)}`, `${log.logEndOffset}`]
+      model.set(key, value)
+      await log.append({ key, value })
+      const records = await all(log.read())
+      expect(new Map(records.map((each) => [String(each.key), String(each.value)]))).toEqual(model)
+    }
+    await log.close()
+    expect([...notes, ...errorsOf(dir)]).toEqual([])
+  }
+})
