@@ -19,6 +19,8 @@ import { SBOM } from './bundle-sbom.ts'
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const MAX_INSTALLED_BYTES = 40e6
 const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
+const README_EXAMPLE =
+  /```ts\n(.*?)```/s.exec(fs.readFileSync(join(ROOT, 'README.md'), 'utf8'))?.[1] ?? ''
 
 function npm(cwd: string, ...argv: string[]): string {
   const run = spawnSync('npm', [...argv, '--no-audit', '--no-fund', '--prefer-offline'], {
@@ -105,6 +107,18 @@ function useLibrary(env: NodeJS.ProcessEnv, modules: string, cwd: string): void 
   execFileSync('node', argv, { cwd: dirname(modules), env, stdio: 'inherit' })
 }
 
+/** The README's first program runs as it stands, and then again as CommonJS. */
+function useReadmeExample(env: NodeJS.ProcessEnv, modules: string, cwd: string): void {
+  const run = (name: string, program: string): string => {
+    const file = join(dirname(modules), name)
+    fs.writeFileSync(file, program)
+    return execFileSync('node', [file], { cwd, env, encoding: 'utf8' })
+  }
+  const required = README_EXAMPLE.replace(/^import (.*) from (.*)/, 'const $1 = require($2)')
+  assert.equal(run('readme.mjs', README_EXAMPLE), '0n paid\n')
+  assert.equal(run('readme.cjs', `(async () => {${required}})()`), '0n paid\n1n paid\n')
+}
+
 /** The library has its own copies of the packages for archives, S3 and schemas. Its S3 server is on loopback, with dummy credentials. */
 function useSources(env: NodeJS.ProcessEnv, modules: string, cwd: string): void {
   const write = (name: string, content: string | Buffer): void =>
@@ -158,7 +172,9 @@ function useSources(env: NodeJS.ProcessEnv, modules: string, cwd: string): void 
 /** A TypeScript program sees the types of every entry point, and the declarations behind them are complete without the internal members. */
 function checkTypes(modules: string): void {
   const file = join(dirname(modules), 'types.mts')
-  const program = `
+  const program = `${README_EXAMPLE}
+    await using copy = await openLog('copy-0')
+    for await (const record of log.read()) await copy.append(record)
     import type { BatchScanner, Log } from 'kafkats'
     import type { startBroker } from 'kafkats/server'
     import { verify } from 'kafkats/operations'
@@ -234,6 +250,7 @@ try {
       const cwd = fs.mkdtempSync(join(work, 'user'))
       useCommands(env, cwd)
       useLibrary(env, modules, cwd)
+      useReadmeExample(env, modules, cwd)
       useSources(env, modules, cwd)
       console.log(
         `${source}, ${how}, Node ${execFileSync('node', ['-v'], { env, encoding: 'utf8' }).trim()}: works`,

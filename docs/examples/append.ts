@@ -1,11 +1,6 @@
-import { BatchBuilder, Log } from '../../src/index.ts'
+import { openLog } from '../../src/index.ts'
 
-const log = Log.open('events-0', { acceptLoss: false })
-const builder = new BatchBuilder()
-builder.append(BigInt(Date.now()), { value: Buffer.from('paid') })
-const batch = builder.build()
-if (batch !== undefined) log.appendAsLeader(batch)
-for (const stored of log.batches()) {
-  for (const { offset, value } of stored.records()) console.log(offset, String(value))
-}
-log.close()
+const log = await openLog('events-0')
+await log.append({ key: 'ada', value: 'paid' })
+for await (const { offset, value } of log.read()) console.log(offset, String(value))
+await log.close()

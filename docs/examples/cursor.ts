@@ -2,7 +2,7 @@ import { type CursorBatch, Log } from '../../src/index.ts'
 
 const log = Log.open('backup/keyed-0', { readOnly: true })
 const key = Buffer.from('user-1')
-for (const batch of log.batches() as Iterable<CursorBatch>) {
+for (const batch of log.batches({ reuseBuffer: true }) as Iterable<CursorBatch>) {
   batch.ensureValid()
   const cursor = batch.cursor()
   while (cursor.next()) {

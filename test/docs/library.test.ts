@@ -3,7 +3,7 @@ import { run } from '../../docs/examples/library.ts'
 import { run as send } from '../../docs/examples/transfer.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
-test('the example of docs/library.md runs as it stands', () => {
+test('the example of docs/reference/library.md runs as it stands', () => {
   const folder = temporaryFolder()
   const lines: string[] = []
   run(folder, (line) => lines.push(line))

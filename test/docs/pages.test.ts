@@ -25,6 +25,7 @@ const WITH_EXAMPLE_DATA = [
 /** Pages whose `console` blocks run here, each as a whole in its own directory. */
 const PAGES = [
   ...WITH_EXAMPLE_DATA,
+  'docs/library.md',
   'docs/tutorial.md',
   'docs/troubleshooting.md',
   'docs/compatibility.md',
@@ -50,6 +51,8 @@ function withoutChance(command: string, output: string): string {
       .replaceAll(/\b\d[\d.,]*/g, 'N')
       .replaceAll(/([ ─█])\1+/g, '$1')
       .replaceAll(/Node \S+/g, 'Node')
+  // The ledger's records have the time of the run.
+  if (command.includes('ledger')) return output.replaceAll(/[\d-]{10}T[\d:.]+Z/g, 'TIME')
   return command.includes('--now') ? output : output.replaceAll(/\d{8}T\d{6}Z(-\d+)?/g, 'TIME')
 }
 
@@ -59,6 +62,8 @@ test.each(PAGES)('%s: every command prints what the page shows', async (page) =>
   const commands = shownCommands(page)
   expect(commands.length).toBeGreaterThan(0)
   const folder = WITH_EXAMPLE_DATA.includes(page) ? exampleFolder() : new PageFolder()
+  if (page === 'docs/library.md')
+    symlinkSync(await bundledScript('docs/examples/ledger.ts'), join(folder.folder, 'ledger.mjs'))
   let text = textOf(page)
   for (const { command, output, source } of commands) {
     const printed = await folder.run(command)
@@ -80,13 +85,17 @@ test.each(PAGES)('%s: every command prints what the page shows', async (page) =>
       )
   }
   if (WRITES) writeFileSync(join(ROOT, page), text)
+  if (page === 'docs/library.md') {
+    const follow = await bundledScript('docs/examples/follow.ts')
+    expect(await folder.run(`node '${follow}'`)).toBe('cash -30\nrent 30\ncash -5\nsavings 5')
+  }
   if (WITH_EXAMPLE_DATA.includes(page)) {
     // A reader goes on to the next page, whose outputs need the example data unchanged.
     expect(await folder.run('kafkats diff data backup')).toBe('18 partitions are the same.')
   }
 })
 
-test.each([...PAGES, 'docs/library.md', 'docs/platforms.md'])(
+test.each([...PAGES, 'docs/reference/library.md', 'docs/platforms.md'])(
   '%s: other blocks are those that other tests run',
   (page) => {
     const shell = [
