@@ -80,6 +80,8 @@ export class LogSegment {
   readonly baseOffset: bigint
   readonly #context: SegmentContext
   #suffix: FileSuffix
+  /** An open file keeps the path that it was opened with. */
+  #renamedTo: string | undefined
   readonly #log: LogFile
   readonly #indexes: SegmentIndexes
   readonly #positions: SegmentPositions
@@ -148,7 +150,7 @@ export class LogSegment {
   get isInPlace(): boolean {
     const { inode, path } = this.file
     if (inode === undefined) return true
-    const stat = this.#context.fs.stat(path)
+    const stat = this.#context.fs.stat(this.#renamedTo ?? path)
     return stat?.inode === inode && stat.size >= this.size
   }
 
@@ -564,6 +566,7 @@ export class LogSegment {
     }
     this.#indexes.updateSuffix(suffix)
     this.#suffix = suffix
+    this.#renamedTo = this.logPath
   }
 
   /** Closes the files, writing the closing time-index entry if the largest timestamp is known, and trimming indexes in use. */
