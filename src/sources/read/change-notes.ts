@@ -8,7 +8,7 @@ export function changeNote(text: string): Note {
   return { kind: 'note', text, isOfChange: true }
 }
 
-export function deletedNote({ name }: PartitionName, { from, to }: OffsetSpan): Note {
+export function deletedNote({ name }: Pick<PartitionName, 'name'>, { from, to }: OffsetSpan): Note {
   return changeNote(`offsets ${from} to ${to - 1n} of ${name} were deleted before they were read`)
 }
 

@@ -133,6 +133,7 @@ export class FolderPass implements SourcePass {
     }
   }
 
+  /** Closes the files. A pass without search threads opens them again if it is continued. */
   close(): void {
     this.#current?.pass.close()
   }
@@ -234,8 +235,10 @@ export class FolderPass implements SourcePass {
     if (isMoved) this.#note(`${before.shown} was moved to ${listed.shown}; ${continues}`)
     const to = lowest(startOffset, this.#endOffset)
     if (from < to) this.#notes.push(deletedNote(listed, { from, to }))
-    if (startOffset < (this.#followed?.nextOffset ?? 0n))
-      this.#note(`${listed.name} was truncated; ${continues}`)
+    const { nextOffset = 0n, forgottenEnd = -1n } = this.#followed ?? {}
+    const doubt =
+      startOffset <= forgottenEnd ? ', but earlier records may have been replaced too' : ''
+    if (startOffset < nextOffset) this.#note(`${listed.name} was truncated; ${continues}${doubt}`)
     else if (
       before !== undefined &&
       !isMoved &&

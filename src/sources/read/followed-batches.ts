@@ -1,7 +1,10 @@
 import { join } from 'node:path'
 import { ifReadable } from '../../base/machine-failure.ts'
+import { batchAt } from '../../records/batches.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
+import { RecordBatch } from '../../records/record-batch.ts'
 import type { ListedPartition } from '../locate/live-partition.ts'
+import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 import type { SelectedBatch } from './record-pass.ts'
 
 const REMEMBERED = 1000
@@ -20,6 +23,8 @@ interface SeenBatch {
 export class FollowedBatches {
   /** The offset after the last of them, or a later one at which reading has begun. */
   nextOffset = 0n
+  /** Batches below this offset were delivered, but a truncation among them cannot be located. */
+  forgottenEnd = -1n
   #seen: SeenBatch[] = []
 
   add({ batch, segment, position }: SelectedBatch): void {
@@ -27,7 +32,9 @@ export class FollowedBatches {
     const header = Buffer.from(batch.buffer.subarray(0, RECORD_BATCH_OVERHEAD))
     this.#seen.push({ segment, position, header, baseOffset, lastOffset })
     this.nextOffset = lastOffset + 1n
-    if (this.#seen.length > 2 * REMEMBERED) this.#seen.splice(0, REMEMBERED)
+    if (this.#seen.length <= 2 * REMEMBERED) return
+    this.#seen.splice(0, REMEMBERED)
+    this.forgottenEnd = this.#seen[0]?.baseOffset ?? 0n
   }
 
   /** Forgets the batches from an offset on. */
@@ -52,9 +59,32 @@ export class FollowedBatches {
   }
 }
 
-/** Batches of earlier segments are not looked for: retention and compaction change those, truncation has taken later ones. */
+/** Retention and compaction may remove a batch of an earlier segment, but only a truncation replaces it. */
 function isKept(batch: SeenBatch, partition: ListedPartition): boolean {
-  return batch.segment < (partition.fs.logNames.at(-1) ?? '') || isThere(batch, partition)
+  if (isThere(batch, partition)) return true
+  const isEarlier = batch.segment < (partition.fs.logNames.at(-1) ?? '')
+  return isEarlier && ifReadable(() => isReplaced(batch, partition)) !== true
+}
+
+/** Whether the offsets of a batch now belong to one that the cleaner cannot have made of it. */
+function isReplaced(
+  { header, baseOffset, lastOffset }: SeenBatch,
+  { fs, dir }: ListedPartition,
+): boolean {
+  const seen = batchAt(header)
+  const context = readOnlyContext(fs.current, dir)
+  for (const event of new PartitionWalk(context, { read: 'headers', startOffset: baseOffset })) {
+    if (
+      event.kind !== 'batch' ||
+      !(event.batch instanceof RecordBatch && seen instanceof RecordBatch)
+    )
+      break
+    const { batch } = event
+    if (batch.baseOffset > lastOffset) break
+    if (batch.baseOffset !== baseOffset || batch.lastOffset !== lastOffset) return true
+    return batch.crc !== seen.crc && batch.count >= seen.count && !batch.hasDeleteHorizon
+  }
+  return false
 }
 
 function isThere({ segment, position, header }: SeenBatch, { fs, dir }: ListedPartition): boolean {
