@@ -52,7 +52,9 @@ function warn(text: string): void {
 
 export function selectionOf(options: ReadLogOptions): Selection {
   checkNames(options, 'read', 'offset untilOffset timestamp untilTimestamp isolation follow signal')
-  const { isolation, follow = false } = options
+  const { isolation, follow = false, signal } = options
+  if (signal !== undefined && typeof signal?.aborted !== 'boolean')
+    throw wrong('the option signal', 'an AbortSignal', signal)
   checkBooleans({ follow })
   checkChoice('isolation', isolation, ['read_uncommitted', 'read_committed'])
   const optional = (name: keyof ReadLogOptions, convert: typeof timeOf): bigint | undefined =>

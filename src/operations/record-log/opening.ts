@@ -1,7 +1,11 @@
 import { basename, dirname } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { destinationOf } from '../../sources/locate/destination.ts'
+import { RecordReader } from '../../sources/read/record-reader.ts'
+import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import { type FileSystem, isDataRoot, type LogOptions } from '../../storage/index.ts'
 import { type Leader, openAsLeader } from '../append/leader.ts'
 import { refuseTiered } from '../repair/tiered.ts'
@@ -32,6 +36,7 @@ export function openDurably(
   const newFolders: string[] = []
   for (let folder = dirname(dir); !fs.exists(folder); folder = dirname(folder))
     newFolders.push(folder)
+  const damage = ifReadable(() => damageAtEnd(fs, dir))
   const leader = openAsLeader(dir, {
     ...options,
     fs,
@@ -47,6 +52,10 @@ export function openDurably(
     fs.syncDirectory(dir)
     if (log.logEndOffset === 0n)
       for (const folder of [dir, ...newFolders]) fs.syncDirectory(dirname(folder))
+    if (cut === undefined && damage !== undefined)
+      onNote(
+        `new records of ${dir} will follow damage: ${damage}; "kafkats verify ${shellQuoted(dir)}" names the repair`,
+      )
     if (cut !== undefined) {
       const what =
         cut.validRecords > 0
@@ -61,4 +70,14 @@ export function openDurably(
     throw error
   }
   return leader
+}
+
+/** Like Kafka, opening trusts a log that was closed. This checks its last batch. */
+function damageAtEnd(fs: FileSystem, dir: string): string | undefined {
+  if (!fs.exists(dir)) return undefined
+  const reader = new RecordReader(dir, { fs })
+  const startOffset = reader.nearest(reader.logEndOffset - 1n)
+  for (const event of new PartitionWalk(readOnlyContext(fs, dir), { read: 'whole', startOffset }))
+    if (event.kind === 'damage' || event.kind === 'tail') return event.error.message
+  return undefined
 }

@@ -2,6 +2,7 @@ import { lowest } from '../../base/collections/highest.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
 import { clearTimeout, setTimeout } from '../../base/platform/timers.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
+import { deletedNote } from '../../sources/read/change-notes.ts'
 import { consume } from '../../sources/read/consume.ts'
 import type { SourcePass } from '../../sources/read/record-pass.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
@@ -59,6 +60,8 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
   #loss: Error | undefined
   #isAtLogEnd = false
   #isConsuming = false
+  #isLogClosed = false
+  #wasTruncated = false
   /** A call of `next` that has to wait. Later calls queue behind it. */
   #pending: Promise<Next> | undefined
   #endWait: (() => void) | undefined
@@ -89,13 +92,11 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
 
   /** After `closed` a reader still yields the records that the log had, but waits for no more. */
   onChange(change: LogChange | 'closed'): void {
-    const rest = this.#rest as Selection
-    const end = this.#log.writer?.endOffset
-    if (change !== 'appended') this.#closePass()
-    if (change === 'truncated') this.#rewind(rest, end ?? 0n)
+    if (change === 'truncated')
+      this.#rewind(this.#rest as Selection, this.#log.writer?.endOffset ?? 0n)
     if (change === 'closed') {
-      this.#isAllRead ||= this.#isAtLogEnd
-      this.#rest = { ...rest, follow: false }
+      this.#isLogClosed = true
+      if (!this.#isConsuming) this.#open?.pass.close()
     }
     this.#isAtLogEnd = false
     this.#endWait?.()
@@ -106,6 +107,8 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
     const next = this.#records[this.#index]?.offset ?? startAt ?? 0n
     this.#records = this.#records.slice(this.#index).filter(({ offset }) => offset < end)
     this.#index = 0
+    this.#wasTruncated = true
+    this.#closePass()
     this.#isAllRead = false
     this.#error = undefined
     this.#rest = {
@@ -158,7 +161,7 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
   async #readAhead(rest: Selection): Promise<void> {
     const { writer, onNote } = this.#log
     writer?.ensureSound()
-    const open = (this.#open ??= this.#log.openPass(rest))
+    const open = (this.#open ??= this.#log.openPass(this.#withinLog(rest)))
     const records: StoredRecord[] = []
     const endBefore = writer?.endOffset
     let outcome: 'end' | 'done' | 'stopped' = 'done'
@@ -180,15 +183,25 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
       error = caught
     }
     this.#isConsuming = false
-    if (open !== this.#open) return open.pass.close()
+    if (open !== this.#open || this.#isLogClosed) open.pass.close()
+    if (open !== this.#open) return
     const last = records.at(-1)
     if (last !== undefined) this.#rest = { ...rest, startAt: last.offset + 1n }
     this.#records = records
     this.#index = 0
     if (outcome === 'stopped') return
     this.#error = error ?? this.#loss
-    this.#isAllRead = outcome === 'done' || !rest.follow
     this.#isAtLogEnd = writer?.endOffset === endBefore
+    this.#isAllRead = outcome === 'done' || !rest.follow || (this.#isLogClosed && this.#isAtLogEnd)
+  }
+
+  /** The pass after a truncation is a new one, which would refuse offsets that retention has deleted. */
+  #withinLog(rest: Selection): Selection {
+    const { dir, writer, onNote } = this.#log
+    const [from, to] = [rest.startAt, writer?.log.logStartOffset ?? 0n]
+    if (!this.#wasTruncated || from === undefined || from >= to) return rest
+    onNote(deletedNote({ name: dir }, { from, to }).text)
+    return { ...rest, startAt: to }
   }
 
   /** The timer also keeps the process alive, which the timer of `AbortSignal.timeout` does not. */

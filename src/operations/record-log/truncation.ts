@@ -49,7 +49,11 @@ export function truncationOffset(log: Log, goal: EndGoal, epoch: number): bigint
 }
 
 /** Truncates a log that stays open, so that a crash may follow at any time. */
-export function truncateOpenLog(writer: PartitionWriter, offset: bigint): void {
+export function truncateOpenLog(
+  writer: PartitionWriter,
+  offset: bigint,
+  onNote: (text: string) => void,
+): void {
   const { log, root } = writer
   const { fs, dir } = log
   // A checkpoint beyond the log end would look like a loss, and exempt new records from recovery.
@@ -59,7 +63,8 @@ export function truncateOpenLog(writer: PartitionWriter, offset: bigint): void {
         writeCheckpointedOffset(fs, writer, name, end)
   }
   lowerCheckpoints(offset)
-  cutEnd(log, { dir, shown: dir }, offset, undefined)
+  for (const { message } of cutEnd(log, { dir, shown: dir }, offset, undefined))
+    onNote(`${dir}: ${message}`)
   lowerCheckpoints(log.logEndOffset)
   if (root !== undefined) lowerCleanerCheckpoint(fs, root, log)
 }

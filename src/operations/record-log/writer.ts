@@ -111,7 +111,7 @@ export class LogWriter {
       const offset = truncationOffset(log, goal, this.#leaderEpoch)
       if (offset >= log.logEndOffset) return
       await this.#writing(async () => {
-        truncateOpenLog(this.#leader.writer, offset)
+        truncateOpenLog(this.#leader.writer, offset, this.#settings.onNote)
         this.#leaderEpoch = log.leaderEpochs.latestEpoch ?? this.#leaderEpoch
         this.#cleanup?.onTruncated()
         this.endOffset = log.logEndOffset

@@ -67,6 +67,7 @@ it.each([
   [{ offset: '1' }, 'a bigint or a safe integer'],
   [{ offset: 2 }, 'outside the log'],
   [{ isolation: 'committed' }, 'must be one of'],
+  [{ signal: new AbortController() }, 'an AbortSignal'],
   [1, 'must be an object'],
 ])('refuses the options %j', async (options, message) => {
   const { log } = await opened()
@@ -145,6 +146,17 @@ describe.each([false, true])('follow, readOnly: %s', (readOnly) => {
     expect(notes).toEqual([expect.stringContaining('reading continues at offset 3')])
   })
 
+  it.each([1, 3])('notices a truncation that calls of %d records have overgrown', async (count) => {
+    const { writer, log } = await pair()
+    for (const record of numbered(5)) await writer.append(record)
+    const reader = log.read({ follow: true })
+    for (let n = 0; n < 5; n++) await reader.next()
+    await writer.truncate({ toOffset: 1 })
+    for (let n = 0; n < 9; n += count) await writer.append(numbered(count, 11 + n))
+    await log.close()
+    expect(await valuesOf(reader)).toEqual(numbered(9, 11).map(({ value }) => value))
+  })
+
   it('ends while it waits, by return, the signal and close, and leaves no file open', async () => {
     needLinux()
     const before = openDescriptors()
@@ -165,6 +177,39 @@ describe.each([false, true])('follow, readOnly: %s', (readOnly) => {
     expect(openedSince(before).filter((each) => each.includes('events-0'))).toEqual([])
   })
 })
+
+it('says that it cannot locate a truncation below the batches that it remembers', async () => {
+  const { log: writer, dir } = await opened()
+  const { log, notes } = await opened(dir, { readOnly: true })
+  await Promise.all(numbered(2001).map((record) => writer.append(record)))
+  const reader = log.read({ follow: true })
+  for (let n = 0; n < 2001; n++) await reader.next()
+  await writer.truncate({ toOffset: 1 })
+  await writer.append(numbered(2000))
+  await reader.next()
+  expect(notes).toEqual([expect.stringContaining('earlier records may have been replaced too')])
+})
+
+it.each([
+  ['close', { 'retention.bytes': 400_000 }, 'deleted before they were read'],
+  ['truncate', { 'retention.bytes': 400_000 }, 'deleted before they were read'],
+  ['close', { 'cleanup.policy': 'compact' }, 'removed before they were read'],
+] as const)(
+  'tells a slow reader what it has missed before %s with %j',
+  async (call, config, note) => {
+    const { log, notes } = await opened(newDir(), {
+      config: { 'segment.bytes': 250_000, ...config },
+    })
+    const append = (n: number) => log.append({ key: `${n % 4}`, value: Buffer.alloc(100_000) })
+    for (let n = 0; n < 4; n++) await append(n)
+    const reader = log.read()
+    await reader.next()
+    for (let n = 4; n < 14; n++) await append(n)
+    await log[call]({ toOffset: 13 })
+    await all(reader)
+    expect(notes).toContainEqual(expect.stringContaining(note))
+  },
+)
 
 it('yields what the log had when it was closed', async () => {
   const { log } = await opened()

@@ -55,6 +55,19 @@ describe('opening', () => {
     expect(warnings).toEqual([expect.stringContaining(`now ends at offset ${end}; a backup is in`)])
   })
 
+  it.each([76, 138])(
+    'notes damage at byte %d in the last batch of a closed log',
+    async (position) => {
+      const { log, dir } = await opened()
+      for (const record of numbered(2)) await log.append(record)
+      await log.close()
+      flipBit(logFiles(dir)[0], position)
+      expect((await opened(dir)).notes).toContainEqual(
+        expect.stringContaining('will follow damage'),
+      )
+    },
+  )
+
   it('refuses a file that is no log', async () => {
     const { dir, file } = await crashed()
     writeFileSync(file, 'some text\n'.repeat(20))
@@ -143,6 +156,17 @@ describe('retention and compaction', () => {
       await log.close()
       expect([...notes, ...errorsOf(dir)]).toEqual([])
     }
+  })
+
+  it('appends to a compacted segment after a truncation, and notes an earlier end', async () => {
+    const { log, notes } = await opened(newDir(), {
+      config: { 'segment.bytes': 220, 'cleanup.policy': 'compact' },
+    })
+    for (const key of 'abbc') await log.append({ key, value: key })
+    await log.truncate({ toOffset: 2 })
+    expect(notes).toEqual([expect.stringContaining('the log ends at 1, because compaction')])
+    await log.append({ key: 'd', value: 'd' })
+    expect(await valuesOf(log.read())).toEqual(['a', 'd'])
   })
 
   it("ignores a topic's own configs", async () => {
