@@ -1,7 +1,6 @@
 /** What a repair or its undoing leaves in a partition when it fails or the power does. */
 import { join } from 'node:path'
 import {
-  BACKUP_UNFINISHED_NAME,
   type BackupEntry,
   type BackupManifest,
   DELETED_SUFFIX,
@@ -14,11 +13,6 @@ import {
 } from '../../storage/index.ts'
 
 const COMPARE_BYTES = 1024 * 1024
-
-/** Whether the command that made a backup, or its undoing, has begun and not ended. */
-export function isUnfinished(fs: FileSystem, backupDir: string): boolean {
-  return fs.exists(join(backupDir, BACKUP_UNFINISHED_NAME))
-}
 
 /**
  * A segment that the interruption does not explain; undefined if there is none. Each must be as the command would have left it, or

@@ -6,13 +6,8 @@ import {
   parseFileName,
   SNAPSHOT_SUFFIX,
 } from '../../storage/index.ts'
-import { isUnfinished } from './interrupted.ts'
+import { type Backup, isUnfinished } from '../../sources/locate/backup-manifests.ts'
 import { writtenSince } from './written-since.ts'
-
-export interface Backup {
-  readonly backupDir: string
-  readonly manifest: BackupManifest
-}
 
 /**
  * The later backup that has to be restored before this one; undefined if there is none.

@@ -5,7 +5,8 @@ import {
   LOG_SUFFIX,
   offsetOfFileName,
 } from '../../storage/index.ts'
-import { isUnfinished, writtenSinceInterruption } from './interrupted.ts'
+import { isUnfinished } from '../../sources/locate/backup-manifests.ts'
+import { writtenSinceInterruption } from './interrupted.ts'
 import { endOfBatches } from './run.ts'
 
 /**

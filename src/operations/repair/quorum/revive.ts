@@ -10,10 +10,9 @@ import {
   offsetOfFileName,
   OverlayFileSystem,
 } from '../../../storage/index.ts'
-import { isUnfinished } from '../interrupted.ts'
+import { backupsIn, isUnfinished } from '../../../sources/locate/backup-manifests.ts'
 import type { RepairResult } from '../result.ts'
 import { type RepairOptions, runRepair } from '../run.ts'
-import { backupsIn } from '../undo.ts'
 import { withLocks } from '../writer-pass.ts'
 import { draftRevival, writeRevival } from './files.ts'
 import { type PartitionOutlook, partitionOutlook } from './outlook.ts'

@@ -1,0 +1,120 @@
+/** Finds the backups of repairs, and reads their manifests. */
+import { basename, join, resolve } from 'node:path'
+import { InvalidInputError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import {
+  BACKUP_FOLDER_PREFIX,
+  BACKUP_MANIFEST_NAME,
+  BACKUP_UNFINISHED_NAME,
+  type BackupEntry,
+  type BackupManifest,
+  type CheckpointedOffsets,
+  compareBackups,
+  type FileSystem,
+  ROOT_CHECKPOINTS,
+} from '../../storage/index.ts'
+
+const MAX_MANIFEST_BYTES = 64 * 1024 * 1024
+/** This empty file is in a backup that stays after its undoing, so that older backups do not wait for it. */
+export const RESTORED_NAME = 'restored'
+
+export interface Backup {
+  readonly backupDir: string
+  readonly manifest: BackupManifest
+}
+
+/** The backups that are still to be restored. */
+export function backupsIn(fs: FileSystem, parent: string): Backup[] {
+  return fs
+    .list(parent)
+    .filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
+    .flatMap((name) => {
+      const backupDir = join(parent, name)
+      const manifest = ifReadable(() => readManifest(fs, backupDir))
+      if (manifest === undefined || fs.exists(join(backupDir, RESTORED_NAME))) return []
+      return { backupDir, manifest }
+    })
+}
+
+/** Whether the command that made a backup, or its undoing, has begun and not ended. */
+export function isUnfinished(fs: FileSystem, backupDir: string): boolean {
+  return fs.exists(join(backupDir, BACKUP_UNFINISHED_NAME))
+}
+
+/** The backup to restore first. */
+export function newestBackup(paths: readonly string[]): string | undefined {
+  return paths
+    .filter((path) => basename(path).startsWith(BACKUP_FOLDER_PREFIX))
+    .sort(compareBackups)
+    .at(-1)
+}
+
+/** Throws InvalidInputError for a directory that is no backup. */
+export function readManifest(fs: FileSystem, path: string): BackupManifest {
+  const backupDir = resolve(path)
+  const file = join(backupDir, BACKUP_MANIFEST_NAME)
+  const inside = fs.stat(backupDir)?.isDirectory === true ? fs.list(backupDir) : []
+  const newest = newestBackup(inside.map((name) => join(path, name)))
+  const hint =
+    newest === undefined
+      ? 'name a directory kafkats-cut-TIME, which a repair leaves in the partition directory; --bootstrap-server restores topics into a cluster'
+      : `the newest backup in it is ${newest}`
+  if (!fs.exists(file)) {
+    throw new InvalidInputError(`${backupDir} is not a backup: it has no ${BACKUP_MANIFEST_NAME}`, {
+      file: backupDir,
+      hint,
+    })
+  }
+  let manifest: BackupManifest
+  try {
+    manifest = JSON.parse(fs.readFile(file, MAX_MANIFEST_BYTES).toString()) as BackupManifest
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error
+    throw new InvalidInputError(`${file} is not JSON`, { file, hint, cause: error })
+  }
+  if (!isManifest(manifest)) {
+    throw new InvalidInputError(`${file} does not describe a backup that can be restored`, {
+      file,
+      hint: 'docs/reference/repairs.md describes how to put files back by hand',
+    })
+  }
+  return manifest
+}
+
+function isManifest(manifest: Partial<BackupManifest> | null): manifest is BackupManifest {
+  if (typeof manifest !== 'object' || manifest === null) return false
+  const { version, partition, after = null, following = [], files, checkpoints = {} } = manifest
+  const isAfterKnown = after === null || (isName(after.file) && isSize(after.size))
+  if (version !== 1 || typeof partition !== 'string' || !isAfterKnown) return false
+  return (
+    isCheckpointedOffsets(checkpoints) &&
+    /^\d+$/.test(manifest.logStartOffset ?? '0') &&
+    Array.isArray(following) &&
+    following.every(isName) &&
+    Array.isArray(files) &&
+    files.every(
+      (entry: Partial<BackupEntry> | null) =>
+        isName(entry?.file) &&
+        (entry?.kept === null || isName(entry?.kept)) &&
+        (entry.sizeBefore === null || isSize(entry.sizeBefore)) &&
+        isSize(entry.from) &&
+        isSize(entry.bytes),
+    )
+  )
+}
+
+function isCheckpointedOffsets(checkpoints: CheckpointedOffsets): boolean {
+  return Object.entries(checkpoints).every(
+    ([file, offset]) =>
+      ROOT_CHECKPOINTS.some((name) => name === file) && (offset === null || /^\d+$/.test(offset)),
+  )
+}
+
+/** A file in the directory, and nothing outside of it. */
+function isName(name: unknown): name is string {
+  return typeof name === 'string' && name !== '' && !/^\.\.?$|[/\\\0]/.test(name)
+}
+
+function isSize(size: unknown): size is number {
+  return typeof size === 'number' && Number.isSafeInteger(size) && size >= 0
+}
