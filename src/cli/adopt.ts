@@ -1,5 +1,6 @@
 import { isRefusal } from '../sources/start-checks/refusal.ts'
 import { notLoaded } from '../sources/start-checks/not-loaded.ts'
+import { markUnprovenGaps } from '../sources/locate/adopted-gaps.ts'
 import type { AdoptedPaths } from '../sources/locate/adopted-paths.ts'
 import { EXIT, exitStatusFor, type ExitStatus } from './errors.ts'
 import type { Adoption, AdoptOptions } from '../server/index.ts'
@@ -16,7 +17,7 @@ export interface RefusedPartition {
 
 /** Adopts partitions for a command. One that cannot be loaded does not stop the others, and its error says what to do. */
 export async function adoptEach(
-  { fs, dirs, clusters, logStarts }: AdoptedPaths,
+  { fs, dirs, sources, clusters, logStarts }: AdoptedPaths,
   root: string,
   options: Omit<AdoptOptions, 'onRefused'>,
   interruption: Interruption,
@@ -46,6 +47,7 @@ export async function adoptEach(
     step = signal.aborted ? steps.throw(signal.reason) : steps.next()
   }
   const adoption = step.value
+  markUnprovenGaps(adoption, sources)
   for (const text of await expiringOffsetNotes(adoption)) options.onNote?.(text)
   return { adoption, refused }
 }

@@ -5,7 +5,6 @@ import { configFlag } from '../cli/flags/common.ts'
 import { parseConfig } from '../cli/flags/parse.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { withConsent } from '../cli/question.ts'
-import { markUnprovenGaps } from '../sources/locate/adopted-gaps.ts'
 import { adoptedPaths } from '../sources/locate/adopted-paths.ts'
 import { requireDataRoot } from '../sources/locate/data-root.ts'
 import { adoptionText } from '../render/adoption.ts'
@@ -113,7 +112,6 @@ adopted unless you give --accept-loss. A partition that a broker could not load 
         ),
     )
     const { adoption, refused } = run
-    markUnprovenGaps(adoption, dirs.sources)
     if (adoption.partitions.length > 0) {
       this.print(adoptionText(adoption, this.width))
       this.print(`"kafkats serve ${shellQuoted(adoption.root)}" serves them.`)

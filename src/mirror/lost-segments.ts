@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { highest } from '../base/collections/highest.ts'
 import type { BatchFetcher } from '../client/batch-fetcher.ts'
 import { ifReadable } from '../base/machine-failure.ts'
+import { GAP_MARK_MODIFIED_MS } from '../internal-topics/placement/compaction.ts'
 import type { Batch } from '../records/batch.ts'
 import { MAX_OFFSET_DELTA } from '../records/layout.ts'
 import {
@@ -14,6 +15,7 @@ import {
   logFileName,
   offsetIndexFileName,
   type OpenFile,
+  restoreModified,
   segmentBases,
   timeIndexFileName,
   txnIndexFileName,
@@ -111,7 +113,8 @@ export class LostSegments {
     // A segment that was cut short still has indexes for the offsets that now follow it.
     const before = segmentBases(fs, dir).findLast((base) => base < this.#gapStart)
     if (before !== undefined && first?.base === this.#gapStart) this.#removeIndexes(before)
-    for (const { base } of this.#drafts) {
+    for (const { base, bytes } of this.#drafts) {
+      if (bytes === 0) restoreModified(fs, this.#draftPath(base), GAP_MARK_MODIFIED_MS)
       this.#removeIndexes(base)
       fs.rename(this.#draftPath(base), join(dir, logFileName(base)))
     }

@@ -41,6 +41,11 @@ const OF_DIRECTORY: ReadonlySet<FindingCode> = new Set([
   'K30-other-directory',
 ] as const)
 
+const POSSIBLE_LOSSES: ReadonlySet<FindingCode> = new Set([
+  'N12-earlier-start',
+  'N13-unexplained-gap',
+] as const)
+
 interface NotesOptions {
   readonly color: boolean
   readonly width: number
@@ -76,6 +81,7 @@ export function notesText(notes: readonly Finding[], options: NotesOptions): str
 export function caveatsText(findings: readonly Finding[], width: number): string {
   const texts = [...new Set(findings.map(({ code }) => code))].flatMap((code) => {
     const notes = findings.filter((note) => note.code === code)
+    if (POSSIBLE_LOSSES.has(code)) return `in ${kindText(notes, {})}`
     return OF_DIRECTORY.has(code) ? notes.map(messageOf) : (partitionsText(code, notes) ?? [])
   })
   return texts.map((text) => `${wrap(sentence(text), width)}\n\n`).join('')
@@ -94,7 +100,7 @@ function countOf(notes: readonly Finding[]): number {
   return notes.reduce((sum, { repeated = 1 }) => sum + repeated, 0)
 }
 
-function kindText(notes: readonly Finding[], { base }: NotesOptions): string {
+function kindText(notes: readonly Finding[], { base }: Pick<NotesOptions, 'base'>): string {
   const [first, second] = notes
   if (first === undefined) return ''
   const { code, file, message } = first

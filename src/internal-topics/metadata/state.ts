@@ -57,6 +57,11 @@ export class MetadataState {
    * @internal
    */
   readonly onceCompactedTopics = new Set<string>()
+  /**
+   * For each partition of a topic, the leader epoch of the last record that set its replicas.
+   * @internal
+   */
+  readonly assignmentEpochs = new WeakMap<TopicState, number[]>()
   /** By resource name; '' is the cluster's default. */
   readonly brokerConfigs = new Map<string, Map<string, string>>()
   readonly clientMetricsConfigs = new Map<string, Map<string, string>>()
@@ -286,8 +291,9 @@ export class MetadataState {
   }
 
   #addPartition(record: PartitionRecord): void {
-    const partitions = this.#changing(this.#topic(record.topicId))
-    partitions.set(record.partitionId, partitionOf(record))
+    const topic = this.#topic(record.topicId)
+    this.#changing(topic).set(record.partitionId, partitionOf(record))
+    this.#assigned(topic, record.partitionId, record.leaderEpoch)
     this.#topicsRevision = {}
   }
 
@@ -297,7 +303,15 @@ export class MetadataState {
     const partitions = this.#changing(topic)
     const before = partitions.get(record.partitionId)
     if (before === undefined) throw new Error(`there is no partition ${name}-${record.partitionId}`)
-    partitions.set(record.partitionId, mergePartition(before, record))
+    const after = mergePartition(before, record)
+    partitions.set(record.partitionId, after)
+    if (record.replicas !== null) this.#assigned(topic, record.partitionId, after.leaderEpoch)
+  }
+
+  #assigned(topic: TopicState, partition: number, leaderEpoch: number): void {
+    const epochs = this.assignmentEpochs.get(topic) ?? []
+    epochs[partition] = leaderEpoch
+    this.assignmentEpochs.set(topic, epochs)
   }
 
   topicIdOf(name: string): string | undefined {

@@ -7,6 +7,12 @@ import {
 import { ifReadable } from '../../base/machine-failure.ts'
 import { type ConfigLayers, TopicConfigs } from './topic-configs.ts'
 
+/**
+ * The modification time of the empty segment with which `adopt` and `mirror` mark a gap that
+ * compaction may have left. It tells the mark from an emptied file, and never holds up retention.
+ */
+export const GAP_MARK_MODIFIED_MS = 0
+
 /** What is known about the cleanup policy of a topic. */
 export interface CleanupFacts extends ConfigLayers {
   /** The cleaner's checkpoint has a partition of the topic. */

@@ -204,6 +204,15 @@ export class NodeLayout {
   }
 
   /**
+   * The leader epoch since which a partition is known to have its present replicas.
+   * @internal
+   */
+  assignmentEpochOf({ topic, partition }: TopicPartition): number | undefined {
+    const state = this.topic(topic)
+    return state && this.#state()?.assignmentEpochs.get(state)?.[partition]
+  }
+
+  /**
    * Tells the node that the log directories of other nodes of its cluster are named too.
    * @internal
    */

@@ -13,10 +13,9 @@ const LOSSES: Readonly<Record<Absence['where'], FindingCode>> = {
   end: 'P4-lost-end',
 }
 
-/** The walk has reported the other doubts already, as a gap or as a fault of an index. */
+/** The doubts that have a code of their own. */
 const DOUBTS: Readonly<Partial<Record<Absence['evidence'], FindingCode>>> = {
   'epochs-alone': 'N12-earlier-start',
-  conflict: 'N13-unexplained-gap',
   'cut-in-batch': 'P6-cut-in-batch',
   'high-watermark': 'P8-committed-beyond-end',
 }
@@ -43,8 +42,10 @@ export function reportLosses(
     ]
   })
   for (const absence of absences?.flatMap((each) => reportedPart(each)) ?? []) {
-    const code = absence.fate === 'lost' ? LOSSES[absence.where] : DOUBTS[absence.evidence]
-    if (code !== undefined)
-      reporter.report(code, { file: log.dir, offset: absence.from }, absenceText(absence))
+    const code =
+      absence.fate === 'lost'
+        ? LOSSES[absence.where]
+        : (DOUBTS[absence.evidence] ?? 'N13-unexplained-gap')
+    reporter.report(code, { file: log.dir, offset: absence.from }, absenceText(absence))
   }
 }

@@ -1,4 +1,5 @@
 import { join, resolve } from 'node:path'
+import { GAP_MARK_MODIFIED_MS } from '../../internal-topics/placement/compaction.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import {
   diskFileSystem as fs,
@@ -6,6 +7,7 @@ import {
   offsetIndexFileName,
   replaceFile,
   restoreModified,
+  snapshotFileName,
   timeIndexFileName,
 } from '../../storage/index.ts'
 import { MissingOffsets } from './missing-offsets.ts'
@@ -31,12 +33,11 @@ export function markUnprovenGaps(
     for (const gap of new MissingOffsets(partitionPath(fs, dir, dir, node)).within()) {
       if (gap.where !== 'between' || gap.fate !== 'lost') continue
       if (new MissingOffsets(source).between(gap)?.fate === 'lost') continue
-      const log = join(dir, logFileName(gap.from))
-      if (fs.exists(log)) continue
       for (const nameOf of [offsetIndexFileName, timeIndexFileName, logFileName])
         replaceFile(fs, join(dir, nameOf(gap.from)), new Uint8Array())
-      // Retention goes by this time in a segment without records.
-      restoreModified(fs, log, 0)
+      restoreModified(fs, join(dir, logFileName(gap.from)), GAP_MARK_MODIFIED_MS)
+      // Without a snapshot, the mark is known even in a copy that has other times.
+      fs.remove(join(dir, snapshotFileName(gap.from)))
     }
   }
 }

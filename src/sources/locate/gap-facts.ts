@@ -3,9 +3,11 @@ import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { countUpTo } from '../../base/collections/count-while.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { memoized } from '../../base/collections/memoized.ts'
-import { logFileName, offsetIndexFileName } from '../../storage/index.ts'
+import { GAP_MARK_MODIFIED_MS } from '../../internal-topics/placement/compaction.ts'
+import { compareBackups, logFileName, offsetIndexFileName } from '../../storage/index.ts'
 import { isRewrittenSegment, segmentEndOf } from '../scan/segment-probes.ts'
 import type { OffsetSpan } from './absence.ts'
+import { type Backup, backupsIn } from './backup-manifests.ts'
 import { hasProducerFrom } from './edge-facts.ts'
 import type { FormerLog } from './former-log.ts'
 import { type GapFacts, GAPS_OF_CLEANER } from './loss-rules.ts'
@@ -19,6 +21,7 @@ type Nearby = Pick<GapFacts, 'isNearRewritten' | 'otherGapCount'>
 export class GapEvidence {
   readonly #former: FormerLog
   readonly #lastRewritten: bigint
+  #erasures: readonly Backup[] | undefined
 
   /** @param lastRewritten see `MissingOffsetsOptions` */
   constructor(former: FormerLog, lastRewritten = MAX_INT64) {
@@ -31,10 +34,26 @@ export class GapEvidence {
     return fs.stat(join(dir, logFileName(base)))?.size === 0
   })
 
-  readonly #isRewritten = memoized(
-    (base: bigint): boolean =>
-      base <= this.#lastRewritten && isRewrittenSegment(this.#former.fs, this.#former.dir, base),
-  )
+  readonly #isRewritten = memoized((base: bigint): boolean => {
+    const { fs, dir } = this.#former
+    if (base > this.#lastRewritten || !isRewrittenSegment(fs, dir, base)) return false
+    const backupDir = this.#backupBeforeErasures(logFileName(base))
+    return backupDir === undefined || isRewrittenSegment(fs, backupDir, base)
+  })
+
+  /** The backup that has a segment as it was before `erase` gave it its present size. */
+  #backupBeforeErasures(name: string): string | undefined {
+    const { fs, dir } = this.#former
+    this.#erasures ??= backupsIn(fs, dir)
+      .filter(({ manifest }) => manifest.command === 'erase')
+      .sort((a, b) => compareBackups(b.backupDir, a.backupDir))
+    let found: string | undefined
+    for (const { backupDir, manifest } of this.#erasures) {
+      const size = fs.stat(join(found ?? dir, name))?.size
+      if (size !== undefined && manifest.sizesAfter?.[name] === size) found = backupDir
+    }
+    return found
+  }
 
   readonly endOf = memoized((base: bigint) => segmentEndOf(this.#former.fs, this.#former.dir, base))
 
@@ -44,7 +63,9 @@ export class GapEvidence {
     return bases[countUpTo(bases, offset) - 1] ?? -1n
   }
 
-  factsOf(gap: OffsetSpan): Omit<GapFacts, 'policy' | 'isOnlyReplica' | 'isInReplica'> {
+  factsOf(
+    gap: OffsetSpan,
+  ): Omit<GapFacts, 'policy' | 'isOnlyReplica' | 'wasLeader' | 'isInReplica'> {
     const checkpoint = this.#checkpointAt(gap)
     const isIndexed = this.isIndexed(gap)
     // Most gaps lie below the checkpoint, where the batches around them need not be read.
@@ -53,7 +74,8 @@ export class GapEvidence {
       checkpoint,
       isIndexed,
       snapshot: isSettled ? 'none' : this.#snapshotIn(gap),
-      isEmptied: this.segmentOf(gap.from) === gap.from,
+      isNamedLater: !isSettled && hasProducerFrom(this.#former, gap.to, gap.from),
+      emptySegment: isSettled ? 'none' : this.#emptySegmentAt(gap.from),
       ...(isSettled ? { isNearRewritten: false, otherGapCount: 0 } : this.#nearby(gap)),
     }
   }
@@ -68,6 +90,13 @@ export class GapEvidence {
     if (indexed === undefined || indexed > to) return false
     // A broker may have appended since the caller looked, so the end is read again.
     return (segmentEndOf(fs, dir, segment)?.nextOffset ?? to) <= from
+  }
+
+  #emptySegmentAt(base: bigint): GapFacts['emptySegment'] {
+    const { fs, dir, snapshots } = this.#former
+    if (this.segmentOf(base) !== base) return 'none'
+    if (fs.stat(join(dir, logFileName(base)))?.mtimeMs === GAP_MARK_MODIFIED_MS) return 'mark'
+    return snapshots[countUpTo(snapshots, base) - 1] === base ? 'rolled' : 'bare'
   }
 
   #checkpointAt({ from, to }: OffsetSpan): GapFacts['checkpoint'] {

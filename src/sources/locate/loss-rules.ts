@@ -36,13 +36,20 @@ export interface GapFacts {
    * log was rolled or closed there: a follower leaves it where it stops, and its leader may compact the next offsets meanwhile.
    */
   readonly snapshot: 'none' | 'at-start' | 'naming'
+  /** The snapshot after the gap names a batch in it, so this log has had some of the offsets. */
+  readonly isNamedLater: boolean
   /** The metadata gives the partition no other replica, so the log is no follower's. */
   readonly isOnlyReplica: boolean
+  /** The only replica was the leader in the epoch of the gap, so it has not copied the gap. */
+  readonly wasLeader: boolean
   /** Another replica with the same history has some of the offsets. */
   readonly isInReplica: boolean
-  /** The gap is a whole segment without batches, as the cleaner leaves it. */
-  readonly isEmptied: boolean
-  /** Records were removed from within a segment nearby, which the cleaner and `erase` do. */
+  /**
+   * Whether the gap is a segment without batches. A `mark` has the time that `adopt` and `mirror`
+   * give it. A `rolled` one has the snapshot of its roll, and a `bare` one has neither.
+   */
+  readonly emptySegment: 'none' | 'mark' | 'rolled' | 'bare'
+  /** Records were removed from within a segment nearby, and no backup shows that `erase` did it. */
   readonly isNearRewritten: boolean
   /** The other gaps between segments nearby that no file names. `erase` leaves none. */
   readonly otherGapCount: number
@@ -51,23 +58,33 @@ export interface GapFacts {
 /** One other gap may be a second lost segment. */
 export const GAPS_OF_CLEANER = 2
 
-/** The first row that applies decides. */
+/** The first row that applies decides. Proof of a loss goes before the signs of a cleaner. */
 export function judgeGap(facts: GapFacts): Verdict {
-  const { policy, checkpoint, isIndexed, snapshot, isNearRewritten, otherGapCount } = facts
-  const hasSnapshot = snapshot !== 'none'
+  const { policy, checkpoint, snapshot, emptySegment, isNearRewritten, otherGapCount } = facts
+  const { isNamedLater, isOnlyReplica, wasLeader } = facts
   const isInReplica = facts.isInReplica && policy !== 'compacted'
+  const hasSnapshot = snapshot !== 'none' || (emptySegment === 'rolled' && checkpoint === 'before')
+  // An adopted log may have had a cleaner of which its new log directory knows nothing.
+  const mayBeAdopted = isOnlyReplica && !wasLeader
   const mayBeErased = otherGapCount === 0 && (policy === 'delete' || isInReplica)
-  const doubt = unknown(policy === 'delete' || hasSnapshot ? 'conflict' : 'gap')
+  const unproven =
+    isNearRewritten && snapshot === 'none' && !mayBeErased
+      ? removed('compaction')
+      : unknown(policy === 'delete' ? 'conflict' : 'gap')
 
-  if (isIndexed) return lost('index')
+  if (facts.isIndexed) return lost('index')
   if (checkpoint === 'after') return removed('compaction')
-  if (isNearRewritten) return hasSnapshot || mayBeErased ? doubt : removed('compaction')
+  // That the log has had the offsets proves nothing where its own cleaner may have worked since.
+  if (isNearRewritten && policy !== 'delete') return unproven
   if (checkpoint === 'in') return lost('snapshot')
-  if (otherGapCount >= GAPS_OF_CLEANER) return doubt
   if (isInReplica) return lost('replica')
-  if (facts.isEmptied) return doubt
-  if (snapshot === 'naming' || (hasSnapshot && facts.isOnlyReplica)) return lost('snapshot')
-  return policy === 'delete' ? lost('policy') : unknown('gap')
+  if (emptySegment === 'mark' || (emptySegment === 'bare' && mayBeAdopted)) return unproven
+  if (snapshot === 'naming' || (hasSnapshot && isOnlyReplica)) return lost('snapshot')
+  if (policy !== 'delete') return unproven
+  if (isNearRewritten) return isNamedLater && !mayBeAdopted ? lost('policy') : unproven
+  // A follower copies the gaps of its leader, but it makes no empty segments of them.
+  if (isNamedLater || wasLeader || emptySegment !== 'none') return lost('policy')
+  return otherGapCount < GAPS_OF_CLEANER ? lost('policy') : unproven
 }
 
 /** What is known of the offsets after the last intact batch, of which some other file knows. */

@@ -8,7 +8,7 @@ import { FormerLog, type LogPlace } from './former-log.ts'
 import { GapEvidence } from './gap-facts.ts'
 import { type GapFacts, judgeEnd, judgeGap, judgeStart } from './loss-rules.ts'
 import { isRepairBackup } from './repair-backup.ts'
-import { isOnlyReplica, ownPolicyOf, policyOf } from './replica-facts.ts'
+import { isOnlyReplica, ownPolicyOf, policyOf, wasLeaderAt } from './replica-facts.ts'
 import { nodeAround } from './resolve-path.ts'
 
 export type { OffsetSpan }
@@ -102,8 +102,9 @@ export class MissingOffsets {
     if (from >= to) return { from: gap.from, to, where, fate: 'removed', evidence: 'log-start' }
     const files = this.#evidence.factsOf(gap)
     // The metadata log may be large, so it is asked about the replicas only where that matters.
-    const isOnly = files.snapshot === 'at-start' && isOnlyReplica(this.#log)
-    const facts = { ...files, policy: this.#policy, isOnlyReplica: isOnly, isInReplica }
+    const isOnly = files.checkpoint !== 'after' && isOnlyReplica(this.#log)
+    const wasLeader = isOnly && wasLeaderAt(this.#log, this.#former.epochs, from)
+    const facts = { ...files, policy: this.#policy, isOnlyReplica: isOnly, wasLeader, isInReplica }
     return { from, to, where, ...judgeGap(facts) }
   }
 

@@ -10,7 +10,11 @@ import {
 } from '../../internal-topics/placement/mirror-state.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
-import { type ConfigProperties, parsePartitionFolder } from '../../storage/index.ts'
+import {
+  type ConfigProperties,
+  type EpochEntry,
+  parsePartitionFolder,
+} from '../../storage/index.ts'
 import type { LogPlace } from './former-log.ts'
 import type { GapFacts } from './loss-rules.ts'
 
@@ -46,6 +50,14 @@ export function ownPolicyOf(log: LogPlace, given: ConfigProperties = {}): GapFac
 
 export function isOnlyReplica(log: LogPlace): boolean {
   return stateOf(log)?.replicas.length === 1
+}
+
+/** Whether the only replica wrote an offset itself. An adoption and a move begin a later epoch. */
+export function wasLeaderAt(log: LogPlace, epochs: readonly EpochEntry[], offset: bigint): boolean {
+  const { topic = '', partition = -1 } = parsePartitionFolder(basename(log.dir)) ?? {}
+  const { epoch = -1 } = epochs.findLast(({ startOffset }) => startOffset <= offset) ?? {}
+  const since = log.node?.withClusterFor(topic).assignmentEpochOf({ topic, partition })
+  return since !== undefined && epoch >= since
 }
 
 /** A replica that Kafka can elect has all offsets below its high watermark. */

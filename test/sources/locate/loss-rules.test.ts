@@ -29,10 +29,14 @@ const DENSE: GapFacts = {
   isIndexed: false,
   snapshot: 'none',
   isInReplica: false,
-  isEmptied: false,
+  emptySegment: 'none',
+  isNamedLater: false,
+  wasLeader: false,
   isNearRewritten: false,
   otherGapCount: 0,
 }
+
+const LEADER = { isOnlyReplica: true, wasLeader: true }
 
 it.each<[Partial<GapFacts>, string]>([
   [{}, 'lost policy'],
@@ -44,19 +48,40 @@ it.each<[Partial<GapFacts>, string]>([
   [{ isIndexed: true, isNearRewritten: true, otherGapCount: 2 }, 'lost index'],
 
   [{ policy: 'compacted', checkpoint: 'after', snapshot: 'naming' }, 'removed compaction'],
-  [{ policy: 'compacted', checkpoint: 'in', isEmptied: true }, 'lost snapshot'],
+  [{ policy: 'compacted', checkpoint: 'in', emptySegment: 'rolled' }, 'lost snapshot'],
 
   [{ isNearRewritten: true, policy: 'compacted' }, 'removed compaction'],
   [{ isNearRewritten: true, policy: 'unknown' }, 'removed compaction'],
   [{ isNearRewritten: true, otherGapCount: 1 }, 'removed compaction'],
   [{ isNearRewritten: true }, 'unknown conflict'],
-  [{ isNearRewritten: true, policy: 'compacted', snapshot: 'naming' }, 'unknown conflict'],
+  [{ isNearRewritten: true, policy: 'compacted', snapshot: 'naming' }, 'unknown gap'],
   [{ isNearRewritten: true, policy: 'unknown', isInReplica: true }, 'unknown gap'],
   [{ otherGapCount: 2 }, 'unknown conflict'],
-  [{ isEmptied: true }, 'unknown conflict'],
+
+  [{ isNearRewritten: true, snapshot: 'naming' }, 'lost snapshot'],
+  [{ isNearRewritten: true, isInReplica: true }, 'lost replica'],
+  [{ isNearRewritten: true, isNamedLater: true }, 'lost policy'],
+  [{ isNearRewritten: true, isNamedLater: true, isOnlyReplica: true }, 'unknown conflict'],
+  [{ isNearRewritten: true, isNamedLater: true, ...LEADER }, 'lost policy'],
+  [{ otherGapCount: 2, snapshot: 'naming', policy: 'unknown' }, 'lost snapshot'],
+  [{ otherGapCount: 2, isInReplica: true, policy: 'unknown' }, 'lost replica'],
+  [{ otherGapCount: 2, isNamedLater: true }, 'lost policy'],
+  [{ otherGapCount: 2, ...LEADER }, 'lost policy'],
+  [{ isNamedLater: true, policy: 'unknown' }, 'unknown gap'],
+
+  [{ emptySegment: 'rolled', otherGapCount: 2 }, 'lost policy'],
+  [{ emptySegment: 'rolled', policy: 'unknown' }, 'unknown gap'],
+  [
+    { emptySegment: 'rolled', policy: 'compacted', checkpoint: 'before', ...LEADER },
+    'lost snapshot',
+  ],
+  [{ emptySegment: 'bare' }, 'lost policy'],
+  [{ emptySegment: 'bare', ...LEADER }, 'lost policy'],
+  [{ emptySegment: 'bare', isOnlyReplica: true, isNamedLater: true }, 'unknown conflict'],
+  [{ emptySegment: 'mark', snapshot: 'naming', isNamedLater: true }, 'unknown conflict'],
 
   [{ isInReplica: true, policy: 'unknown' }, 'lost replica'],
-  [{ isInReplica: true, isEmptied: true }, 'lost replica'],
+  [{ isInReplica: true, emptySegment: 'mark' }, 'lost replica'],
   [{ isInReplica: true, policy: 'compacted' }, 'unknown gap'],
 
   [{ snapshot: 'naming', policy: 'unknown' }, 'lost snapshot'],

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, truncateSync, utimesSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import Adopt from '../../../src/commands/adopt.ts'
@@ -109,17 +109,32 @@ describe('the verdict', () => {
     expect(verdictsOn(continued(inBroker('compacted-0'))).join()).toMatch(/^lost \d+-70000$/)
   })
 
-  it('takes a snapshot for proof, unless the records nearby have gaps too', async () => {
+  it('takes a snapshot for proof, unless a cleaner may have made the gaps nearby', async () => {
     const withSnapshot = (dir: string): string => without(without(dir, 900n, '.log'), 900n, 'index')
     expect(verdictsOn(withSnapshot(alone()))).toEqual(['lost 900-1350'])
-    for (const [offset, fate] of [
-      [5, 'lost'],
-      [500, 'unknown'],
+    for (const [dir, flag, fate] of [
+      [inBroker(), '--no-backup', 'lost'],
+      [alone(), '--yes', 'lost'],
+      [alone(), '--no-backup', 'unknown'],
     ] as const) {
-      const dir = inBroker()
-      await succeeds(Erase, dir, `--offset=${offset}`)
+      for (const offset of [500, 600, 1400]) await succeeds(Erase, dir, `--offset=${offset}`, flag)
       expect(verdictsOn(withSnapshot(dir))).toEqual([`${fate} 900-1350`])
     }
+  })
+
+  it('knows the mark of an adoption after its time or its snapshots have changed', async () => {
+    const root = temporaryFolder()
+    await succeeds(Adopt, without(alone(), 900n), '--into', root)
+    const [dir, copy] = [join(root, 'orders-none-0'), join(copyFixture(root), 'orders-none-0')]
+    utimesSync(join(copy, logFileName(900n)), 1e9, 1e9)
+    await succeeds(Recover, dir, '--recovery-point=0')
+    for (const each of [dir, copy]) expect(verdictsOn(each)).toEqual(['unknown 900-1350'])
+  })
+
+  it('is told by verify even without its notes, if offsets are possibly lost', async () => {
+    const run = await runCommand(Verify, [without(alone(), 900n), '--min-severity=error'])
+    expect(run.stdout.replace(/\s+/g, ' ')).toContain('offsets 900 to 1349 are possibly lost')
+    expect(run.exitStatus).toBe(0)
   })
 
   it('finds two segments that are missing around a dense one', () => {
