@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import { type ConfigProperties, hasLiveWriter } from '../../storage/index.ts'
-import { segmentEndOf } from '../scan/segment-probes.ts'
+import { segmentEndOf, wholeEndOf } from '../scan/segment-probes.ts'
 import { type Absence, type OffsetSpan, reportedPart } from './absence.ts'
 import { findEarlierStart, findLaterEnd } from './edge-facts.ts'
 import { FormerLog, type LogPlace } from './former-log.ts'
@@ -119,7 +119,7 @@ export class MissingOffsets {
     if (hasLiveWriter(former.fs, former.dir, former.root?.root)) return undefined
     const last = former.bases.at(-1)
     if (isDamaged || last === undefined) return this.#endOf(former, logEndOffset, true)
-    const end = segmentEndOf(former.fs, former.dir, last)
+    const end = segmentEndOf(former.fs, former.dir, last) ?? wholeEndOf(former.fs, former.dir, last)
     if (end === undefined || end.nextOffset > logEndOffset) return undefined
     return this.#endOf(former, logEndOffset, !end.isClean)
   }

@@ -18,6 +18,23 @@ export function segmentEndOf(
   return { nextOffset: end.nextOffset, isClean: end.early === undefined }
 }
 
+/** The end of a segment whose last bytes are a whole batch, whatever damage lies before that. */
+export function wholeEndOf(
+  fs: FileSystem,
+  dir: string,
+  base: bigint,
+): ReturnType<typeof segmentEndOf> {
+  let endPosition = 0
+  const end = ifReadable(() =>
+    endOfSegmentAt(readingContext(fs, dir), base, {
+      read: 'headers',
+      visit: (batch, position) => (endPosition = position + batch.sizeInBytes),
+    }),
+  )
+  const isWhole = end !== undefined && endPosition === fs.stat(join(dir, logFileName(base)))?.size
+  return isWhole ? { nextOffset: end.nextOffset, isClean: true } : undefined
+}
+
 /** Whether the first batches of a segment show that compaction or `erase` has removed records from it. */
 export function isRewrittenSegment(fs: FileSystem, dir: string, base: bigint): boolean {
   const probe = (): boolean => {

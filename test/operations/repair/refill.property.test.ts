@@ -134,3 +134,5 @@ test.each([30, 206, 563, 1158, 1719, 2077, 2082])(
   'a false size, offset or epoch discredits no other batch (seed %i)',
   (seed) => check(seed),
 )
+
+test('a lost end is refilled although a size shortly before it is false', () => check(1715923380))
