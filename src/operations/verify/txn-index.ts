@@ -134,6 +134,11 @@ export class TxnIndexCheck {
     if (entry.producerId !== marker.producerId) {
       say('X4-producer', 'producer', entry.producerId, marker.producerId)
     }
+    if (entry.firstOffset < 0n) {
+      const message = `entry ${entry.n} has the negative first offset ${entry.firstOffset}, so it aborts all earlier records of its producer`
+      this.#say('X4-first-offset', at, message, marker.offset)
+      return
+    }
     if (entry.firstOffset <= marker.lastCommitted) {
       const message = `entry ${entry.n} aborts the records of producer ${marker.producerId} from offset ${entry.firstOffset} on, but the log commits those at offset ${marker.lastCommitted}, so read_committed consumers miss them`
       this.#say('X4-first-offset', at, message, marker.offset)

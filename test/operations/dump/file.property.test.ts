@@ -119,6 +119,12 @@ it('checks any index with the findings of verify, and draws it', () => {
         expect(error).toBeInstanceOf(KafkatsError)
       }
     }),
-    { examples: [[{ writes: [[0, Uint8Array.of(1)]], cut: null }, 'txnIndex']], numRuns: runs(20) },
+    {
+      examples: [
+        [{ writes: [[0, Uint8Array.of(1)]], cut: null }, 'txnIndex'],
+        [{ writes: [[8, Uint8Array.of(0, 0, 128, 0)]], cut: null }, 'txnIndex'],
+      ],
+      numRuns: runs(20),
+    },
   )
 })
