@@ -39,7 +39,6 @@ until you delete that backup, unless you give --no-backup.`
     const { args, flags } = await this.parse(Compact)
     return this.repairOne(args.dir, flags, {
       refuse: refuseTieredCompaction,
-      hidesLosses: true,
       settings: (_, { config }) => compactionSettings(config),
       repair: compactPartition,
       text: compactionText,

@@ -97,7 +97,6 @@ each replica needs the same command. A topic with tiered storage is refused.`
     const source = this.sourceOf(paths, flags, options)
     const targets = topicTargets(source)
     source.reportLacks('partitions')
-    this.noteLosses(targets)
     const onNote = (text: string): void => this.note(text)
     const reading = { decoded: await decodingOf(decodersOf(flags), onNote), onNote }
     const erasures = await prepareErasures(targets, selection, options, reading)

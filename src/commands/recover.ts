@@ -109,7 +109,12 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
     const { argv, flags } = await this.parse(Recover)
 
     const { salvage: folder, from } = flags
-    const options = { ...this.optionsOf(flags), recoveryPoint: flags['recovery-point'] }
+    // The result of a recovery names the losses itself.
+    const options = {
+      ...this.optionsOf(flags),
+      onLoss: undefined,
+      recoveryPoint: flags['recovery-point'],
+    }
     // No broker repairs from a copy, so a script has no behaviour of Kafka's to rely on and must agree to a loss itself.
     if (from !== undefined || flags['only-voter']) options.acceptLoss = flags['accept-loss']
     const source = this.sourceOf(argv, { ...flags, takesLost: from !== undefined }, options)

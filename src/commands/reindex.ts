@@ -89,7 +89,6 @@ exits with 3 if something would change.`
     )
     const isRootNamed = roots.length > 0
     const options = { ...given, ...topicIds, ...identity, isRootNamed }
-    this.noteLosses(targets)
     const results = await this.printRepairs(options, this.layoutOf(flags), (observers) =>
       repairEach(source, options, reindexPartition, observers),
     )

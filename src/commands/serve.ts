@@ -25,6 +25,7 @@ import { openedLines } from '../render/opened-logs.ts'
 import type { ServedSource } from '../server/start/single-node.ts'
 import { diskFileSystem, hasLiveWriter } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
+import { noteLostSegments } from '../sources/locate/root-losses.ts'
 
 const READABLE_BY_OTHERS = 0o077
 
@@ -139,6 +140,9 @@ The users file has one name:password or name:verifier on each line.`
     if (addressFiles.length > 0 && !isRefused()) removeAddressFiles(announcement)
     if (source !== undefined && flags.adopt !== undefined)
       await this.#adopt(source, flags.adopt, flags)
+    if (!isRead)
+      for (const each of [dir, ...moreDirs])
+        noteLostSegments(diskFileSystem, each, (text) => lines.tell(text, 'warn'))
     let fail = (): void => undefined
     const failed = new Promise<void>((done) => (fail = done))
     const onFatal = (): void => {

@@ -3,7 +3,6 @@ import { availableParallelism } from 'node:os'
 import { dirname } from 'node:path'
 import { KafkatsError } from '../../base/errors.ts'
 import { RepairRefusedError } from '../../sources/start-checks/refusal.ts'
-import { LossReport } from '../../sources/locate/loss-report.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { Source, type SourceOptions } from '../../sources/locate/source.ts'
 import {
@@ -36,6 +35,13 @@ import { agrees, isLossAccepted, withConsent } from '../question.ts'
 export abstract class RepairCommand<R> extends BaseCommand<R> {
   static override enableJsonFlag = true
   protected readonly consequences = new Consequences()
+  readonly #noted = new Set<string>()
+
+  /** A repair is planned more than once, and finds the same each time. */
+  protected readonly noteOnce = (text: string): void => {
+    if (!this.#noted.has(text)) this.note(text)
+    this.#noted.add(text)
+  }
 
   protected optionsOf(flags: RepairFlags): RepairOptions {
     return onDisk({
@@ -50,6 +56,7 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
       followLinks: flags['follow-links'],
       // While a repair is planned, a signal may end the process at once. After that the partition is finished first.
       beforeChange: () => this.interruption.hold(),
+      onLoss: this.noteOnce,
       threads: availableParallelism(),
     })
   }
@@ -66,13 +73,6 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
       takesLost,
       onNote: (text) => this.note(text),
     })
-  }
-
-  /** Names lost offsets before a rewrite removes the evidence for them. */
-  protected noteLosses(targets: readonly PartitionPath[]): void {
-    const losses = new LossReport((text) => this.note(text))
-    for (const target of targets) losses.check(target)
-    losses.tolerate()
   }
 
   protected layoutOf({ verbose }: Pick<RepairFlags, 'verbose'>): TextLength {
@@ -119,8 +119,6 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
 interface PartitionRepair<R> {
   /** Throws if the command does not work on the partition, before anything is printed. */
   readonly refuse?: (target: RepairTarget, options: RepairOptions) => void
-  /** Its gaps cannot be told from lost offsets afterwards. */
-  readonly hidesLosses?: boolean
   /** The settings that decide, of those that are known. */
   readonly settings?: (target: RepairTarget, options: RepairOptions) => RepairOptions['config']
   readonly repair: (target: PartitionPath, options: RepairOptions) => R
@@ -146,7 +144,7 @@ export abstract class PartitionRepairCommand<
   protected async repairOne(
     path: string,
     flags: RepairFlags,
-    { refuse, hidesLosses = false, settings, repair, text = repairText }: PartitionRepair<R>,
+    { refuse, settings, repair, text = repairText }: PartitionRepair<R>,
   ): Promise<R> {
     const target = repairTarget(path)
     const given = this.optionsOf(flags)
@@ -154,7 +152,6 @@ export abstract class PartitionRepairCommand<
     const options = { ...given, config: known.applied }
     const layout = this.layoutOf(flags)
     refuse?.(target, options)
-    if (hidesLosses) this.noteLosses([target])
     if (settings !== undefined) this.#printSettings(() => settings(target, options), known)
     if (!options.dryRun && options.acceptLoss !== true) {
       const plan = this.consequences.addTo(repair(target, { ...options, dryRun: true }), target)

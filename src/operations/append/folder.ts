@@ -109,6 +109,7 @@ export class FolderAppender {
   ): FolderAppender {
     const opening = {
       config: options.config,
+      onNote: options.onNote,
       fs: options.fs,
       now: options.now,
       topicId: options.topicId,

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { type NodeLookup, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
+import { noteLosses } from '../../sources/locate/loss-report.ts'
 import { nodeAround } from '../../sources/locate/resolve-path.ts'
 import { type TopicSettings, topicSettings } from '../../sources/locate/topic-settings.ts'
 import {
@@ -15,6 +16,13 @@ import {
 } from '../../storage/index.ts'
 import { hasRemoteOffsets } from '../repair/tiered.ts'
 
+export interface LeaderOptions extends PartitionWriterOptions {
+  /** These go before the configs in the metadata log of the log directory. */
+  readonly config: ConfigProperties
+  /** Takes the lost offsets, before opening removes their proof. */
+  readonly onNote: (text: string) => void
+}
+
 /** A partition directory that is open for appends. The caller closes its writer. */
 export interface Leader {
   readonly writer: PartitionWriter
@@ -28,12 +36,11 @@ export interface Leader {
 /**
  * Opens or creates a partition directory with the configs and the epoch that its leader would have.
  *
- * @param options.config goes before the configs in the metadata log of the log directory
  * @param nodes shared by several partitions, so that the metadata log is read once
  */
 export function openAsLeader(
   dir: string,
-  options: PartitionWriterOptions & { readonly config: ConfigProperties },
+  options: LeaderOptions,
   nodes: NodeLookup = nodeLookup(diskFileSystem),
 ): Leader {
   const { config } = options
@@ -42,6 +49,7 @@ export function openAsLeader(
   const epochs = LeaderEpochs.read(diskFileSystem, join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
   const node = nodeAround(diskFileSystem, dir, nodes)
   const settings = topicSettings(diskFileSystem, nodes)(dir, config)
+  noteLosses({ fs: diskFileSystem, dir, node }, options.onNote)
   const writer = PartitionWriter.open(dir, {
     ...options,
     config: parseLogConfig(settings.applied),

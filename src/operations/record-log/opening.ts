@@ -41,6 +41,7 @@ export function openDurably(
     ...options,
     fs,
     acceptLoss,
+    onNote,
     config: { ...NO_RETENTION, ...config },
     keepCutsFor: 'openLog',
     cutsTornFirstBatch: true,

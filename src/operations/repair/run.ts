@@ -33,6 +33,7 @@ import {
   type VerifiedLogs,
 } from '../../storage/index.ts'
 import { refuseLinkOutOfRoot } from '../../sources/locate/links.ts'
+import { noteLosses } from '../../sources/locate/loss-report.ts'
 import { believedHeaders } from '../../sources/scan/believed-headers.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import {
@@ -76,6 +77,11 @@ export interface RepairOptions {
   readonly lockProbe?: LockProbe | undefined
   /** Called when the plan is complete, before the first file changes. */
   readonly beforeChange?: (() => void) | undefined
+  /**
+   * Takes what a partition has lost, each time that its repair is planned.
+   * @internal
+   */
+  readonly onLoss?: ((text: string) => void) | undefined
   /** Threads that may compute checksums; 1 by default. */
   readonly threads?: number | undefined
 }
@@ -144,13 +150,14 @@ export function runRepair(
   options: RepairOptions,
   work: RepairWork,
 ): RepairResult {
-  const { fs, dryRun, followLinks } = options
+  const { fs, dryRun, followLinks, onLoss } = options
   if (followLinks !== true) refuseLinkOutOfRoot(fs, target)
   const foreign = foreignName(fs, target.dir)
   if (foreign !== undefined) {
     const message = `a broker could not load ${target.shown}, so nothing was changed`
     throw new RepairRefusedError(message, foreign, foreign.hint ?? '')
   }
+  if (onLoss !== undefined) noteLosses({ ...target, fs }, onLoss)
   const planned = work.planned ?? fingerprint(fs, target.dir)
   const overlay = new OverlayFileSystem(fs)
   const {

@@ -1,8 +1,16 @@
+import { join, resolve } from 'node:path'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import type { FileSystem, TopicPartition } from '../../storage/index.ts'
+import {
+  type FileSystem,
+  isLivePartitionFolder,
+  LOG_SUFFIX,
+  OFFSET_INDEX_SUFFIX,
+  type TopicPartition,
+} from '../../storage/index.ts'
 import type { Absence } from './absence.ts'
-import { lostLogs } from './loss-report.ts'
+import { lostLogs, noteLosses } from './loss-report.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import { partitionsAt, Source } from './source.ts'
 
@@ -29,4 +37,24 @@ export function lossesInRoot(
       ...absence,
       isWholeLog: absence.evidence === 'directory',
     }))
+}
+
+/**
+ * {@link noteLosses} for the partitions that have an index without its log, which a broker removes
+ * when it starts. Reading the other partitions too would slow down every start.
+ */
+export function noteLostSegments(
+  fs: FileSystem,
+  root: string,
+  onNote: (text: string) => void,
+): void {
+  const node = new NodeLayout([resolve(root)], { fs })
+  for (const folder of ifReadable(() => fs.list(root))?.filter(isLivePartitionFolder) ?? []) {
+    const dir = join(root, folder)
+    const names = new Set(ifReadable(() => fs.list(dir)))
+    const isOrphan = (name: string): boolean =>
+      name.endsWith(OFFSET_INDEX_SUFFIX) &&
+      !names.has(name.replace(OFFSET_INDEX_SUFFIX, LOG_SUFFIX))
+    if ([...names].some(isOrphan)) noteLosses({ fs, dir, node }, onNote)
+  }
 }

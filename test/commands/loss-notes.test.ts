@@ -1,0 +1,47 @@
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
+import { noteLosses } from '../../src/sources/locate/loss-report.ts'
+import { noteLostSegments } from '../../src/sources/locate/root-losses.ts'
+import { diskFileSystem as fs, logFileName } from '../../src/storage/index.ts'
+import { copyFixture } from '../support/fixtures.ts'
+import { runLine } from '../support/readers.ts'
+
+const LOSS = /offsets 1800 to 1999 are lost/g
+
+function withLostEnd(): string {
+  const root = copyFixture('broker-4.1.0')
+  rmSync(join(root, 'orders-none-0', logFileName(1800n)))
+  return root
+}
+
+it.each([
+  'append ROOT/orders-none-0 --value v',
+  'append ROOT --topic orders-none --value v',
+  'truncate ROOT/orders-none-0 --to-offset 1000',
+  'retain ROOT/orders-none-0 --config retention.bytes=100000',
+  'retain ROOT --config retention.bytes=100000 --no-backup',
+  'erase ROOT/orders-none-0 --offset 5',
+  'reindex ROOT/orders-none-0',
+  'recover ROOT/orders-none-0',
+])('%s names a loss once, and succeeds', async (line) => {
+  const { output, exitStatus } = await runLine(line.replace('ROOT', shellQuoted(withLostEnd())))
+  expect(output.replace(/\s+/g, ' ').match(LOSS), output).toHaveLength(1)
+  expect(exitStatus).toBe(0)
+})
+
+it('names the lost segments of a log directory that is to be served', () => {
+  const notes: string[] = []
+  noteLostSegments(fs, withLostEnd(), (text) => notes.push(text))
+  expect(notes).toEqual([expect.stringMatching(LOSS)])
+})
+
+it('names the loss of the only segment, and nothing of a new partition', () => {
+  const root = copyFixture('broker-4.1.0')
+  rmSync(join(root, 'keyed-0', logFileName(0n)))
+  const notes: string[] = []
+  for (const name of ['keyed-0', 'keyed-1', 'new-0'])
+    noteLosses({ fs, dir: join(root, name), shown: name }, (text) => notes.push(text))
+  expect(notes).toEqual([expect.stringMatching(/^offsets 0 to \d+ are lost from keyed-0/)])
+})
