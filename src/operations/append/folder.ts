@@ -11,6 +11,7 @@ import {
   type PartitionWriter,
   type RootSession,
 } from '../../storage/index.ts'
+import { findEpochAboveMetadata } from '../../sources/start-checks/metadata-epoch.ts'
 import { defaultNotes } from './default-notes.ts'
 import { openAsLeader } from './leader.ts'
 import { DEFAULT_BATCH_BYTES, type AppendOutcome } from './sink.ts'
@@ -119,7 +120,11 @@ export class FolderAppender {
       acceptLoss: options.acceptLoss,
       rootSession,
     }
-    const { writer, settings, latestEpoch, isOnlyReplica } = openAsLeader(dir, opening, nodes)
+    const { writer, place, settings, latestEpoch, isOnlyReplica } = openAsLeader(
+      dir,
+      opening,
+      nodes,
+    )
     const { log } = writer
     if (isFirst) for (const text of defaultNotes(settings)) options.onNote(text)
     for (const { message, file } of log.loadFindings) {
@@ -132,6 +137,8 @@ export class FolderAppender {
     }
     try {
       const appender = new BatchAppender(log, appenderOptions(log, latestEpoch, options))
+      const above = findEpochAboveMetadata(place, options.leaderEpoch ?? 0)
+      if (above !== undefined) options.onNote(`${above.message}; ${above.hint}`)
       return new FolderAppender(writer, appender, options, isOnlyReplica)
     } catch (error) {
       writer.discard()

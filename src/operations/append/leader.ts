@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { type NodeLookup, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
+import type { LogPlace } from '../../sources/locate/former-log.ts'
 import { noteLosses } from '../../sources/locate/loss-report.ts'
 import { nodeAround } from '../../sources/locate/resolve-path.ts'
 import { type TopicSettings, topicSettings } from '../../sources/locate/topic-settings.ts'
@@ -26,6 +27,7 @@ export interface LeaderOptions extends PartitionWriterOptions {
 /** A partition directory that is open for appends. The caller closes its writer. */
 export interface Leader {
   readonly writer: PartitionWriter
+  readonly place: LogPlace
   readonly settings: TopicSettings
   /** The leader epoch for new batches. */
   readonly latestEpoch: number
@@ -49,7 +51,8 @@ export function openAsLeader(
   const epochs = LeaderEpochs.read(diskFileSystem, join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
   const node = nodeAround(diskFileSystem, dir, nodes)
   const settings = topicSettings(diskFileSystem, nodes)(dir, config)
-  noteLosses({ fs: diskFileSystem, dir, node }, options.onNote)
+  const place = { fs: diskFileSystem, dir, node }
+  noteLosses(place, options.onNote)
   const writer = PartitionWriter.open(dir, {
     ...options,
     config: parseLogConfig(settings.applied),
@@ -60,7 +63,7 @@ export function openAsLeader(
   try {
     const latestEpoch = epochs.latestEpoch ?? lastBatchEpoch(log) ?? 0
     const replicas = node?.topic(log.topic)?.partitions.get(log.partition)?.replicas
-    return { writer, settings, latestEpoch, isOnlyReplica: replicas?.length === 1 }
+    return { writer, place, settings, latestEpoch, isOnlyReplica: replicas?.length === 1 }
   } catch (error) {
     writer.discard()
     throw error

@@ -1,4 +1,5 @@
 import { isDataError } from '../../base/machine-failure.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 import {
   encodeCheckpoint,
   type EpochEntry,
@@ -8,6 +9,7 @@ import {
   readCheckpoint,
 } from '../../storage/index.ts'
 import {
+  type Cure,
   type FindingCode,
   type FindingReporter,
   RECOVER,
@@ -17,6 +19,14 @@ import {
 import type { SoundBatch } from './log.ts'
 
 const MAX_CANONICAL_BYTES = 16 * 1024 * 1024
+
+/** Recovery takes epochs only from the batches that it reads. */
+const RECOVER_ALL: Cure = {
+  ...advice`${kafkats('recover', { flags: ['--recovery-point', '0'] })} repairs it`,
+  by: 'recover',
+}
+const DROPPED_HINT =
+  'a later leader had a lower epoch and dropped this one from the file, which no repair can change; the records are intact'
 
 /**
  * Holds `leader-epoch-checkpoint` against the leader epochs in the batches while they pass. An unreadable file is
@@ -123,11 +133,13 @@ export class EpochCheck {
     this.#lastWrong = epoch
     const listed = entries.find((entry) => entry.epoch === epoch)
     if (listed === undefined) {
+      const isDropped = (entries[this.#current + 1]?.epoch ?? epoch) < epoch
       const says = current === undefined ? 'no epoch' : `epoch ${current.epoch}`
       this.#reporter.report(
         'E4-batch-epoch',
         { file, position, offset: baseOffset },
         `a batch has leader epoch ${epoch}, but leader-epoch-checkpoint has ${says} for offset ${baseOffset}`,
+        isDropped ? DROPPED_HINT : RECOVER_ALL,
       )
     } else {
       this.#say(

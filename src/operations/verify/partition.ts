@@ -63,6 +63,8 @@ export interface PartitionReport {
   /** Base offset of the last segment. */
   readonly activeBaseOffset: bigint | undefined
   readonly logEndOffset: bigint
+  /** The leader epoch of the last intact batch; -1 without one. */
+  readonly lastEpoch: number
   /** False if the last segment cannot be read. */
   readonly isEndKnown: boolean
   /** See {@link PartitionFiles}, like the next. */
@@ -130,6 +132,7 @@ class PartitionVerification {
   readonly #ahead: bigint[]
   readonly #readable = new Set<bigint>()
   #expected: bigint | undefined
+  #lastEpoch = -1
   /** Since the last valid batch there was damage, which is reported: no gap that compaction left. */
   #hasDamage = false
   #gaps = { count: 0, offsets: 0n, first: undefined as SoundBatch | undefined }
@@ -268,6 +271,7 @@ class PartitionVerification {
       firstBaseOffset: segments[0]?.baseOffset,
       activeBaseOffset: segments.at(-1)?.baseOffset,
       logEndOffset,
+      lastEpoch: this.#lastEpoch,
       isEndKnown: !isUnreadable,
       isTooDeep: this.#files.isTooDeep,
       macOsFiles: this.#files.macOsFiles,
@@ -295,6 +299,7 @@ class PartitionVerification {
     }
     this.#hasDamage = false
     this.#expected = nextOffset
+    this.#lastEpoch = sound.leaderEpoch
     // A broker forgets the epochs below the log start offset.
     if (nextOffset > (this.#task.root?.logStartOffset ?? 0n)) this.#epochs.batch(sound, file)
     return this.#replay.apply(sound, file)

@@ -61,6 +61,7 @@ import {
   walkOnListing,
 } from '../../sources/locate/live-partition.ts'
 import { countedAfter } from '../../sources/operation.ts'
+import { findEpochAboveMetadata } from '../../sources/start-checks/metadata-epoch.ts'
 
 /** What was checked, without partitions that are being deleted. */
 export interface VerifyTotals {
@@ -117,7 +118,7 @@ export function isDamagedPartition(fileSystem: FileSystem, dir: string): boolean
     load: false,
     onFinding: ({ severity, file, code }) => {
       // Findings of the log directory's files are others' too, and what the metadata says of a partition is no damage of it.
-      if (code === 'K24-not-in-metadata') return
+      if (code === 'K24-not-in-metadata' || code === 'E6-epoch-above-metadata') return
       isDamaged ||= isAtLeast(severity, 'warning') && (file === dir || file.startsWith(dir + sep))
     },
   })
@@ -280,6 +281,9 @@ class VerifyRun {
     this.#compareTopicId(dir, report)
     const node = root?.layoutFor(report.partition, this.#options.layouts?.get(resolve(root.dir)))
     reportLosses({ fs, dir, node }, report, this.#reporter)
+    const above = findEpochAboveMetadata({ fs, dir, node }, report.lastEpoch)
+    if (above !== undefined)
+      this.#reporter.report('E6-epoch-above-metadata', { file: dir }, above.message, above.hint)
     return walked
   }
 

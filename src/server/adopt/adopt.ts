@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { InvalidArgumentError, PartitionLockedError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { rightFolderName } from '../../internal-topics/folder-name.ts'
 import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { readMetadataImage } from '../../internal-topics/metadata/read-metadata-image.ts'
@@ -12,6 +13,7 @@ import {
   diskFileSystem,
   type FileSystem,
   isLivePartitionFolder,
+  lastBatchEpoch,
   LOG_SUFFIX,
   LogManager,
   META_PROPERTIES_NAME,
@@ -438,7 +440,10 @@ function changesFor(
         : { kind: 'create-topic', name: topic, topicId, partitionCount, configs },
     )
     for (const { name, partition } of sources) {
-      const reached = logs.logs.get(name)?.log.leaderEpochs.latestEpoch ?? -1
+      const log = logs.logs.get(name)?.log
+      // A leader with a lower epoch drops that of the last batch from the checkpoint.
+      const written = log && ifReadable(() => lastBatchEpoch(log))
+      const reached = Math.max(log?.leaderEpochs.latestEpoch ?? -1, written ?? -1)
       const known = image.topicsById.get(topicId)?.partitions[partition]?.leaderEpoch ?? 0
       if (reached < known) continue
       changes.push({ kind: 'begin-epoch', topicId, partition, leaderEpoch: reached + 1 })

@@ -81,7 +81,7 @@ function mirroredTopicOf(log: LogPlace): MirroredTopicState | undefined {
 }
 
 /** A mirror is a follower, although its own metadata log makes it the only replica. */
-function stateOf(log: LogPlace): PartitionState | undefined {
+export function stateOf(log: LogPlace): PartitionState | undefined {
   const { topic = '', partition = -1 } = parsePartitionFolder(basename(log.dir)) ?? {}
   if (topic === METADATA_TOPIC || log.fs.exists(join(dirname(log.dir), MIRROR_NAME)))
     return undefined

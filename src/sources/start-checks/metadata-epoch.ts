@@ -1,0 +1,54 @@
+/** Compares the leader epoch of a log with that of its partition in the metadata. */
+import { basename, join, resolve } from 'node:path'
+import { ifReadable } from '../../base/machine-failure.ts'
+import {
+  METADATA_FOLDER,
+  type MetadataLog,
+  readMetadataLog,
+} from '../../internal-topics/metadata/log.ts'
+import { adoptPartitionCommand } from '../../internal-topics/placement/adopt-hint.ts'
+import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { parsePartitionFolder, topicIdIn } from '../../storage/index.ts'
+import type { LogPlace } from '../locate/former-log.ts'
+import { stateOf } from '../locate/replica-facts.ts'
+import { fingerprint } from './fingerprint.ts'
+
+/**
+ * A warning if a leader epoch is above the partition's in the metadata. A broker's copy of the
+ * metadata may lag, so there is none unless all voters of the quorum are among the named nodes.
+ */
+export function findEpochAboveMetadata(
+  log: LogPlace,
+  epoch: number,
+): { readonly message: string; readonly hint: string } | undefined {
+  const dir = resolve(log.dir)
+  if (epoch <= 0 || epoch <= (stateOf({ ...log, dir })?.leaderEpoch ?? epoch)) return undefined
+  const { topic = '', partition = -1 } = parsePartitionFolder(basename(dir)) ?? {}
+  const layout = log.node?.withClusterFor(topic)
+  const { voters = [], state } = (layout && ifReadable(() => currentMetadata(layout))) ?? {}
+  const named = layout instanceof ClusterLayout ? layout.nodeIds : [layout?.nodeId]
+  if (voters.length === 0 || !voters.every((id) => named.includes(id))) return undefined
+  const topicId = topicIdIn(log.fs, dir) ?? state?.topicIdOf(topic) ?? ''
+  const known = state?.topics.get(topicId)?.partitions.get(partition)?.leaderEpoch ?? epoch
+  if (epoch <= known) return undefined
+  return {
+    message: `leader epoch ${epoch} is above ${known}, which the metadata has for ${topic}-${partition}, so a consumer that commits it may receive nothing after its restart`,
+    hint: `${adoptPartitionCommand(log.dir, state)} makes a copy whose metadata has a higher epoch`,
+  }
+}
+
+const READ = new WeakMap<
+  NodeLayout,
+  { readonly files: string; readonly log: MetadataLog | undefined }
+>()
+
+/** A running cluster may have elected a leader since the layout has read its metadata. */
+function currentMetadata(layout: NodeLayout): MetadataLog | undefined {
+  const { fs, metadataDir } = layout
+  if (metadataDir === undefined) return undefined
+  const files = fingerprint(fs, join(metadataDir, METADATA_FOLDER))
+  if (READ.get(layout)?.files !== files)
+    READ.set(layout, { files, log: ifReadable(() => readMetadataLog(fs, metadataDir)) })
+  return READ.get(layout)?.log
+}
