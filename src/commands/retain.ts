@@ -19,9 +19,11 @@ import {
 } from '../operations/repair/retain-all.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { eachPartition } from '../operations/repair/each.ts'
+import { type PlannedRetention, retentionOutlook } from '../operations/repair/retention-outlook.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
 import type { TextLength } from '../render/repair/result.ts'
 import { retentionText } from '../render/repair/retention.ts'
+import { heldSpaceNotes, retentionWarnings } from '../render/repair/retention-notes.ts'
 import type { PartitionError } from '../sources/error-json.ts'
 import type { Source } from '../sources/locate/source.ts'
 
@@ -42,8 +44,9 @@ cleaner-offset-checkpoint and the internal topics of Kafka, Connect, Streams and
 --config cleanup.policy=delete overrides that.
 
 For log directories or several partitions, the command shows what each topic frees, the largest first, and asks once \
-in a terminal. It leaves compacted, internal and tiered topics untouched, whatever --config says. A topic that you \
-name with --topic is treated like its partition directories. --json then prints a list.
+in a terminal. It leaves compacted, internal and tiered topics untouched, whatever --config says. Topics with \
+cleanup.policy=compact,delete and the command topic of ksqlDB lose only what their own limits remove. A single topic \
+that you name, with --topic or by its directories, is treated like one partition. --json then prints a list.
 
 The removed segments are backed up in kafkats-cut-TIME inside the partition directory. No disk space is freed until \
 you delete that backup, unless you give --no-backup or a --backup-dir on another disk. With either, the command \
@@ -83,8 +86,18 @@ log-start-offset-checkpoint.`
     return this.repairOne(args.dir, flags, {
       refuse: refuseTieredRetention,
       settings: retentionSettings,
-      repair: retainPartition,
+      repair: (target, known) => {
+        const plan = retainPartition(target, known)
+        this.#noteOutlook([{ target, plan }], options)
+        return plan
+      },
     })
+  }
+
+  #noteOutlook(planned: readonly PlannedRetention[], { config }: RepairOptions): void {
+    const outlook = retentionOutlook(planned, config)
+    for (const text of retentionWarnings(outlook)) this.noteOnce(text)
+    if (!this.jsonEnabled()) for (const text of heldSpaceNotes(outlook)) this.noteOnce(text)
   }
 
   async #retainAll(
@@ -99,7 +112,12 @@ log-start-offset-checkpoint.`
       )
     const targets = retentionTargets(source, options)
     const results = await this.#each(source, targets, (target) => planRetention(target, options))
-    const due = dueTargets(targets, results)
+    const planned = targets.flatMap((target) => {
+      const plan = results.get(target.shown)
+      return plan === undefined || 'error' in plan ? [] : { target, plan }
+    })
+    this.#noteOutlook(planned, options)
+    const due = dueTargets(planned)
     if (!options.dryRun && due.length > 0) {
       ensureRoomForBackups(due, options)
       const plans = [...results.values()]

@@ -273,7 +273,7 @@ export {
   nextSequenceOf,
 } from './writer/batch-appender.ts'
 export { ensureLossAccepted, lostRecords, type LostRecords } from './opening/lost-records.ts'
-export { keepCuts } from './writer/opening-backup.ts'
+export { hiddenRecords, keepCuts } from './writer/opening-backup.ts'
 export { PartitionWriter, type PartitionWriterOptions } from './writer/partition-writer.ts'
 export { RootSession } from './writer/root-session.ts'
 export type { LossOptions, RecoveryLoss } from './opening/loss-report.ts'

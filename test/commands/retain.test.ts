@@ -18,7 +18,7 @@ const NOW = ['--now', '2026-12-01']
 
 async function retain(argv: readonly string[]): Promise<RetentionPass> {
   const run = await runCommand(Retain, [...argv, '--json'])
-  expect(run.stderr).toBe('')
+  expect(run.stderr).toMatch(/^(Note: the configs of \S+ are unknown.*\n)?$/)
   expect(run.exitStatus).toBe(0)
   return parseJsonExact(run.stdout) as RetentionPass
 }

@@ -13,6 +13,7 @@ import {
   type TopicPartition,
 } from '../../storage/index.ts'
 import { byTopicAndNumber } from '../internal-topics.ts'
+import { readDamagedMetadata } from '../metadata/damaged-log.ts'
 import type { ConfigValues } from '../metadata/image.ts'
 import { METADATA_FOLDER } from '../metadata/log.ts'
 import type { PartitionState } from '../metadata/partition-state.ts'
@@ -113,6 +114,20 @@ export class NodeLayout {
   readonly #cleaned = once(() => {
     const roots = [...this.#paths, ...this.nearbyDirectories]
     return new Set(roots.flatMap((root) => [...cleanedTopics(this.fs, root)]))
+  })
+
+  /**
+   * The same node by what can still be read of a damaged metadata log. That may be outdated, so it
+   * serves only to spare records.
+   * @internal
+   */
+  readonly despiteDamage = once((): NodeLayout => {
+    const { fs } = this
+    if (this.metadata.error === undefined) return this
+    return new NodeLayout(this.#paths, {
+      fs,
+      stateOf: (dir) => ifReadable(() => readDamagedMetadata(fs, dir)),
+    })
   })
 
   /** The latest view of a log directory, by its absolute path. */

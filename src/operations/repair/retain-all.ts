@@ -1,7 +1,6 @@
 /** Retention over many partitions: all are planned before one is changed. */
 import { dirname } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { groupByNode } from '../../sources/locate/nodes.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
@@ -12,18 +11,23 @@ import {
   withheldText,
 } from '../../sources/locate/topic-settings.ts'
 import {
-  type ConfigProperties,
   isDiskFull,
   OverlayFileSystem,
   parseLogConfig,
   parsePartitionFolder,
 } from '../../storage/index.ts'
-import { targetCompaction } from './compacted.ts'
-import { knowsRetention, retainPartition, type RetentionPass, unknownRetention } from './retain.ts'
+import { excessOf } from './held-space.ts'
+import {
+  knowsRetention,
+  ownCompaction,
+  retainPartition,
+  type RetentionPass,
+  unknownRetention,
+} from './retain.ts'
+import { type RetentionRule, retentionRule } from './retention-rules.ts'
 import type { RepairOptions } from './run.ts'
 import { refuseRunningBrokers, repairTargets } from './target.ts'
 import { targetTiering } from './tiered.ts'
-import type { PartitionError } from '../../sources/error-json.ts'
 
 /** A partition that retention leaves untouched. */
 export interface SparedPartition {
@@ -32,12 +36,17 @@ export interface SparedPartition {
   readonly spared: 'within-limits' | 'no-limit' | 'compacted' | 'internal' | 'tiered' | 'set-aside'
   readonly segmentsRemoved: 0
   readonly bytesRemoved: 0
+  /** By how much the log exceeds `retention.bytes`, although no whole segment may be removed. */
+  readonly excessBytes?: number
+  /** The time index by which `retention.ms` keeps the oldest segment contradicts its records. */
+  readonly hasWrongTimeIndex?: true
 }
 
 export type RetentionOutcome = RetentionPass | SparedPartition
 
 export interface RetentionTarget extends PartitionPath {
   readonly settings: TopicSettings
+  readonly rule: RetentionRule
   /** Set if the log is not even opened. */
   readonly spared: SparedPartition['spared'] | undefined
 }
@@ -65,17 +74,30 @@ export function retentionTargets(
   const named = new Set(
     source.named.flatMap((found) => (found.kind === 'partition' ? found.dir : [])),
   )
+  const isOneTopic =
+    source.topic !== undefined ||
+    (roots.length === 0 && new Set(partitions.map(({ topic }) => topic)).size === 1)
   const targets = partitions.map((path): RetentionTarget => {
     const target = { ...path, node: nodes.get(path.root ?? '') ?? path.node }
     const settings = settingsOf(target.dir, given)
     const config = settings.applied
-    const isSetAside = !named.has(path.dir) && parsePartitionFolder(path.name)?.suffix !== undefined
-    const isNamed = named.has(path.dir) || source.topic !== undefined
-    const protection = isNamed ? undefined : protectionOf(target, { ...options, config })
-    const spared = isSetAside
-      ? 'set-aside'
-      : (protection ?? (knowsRetention(config) ? undefined : 'no-limit'))
-    return { ...target, settings, spared }
+    const rule = retentionRule({
+      topic: path.topic,
+      named: isOneTopic ? 'topic' : named.has(path.dir) ? 'directory' : 'no',
+      isSetAside: !named.has(path.dir) && parsePartitionFolder(path.name)?.suffix !== undefined,
+      isTiered: [target.node, target.node?.despiteDamage()].some(
+        (node) => targetTiering({ ...target, node }, { fs, config }) !== undefined,
+      ),
+      compaction: ownCompaction(target, options)?.policy,
+      own: settingsOf(target.dir).applied,
+      wanted: config,
+    })
+    const spared = !rule.isOpened
+      ? rule.protection
+      : knowsRetention(config)
+        ? undefined
+        : 'no-limit'
+    return { ...target, settings, rule, spared }
   })
   for (const text of withheldNotes(targets)) source.note(text)
   if (
@@ -97,50 +119,50 @@ function withheldNotes(targets: readonly RetentionTarget[]): ReadonlySet<string>
   )
 }
 
-/** Limits that are given for a whole log directory are not meant for these topics, and neither is a given `cleanup.policy`. */
-function protectionOf(
-  target: PartitionPath,
-  options: RepairOptions,
-): SparedPartition['spared'] | undefined {
-  if (isKafkasOwn(target.topic)) return 'internal'
-  if (targetTiering(target, options) !== undefined) return 'tiered'
-  const policy = targetCompaction(target, { ...options, config: {} })?.policy ?? 'delete'
-  return deletes({ 'cleanup.policy': policy }) ? undefined : 'compacted'
-}
-
-function deletes(settings: ConfigProperties): boolean {
-  return parseLogConfig(settings).delete
-}
-
-/** Plans the pass of a partition. One that loses no segment is spared, so that its log is not even recovered. */
+/**
+ * Plans the pass of a partition. One that loses no segment is spared, so that its log is not even
+ * recovered. It counts as protected only if the given configs would have removed a segment.
+ */
 export function planRetention(target: RetentionTarget, options: RepairOptions): RetentionOutcome {
-  let { spared } = target
-  if (spared === undefined) {
-    const plan = retainTarget(target, { ...options, dryRun: true })
-    if (plan.segmentsRemoved > 0) return plan
-    const { retentionMs, retentionBytes } = parseLogConfig(plan.settings)
-    const hasLimit = retentionMs >= 0 || retentionBytes >= 0
-    spared = !deletes(plan.settings) ? 'compacted' : hasLimit ? 'within-limits' : 'no-limit'
+  const { shown: partition, rule, settings } = target
+  const sparedAs = (spared: SparedPartition['spared']): SparedPartition => ({
+    partition,
+    spared,
+    segmentsRemoved: 0,
+    bytesRemoved: 0,
+  })
+  if (target.spared !== undefined) return sparedAs(target.spared)
+  const plan = retainPartition(target, { ...options, config: settings.applied, dryRun: true })
+  if (plan.segmentsRemoved > 0) {
+    if (rule.protection === undefined) return plan
+    const allowed = retainTarget(target, { ...options, dryRun: true })
+    return allowed.segmentsRemoved > 0 ? allowed : sparedAs(rule.protection)
   }
-  return { partition: target.shown, spared, segmentsRemoved: 0, bytesRemoved: 0 }
+  const config = parseLogConfig(plan.settings)
+  if (!config.delete) return sparedAs('compacted')
+  if (config.retentionMs < 0 && config.retentionBytes < 0) return sparedAs('no-limit')
+  const excessBytes = excessOf(target, plan.settings)
+  return {
+    ...sparedAs('within-limits'),
+    ...(excessBytes > 0 && { excessBytes }),
+    ...(plan.hasWrongTimeIndex && { hasWrongTimeIndex: true }),
+  }
 }
 
 /** The partitions that lose segments. The one that frees most comes first, so that a full disk has room for the checkpoints. */
 export function dueTargets(
-  targets: readonly RetentionTarget[],
-  plans: ReadonlyMap<string, RetentionOutcome | PartitionError>,
+  planned: readonly { readonly target: RetentionTarget; readonly plan: RetentionOutcome }[],
 ): readonly RetentionTarget[] {
-  return targets
-    .flatMap((target) => {
-      const plan = plans.get(target.shown)
-      return plan !== undefined && 'settings' in plan ? { target, plan } : []
-    })
+  return planned
+    .filter(({ plan }) => plan.segmentsRemoved > 0)
     .sort((a, b) => b.plan.bytesRemoved - a.plan.bytesRemoved)
     .map(({ target }) => target)
 }
 
 export function retainTarget(target: RetentionTarget, options: RepairOptions): RetentionPass {
-  return retainPartition(target, { ...options, config: target.settings.applied })
+  const { settings, rule } = target
+  const config = { ...settings.applied, ...(rule.protection && rule.settings) }
+  return retainPartition(target, { ...options, config })
 }
 
 /** Whether the backups stay on the disks of their partitions, so that no space is freed. */

@@ -1,4 +1,4 @@
-import { basename, join } from 'node:path'
+import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   type ConfigProperties,
@@ -11,16 +11,17 @@ import {
   logFileName,
   type LogSegment,
   parseLogConfig,
-  parsePartitionFolder,
   type PartitionWriter,
 } from '../../storage/index.ts'
-import { newestRecord, timestampText } from '../../sources/scan/segment-age.ts'
+import { type NewestRecord, newestRecord, timestampText } from '../../sources/scan/segment-age.ts'
 import type { RepairFinding, RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
 import { restoreHighWatermark, withWriter, writeCheckpointedOffset } from './writer-pass.ts'
 import { keptMirrorFindings } from './kept-mirror.ts'
 import { refuseTiered } from './tiered.ts'
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { topicOf } from '../../sources/locate/replica-facts.ts'
+import { nodeAround } from '../../sources/locate/resolve-path.ts'
+import { retentionRule } from './retention-rules.ts'
 import type { Compaction } from '../../internal-topics/placement/compaction.ts'
 import { targetCompaction } from './compacted.ts'
 import { removeSegmentsFirst } from './full-disk.ts'
@@ -31,6 +32,8 @@ export interface RetentionPass extends RepairResult {
   /** What decided, by Kafka's names. */
   readonly settings: ConfigProperties
   readonly segmentsRemoved: number
+  /** A time index by which `retention.ms` removes or keeps a segment contradicts its records. */
+  readonly hasWrongTimeIndex?: true
 }
 
 export function knowsRetention(config: ConfigProperties): boolean {
@@ -44,29 +47,35 @@ export function unknownRetention(): InvalidArgumentError {
 }
 
 /**
- * The settings of a retention pass: a limit that is not known does not apply, because Kafka's default of seven days
- * would delete data that the user did not mean to delete.
+ * The settings of a retention pass over a partition that was named by itself.
  *
  * Throws InvalidArgumentError if none of them is known, InvalidConfigError if one is wrong.
  */
 export function retentionSettings(target: RepairTarget, options: RepairOptions): ConfigProperties {
   const { config } = options
   if (!knowsRetention(config)) throw unknownRetention()
-  const settings = {
-    'cleanup.policy': config['cleanup.policy'] ?? protectionOf(target, options)?.policy ?? 'delete',
-    'retention.ms': config['retention.ms'] ?? '-1',
-    'retention.bytes': config['retention.bytes'] ?? '-1',
-  }
+  const { settings } = retentionRule({
+    ...{ named: 'topic', isSetAside: false, isTiered: false, own: {}, wanted: config },
+    topic: topicOf({ ...target, fs: options.fs }),
+    compaction: ownCompaction(target, options)?.policy,
+  })
   parseLogConfig({ ...config, ...settings })
   return settings
 }
 
-/** Why the limits do not apply. Kafka's other internal topics are not compacted, but a broker needs their old records just as much. */
-function protectionOf(target: RepairTarget, options: RepairOptions): Compaction | undefined {
-  const { topic = '' } = parsePartitionFolder(basename(target.dir)) ?? {}
-  const isState = isKafkasOwn(topic) && options.config['cleanup.policy'] === undefined
-  const state = { policy: 'compact', reason: 'Kafka keeps its own state in it' }
-  return targetCompaction(target, options) ?? (isState ? state : undefined)
+/** Whether a topic is compacted, whatever the user gave, and even if its metadata log is damaged. */
+export function ownCompaction(target: RepairTarget, { fs }: RepairOptions): Compaction | undefined {
+  const { node = nodeAround(fs, target.dir) } = target
+  const known = targetCompaction({ ...target, node }, { fs, config: {} })
+  if (known !== undefined) return known
+  const read = targetCompaction({ ...target, node: node?.despiteDamage() }, { fs, config: {} })
+  return read && { ...read, reason: 'the readable part of the metadata log says so' }
+}
+
+/** Why a topic is spared although no config has its policy. */
+function guessOf(target: RepairTarget, options: RepairOptions): string | undefined {
+  if (options.config['cleanup.policy'] !== undefined) return undefined
+  return (ownCompaction(target, options) ?? { reason: 'Kafka keeps its own state in it' }).reason
 }
 
 /** Throws InvalidArgumentError for a partition with tiered storage. */
@@ -80,7 +89,7 @@ export function refuseTieredRetention(target: RepairTarget, options: RepairOptio
 export function retainPartition(target: RepairTarget, options: RepairOptions): RetentionPass {
   refuseTieredRetention(target, options)
   const settings = retentionSettings(target, options)
-  const reason = protectionOf(target, options)?.reason
+  const reason = guessOf(target, options)
   const spared =
     reason === undefined || parseLogConfig(settings).delete
       ? []
@@ -92,6 +101,7 @@ export function retainPartition(target: RepairTarget, options: RepairOptions): R
         ]
   const config = { ...options.config, ...settings }
   let segmentsRemoved = 0
+  let isMisdated = false
   const retain = (fs: FileSystem): RepairOutcome =>
     withWriter(fs, target, { ...options, config }, (writer) => {
       const { log } = writer
@@ -102,6 +112,7 @@ export function retainPartition(target: RepairTarget, options: RepairOptions): R
       const { loadFindings: loaded } = log
       segmentsRemoved = log.deleteOldSegments()
       const left = new Set(log.segments.map(({ baseOffset }) => baseOffset))
+      isMisdated = removed.slice(0, segmentsRemoved + 1).some((each) => each.isMisdated)
       if (log.logStartOffset > before) {
         writeCheckpointedOffset(fs, writer, LOG_START_OFFSET_CHECKPOINT_NAME, log.logStartOffset)
       }
@@ -141,7 +152,12 @@ export function retainPartition(target: RepairTarget, options: RepairOptions): R
       } else retain(fs)
     },
   })
-  return { ...result, settings, segmentsRemoved }
+  return {
+    ...result,
+    settings,
+    segmentsRemoved,
+    ...(isMisdated ? { hasWrongTimeIndex: true } : {}),
+  }
 }
 
 /** The rest of a pass whose segments are gone already. */
@@ -163,6 +179,8 @@ function moveStart(
 interface Reason {
   readonly baseOffset: bigint
   readonly finding: RepairFinding
+  /** Its age decides, and its time index is wrong. */
+  readonly isMisdated?: boolean
 }
 
 /** For each segment the record that keeps it. The first one that stays keeps all later ones. */
@@ -173,17 +191,16 @@ function reasonsToStay(target: RepairTarget, log: Log, now: bigint): readonly Re
     .filter(({ largestTimestamp, size }) => size > 0 && now - largestTimestamp <= retentionMs)
     .map((segment) => {
       const future = segment.largestTimestamp > now ? ', in the future' : ''
-      const message = `this segment and all later ones are kept: ${ageText(segment)}${future}`
+      const message = `this segment and all later ones are kept: ${ageText(segment, newestRecord(segment))}${future}`
       const file = join(target.shown, logFileName(segment.baseOffset))
       return { baseOffset: segment.baseOffset, finding: { file, message } }
     })
 }
 
 /** What a broker goes by when it asks how old a segment is, and if that is not its newest record, why. */
-function ageText(segment: LogSegment): string {
+function ageText(segment: LogSegment, newest: NewestRecord | undefined): string {
   const { largestTimestamp } = segment
   const used = timestampText(largestTimestamp)
-  const newest = newestRecord(segment)
   if (newest === undefined) {
     return `its records have no timestamps, and its file was last changed at ${used}`
   }
@@ -211,13 +228,18 @@ function reasonsToRemove(target: RepairTarget, log: Log): readonly Reason[] {
     }),
   )
   return segments.map((segment) => {
-    let message = `${ageText(segment)}, older than retention.ms=${config.retentionMs}`
+    const newest = newestRecord(segment)
+    const goesByAge =
+      config.delete && config.retentionMs >= 0n && !below.has(segment) && !bySize.has(segment)
+    const isMisdated =
+      goesByAge && newest !== undefined && newest.timestamp !== segment.largestTimestamp
+    let message = `${ageText(segment, newest)}, older than retention.ms=${config.retentionMs}`
     if (below.has(segment)) message = `it is below the log start offset ${logStartOffset}`
     else if (bySize.has(segment)) {
       message = `deleted by size: the remaining segments hold at least retention.bytes=${config.retentionBytes}`
     }
     const { baseOffset, size } = segment
     const file = join(target.shown, logFileName(baseOffset))
-    return { baseOffset, finding: { file, bytes: size, message } }
+    return { baseOffset, finding: { file, bytes: size, message }, isMisdated }
   })
 }

@@ -1,9 +1,11 @@
 import { basename, dirname, join } from 'node:path'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   checkpointedName,
   CLEANER_OFFSET_CHECKPOINT_NAME,
   dataRootOf,
   type FileSystem,
+  hiddenRecords,
   isCheckpointedFolder,
   lockDataRoot,
   type Log,
@@ -49,8 +51,10 @@ export function withWriter<T>(
   try {
     result = work(writer)
   } catch (error) {
+    // A log whose index hides its last records cannot roll, which is no fault of the arguments.
+    const cause = error instanceof InvalidArgumentError ? hiddenRecords(writer.log) : undefined
     writer.abandon()
-    throw error
+    throw cause ?? error
   }
   writer.close({ flush: true })
   return result

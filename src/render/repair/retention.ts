@@ -19,6 +19,8 @@ const SPARED: Readonly<Record<SparedPartition['spared'], string>> = {
   'set-aside': 'Spared as stray or moving',
 }
 
+const ABOVE_LIMIT = 'Above retention.bytes, but without a whole segment to remove'
+
 interface RetentionLayout extends TextLength {
   /** The backups are in the partition directories. */
   readonly keepsSpace: boolean
@@ -32,12 +34,18 @@ export function retentionText(
   const { width = 80, isVerbose = false } = layout
   const passes = outcomes.flatMap((each) => ('spared' in each ? [] : each))
   const byTopic = groupBy(passes, topicOf)
+  const exceeding = new Set(
+    [...passes, ...outcomes.filter((each) => 'excessBytes' in each)].map(topicOf),
+  )
   const spared = outcomes
     .filter((each) => 'spared' in each)
-    .filter((each) => each.spared !== 'within-limits' || !byTopic.has(topicOf(each)))
+    .filter(
+      (each) =>
+        each.spared !== 'within-limits' || 'excessBytes' in each || !exceeding.has(topicOf(each)),
+    )
   const reasons = Array.from(
-    groupBy(spared, (each) => each.spared),
-    ([why, all]) => `${SPARED[why]}: ${namesText([...new Set(all.map(topicOf))])}.`,
+    groupBy(spared, (each) => (each.excessBytes === undefined ? SPARED[each.spared] : ABOVE_LIMIT)),
+    ([why, all]) => `${why}: ${namesText([...new Set(all.map(topicOf))])}.`,
   )
   const parts = [
     ...passes
@@ -58,6 +66,7 @@ function topicOf({ partition }: RetentionOutcome): string {
 /** Whether more happens than that old segments go: recovery cuts the log, or a finding concerns the whole partition. */
 function needsAttention(pass: RetentionPass): boolean {
   return (
+    pass.hasWrongTimeIndex === true ||
     (pass.recordsRemoved ?? 0) > 0 ||
     pass.logEndOffset !== pass.logEndOffsetBefore ||
     pass.filesChanged.some(({ file, change }) => change === 'cut' && file.endsWith(LOG_SUFFIX)) ||

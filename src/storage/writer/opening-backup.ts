@@ -93,7 +93,7 @@ function beginsLikeLog(fs: FileSystem, path: string): boolean {
 }
 
 /** An index that does not belong to the last segment makes a log that was closed end where that segment begins. */
-function hiddenRecords({ segments, logEndOffset }: Log): CorruptIndexError | undefined {
+export function hiddenRecords({ segments, logEndOffset }: Log): CorruptIndexError | undefined {
   const active = segments.at(-1)
   if (active === undefined || active.size === 0 || logEndOffset > active.baseOffset) {
     return undefined

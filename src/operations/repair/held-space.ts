@@ -1,0 +1,57 @@
+/** Measures what takes up the space in a partition directory. */
+import { join } from 'node:path'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { backupsIn } from '../../sources/locate/backup-manifests.ts'
+import { type PartitionPath, rootStateOf } from '../../sources/locate/resolve-path.ts'
+import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
+import {
+  type ConfigProperties,
+  DELETED_SUFFIX,
+  offsetOfFileName,
+  parseLogConfig,
+} from '../../storage/index.ts'
+
+/** The size of all segments. */
+export function logBytesOf(partition: PartitionPath): number {
+  return bytesOf(partition, partition.logNames)
+}
+
+/** By how many bytes the segments exceed `retention.bytes`. */
+export function excessOf(partition: PartitionPath, settings: ConfigProperties): number {
+  const { retentionBytes } = parseLogConfig(settings)
+  return retentionBytes < 0n ? 0 : Math.max(0, logBytesOf(partition) - Number(retentionBytes))
+}
+
+/** The size of the files that a broker or a killed command has renamed, and not yet removed. */
+export function deletedBytesOf(partition: PartitionPath): number {
+  const names = ifReadable(() => partition.fs.list(partition.dir)) ?? []
+  return bytesOf(
+    partition,
+    names.filter((name) => name.endsWith(DELETED_SUFFIX)),
+  )
+}
+
+/** The size of what the backups of repairs keep in the directory. */
+export function backupBytesOf({ fs, dir }: PartitionPath): number {
+  return (ifReadable(() => backupsIn(fs, dir)) ?? [])
+    .flatMap(({ manifest }) => manifest.files)
+    .reduce((sum, { kept, bytes }) => sum + (kept === null ? 0 : bytes), 0)
+}
+
+/** The segment that retention must remove first. It may not while it is not committed. */
+export function oldestSegmentOf(partition: PartitionPath): {
+  readonly bytes: number
+  readonly isCommitted: boolean
+} {
+  const { fs, dir, logNames } = partition
+  const [base = 0n, next] = logNames.slice(0, 2).map(offsetOfFileName)
+  const end = next ?? segmentEndOf(fs, dir, base)?.nextOffset ?? base
+  return {
+    bytes: bytesOf(partition, logNames.slice(0, 1)),
+    isCommitted: end <= (rootStateOf(partition)?.highWatermark ?? end),
+  }
+}
+
+function bytesOf({ fs, dir }: PartitionPath, names: readonly string[]): number {
+  return names.reduce((sum, name) => sum + (fs.stat(join(dir, name))?.size ?? 0), 0)
+}

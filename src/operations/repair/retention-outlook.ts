@@ -1,0 +1,120 @@
+/** What a user must know about a plan of retention, beyond the segments that it removes. */
+import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
+import { backupBytesOf, deletedBytesOf, logBytesOf, oldestSegmentOf } from './held-space.ts'
+import type { RetentionOutcome, RetentionTarget } from './retain-all.ts'
+import type { Protection } from './retention-rules.ts'
+
+const MAX_LARGEST_LOGS = 3
+const LIMITS = ['retention.ms', 'retention.bytes']
+
+export interface PlannedRetention {
+  readonly target: PartitionPath & Partial<Pick<RetentionTarget, 'rule'>>
+  readonly plan: RetentionOutcome
+}
+
+/** A log of which nothing is removed. */
+export interface KeptLog {
+  readonly partition: string
+  readonly bytes: number
+  readonly oldestSegmentBytes: number
+  readonly why: Protection | 'uncommitted' | 'limits'
+}
+
+export interface RetentionOutlook {
+  /** What is wrong with each damaged metadata log. */
+  readonly metadataErrors: readonly string[]
+  /** The topics that lose segments although their configs are unknown. */
+  readonly unknownTopics: readonly string[]
+  /** The topics that lose segments although their own retention is unlimited. */
+  readonly unlimitedTopics: readonly string[]
+  /** The topics that keep their own limits instead of the given ones. */
+  readonly protectedTopics: readonly string[]
+  /** The partitions with a wrong time index. */
+  readonly misdated: readonly string[]
+  /** The `.deleted` files that stay, by partition. */
+  readonly deletedBytes: ReadonlyMap<string, number>
+  /** The backups of earlier repairs, by partition. Like the next, it is empty if space is freed. */
+  readonly backupBytes: ReadonlyMap<string, number>
+  readonly largestLogs: readonly KeptLog[]
+}
+
+/** @param given the configs that the user gave */
+export function retentionOutlook(
+  all: readonly PlannedRetention[],
+  given: ConfigProperties,
+): RetentionOutlook {
+  const due = all.filter(({ plan }) => plan.segmentsRemoved > 0)
+  const idle = due.length === 0 ? all : []
+  return {
+    metadataErrors: [
+      ...new Set(all.flatMap(({ target }) => target.node?.metadata.error?.message ?? [])),
+    ],
+    unknownTopics: topicsOf(
+      due.filter(
+        ({ target: { node, topic } }) => node?.despiteDamage().configsOf(topic) === undefined,
+      ),
+    ),
+    unlimitedTopics: topicsOf(due.filter(overridesUnlimited)),
+    protectedTopics: topicsOf(
+      all.filter(({ target: { rule } }) =>
+        LIMITS.some(
+          (name) => rule !== undefined && name in given && rule.settings[name] !== given[name],
+        ),
+      ),
+    ),
+    misdated: all.filter(({ plan }) => plan.hasWrongTimeIndex).map(({ target }) => target.shown),
+    deletedBytes: sizesOf(
+      all.filter(({ plan }) => 'spared' in plan),
+      deletedBytesOf,
+    ),
+    backupBytes: sizesOf(idle, backupBytesOf),
+    largestLogs: idle
+      .map((each) => ({ each, bytes: logBytesOf(each.target) }))
+      .filter(({ bytes }) => bytes > 0)
+      .sort((a, b) => b.bytes - a.bytes)
+      .slice(0, MAX_LARGEST_LOGS)
+      .map(({ each, bytes }) => keptLog(each, bytes)),
+  }
+}
+
+function topicsOf(some: readonly PlannedRetention[]): string[] {
+  return [...new Set(some.map(({ target }) => target.topic))]
+}
+
+function sizesOf(
+  some: readonly PlannedRetention[],
+  bytesOf: (partition: PartitionPath) => number,
+): Map<string, number> {
+  return new Map(
+    some
+      .map(({ target }) => [target.shown, bytesOf(target)] as const)
+      .filter(([, bytes]) => bytes > 0),
+  )
+}
+
+/** No limit on the size is Kafka's default, so only `retention.ms` shows that all is to be kept. */
+function overridesUnlimited({ target: { node, topic }, plan }: PlannedRetention): boolean {
+  if ('spared' in plan || !parseLogConfig(plan.settings).delete) return false
+  const own = node?.despiteDamage().effectiveConfigsOf(topic)
+  return (
+    Number(own?.get('retention.ms').value) < 0 &&
+    LIMITS.some(
+      (name) => Number(own?.get(name).value ?? -1) < 0 && Number(plan.settings[name]) >= 0,
+    )
+  )
+}
+
+function keptLog({ target, plan }: PlannedRetention, bytes: number): KeptLog {
+  const oldest = oldestSegmentOf(target)
+  const isCompacted =
+    'spared' in plan ? plan.spared === 'compacted' : !parseLogConfig(plan.settings).delete
+  const why = isCompacted ? 'compacted' : oldest.isCommitted ? 'limits' : 'uncommitted'
+  return {
+    partition: target.shown,
+    bytes,
+    oldestSegmentBytes: oldest.bytes,
+    why: target.rule?.protection ?? (isKafkasOwn(target.topic) ? 'internal' : why),
+  }
+}

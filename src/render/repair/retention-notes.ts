@@ -1,0 +1,86 @@
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import type { KeptLog, RetentionOutlook } from '../../operations/repair/retention-outlook.ts'
+import { formatBytes } from '../format.ts'
+
+/** The sentences that come before a plan of retention and its question. */
+export function retentionWarnings(outlook: RetentionOutlook): string[] {
+  const { metadataErrors } = outlook
+  const remedy =
+    metadataErrors.length > 0
+      ? ''
+      : '; if the node has a metadata log, name all its log directories, and choose with --topic'
+  return [
+    ...metadataErrors.map(
+      (message) =>
+        `the metadata log is damaged, so the topics' own limits do not apply, and only its readable part shows which topics are compacted: ${message}`,
+    ),
+    ...about(
+      outlook.unknownTopics,
+      (names) =>
+        `the configs of ${names} are unknown, so this may delete records that compaction or unlimited retention would keep${remedy}`,
+    ),
+    ...about(
+      outlook.unlimitedTopics,
+      (names) => `--config overrides the unlimited retention of ${names}`,
+    ),
+    ...about(
+      outlook.protectedTopics,
+      (names) =>
+        `--config does not lower the limits of ${names}, because applications keep their state there; it does for a topic that --topic names`,
+    ),
+    ...outlook.misdated.map(
+      (dir) =>
+        `a time index of ${dir} is wrong, so retention.ms may remove recent records or keep old ones; "kafkats reindex ${shellQuoted(dir)}" rebuilds it`,
+    ),
+  ]
+}
+
+/** Sentences on what holds the space that a plan does not free, and on what would free it. */
+export function heldSpaceNotes(outlook: RetentionOutlook): string[] {
+  return [
+    ...sized(
+      outlook.deletedBytes,
+      '.deleted files',
+      'a broker removes them when it starts, and you may delete them now',
+    ),
+    ...sized(
+      outlook.backupBytes,
+      'the backups of repairs',
+      'delete the kafkats-cut-* directories that you no longer need',
+    ),
+    ...outlook.largestLogs.map(
+      (log) => `${log.partition} holds ${formatBytes(log.bytes)}${causeText(log)}`,
+    ),
+  ]
+}
+
+function about(names: readonly string[], text: (names: string) => string): string[] {
+  return names.length === 0 ? [] : [text(namesText(names))]
+}
+
+function sized(sizes: ReadonlyMap<string, number>, what: string, remedy: string): string[] {
+  const total = formatBytes([...sizes.values()].reduce((sum, bytes) => sum + bytes, 0))
+  return about([...sizes.keys()], (names) => `${what} hold ${total} in ${names}; ${remedy}`)
+}
+
+function causeText({ partition, bytes, oldestSegmentBytes, why }: KeptLog): string {
+  const dir = shellQuoted(partition)
+  const retain = `"kafkats retain ${dir} --config retention.bytes=${bytes - oldestSegmentBytes} --no-backup"`
+  switch (why) {
+    case 'limits':
+      return oldestSegmentBytes === bytes
+        ? ` in one segment, and only whole segments are removed; ${retain} deletes all its records`
+        : `, and only whole segments are removed; ${retain} deletes the oldest, of ${formatBytes(oldestSegmentBytes)}`
+    case 'uncommitted':
+      return ', and its oldest segment reaches above the high watermark; a broker can remove it once the replicas have caught up'
+    case 'compacted':
+      return `, and is compacted; "kafkats compact ${dir} --config cleanup.policy=compact --dry-run" shows what compaction would free`
+    case 'internal':
+      return ' of internal state; move it to a larger disk rather than delete from it'
+    case 'tiered':
+      return ', and is tiered; a broker frees that space if you lower local.retention.bytes'
+    case 'set-aside':
+      return ', and is a stray or moves between disks; delete it if another directory has its records'
+  }
+}

@@ -1,0 +1,144 @@
+import {
+  appendFileSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import Append from '../../src/commands/append.ts'
+import Read from '../../src/commands/read.ts'
+import Retain from '../../src/commands/retain.ts'
+import { batchesIn } from '../../src/records/batches.ts'
+import { startBroker } from '../../src/server/index.ts'
+import { logFileName, timeIndexFileName } from '../../src/storage/index.ts'
+import { copyFixture } from '../support/fixtures.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { runLine } from '../support/readers.ts'
+import { runCommand } from '../support/run-command.ts'
+import { succeeds } from '../support/succeeds.ts'
+
+const ALL = '--config=retention.bytes=0'
+const KSQL = '_confluent-ksql-default__command_topic'
+
+const countOf = async (dir: string): Promise<number> => Number(await succeeds(Read, dir, '--count'))
+
+/** What a terminal shows up to the question, on one line. */
+async function beforeQuestion(...argv: string[]): Promise<string> {
+  const { stderr } = await runCommand(Retain, argv, { terminal: true, stdin: 'n\n' })
+  expect(stderr).toContain('Do it?')
+  return stderr.slice(0, stderr.indexOf('Do it?')).replace(/\s+/g, ' ')
+}
+
+async function followHint(text: string): Promise<void> {
+  expect(await runLine(/"kafkats ([^"]+)"/.exec(text)?.[1] ?? '')).toMatchObject({ exitStatus: 0 })
+}
+
+it('keeps the state of applications to its own limits, unless its topic is named', async () => {
+  const root = temporaryFolder()
+  const topics = {
+    archive: { config: { 'retention.ms': '-1' } },
+    windows: { config: { 'cleanup.policy': 'compact,delete', 'retention.ms': '86400000' } },
+    [KSQL]: { config: { 'retention.ms': '-1' } },
+  }
+  await (await startBroker({ dir: root, topics })).close()
+  const dirs = Object.keys(topics).map((topic) => join(root, `${topic}-0`))
+  for (const dir of dirs)
+    await succeeds(Append, dir, '--key=k', '--value=v', '--timestamp=2020-01-01T00:00Z')
+  const [soon, later] = ['--now=2020-01-01T01:00Z', '--now=2020-01-03T00:00Z']
+  const plan = await beforeQuestion(root, ALL, soon)
+  expect(plan).toContain('overrides the unlimited retention of archive ')
+  expect(plan).toContain(`does not lower the limits of ${KSQL} and windows`)
+  for (const [argv, counts] of [
+    [
+      [root, soon],
+      [0, 1, 1],
+    ],
+    [
+      [...dirs, soon],
+      [0, 1, 1],
+    ],
+    [
+      [root, later],
+      [0, 0, 1],
+    ],
+    [
+      [root, soon, `--topic=${KSQL}`],
+      [0, 0, 0],
+    ],
+  ] as const) {
+    await succeeds(Retain, ...argv, ALL)
+    for (const [i, dir] of dirs.entries()) expect(await countOf(dir), dir).toBe(counts[i])
+  }
+})
+
+it('spares by the readable part of damaged metadata, and says when it has none', async () => {
+  const root = copyFixture('broker-4.1.0')
+  rmSync(join(root, 'cleaner-offset-checkpoint'))
+  const log = join(root, '__cluster_metadata-0', logFileName(0n))
+  const bytes = readFileSync(log)
+  writeFileSync(log, bytes.fill('x', bytes.length - 900, bytes.length - 898))
+  const plan = await beforeQuestion(root, ALL)
+  expect(plan).toContain('the metadata log is damaged')
+  expect(plan).toContain('Spared as compacted: compacted.')
+  expect(await succeeds(Retain, join(root, 'compacted-0'), ALL, '--json')).toMatch(
+    /"segmentsRemoved": ?0/,
+  )
+  rmSync(join(log, '..'), { recursive: true })
+  expect(await beforeQuestion(root, ALL)).toMatch(/the configs of .* are unknown/)
+})
+
+it('names a wrong time index, and removes nothing after its hint', async () => {
+  const root = copyFixture('broker-4.1.0')
+  appendFileSync(join(root, 'orders-none-0', timeIndexFileName(0n)), Buffer.alloc(1200))
+  const argv = [
+    root,
+    '--topic=orders-none',
+    '--config=retention.ms=604800000',
+    '--now=2026-01-02T00:00Z',
+  ]
+  expect(await beforeQuestion(...argv)).toMatch(/a time index of .* is wrong/)
+  await followHint((await runCommand(Retain, [...argv, '--dry-run'])).stderr)
+  expect(await succeeds(Retain, ...argv)).toContain('No segment is removed.')
+})
+
+it.each([
+  ['keyed', 100, 'in one segment'],
+  ['orders-none', 280_000, 'deletes the oldest'],
+])('says what keeps %s above its limit, and how to free it', async (topic, limit, cause) => {
+  const root = copyFixture('broker-4.1.0')
+  const count = async () => Number(await succeeds(Read, root, `--topic=${topic}`, '--count'))
+  const before = await count()
+  const run = await runCommand(Retain, [
+    root,
+    `--topic=${topic}`,
+    `--config=retention.bytes=${limit}`,
+  ])
+  expect(run.stdout).toMatch(/^Above retention.bytes/)
+  expect(run.stderr).toContain(cause)
+  await followHint(run.stderr)
+  expect(await count()).toBeLessThan(before)
+})
+
+it('names the backups and the renamed segments that still hold space', async () => {
+  const root = copyFixture('broker-4.1.0')
+  const argv = [root, '--topic=orders-none', '--config=retention.bytes=100000']
+  await succeeds(Retain, ...argv)
+  const log = join(root, 'orders-none-0', logFileName(900n))
+  renameSync(log, `${log}.deleted`)
+  const { stderr } = await runCommand(Retain, argv)
+  expect(stderr).toMatch(/\.deleted files hold 6\d/)
+  expect(stderr).toMatch(/backups of repairs hold 12\d/)
+})
+
+it('blames the index, and not the arguments, if a cut segment cannot roll', async () => {
+  const dir = join(copyFixture('broker-4.1.0'), 'orders-none-0')
+  const log = join(dir, logFileName(1800n))
+  truncateSync(log, [...batchesIn(readFileSync(log))][0]?.sizeInBytes)
+  const { stderr, exitStatus } = await runCommand(Retain, [dir, ALL])
+  expect(exitStatus).toBe(3)
+  await followHint(stderr)
+  await succeeds(Retain, dir, ALL)
+})
