@@ -265,7 +265,7 @@ it('a broker neither compacts a keeping mirror nor loses its offsets', async () 
   expect([await kept.values(), await kept.offsets()]).toEqual([[...VALUES, 'd'], ['g 1']])
 })
 
-it('a served mirror treats the topics and groups of its clients as any broker does', async () => {
+it('a served mirror lets clients delete what they add, and applies no default retention to it', async () => {
   const { root } = await mirrored(Infinity)
   const kept = await newTarget({
     dir: root,
@@ -278,8 +278,10 @@ it('a served mirror treats the topics and groups of its clients as any broker do
   const admin = await adminOf(kept.bootstrap)
   const configEntries = [{ name: 'retention.ms', value: '1' }]
   await admin.createTopics({ topics: [{ topic: 'own' }, { topic: 'short', configEntries }] })
-  for (const topic of ['own', 'short']) await kept.broker.seed(topic, [{ value: 'x' }])
+  for (const topic of ['own', 'short'])
+    await kept.broker.seed(topic, [{ value: 'x', timestamp: 1 }])
   await expect.poll(() => kept.values('short')).toEqual([])
+  expect(await kept.values('own')).toEqual(['x'])
   await admin.deleteTopicRecords({ topic: 'own', partitions: await admin.fetchTopicOffsets('own') })
   await admin.deleteTopics({ topics: ['own'] })
   await kept.commit('new', 2n)

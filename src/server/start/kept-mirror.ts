@@ -10,7 +10,7 @@ import type { BrokerLogs, ConfigProperties, FileSystem } from '../../storage/ind
 /** With this config no committed offset expires. */
 export const KEEPING_CONFIG: ConfigProperties = { 'offsets.retention.minutes': String(MAX_INT32) }
 
-export const KEEPING_NOTE = `this mirror keeps what its cluster has deleted, so the topics and groups that it has copied do not expire, are not compacted, and cannot be deleted; for an ordinary broker, serve a copy without ${MIRROR_NAME}`
+export const KEEPING_NOTE = `this mirror keeps what its cluster has deleted, so the topics and groups that it has copied do not expire, are not compacted, and cannot be deleted; other topics expire only by their own configs; for an ordinary broker, serve a copy without ${MIRROR_NAME}`
 
 /** What a mirror has copied, and may have the only copy of. What clients add while it is served is theirs. */
 export interface MirroredContent {

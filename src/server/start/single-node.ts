@@ -87,6 +87,7 @@ async function startOnce(options: BrokerOptions, { fs, dirs }: ServedSource): Pr
       ? { ...options, brokerConfig: { ...options.brokerConfig, ...KEEPING_CONFIG } }
       : options,
   )
+  config.appliesDefaultRetention = !keepsRecords
   checkListener({
     host: options.host ?? DEFAULT_HOST,
     isAdvertised: options.advertised !== undefined,

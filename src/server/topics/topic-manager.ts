@@ -432,6 +432,7 @@ export function topicProperties(
   const known = [...(own ?? [])].filter(([name]) => TOPIC_CONFIGS.has(name))
   const all = {
     ...config.topicDefaults,
+    ...(!config.appliesDefaultRetention && { 'retention.ms': '-1', 'retention.bytes': '-1' }),
     ...Object.fromEntries(known),
     preallocate: 'false',
   } as Record<string, string>
