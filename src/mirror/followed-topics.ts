@@ -19,6 +19,7 @@ import { MirrorCopy } from './partition.ts'
 import { Removals } from './removals.ts'
 import { EarlierCopies } from './replaced.ts'
 import type { SelectedTopics, Selection } from './selection.ts'
+import type { MirrorLoss } from './losses.ts'
 
 interface FollowedTopicsOptions {
   readonly cluster: Cluster
@@ -27,6 +28,8 @@ interface FollowedTopicsOptions {
   readonly fetcher: ReplicaFetcher
   readonly commits: CommitCopy | undefined
   readonly deletions: Deletions
+  /** What the mirror had lost before this run. */
+  readonly losses: readonly MirrorLoss[]
   readonly now: () => number
   readonly onNote: (text: string) => void
   /** Called when a copy first reaches the high watermark. */
@@ -176,6 +179,9 @@ export class FollowedTopics {
       topicId,
       log: this.#folder.log(topic, partition),
       deletions: this.#options.deletions,
+      lostEndOffset: this.#options.losses.find(
+        (each) => each.where === 'end' && each.topic === topic && each.partition === partition,
+      )?.to,
       holds: this.#holds,
       now: this.#options.now,
       onNote: this.#options.onNote,

@@ -101,6 +101,11 @@ async function copyAgain(loss: MirrorLoss, options: MendOptions): Promise<Span[]
     )
   // Without --keep, the mirror would now remove what the cluster has deleted.
   const isMissed = keepMs > 0 && (!loss.isWholeLog || from === loss.to)
+  // A mirror that began after the deletion has lost nothing, and no file tells where it began.
+  if (keepMs > 0 && !isMissed && from > loss.from)
+    onNote(
+      `the mirror has lost the whole log of ${nameOf(loss)}, and with it what it had kept of offsets ${loss.from} to ${from - 1n}, which the cluster has deleted; only an older copy of the mirror may still have them`,
+    )
   const deleted = isMissed ? [{ from: loss.from, to: from }] : []
   return [...deleted, { from: to, to: loss.to }].filter((each) => each.from < each.to)
 }

@@ -64,7 +64,7 @@ export async function mirror(
     const failure = once ? losses.shift() : undefined
     for (const { message } of losses) onNote(message)
     const folder = MirrorFolder.open(root, origin)
-    const mirroring = new Mirroring(cluster, folder, selection, { ...options, keepMs })
+    const mirroring = new Mirroring(cluster, folder, selection, { ...options, keepMs }, found)
     const failures: unknown[] = []
     try {
       await mirroring.run(catalog)

@@ -74,6 +74,7 @@ export class Mirroring {
     folder: MirrorFolder,
     selection: Selection,
     options: MirrorOptions,
+    losses: readonly MirrorLoss[] = [],
   ) {
     const {
       once = false,
@@ -101,7 +102,7 @@ export class Mirroring {
       onResponse: () => this.#topics.beforeResponse(),
     })
     this.#topics = new FollowedTopics({
-      ...{ cluster, folder, selection, now },
+      ...{ cluster, folder, selection, now, losses },
       fetcher: this.#following,
       commits: this.#commits,
       deletions: this.#deletions,

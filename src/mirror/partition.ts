@@ -1,4 +1,5 @@
 import { basename } from 'node:path'
+import { highest } from '../base/collections/highest.ts'
 import { type LeaderRange, PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'
 import { divergingEpochOf } from '../client/replica-fetcher/replica-fetch.ts'
 import { CorruptBatchError } from '../base/errors.ts'
@@ -18,6 +19,8 @@ interface MirrorCopyOptions {
   readonly topicId: string
   readonly log: Log
   readonly deletions: Deletions
+  /** Where the log had ended, if the mirror has lost its end. */
+  readonly lostEndOffset: bigint | undefined
   readonly holds: Holds
   readonly now: () => number
   readonly onNote: (text: string) => void
@@ -59,7 +62,7 @@ export class MirrorCopy extends PartitionCopy {
           `the cluster has lost offsets ${offset} to ${logEndOffset - 1n} of ${name}; the mirror keeps them in ${basename(aside)}, and ${restoreCommand(aside, options.topic)} restores that`,
         )
       },
-      onMissed: (offset, endOffset) => onNote(missedText(name, offset, endOffset)),
+      onMissed: (offset, endOffset) => noteMissed(options, offset, endOffset),
     })
     this.#options = options
   }
@@ -119,14 +122,14 @@ export class MirrorCopy extends PartitionCopy {
     const { deletions, wasComplete, onNote, onGap } = this.#options
     if (log.sizeInBytes === 0 && range.logStartOffset > log.logEndOffset && wasComplete()) {
       // A replica takes an empty log at offset 0 for a new one, which has missed nothing.
-      if (log.logEndOffset === 0n) onNote(missedText(name, 0n, range.logStartOffset))
+      if (log.logEndOffset === 0n) noteMissed(this.#options, 0n, range.logStartOffset)
       if (deletions.areKept) onGap()
     }
     if (!this.#keepsRecords || range.logStartOffset <= log.logEndOffset) {
       this.#countRemoved(() => super.outOfRange(range))
       return
     }
-    onNote(missedText(name, log.logEndOffset, range.logStartOffset))
+    noteMissed(this.#options, log.logEndOffset, range.logStartOffset)
     onGap()
     for (const offset of fillGap(log, range.logStartOffset)) {
       onNote(
@@ -178,6 +181,12 @@ function skipsOffsets(records: Buffer, startOffset: bigint): boolean {
   return false
 }
 
-function missedText(name: string, offset: bigint, endOffset: bigint): string {
-  return `the cluster deleted offsets ${offset} to ${endOffset - 1n} of ${name} before they were copied`
+/** Offsets that the mirror has lost were copied once, and have their own note. */
+function noteMissed(options: MirrorCopyOptions, offset: bigint, endOffset: bigint): void {
+  const { topic, partition, lostEndOffset, onNote } = options
+  const first = highest(offset, lostEndOffset)
+  if (first >= endOffset) return
+  onNote(
+    `the cluster deleted offsets ${first} to ${endOffset - 1n} of ${topic}-${partition} before they were copied`,
+  )
 }

@@ -68,6 +68,11 @@ it.each<[string, (mirror: Mirrored) => void]>([
     'the end of a middle segment',
     ({ logOf }) => truncateSync(logOf(1), [...batchesIn(readFileSync(logOf(1)))][0]?.sizeInBytes),
   ],
+  [
+    'the contents of a segment and its indexes',
+    ({ logOf }) =>
+      ['log', 'index', 'timeindex'].forEach((kind) => truncateSync(logOf(2).replace(/log$/, kind))),
+  ],
   ['its last log', ({ logOf }) => rmSync(logOf(-1))],
   ['a directory', ({ dir }) => rmSync(dir, { recursive: true })],
 ])('a mirror that has lost %s copies it again', async (_, harm) => {
@@ -112,6 +117,15 @@ it.each([0, 2])(
     expect(await recordsIn(dir)).toEqual(records)
   },
 )
+
+it('does not blame the cluster for what a lost directory had kept', async () => {
+  const { dir, night, baseOf, deleteBefore } = await mirrored('--keep=forever')
+  await deleteBefore(baseOf(2))
+  rmSync(dir, { recursive: true })
+  const { stderr } = await night()
+  expect(stderr).toContain(`what it had kept of offsets 0 to ${baseOf(2) - 1n}`)
+  expect(stderr).not.toContain('before they were copied')
+})
 
 it('records no loss of what a plain mirror would have deleted', async () => {
   const { root, night, baseOf, logOf, deleteBefore } = await mirrored()
