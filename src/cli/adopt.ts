@@ -1,3 +1,5 @@
+import { statSync } from 'node:fs'
+import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { isRefusal } from '../sources/start-checks/refusal.ts'
 import { notLoaded } from '../sources/start-checks/not-loaded.ts'
 import { markUnprovenGaps } from '../sources/locate/adopted-gaps.ts'
@@ -50,4 +52,12 @@ export async function adoptEach(
   markUnprovenGaps(adoption, sources)
   for (const text of await expiringOffsetNotes(adoption)) options.onNote?.(text)
   return { adoption, refused }
+}
+
+/** A sentence if root has made a log directory that a broker of another user could not use. */
+export function ownerNotes(root: string): string[] {
+  if (process.getuid?.() !== 0 || statSync(root).uid !== 0) return []
+  return [
+    `${root} belongs to root; if the broker runs as another user, run "chown -R USER: ${shellQuoted(root)}" before it starts`,
+  ]
 }

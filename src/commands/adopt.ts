@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { adoptEach } from '../cli/adopt.ts'
+import { adoptEach, ownerNotes } from '../cli/adopt.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { configFlag } from '../cli/flags/common.ts'
 import { parseConfig } from '../cli/flags/parse.ts'
@@ -115,6 +115,7 @@ adopted unless you give --accept-loss. A partition that a broker could not load 
     if (adoption.partitions.length > 0) {
       this.print(adoptionText(adoption, this.width))
       this.print(`"kafkats serve ${shellQuoted(adoption.root)}" serves them.`)
+      for (const text of ownerNotes(adoption.root)) this.note(text)
     }
     const failed = refused.map(({ partition, error, status }) =>
       this.partitionError(partition, error, status),

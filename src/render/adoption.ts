@@ -1,3 +1,4 @@
+import { namesText } from '../internal-topics/placement/notes.ts'
 import { formatCount, plural } from './format.ts'
 import { renderTable } from './table.ts'
 import { wrap } from './wrap.ts'
@@ -40,7 +41,12 @@ export function adoptionText({ node, topics, partitions }: ShownAdoption, width:
     ]),
     width,
   })
-  const unknown = topics.filter(({ hadUnknownConfig }) => hadUnknownConfig).length
+  const unknown = topics.filter(({ hadUnknownConfig }) => hadUnknownConfig)
+  const compacted = unknown.filter(({ config }) => config['cleanup.policy']?.includes('compact'))
+  const compaction =
+    compacted.length === 0
+      ? 'compaction is off'
+      : `compaction is on only for ${namesText(compacted.map(({ topic }) => topic))}`
   const kept = topics.filter(({ config, existed }) => !existed && config['retention.ms'] === '-1')
   const notes = [
     ...partitions.flatMap(({ partition, lost, recordsRemoved }) => [
@@ -49,10 +55,10 @@ export function adoptionText({ node, topics, partitions }: ShownAdoption, width:
         ? []
         : [`The copy of ${partition} lacks ${plural(recordsRemoved, 'valid record')} after that.`]),
     ]),
-    ...(unknown === 0
+    ...(unknown.length === 0
       ? []
       : [
-          `The configs of ${plural(unknown, 'topic')} are unknown, and only compaction was recognized. Set the other configs before clients depend on them. Users, quotas and ACLs were not copied either.`,
+          `The configs of ${plural(unknown.length, 'topic')} are unknown, and ${compaction}. Set the configs before clients depend on them. Users, quotas and ACLs were not copied either.`,
         ]),
     ...(kept.length === 0
       ? []

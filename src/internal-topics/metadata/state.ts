@@ -26,6 +26,7 @@ import { mergePartition, partitionOf, type PartitionState, withoutElr } from './
 
 const PARTITIONS_PER_STEP = 200
 const ENTRIES_PER_STEP = 1000
+const NO_CONFIGS: ConfigValues = new Map()
 
 export interface TopicState {
   readonly name: string
@@ -51,6 +52,11 @@ export class MetadataState {
   readonly #topicIds = new Map<string, string>()
   /** The names of the last {@link REMEMBERED_REMOVALS} topics that were deleted, by id. */
   readonly removedTopics = new Map<string, string>()
+  /**
+   * The configs that the `removedTopics` had, by id.
+   * @internal
+   */
+  readonly removedConfigs = new Map<string, ConfigValues>()
   readonly topicConfigs = new Map<string, Map<string, string>>()
   /**
    * The topics whose `cleanup.policy` has had `compact` in some record, and whose logs may so have the cleaner's gaps.
@@ -115,10 +121,14 @@ export class MetadataState {
         this.topics.delete(topicId)
         this.#topicsRevision = {}
         if (this.#topicIds.get(name) === topicId) this.#topicIds.delete(name)
+        this.removedConfigs.set(topicId, this.topicConfigs.get(name) ?? NO_CONFIGS)
         this.topicConfigs.delete(name)
         this.onceCompactedTopics.delete(name)
         const [oldest = ''] = this.removedTopics.set(topicId, name).keys()
-        if (this.removedTopics.size > REMEMBERED_REMOVALS) this.removedTopics.delete(oldest)
+        if (this.removedTopics.size > REMEMBERED_REMOVALS) {
+          this.removedTopics.delete(oldest)
+          this.removedConfigs.delete(oldest)
+        }
         return
       }
       case 'ConfigRecord': {

@@ -284,8 +284,7 @@ function planTopics(
   }
   const former = Array.from(
     byTopic,
-    ([topic, of]) =>
-      new TopicConfigs({ ...layersOf(topic, imageWith(topic, of)), given: options.config }),
+    ([topic, of]) => new TopicConfigs({ ...layersOf(topic, of), given: options.config }),
   )
   for (const text of uncopiedDefaultNotes(former))
     options.onNote?.(`${text}; --config sets a config for all of them`)
@@ -297,7 +296,7 @@ function planTopics(
         hint: 'groups and transactions can be adopted only into a new log directory; name the partitions of the other topics instead',
       })
     }
-    const known = imageWith(topic, of)
+    const known = layersOf(topic, of)
     const found = of.find(({ topicId }) => topicId !== undefined)?.topicId
     const isFree = found !== undefined && !taken.has(found)
     const topicId = existing?.topicId ?? (isFree ? found : randomUuid())
@@ -329,32 +328,39 @@ function partitionsBefore(topic: string, sources: readonly Source[]): number {
   return Math.max(...roots.map(({ image }) => image?.topics.get(topic)?.partitions.length ?? 0))
 }
 
-/** The metadata of a source that has the topic. */
-function imageWith(topic: string, sources: readonly Source[]): MetadataImage | undefined {
-  return sources.find(({ from }) => from.image?.topics.has(topic) === true)?.from.image
-}
-
-/** An adoption asks the image and not the node, because it also takes the readable part of a damaged metadata log. */
-function layersOf(topic: string, image: MetadataImage | undefined): ConfigLayers {
-  return {
-    configs: image && (image.topicConfigs.get(topic) ?? new Map()),
-    brokerConfigs: image?.nodeConfigs,
-    clusterConfigs: image?.clusterConfigs,
+/**
+ * The configs that a topic had; undefined if no metadata knows it. A deleted topic is found by its
+ * id, because a later one may have its name. An adoption asks the image and not the node, because
+ * it also takes the readable part of a damaged metadata log.
+ */
+function layersOf(topic: string, sources: readonly Source[]): ConfigLayers | undefined {
+  for (const {
+    topicId = '',
+    from: { image, removedConfigs },
+  } of sources) {
+    const removed =
+      image?.topicsById.has(topicId) === true ? undefined : removedConfigs?.get(topicId)
+    if (image === undefined || (removed === undefined && !image.topics.has(topic))) continue
+    return {
+      configs: removed ?? image.topicConfigs.get(topic) ?? new Map(),
+      brokerConfigs: image.nodeConfigs,
+      clusterConfigs: image.clusterConfigs,
+    }
   }
+  return undefined
 }
 
 const TIERING = /^(remote|local\.retention)\./
 
-/** @param image the metadata of a source, if it has the topic */
 function configOf(
   topic: string,
   sources: readonly Source[],
-  image: MetadataImage | undefined,
+  layers: ConfigLayers | undefined,
   { config: given = {}, onNote }: AdoptOptions,
 ): Record<string, string> {
-  const known = image?.topicConfigs.get(topic)
+  const known = layers?.configs ?? new Map<string, string>()
   const compaction = compactionOf(topic, {
-    ...layersOf(topic, image),
+    ...layers,
     wasCleaned: sources.some(({ from }) => from.cleaned.has(topic)),
   })
   if (compaction?.isGuess === true && given['cleanup.policy'] === undefined) {
@@ -362,9 +368,9 @@ function configOf(
       `${topic} was probably compacted, because ${compaction.reason}; it keeps all records until you set cleanup.policy=compact for it`,
     )
   }
-  const careful = known === undefined || compaction !== undefined ? carefulConfig(compaction) : []
+  const careful = known.size === 0 || compaction !== undefined ? carefulConfig(compaction) : []
   // The copy has the local segments only, and no remote storage.
-  const local = [...(known ?? []), ...careful].filter(([name]) => !TIERING.test(name))
+  const local = [...known, ...careful].filter(([name]) => !TIERING.test(name))
   const config = Object.fromEntries(local)
   if ([config, { ...config, ...given }].some((each) => each['cleanup.policy'] !== 'compact')) {
     config['retention.ms'] = '-1'

@@ -2,7 +2,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import type { ConfigValues, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { readDamagedMetadata } from '../../internal-topics/metadata/damaged-log.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
@@ -53,6 +53,11 @@ export interface SourceRoot {
   readonly wasClosed: boolean
   /** Undefined without a metadata log, as in ZooKeeper's time, or if it is damaged. */
   readonly image: MetadataImage | undefined
+  /**
+   * The configs of the topics that the metadata log has deleted since its snapshot, by id.
+   * @internal
+   */
+  readonly removedConfigs?: ReadonlyMap<string, ConfigValues> | undefined
   readonly checkpoints: ReadonlyMap<string, ReadonlyMap<string, bigint>>
   /** The topics in the cleaner's checkpoint. */
   readonly cleaned: ReadonlySet<string>
@@ -154,12 +159,11 @@ function sourceRoot(
     if (dirname(dir) === root)
       checkpoints.get(LOG_START_OFFSET_CHECKPOINT_NAME)?.set(basename(dir), offset)
   }
+  const state = error === undefined ? readable.found?.state : readDamagedMetadata(fs, metadataDir)
   return {
     wasClosed: fs.exists(join(root, CLEAN_SHUTDOWN_NAME)),
-    image:
-      error === undefined
-        ? readable.found?.image
-        : readDamagedMetadata(fs, metadataDir)?.image(randomUuid(), 1),
+    image: error === undefined ? readable.found?.image : state?.image(randomUuid(), 1),
+    removedConfigs: state?.removedConfigs,
     checkpoints,
     cleaned: cleanedTopics(fs, root),
     partitionsOf: (topic) =>
