@@ -65,6 +65,19 @@ it('appends one voters record, and none the second time', async () => {
   expect(await unchanged(0, newest)).toContain('the only voter already')
 })
 
+it('takes a newer copy that is given after a first repair, and both are undone', async () => {
+  const { top, stale } = nodes()
+  const before = folderBytes(logOf(stale))
+  const first = await revive(stale)
+  const second = await revive(stale, '--from', top)
+  expect(second).toMatchObject({ logEndOffset: 571, quorum: { warnings: [], losses: [] } })
+  expect(second.quorum.epoch).toBeGreaterThan(first.quorum.epoch)
+  expect(await unchanged(0, stale, '--from', top)).toContain('the only voter already')
+  for (const { backup } of [second, first])
+    await succeeds(Restore, backup ?? '', '--broker-is-stopped')
+  expect(folderBytes(logOf(stale))).toEqual(before)
+})
+
 it('takes the best copy whole, names the strays, and is undone', async () => {
   const { top, stale } = nodes()
   const before = folderBytes(logOf(stale))

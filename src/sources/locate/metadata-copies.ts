@@ -61,7 +61,7 @@ export function clusterIdOf({ copies }: MetadataChoice, hint: string): string | 
 }
 
 /** A sentence on the voters and brokers whose copies are not at hand; none if all are. */
-export function unseenNotes({ copies, log }: MetadataChoice): string[] {
+export function unseenNotes({ copies, log }: Pick<MetadataChoice, 'copies' | 'log'>): string[] {
   if (log === undefined) return []
   const nodes = [...new Set([...log.voters, ...log.state.brokers.keys()])].sort((a, b) => a - b)
   const seen = copies.map(({ meta }) => meta?.nodeId)

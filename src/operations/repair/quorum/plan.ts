@@ -14,7 +14,7 @@ import {
 import { logDirectoryAt } from '../../../internal-topics/placement/directories.ts'
 import { MetadataChoice } from '../../../sources/locate/metadata-choice.ts'
 import { clusterIdOf, copiesIn, withCopiesBelow } from '../../../sources/locate/metadata-copies.ts'
-import type { MetadataCopy } from '../../../sources/locate/metadata-copy.ts'
+import { MetadataCopy, newestFirst } from '../../../sources/locate/metadata-copy.ts'
 import { needDataRoot, nodeOf } from '../../../sources/locate/nodes.ts'
 import {
   type DataRootPath,
@@ -24,7 +24,12 @@ import {
 } from '../../../sources/locate/resolve-path.ts'
 import type { Source } from '../../../sources/locate/source.ts'
 import { RepairRefusedError } from '../../../sources/start-checks/refusal.ts'
-import { ensureNoBroker, META_PROPERTIES_NAME, parseFileName } from '../../../storage/index.ts'
+import {
+  ensureNoBroker,
+  logFileName,
+  META_PROPERTIES_NAME,
+  parseFileName,
+} from '../../../storage/index.ts'
 import type { RepairOptions } from '../run.ts'
 import { refuseRunningBrokers } from '../target.ts'
 import { highest } from '../../../base/collections/highest.ts'
@@ -55,6 +60,8 @@ export interface RevivalPlan {
   readonly isOnlyVoter: boolean
   /** The last epoch of the log after the repair. */
   readonly epoch: number
+  /** The copy that an earlier repair took, if `best` is newer. It is not part of `choice`. */
+  readonly outdated: MetadataCopy | undefined
 }
 
 /**
@@ -87,8 +94,11 @@ export function planRevival(
     (found) => found.kind === 'data-root',
   )
   const roots = [...new Map(all.map((each) => [each.dir, each])).values()]
-  const choice = new MetadataChoice([target, ...otherCopies(others, target)], roots)
-  clusterIdOf(choice, 'a new controller must be formatted with the old cluster id')
+  const copies = otherCopies(others, target)
+  const ranking = new MetadataChoice([target, ...copies], roots)
+  clusterIdOf(ranking, 'a new controller must be formatted with the old cluster id')
+  const outdated = findOutdatedRevival(ranking, target)
+  const choice = outdated === undefined ? ranking : new MetadataChoice(copies, roots)
   const { best, log } = soundBest(choice, target)
   const { kind, voters } = quorumOf(log)
   if (kind === 'static') throw staticQuorum(best, target)
@@ -96,8 +106,32 @@ export function planRevival(
   const isOnlyVoter = best.path === target && voters.every((each) => isSame(each, voter))
   const epoch = isOnlyVoter
     ? log.lastEpoch
-    : Math.max(...choice.copies.map(highestEpoch)) + EPOCH_MARGIN
-  return { target, voter, choice, best, log, roots, isOnlyVoter, epoch }
+    : Math.max(...ranking.copies.map(highestEpoch)) + EPOCH_MARGIN
+  return { target, voter, choice, best, log, roots, isOnlyVoter, epoch, outdated }
+}
+
+/** The node's own copy, if only the epoch of an earlier repair puts it before a newer one. */
+function findOutdatedRevival(
+  { copies }: MetadataChoice,
+  target: PartitionPath,
+): MetadataCopy | undefined {
+  const [best] = copies
+  if (best?.path !== target) return undefined
+  const own = beforeRevival(best)
+  if (own === best) return undefined
+  return newestFirst([own, ...copies.slice(1).map(beforeRevival)])[0] === own ? undefined : own
+}
+
+/** A copy without the record of this repair, if no controller has written to it since. */
+function beforeRevival(copy: MetadataCopy): MetadataCopy {
+  const endOffset = copy.endOffset - 1n
+  if (endOffset <= 0n) return copy
+  const lastEpoch =
+    copy.findBatch(endOffset - 1n)?.epoch ?? copy.snapshots.at(-1)?.epoch ?? copy.lastEpoch
+  const isRevived =
+    copy.path.logNames.includes(logFileName(endOffset)) &&
+    copy.lastEpoch - lastEpoch >= EPOCH_MARGIN
+  return isRevived ? new MetadataCopy(copy.path, { lastEpoch, endOffset }) : copy
 }
 
 function otherCopies(others: Source | undefined, target: PartitionPath): readonly PartitionPath[] {

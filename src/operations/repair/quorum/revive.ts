@@ -3,6 +3,7 @@ import { InvalidArgumentError, LossNotAcceptedError } from '../../../base/errors
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
 import { unseenNotes } from '../../../sources/locate/metadata-copies.ts'
+import { findDivergence } from '../../../sources/locate/metadata-history.ts'
 import { loadMetadata } from '../../../sources/start-checks/metadata-log.ts'
 import {
   type FileSystem,
@@ -54,7 +55,10 @@ export function reviveQuorum(plan: RevivalPlan, options: RepairOptions): QuorumR
       hint: 'give --from the copies of all other nodes, brokers included; --dry-run shows the plan, and --accept-loss carries it out',
     })
   }
-  const warnings = [...choice.notes, ...unseenNotes(choice)]
+  const warnings = [
+    ...choice.notes,
+    ...unseenNotes({ copies: choice.copies.concat(plan.outdated ?? []), log: choice.log }),
+  ]
   return {
     ...repairLog(plan, options),
     quorum: {
@@ -98,12 +102,17 @@ function repairLog(plan: RevivalPlan, options: RepairOptions): RepairResult {
 }
 
 function lossesOf(
-  { choice, best }: RevivalPlan,
+  { choice, best, outdated }: RevivalPlan,
   { newerThanMetadata }: PartitionOutlook,
 ): string[] {
   const rivals = [...choice.conflicts.keys()].filter(
     ({ contents }) => contents.log?.state.topics.size !== 0,
   )
+  if (
+    outdated !== undefined &&
+    (findDivergence(best, outdated) ?? outdated.endOffset) < outdated.endOffset
+  )
+    rivals.push(outdated)
   return [
     ...(newerThanMetadata.length === 0
       ? []
