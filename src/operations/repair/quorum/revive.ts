@@ -3,7 +3,7 @@ import { InvalidArgumentError, LossNotAcceptedError } from '../../../base/errors
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
 import { unseenNotes } from '../../../sources/locate/metadata-copies.ts'
-import { findDivergence } from '../../../sources/locate/metadata-history.ts'
+import { findConflict, findDivergence } from '../../../sources/locate/metadata-history.ts'
 import { loadMetadata } from '../../../sources/start-checks/metadata-log.ts'
 import {
   type FileSystem,
@@ -108,9 +108,11 @@ function lossesOf(
   const rivals = [...choice.conflicts.keys()].filter(
     ({ contents }) => contents.log?.state.topics.size !== 0,
   )
+  // The record of the earlier repair is no other history.
   if (
     outdated !== undefined &&
-    (findDivergence(best, outdated) ?? outdated.endOffset) < outdated.endOffset
+    findDivergence(best, outdated) !== outdated.endOffset &&
+    findConflict(best, outdated, (id) => choice.isOnDisk(id)) !== undefined
   )
     rivals.push(outdated)
   return [
