@@ -34,9 +34,10 @@ export function reportLosses(
   // A broker may have deleted the partition since it was walked.
   const absences = ifReadable(() => {
     const missing = new MissingOffsets(log)
+    const start = missing.atStart()
     return [
-      // The start of the metadata log is checked against its snapshots.
-      partition === METADATA_FOLDER ? undefined : missing.atStart(),
+      // Whether the metadata log needs a lost start is checked against its snapshots.
+      partition === METADATA_FOLDER && start?.fate === 'lost' ? undefined : start,
       ...gaps.map((gap) => missing.between(gap)),
       isEndKnown && !isEndReported ? missing.atEnd(logEndOffset, isEndDamaged) : undefined,
     ]
