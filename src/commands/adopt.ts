@@ -115,7 +115,7 @@ adopted unless you give --accept-loss. A partition that a broker could not load 
     if (adoption.partitions.length > 0) {
       this.print(adoptionText(adoption, this.width))
       this.print(`"kafkats serve ${shellQuoted(adoption.root)}" serves them.`)
-      for (const text of ownerNotes(adoption.root)) this.note(text)
+      if (!this.jsonEnabled()) for (const text of ownerNotes(adoption.root)) this.note(text)
     }
     const failed = refused.map(({ partition, error, status }) =>
       this.partitionError(partition, error, status),

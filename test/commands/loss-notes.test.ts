@@ -26,7 +26,9 @@ it.each([
   'reindex ROOT/orders-none-0',
   'recover ROOT/orders-none-0',
 ])('%s names a loss once, and succeeds', async (line) => {
-  const { output, exitStatus } = await runLine(line.replace('ROOT', shellQuoted(withLostEnd())))
+  const { output, exitStatus } = await runLine(
+    line.replace(/ROOT(\S*)/, (_, rest: string) => shellQuoted(withLostEnd() + rest)),
+  )
   expect(output.replace(/\s+/g, ' ').match(LOSS), output).toHaveLength(1)
   expect(exitStatus).toBe(0)
 })

@@ -65,8 +65,8 @@ function sized(sizes: ReadonlyMap<string, number>, what: string, remedy: string)
 }
 
 function causeText({ partition, bytes, oldestSegmentBytes, why }: KeptLog): string {
-  const dir = shellQuoted(partition)
-  const retain = `"kafkats retain ${dir} --config retention.bytes=${bytes - oldestSegmentBytes} --no-backup"`
+  const limit = `retention.bytes=${bytes - oldestSegmentBytes}`
+  const retain = `"kafkats retain ${shellQuoted(partition)} --config ${shellQuoted(limit)} --no-backup"`
   switch (why) {
     case 'limits':
       return oldestSegmentBytes === bytes
@@ -75,7 +75,7 @@ function causeText({ partition, bytes, oldestSegmentBytes, why }: KeptLog): stri
     case 'uncommitted':
       return ', and its oldest segment reaches above the high watermark; a broker can remove it once the replicas have caught up'
     case 'compacted':
-      return `, and is compacted; "kafkats compact ${dir} --config cleanup.policy=compact --dry-run" shows what compaction would free`
+      return `, and is compacted; "kafkats compact ${shellQuoted(partition)} --config cleanup.policy=compact --dry-run" shows what compaction would free`
     case 'internal':
       return ' of internal state; move it to a larger disk rather than delete from it'
     case 'tiered':
