@@ -79,7 +79,7 @@ export {
   restoreModified,
   syncAside,
 } from './files/file-operations.ts'
-export { leaveToFolderOwner } from './files/permissions.ts'
+export { inheritPermissions, leaveToFolderOwner } from './files/permissions.ts'
 export { acquireIoBuffer, alignedMemory, PAGE_BYTES, releaseIoBuffer } from './files/io-buffer.ts'
 export { DescriptorPool } from './files/descriptor-pool.ts'
 export { isOutOfSpace, isPermissionDenied, osErrorCode, storageIoError } from './files/io-errors.ts'

@@ -1,7 +1,9 @@
 /** Backups are restored in reverse order. An older one may go first only if no later repair builds on it. */
+import { isDeepStrictEqual } from 'node:util'
 import {
   type BackupManifest,
   type FileSystem,
+  LEADER_EPOCH_CHECKPOINT_NAME,
   LOG_SUFFIX,
   parseFileName,
   SNAPSHOT_SUFFIX,
@@ -24,18 +26,49 @@ export function findFirstToUndo(
     writtenSince(fs, { dir, backupDir }, manifest) === undefined
   const first = later.find(canRestore)
   if (first === undefined || !canRestore(own)) return first
-  const isInTheWay = ({ manifest }: Backup): boolean =>
-    !mayFollow(fs, own, manifest) && (isIncomplete || buildsOn(manifest, own.manifest))
+  const isInTheWay = (each: Backup): boolean =>
+    !mayFollow(fs, own, each.manifest) && (isIncomplete || buildsOn(fs, each, own.manifest))
   return later.some(isInTheWay) ? first : undefined
 }
 
-/** Whether both have changed the same part, or the later backup expects a log end that the earlier repair has made. */
-function buildsOn(later: BackupManifest, earlier: BackupManifest): boolean {
+/** The later backups of other segments, which expect the log end that a repair has made. */
+export function expectingEndOf(
+  fs: FileSystem,
+  own: BackupManifest,
+  later: readonly Backup[],
+): Backup[] {
+  return later.filter((each) => expectsEnd(each.manifest, own) && !buildsOn(fs, each, own))
+}
+
+function expectsEnd({ after }: BackupManifest, { files }: BackupManifest): boolean {
+  return files.some(({ file }) => file.endsWith(LOG_SUFFIX) && file >= (after?.file ?? ''))
+}
+
+/** Whether both have changed the same part, or the later backup cannot be given another log end. */
+function buildsOn(fs: FileSystem, later: Backup, earlier: BackupManifest): boolean {
+  const { backupDir, manifest } = later
   const parts = new Set(partsOf(earlier))
-  const last = later.after?.file ?? ''
+  if (expectsEnd(manifest, earlier)) {
+    const isSameEnd =
+      manifest.after !== undefined && isDeepStrictEqual(manifest.after, earlier.after)
+    if (!isSameEnd || isUnfinished(fs, backupDir)) return true
+    // One repair has removed the last leader epochs, and the other only the first.
+    if (movesOnlyStart(manifest) && [manifest, earlier].every(keptEpochsOf))
+      parts.delete(LEADER_EPOCH_CHECKPOINT_NAME)
+  }
+  return partsOf(manifest).some((part) => parts.has(part))
+}
+
+/** Asked of a repair that has left the log end as it was. */
+function movesOnlyStart({ command, logStartOffset }: BackupManifest): boolean {
+  return logStartOffset !== undefined && (command === 'retain' || command === 'truncate')
+}
+
+/** The name under which a backup has the whole `leader-epoch-checkpoint`. */
+export function keptEpochsOf({ files }: BackupManifest): string | undefined {
   return (
-    partsOf(later).some((part) => parts.has(part)) ||
-    earlier.files.some(({ file }) => file.endsWith(LOG_SUFFIX) && file >= last)
+    files.find(({ file, from }) => file === LEADER_EPOCH_CHECKPOINT_NAME && from === 0)?.kept ??
+    undefined
   )
 }
 

@@ -1,23 +1,27 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { InvalidInputError, KafkatsError } from '../../base/errors.ts'
+import { InvalidInputError, KafkatsError, StorageIoError } from '../../base/errors.ts'
 import {
   BACKUP_MANIFEST_NAME,
   BACKUP_UNFINISHED_NAME,
   type BackupEntry,
   type BackupManifest,
   checkpointedName,
+  CLEANED_SUFFIX,
   compareBackups,
   copyInto,
   dataRootOf,
   DELETED_SUFFIX,
+  diskFileSystem,
   ensureNoBroker,
   type FileSystem,
+  inheritPermissions,
   inStoredCase,
   LOG_SUFFIX,
   markUnfinished,
   offsetOfFileName,
   osErrorCode,
   OverlayFileSystem,
+  parseFileName,
   PartitionLock,
   readRootState,
   RECOVERY_POINT_CHECKPOINT_NAME,
@@ -25,6 +29,7 @@ import {
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import {
+  type Backup,
   backupsIn,
   isUnfinished,
   readManifest,
@@ -43,7 +48,9 @@ import {
 } from './result.ts'
 import { endOfBatches, type RepairOptions } from './run.ts'
 import { undoGaps } from './undo-gaps.ts'
-import { findFirstToUndo } from './undo-order.ts'
+import { updateLaterBackup } from './later-backups.ts'
+import { withoutSpoiledIndexes } from './spoiled-indexes.ts'
+import { expectingEndOf, findFirstToUndo } from './undo-order.ts'
 import { updateCheckpoint } from './writer-pass.ts'
 import { writtenSince } from './written-since.ts'
 
@@ -73,7 +80,8 @@ export function restoreBackup(typed: string, options: RepairOptions): RepairResu
   const shown = dir === dirname(backupDir) ? dirname(path) : dir
   const target = { dir, shown }
   if (options.followLinks !== true) refuseLinkOutOfRoot(fs, target)
-  for (const { pieces } of filesOf(stored, backupDir))
+  const usable = withoutSpoiledIndexes(fs, dir, { backupDir, manifest: stored })
+  for (const { pieces } of filesOf(usable.manifest, backupDir))
     for (const piece of pieces) checkPiece(fs, backupDir, piece)
   const root = dataRootOf(fs, dir)
   const { brokerIsStopped, lockProbe } = options
@@ -84,7 +92,7 @@ export function restoreBackup(typed: string, options: RepairOptions): RepairResu
     })
   }
   const before = offsetsOf(fs, dir)
-  const manifest = withoutLaterStart(stored, before)
+  const manifest = withoutLaterStart(usable.manifest, before)
   const files = filesOf(manifest, backupDir)
   const wasInterrupted = isUnfinished(fs, backupDir)
   const overlay = new OverlayFileSystem(fs)
@@ -112,10 +120,16 @@ export function restoreBackup(typed: string, options: RepairOptions): RepairResu
         if (wasInterrupted) settleRenames(fs, dir, manifest)
         else markIfWritable(fs, backupDir)
         separateFromBackup(fs, dir, backupDir, files)
-        for (const file of files) restoreFile(fs, dir, backupDir, file)
+        // A backup that stays must not share its files with the log.
+        const mayLink = !isHidden && isUnfinished(fs, backupDir)
+        for (const file of files)
+          if (!mayLink || !linkBack(fs, dir, backupDir, file)) restoreFile(fs, dir, backupDir, file)
         fs.syncDirectory(dir)
         restoreCheckpoints(fs, dir, root, manifest, wasInterrupted)
       })
+      const own = { backupDir, manifest }
+      for (const later of expectingEndOf(fs, manifest, laterBackups(fs, dir, own)))
+        updateLaterBackup(fs, dir, { own, later })
       if (isHidden) markRestored(fs, backupDir)
       else removeBackup(fs, backupDir, stored)
     } finally {
@@ -141,6 +155,7 @@ export function restoreBackup(typed: string, options: RepairOptions): RepairResu
     ...gaps,
     findings: [
       ...(wasInterrupted ? [interruptionNote(shown, manifest)] : []),
+      ...(usable.lacksIndexes ? [reindexNote(shown)] : []),
       ...gaps.findings,
       ...(isHidden ? [hiddenNote(shown, path, planned.logStartOffset)] : []),
     ],
@@ -152,6 +167,13 @@ function interruptionNote(shown: string, { command }: BackupManifest): RepairFin
   return {
     file: shown,
     message: `"${command}" or its undoing was interrupted, so a broker may recover the log when it starts; "kafkats recover ${shellQuoted(shown)} --dry-run" shows what that would do`,
+  }
+}
+
+function reindexNote(shown: string): RepairFinding {
+  return {
+    file: shown,
+    message: `indexes have changed in the backup, and are left out; a broker rebuilds them when it starts, and so does "kafkats reindex ${shellQuoted(shown)}"`,
   }
 }
 
@@ -288,6 +310,19 @@ function refuseIfWritten(
   )
 }
 
+/** The newest comes first. */
+function laterBackups(fs: FileSystem, dir: string, { backupDir, manifest }: Backup): Backup[] {
+  return [
+    ...backupsIn(fs, dir),
+    // The replicas of a partition may share a --backup-dir.
+    ...(dirname(backupDir) === dir ? [] : backupsIn(fs, dirname(backupDir))).filter(
+      (it) => it.manifest.partition === manifest.partition,
+    ),
+  ]
+    .filter((it) => compareBackups(it.backupDir, backupDir) > 0)
+    .sort((a, b) => compareBackups(b.backupDir, a.backupDir))
+}
+
 /** @param isIncomplete see {@link findFirstToUndo} */
 function refuseOutOfOrder(
   fs: FileSystem,
@@ -296,15 +331,7 @@ function refuseOutOfOrder(
   isIncomplete: boolean,
 ): void {
   const backupDir = resolve(path)
-  const later = [
-    ...backupsIn(fs, dir),
-    // The replicas of a partition may share a --backup-dir.
-    ...backupsIn(fs, dirname(backupDir)).filter(
-      (it) => it.manifest.partition === manifest.partition,
-    ),
-  ]
-    .filter((it) => compareBackups(it.backupDir, backupDir) > 0)
-    .sort((a, b) => compareBackups(b.backupDir, a.backupDir))
+  const later = laterBackups(fs, dir, { backupDir, manifest })
   const first = findFirstToUndo(fs, dir, { backupDir, manifest }, { later, isIncomplete })
   if (first === undefined) return
   const next =
@@ -370,6 +397,35 @@ function replaceByCopy(fs: FileSystem, path: string): void {
     copy.close()
   }
   fs.rename(draft, path)
+}
+
+/**
+ * Puts a whole file of a segment back as a hard link, which needs no space.
+ * @returns false if it has to be copied
+ */
+function linkBack(
+  fs: FileSystem,
+  dir: string,
+  backupDir: string,
+  { name, pieces }: KeptFile,
+): boolean {
+  const kept = join(backupDir, name)
+  const { baseOffset, suffix } = parseFileName(name) ?? {}
+  const isWhole = pieces.length === 1 && pieces[0]?.kept === name && fs.stat(kept)?.isFile === true
+  if (!isWhole || baseOffset === undefined || suffix !== '') return false
+  // The next opening removes a file with this suffix.
+  const draft = join(dir, name + CLEANED_SUFFIX)
+  fs.remove(draft)
+  try {
+    fs.link(kept, draft)
+  } catch (error) {
+    if (error instanceof StorageIoError) return false
+    throw error
+  }
+  // Another user may have copied the backup here.
+  if (fs === diskFileSystem) inheritPermissions(draft, 'file')
+  fs.rename(draft, join(dir, name))
+  return true
 }
 
 function restoreFile(fs: FileSystem, dir: string, backupDir: string, file: KeptFile): void {

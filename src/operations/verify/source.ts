@@ -1,9 +1,15 @@
 import { availableParallelism } from 'node:os'
-import { join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
-import { isDataRoot } from '../../storage/index.ts'
-import { type Finding, isAtLeast, type FindingSink, withCure } from '../../sources/finding.ts'
+import { isDataRoot, parseFileName } from '../../storage/index.ts'
+import {
+  type Cure,
+  type Finding,
+  isAtLeast,
+  type FindingSink,
+  withCure,
+} from '../../sources/finding.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import type { OpenedSource } from '../../sources/mount/open-source.ts'
 import { type OperationOptions, walkToEnd } from '../../sources/operation.ts'
@@ -22,6 +28,9 @@ import type { FileSystem } from '../../storage/index.ts'
 import { KRAFT_WARNING } from '../../sources/hints.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { isInStore } from '../../sources/mount/store-paths.ts'
+import { memoized } from '../../base/collections/memoized.ts'
+import { advice } from '../../base/text/advice.ts'
+import { interruptionHint } from '../../sources/locate/repair-backup.ts'
 
 const CHECKED_APART =
   'the log directories are copies or belong to different clusters, so each is checked by itself; one broker cannot start with all of them'
@@ -62,8 +71,9 @@ export async function verifySource(
   let taken: Promise<void> | undefined
   const ready = (): Promise<void> | undefined => taken
   const replicasOf = otherReplicas(source)
+  const afterUndoing = undoingFirst(source)
   const onFinding: FindingSink = (finding, cure) => {
-    const found = withCure(finding, cure, {
+    const found = withCure(finding, afterUndoing(finding, cure), {
       replicas: () => replicasOf(finding.file),
       isInStore: () => isInStore(source.shown(finding.file)),
     })
@@ -87,6 +97,17 @@ export async function verifySource(
   if (source.topic === undefined) checkMetadataCopies(source, onFinding)
   if (buckets !== undefined) await walkToEnd(buckets.verify({ deep, onFinding }), { signal, ready })
   return { ok, ...totals, seconds: Math.round(performance.now() - startedAt) / 1000 }
+}
+
+/** Puts the undoing of an interrupted repair before the cures for what that may have left. */
+function undoingFirst(source: Source): (finding: Finding, cure?: Cure) => Cure | undefined {
+  const { fs } = source
+  const hintAt = memoized((dir: string) => interruptionHint({ fs, dir, shown: dir }))
+  return ({ file, severity }, cure) => {
+    if (cure === undefined || severity === 'info' || isInStore(source.shown(file))) return cure
+    const hint = hintAt(parseFileName(basename(file)) === undefined ? file : dirname(file))
+    return hint === undefined ? cure : advice`${hint}; if that is refused, ${cure}`
+  }
 }
 
 function sourceToVerify(source: Source): Source {

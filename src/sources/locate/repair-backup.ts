@@ -1,7 +1,13 @@
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import { BACKUP_MANIFEST_NAME, type FileSystem, LOG_SUFFIX } from '../../storage/index.ts'
+import {
+  BACKUP_MANIFEST_NAME,
+  compareBackups,
+  type FileSystem,
+  LOG_SUFFIX,
+} from '../../storage/index.ts'
+import { backupsIn, isUnfinished } from './backup-manifests.ts'
 
 interface Place {
   readonly fs: FileSystem
@@ -22,4 +28,17 @@ export function cutSegmentNotes(place: Place & { readonly shown: string }): stri
   return [
     `${shown} is the backup of a repair, and the end of the cut segment in ${cut} is not read; "kafkats restore ${shellQuoted(shown)}" puts it back`,
   ]
+}
+
+/** What to do first about damage in a partition whose last repair, or its undoing, has not ended. */
+export function interruptionHint({
+  fs,
+  dir,
+  shown,
+}: Place & { readonly shown: string }): string | undefined {
+  const backups = ifReadable(() => backupsIn(fs, dir)) ?? []
+  const last = backups.sort((a, b) => compareBackups(a.backupDir, b.backupDir)).at(-1)
+  if (last === undefined || !isUnfinished(fs, last.backupDir)) return undefined
+  const backup = join(shown, basename(last.backupDir))
+  return `"${last.manifest.command}" or its undoing was interrupted here, and "kafkats restore ${shellQuoted(backup)}" puts back what it removed`
 }

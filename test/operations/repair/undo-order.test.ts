@@ -131,15 +131,17 @@ describe.each(Object.entries(DISKS))('in %s', (_, prepare) => {
   })
 })
 
-test.each<[Name[]]>([[['erase 1', 'erase 25']], [['erase 25', 'start at 5']]])(
-  'the older of the independent repairs %j may be undone alone',
-  (names) => {
-    const fs = closedDisk()
-    const [older = '', newer = ''] = repaired(fs, names)
-    restoreBackup(older, repairOptions(fs))
-    expect([fs.exists(older), fs.exists(newer)]).toEqual([false, true])
-  },
-)
+test.each<[Name[]]>([
+  [['erase 1', 'erase 25']],
+  [['erase 25', 'start at 5']],
+  [['end at 20', 'erase 1']],
+  [['end at 20', 'start at 5']],
+])('the older of the independent repairs %j may be undone alone', (names) => {
+  const fs = closedDisk()
+  const [older = '', newer = ''] = repaired(fs, names)
+  restoreBackup(older, repairOptions(fs))
+  expect([fs.exists(older), fs.exists(newer)]).toEqual([false, true])
+})
 
 test.each<[Name, Name]>([
   ['retain much', 'retain little'],

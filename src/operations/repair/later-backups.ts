@@ -1,0 +1,48 @@
+/** Keeps the backups of later repairs usable when a repair of the log end is undone before them. */
+import { basename, join } from 'node:path'
+import type { Backup } from '../../sources/locate/backup-manifests.ts'
+import {
+  BACKUP_MANIFEST_NAME,
+  type FileSystem,
+  LEADER_EPOCH_CHECKPOINT_NAME,
+  LeaderEpochs,
+  LOG_SUFFIX,
+  MAX_CHECKPOINT_BYTES,
+  replaceFile,
+} from '../../storage/index.ts'
+import { logStartOf } from './log-start.ts'
+import { keptEpochsOf } from './undo-order.ts'
+
+/** Gives a later backup the log end and the leader epochs that `own` has just brought back. */
+export function updateLaterBackup(
+  fs: FileSystem,
+  dir: string,
+  { own, later }: { readonly own: Backup; readonly later: Backup },
+): void {
+  const { backupDir, manifest } = later
+  const file = fs.list(dir).findLast((name) => name.endsWith(LOG_SUFFIX))
+  const after = file === undefined ? null : { file, size: fs.stat(join(dir, file))?.size ?? 0 }
+  const write = (files: typeof manifest.files): void => {
+    const text = `${JSON.stringify({ ...manifest, after, files }, null, 2)}\n`
+    replaceFile(fs, join(backupDir, BACKUP_MANIFEST_NAME), Buffer.from(text))
+  }
+  const [restored, outdated] = [own.manifest, manifest].map(keptEpochsOf)
+  if (restored === undefined || outdated === undefined) return write(manifest.files)
+
+  const epochs = fs.readFile(join(own.backupDir, restored), MAX_CHECKPOINT_BYTES)
+  // Under a new name, so that the manifest fits its files at every moment.
+  const kept = `${LEADER_EPOCH_CHECKPOINT_NAME}.${basename(own.backupDir)}`
+  const path = join(backupDir, kept)
+  replaceFile(fs, path, epochs)
+  LeaderEpochs.open(fs, path).truncateFromStart(BigInt(manifest.logStartOffset ?? 0))
+  LeaderEpochs.open(fs, join(dir, LEADER_EPOCH_CHECKPOINT_NAME)).truncateFromStart(
+    logStartOf(fs, dir),
+  )
+  const bytes = fs.stat(path)?.size ?? 0
+  write(
+    manifest.files.map((entry) =>
+      entry.kept === outdated ? { ...entry, kept, bytes, sizeBefore: bytes } : entry,
+    ),
+  )
+  if (outdated !== kept) fs.remove(join(backupDir, outdated))
+}
