@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { basename } from 'node:path'
+import { basename, dirname } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { StorageIoError } from '../../../src/base/errors.ts'
 import { compactPartition } from '../../../src/operations/repair/compact.ts'
@@ -12,6 +12,7 @@ import { reindexPartition } from '../../../src/operations/repair/reindex.ts'
 import { restoreBackup } from '../../../src/operations/repair/undo.ts'
 import { retainPartition } from '../../../src/operations/repair/retain.ts'
 import { type TruncateGoal, truncatePartition } from '../../../src/operations/repair/truncate.ts'
+import { backupsIn } from '../../../src/sources/locate/backup-manifests.ts'
 import { replaceFile } from '../../../src/storage/index.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
 import {
@@ -35,6 +36,7 @@ import {
   storedBatches,
   writeReplica,
 } from '../../support/folders/written-replicas.ts'
+import { isTaken } from '../../support/part.ts'
 
 const OTHER = '/other/events-0'
 /** The files that recovery cannot rebuild, and the transaction indexes, which it rebuilds to the same bytes. */
@@ -141,6 +143,21 @@ describe.each(Object.entries(REPAIRS))('%s', (_, { run, damage, backup = BACKUP 
     expect(filesOf(after)).toEqual(filesOf(fs))
     undo(after)
     expect(filesOf(durable(after))).toEqual(filesOf(original))
+  })
+
+  test('can be repeated after a kill, and both runs are undone', () => {
+    const fs = original.processDeath()
+    const kills: [FaultFileSystem, string][] = []
+    fs.onOperation = (operation, n, path) => {
+      if (isTaken(n, 5)) kills.push([fs.processDeath(), `${n}: ${operation} of ${path}`])
+    }
+    run(fs)
+    for (const [after, when] of kills) {
+      run(restarted(after))
+      for (const { backupDir } of backupsIn(after, dirname(backup)).reverse())
+        expect(() => restoreBackup(backupDir, repairOptions(restarted(after))), when).not.toThrow()
+      expect(filesOf(after, LOGS), when).toEqual(filesOf(original, LOGS))
+    }
   })
 
   describe.each([

@@ -112,7 +112,8 @@ test('can be repeated whichever sectors of a rewritten segment have reached the 
   erase(fs, 1n)
   const crashes: FaultFileSystem[] = []
   fs.onOperation = (operation, _, path) => {
-    if (operation === 'link') throw new StorageIoError('the backup is on another disk')
+    if (operation === 'link' && path.startsWith(BACKUP))
+      throw new StorageIoError('the backup is on another disk')
     if (operation !== 'sync' || !path.endsWith('.log')) return
     for (let seed = 0; seed < 16; seed++)
       crashes.push(fs.powerLoss({ data: 'subset', names: 'all', seed }))
