@@ -88,7 +88,12 @@ export class Sequence {
     const served = withBrokerLog(dir, this.#now, (log) => servedFrom(log, model))
     expectModel(served, model, this.hasEmptiedSegment)
     const { findings } = verified([dirname(dir)], { deep: true })
-    expect(findings.filter(({ severity }) => severity !== 'info')).toEqual([])
+    // The steps raise the leader epoch without a controller, which verify rightly warns of.
+    expect(
+      findings.filter(
+        ({ severity, code }) => severity !== 'info' && code !== 'E6-epoch-above-metadata',
+      ),
+    ).toEqual([])
     const starts = startsIn(model)
     const chosen = [0, 1, 2].map(() => starts[Math.floor(this.#randomRead() * starts.length)] ?? {})
     for (const start of [{}, ...chosen]) {
