@@ -54,10 +54,11 @@ export async function adoptEach(
   return { adoption, refused }
 }
 
-/** A sentence if root has made a log directory that a broker of another user could not use. */
-export function ownerNotes(root: string): string[] {
+/** The lines to print if root has made a log directory that a broker of another user could not use. */
+export function ownerLines(root: string): string[] {
   if (process.getuid?.() !== 0 || statSync(root).uid !== 0) return []
   return [
-    `${root} belongs to root; if the broker runs as another user, run "chown -R USER: ${shellQuoted(root)}" before it starts`,
+    'It belongs to root. If the broker runs as another user, first run',
+    `"chown -R USER: ${shellQuoted(root)}".`,
   ]
 }

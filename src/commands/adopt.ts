@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { adoptEach, ownerNotes } from '../cli/adopt.ts'
+import { adoptEach, ownerLines } from '../cli/adopt.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { configFlag } from '../cli/flags/common.ts'
 import { parseConfig } from '../cli/flags/parse.ts'
@@ -114,8 +114,8 @@ adopted unless you give --accept-loss. A partition that a broker could not load 
     const { adoption, refused } = run
     if (adoption.partitions.length > 0) {
       this.print(adoptionText(adoption, this.width))
+      for (const text of ownerLines(adoption.root)) this.print(text)
       this.print(`"kafkats serve ${shellQuoted(adoption.root)}" serves them.`)
-      if (!this.jsonEnabled()) for (const text of ownerNotes(adoption.root)) this.note(text)
     }
     const failed = refused.map(({ partition, error, status }) =>
       this.partitionError(partition, error, status),

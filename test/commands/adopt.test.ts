@@ -38,5 +38,5 @@ it('claims no compaction that it has not found, and names chown only as root', a
     temporaryFolder(),
   ])
   expect(run.stdout).toContain('compaction is off')
-  expect(run.stderr.includes('chown -R')).toBe(process.getuid?.() === 0)
+  expect(run.stdout.includes('chown -R')).toBe(process.getuid?.() === 0)
 })
