@@ -7,6 +7,7 @@ import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import {
   type ConfigProperties,
   DELETED_SUFFIX,
+  LOG_SUFFIX,
   offsetOfFileName,
   parseLogConfig,
 } from '../../storage/index.ts'
@@ -31,11 +32,12 @@ export function deletedBytesOf(partition: PartitionPath): number {
   )
 }
 
-/** The size of what the backups of repairs keep in the directory. */
+/** The size of the segments that the backups of repairs keep in the directory. */
 export function backupBytesOf({ fs, dir }: PartitionPath): number {
   return (ifReadable(() => backupsIn(fs, dir)) ?? [])
     .flatMap(({ manifest }) => manifest.files)
-    .reduce((sum, { kept, bytes }) => sum + (kept === null ? 0 : bytes), 0)
+    .filter(({ kept }) => kept?.includes(LOG_SUFFIX) === true)
+    .reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
 /** The segment that retention must remove first. It may not while it is not committed. */
