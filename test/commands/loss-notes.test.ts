@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs'
+import { rmSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
@@ -46,4 +46,13 @@ it('names the loss of the only segment, and nothing of a new partition', () => {
   for (const name of ['keyed-0', 'keyed-1', 'new-0'])
     noteLosses({ fs, dir: join(root, name), shown: name }, (text) => notes.push(text))
   expect(notes).toEqual([expect.stringMatching(/^offsets 0 to \d+ are lost from keyed-0/)])
+})
+
+it('names a loss in the partition to which a reset of offsets writes', async () => {
+  const root = copyFixture('broker-4.1.0')
+  truncateSync(join(root, '__consumer_offsets-0', logFileName(0n)))
+  const reset = '--group new --topic keyed --reset-offsets --to-earliest --execute'
+  const { output, exitStatus } = await runLine(`groups ${shellQuoted(root)} ${reset}`)
+  expect(output).toContain('offsets 0 to 25 are lost')
+  expect(exitStatus).toBe(0)
 })
