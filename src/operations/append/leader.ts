@@ -17,7 +17,7 @@ import {
 } from '../../storage/index.ts'
 import { hasRemoteOffsets } from '../repair/tiered.ts'
 
-export interface LeaderOptions extends PartitionWriterOptions {
+export interface LeaderOptions extends PartitionWriterOptions, Pick<LogPlace, 'isCleaned'> {
   /** These go before the configs in the metadata log of the log directory. */
   readonly config: ConfigProperties
   /** Takes the lost offsets, before opening removes their proof. */
@@ -51,7 +51,7 @@ export function openAsLeader(
   const epochs = LeaderEpochs.read(diskFileSystem, join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
   const node = nodeAround(diskFileSystem, dir, nodes)
   const settings = topicSettings(diskFileSystem, nodes)(dir, config)
-  const place = { fs: diskFileSystem, dir, node }
+  const place = { fs: diskFileSystem, dir, node, isCleaned: options.isCleaned }
   noteLosses(place, options.onNote)
   const writer = PartitionWriter.open(dir, {
     ...options,

@@ -15,7 +15,7 @@ export function asksForCleanup(config: ConfigProperties): boolean {
   return asksForCompaction(config) || limits.some((limit) => Number(limit) >= 0)
 }
 
-function asksForCompaction(config: ConfigProperties): boolean {
+export function asksForCompaction(config: ConfigProperties): boolean {
   return config['cleanup.policy']?.includes('compact') === true
 }
 

@@ -10,7 +10,8 @@ import {
 import { FolderReader } from '../../sources/read/folder-reader.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
 import { diskFileSystem, type FileSystem, hasLiveWriter } from '../../storage/index.ts'
-import { goalOf, type Selection, settingsOf } from './arguments.ts'
+import { goalOf, type LogSettings, type Selection, settingsOf } from './arguments.ts'
+import { asksForCompaction } from './cleanup.ts'
 import { forProgram } from './hints.ts'
 import { LogReader, type OpenPass, type ReadLog } from './reader.ts'
 import type {
@@ -36,14 +37,19 @@ export async function openRecordLog(
     if (readOnly) {
       const partition = partitionAt(fs, path)
       for (const text of damageNotes([partition])) onNote(text)
-      return new OpenRecordLog(fs, { dir: partition.dir, writer: undefined, readers, onNote })
+      return new OpenRecordLog(fs, settings, {
+        dir: partition.dir,
+        writer: undefined,
+        readers,
+        onNote,
+      })
     }
     const writer = new LogWriter(fs, path, settings, (change) => {
       for (const reader of readers) reader.onChange(change)
     })
     await writer.cleanUp()
     writer.ensureSound()
-    return new OpenRecordLog(fs, { dir: writer.log.dir, writer, readers, onNote })
+    return new OpenRecordLog(fs, settings, { dir: writer.log.dir, writer, readers, onNote })
   } catch (error) {
     throw forProgram(error)
   }
@@ -60,11 +66,17 @@ function partitionAt(fs: FileSystem, path: string): PartitionPath {
 
 class OpenRecordLog implements RecordLog {
   readonly #fs: FileSystem
+  readonly #isCleaned: boolean
   readonly #log: ReadLog
   #closed: Promise<void> | undefined
 
-  constructor(fs: FileSystem, parts: Omit<ReadLog, 'ensureOpen' | 'openPass'>) {
+  constructor(
+    fs: FileSystem,
+    { config }: LogSettings,
+    parts: Omit<ReadLog, 'ensureOpen' | 'openPass'>,
+  ) {
     this.#fs = fs
+    this.#isCleaned = asksForCompaction(config)
     this.#log = {
       ...parts,
       ensureOpen: () => this.#ensureOpen(),
@@ -125,7 +137,7 @@ class OpenRecordLog implements RecordLog {
   #openPass(selection: Selection): OpenPass {
     const { dir, writer } = this.#log
     if (writer?.log.isOpen === true) writer.log.ensureInPlace()
-    const partition = partitionAt(this.#fs, dir)
+    const partition = { ...partitionAt(this.#fs, dir), isCleaned: this.#isCleaned }
     return {
       pass: new FolderReader(partition, {}).open(selection),
       source: {

@@ -4,6 +4,7 @@ import { ifReadable } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { destinationOf } from '../../sources/locate/destination.ts'
+import { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import { type FileSystem, isDataRoot, type LogOptions } from '../../storage/index.ts'
@@ -11,7 +12,7 @@ import { type Leader, openAsLeader } from '../append/leader.ts'
 import { refuseTiered } from '../repair/tiered.ts'
 import { NO_RETENTION } from '../repair/truncate.ts'
 import type { LogSettings } from './arguments.ts'
-import { asksForCleanup } from './cleanup.ts'
+import { asksForCleanup, asksForCompaction } from './cleanup.ts'
 
 /** Opens or creates a program's partition as `append` does, and makes all that is in it durable. */
 export function openDurably(
@@ -42,6 +43,8 @@ export function openDurably(
     fs,
     acceptLoss,
     onNote,
+    isCleaned: asksForCompaction(config),
+    keptIndexes: acceptLoss ? [] : ifReadable(() => lostSegments(fs, dir)),
     config: { ...NO_RETENTION, ...config },
     keepCutsFor: 'openLog',
     cutsTornFirstBatch: true,
@@ -81,4 +84,15 @@ function damageAtEnd(fs: FileSystem, dir: string): string | undefined {
   for (const event of new PartitionWalk(readOnlyContext(fs, dir), { read: 'whole', startOffset }))
     if (event.kind === 'damage' || event.kind === 'tail') return event.error.message
   return undefined
+}
+
+/**
+ * The base offsets of the lost segments before the last one. Their indexes prove the loss, without
+ * which a program would rebuild its state from the other records.
+ */
+function lostSegments(fs: FileSystem, dir: string): readonly bigint[] {
+  if (!fs.exists(dir)) return []
+  const missing = new MissingOffsets({ fs, dir })
+  const { bases, lostBases } = missing.former
+  return lostBases.filter((base) => base < (bases.at(-1) ?? 0n) && missing.isLostSegment(base))
 }

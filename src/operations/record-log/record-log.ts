@@ -16,7 +16,7 @@ export interface OpenLogOptions {
   readonly config?: Readonly<Record<string, string | number | bigint | boolean>> | undefined
   /** Takes no lock and changes nothing, so another process may be writing. */
   readonly readOnly?: boolean | undefined
-  /** Opens a damaged log even if its recovery removes valid records. */
+  /** Opens a damaged log even if its recovery removes valid records, and reads past lost segments. */
   readonly acceptLoss?: boolean | undefined
   /**
    * Takes each note, such as what opening has removed. By default a note is a process warning with

@@ -35,6 +35,8 @@ export interface LogPlace {
   readonly node?: NodeLayout | undefined
   /** Other replicas show that the offsets below it were deleted. */
   readonly keptStartOffset?: bigint | undefined
+  /** A program compacts the log. Outside a log directory, no checkpoint can say so. */
+  readonly isCleaned?: boolean | undefined
 }
 
 /** What the indexes of a segment say of its log. */
@@ -89,13 +91,16 @@ export class FormerLog {
         ? node.currentViewOf(root, current)
         : node.viewOf(root)
     this.root = view.stateOf(name)
-    this.cleanedTo =
-      this.root && view.checkpoint(CLEANER_OFFSET_CHECKPOINT_NAME).get(checkpointedName(name))
     const listed = fs.list(dir)
     this.fs = listed.some((name) => name.endsWith(SWAP_SUFFIX)) ? SwapView.over(fs, dir) : fs
     this.dir = dir
     const names = this.fs === fs ? listed : this.fs.list(dir)
     this.bases = offsetsOf(names, LOG_SUFFIX)
+    const claimed = log.isCleaned === true ? this.bases.at(-1) : undefined
+    this.cleanedTo =
+      this.root === undefined
+        ? claimed
+        : view.checkpoint(CLEANER_OFFSET_CHECKPOINT_NAME).get(checkpointedName(name))
     const deleted = offsetsOf(names, DELETED_SUFFIX)
     const known = new Set([...this.bases, ...deleted])
     const [firstBase = 0n] = this.bases

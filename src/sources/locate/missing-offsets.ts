@@ -41,8 +41,17 @@ export class MissingOffsets {
   #knownPolicy: GapFacts['policy'] | undefined
   #ownPolicy: GapFacts['policy'] | undefined
 
-  constructor({ fs, dir, node, keptStartOffset }: LogPlace, options: MissingOffsetsOptions = {}) {
-    this.#log = { fs, dir: resolve(dir), node: node ?? nodeAround(fs, dir), keptStartOffset }
+  constructor(
+    { fs, dir, node, keptStartOffset, isCleaned }: LogPlace,
+    options: MissingOffsetsOptions = {},
+  ) {
+    this.#log = {
+      fs,
+      dir: resolve(dir),
+      node: node ?? nodeAround(fs, dir),
+      keptStartOffset,
+      isCleaned,
+    }
     this.#options = options
     this.#former = new FormerLog(this.#log, 'last-read')
     this.#evidence = new GapEvidence(this.#former, options.lastRewritten)

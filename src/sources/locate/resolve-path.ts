@@ -61,6 +61,8 @@ export interface PartitionPath {
   readonly denial: StorageIoError | undefined
   /** Replaces the checkpointed log start, because other replicas show a later one, or because a deleted segment is read. */
   readonly keptStartOffset?: bigint
+  /** @internal See `LogPlace`. */
+  readonly isCleaned?: boolean
 }
 
 /** A file, of a partition directory or of a log directory. Its name may be any. */

@@ -42,6 +42,8 @@ export interface LoadParams {
   readonly logStartOffsetCheckpoint: bigint
   /** The log may start below its first segment; see `LogOptions`. */
   readonly isTiered?: boolean | undefined
+  /** See `LogOptions`. */
+  readonly keptIndexes?: readonly bigint[] | undefined
   /** 0 if none is known. */
   readonly recoveryPointCheckpoint: bigint
   /** Throw LossNotAcceptedError rather than take bytes from the log. */
@@ -232,7 +234,8 @@ export class LogLoader {
       if (
         [OFFSET_INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX].some((s) => name.endsWith(s))
       ) {
-        if (!fs.exists(pathIn(dir, logFileName(baseOffset)))) {
+        const isKept = this.#params.keptIndexes?.includes(baseOffset) === true
+        if (!isKept && !fs.exists(pathIn(dir, logFileName(baseOffset)))) {
           this.#remove(name, 'it has no log file')
         }
       } else if (name.endsWith(LOG_SUFFIX)) {

@@ -183,6 +183,7 @@ function* openForWriting(
       hadCleanShutdown,
       logStartOffsetCheckpoint: options.logStartOffset ?? 0n,
       isTiered: options.isTiered,
+      keptIndexes: options.keptIndexes,
       recoveryPointCheckpoint: options.recoveryPoint ?? 0n,
       refusesLoss: options.refusesLoss === true,
       beforeLoss: (finding) => losses?.add(finding),

@@ -68,6 +68,23 @@ describe('opening', () => {
     },
   )
 
+  it.each([0, 1])(
+    'keeps the proof that segment %d is lost, until the loss is accepted',
+    async (lost) => {
+      const { log: first, dir } = await opened(newDir(), { config: { 'segment.bytes': 100 } })
+      for (const record of numbered(3)) await first.append(record)
+      await first.close()
+      rmSync(logFiles(dir)[lost] ?? '')
+      for (const acceptLoss of [false, false, true]) {
+        const { log, notes } = await opened(dir, { acceptLoss })
+        expect(notes).toEqual([expect.stringContaining(`offset ${lost} is lost`)])
+        if (acceptLoss) expect(await all(log.read())).toHaveLength(2)
+        else await expect(all(log.read())).rejects.toThrow(`offset ${lost} is lost`)
+        await log.close()
+      }
+    },
+  )
+
   it('refuses a file that is no log', async () => {
     const { dir, file } = await crashed()
     writeFileSync(file, 'some text\n'.repeat(20))
