@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { backupsIn } from '../../sources/locate/backup-manifests.ts'
-import { type PartitionPath, rootStateOf } from '../../sources/locate/resolve-path.ts'
+import { logBytesOf, type PartitionPath, rootStateOf } from '../../sources/locate/resolve-path.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import {
   type ConfigProperties,
@@ -11,11 +11,6 @@ import {
   offsetOfFileName,
   parseLogConfig,
 } from '../../storage/index.ts'
-
-/** The size of all segments. */
-export function logBytesOf(partition: PartitionPath): number {
-  return bytesOf(partition, partition.logNames)
-}
 
 /** By how many bytes the segments exceed `retention.bytes`. */
 export function excessOf(partition: PartitionPath, settings: ConfigProperties): number {

@@ -1,8 +1,8 @@
 /** What a user must know about a plan of retention, beyond the segments that it removes. */
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
-import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { logBytesOf, type PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
-import { backupBytesOf, deletedBytesOf, logBytesOf, oldestSegmentOf } from './held-space.ts'
+import { backupBytesOf, deletedBytesOf, oldestSegmentOf } from './held-space.ts'
 import type { RetentionOutcome, RetentionTarget } from './retain-all.ts'
 import type { Protection } from './retention-rules.ts'
 
