@@ -90,6 +90,31 @@ it.each([
   },
 )
 
+it.each([{ 'retention.bytes': 400 }, { 'cleanup.policy': 'compact' }])(
+  'a power cut during %j leaves the latest records, and no false loss',
+  async (cleanup) => {
+    const fs = new FaultFileSystem()
+    const options = { config: { ...config, ...cleanup } }
+    const resolved: string[] = []
+    const cuts: [FaultFileSystem, string[]][] = []
+    fs.onOperation = (_, n) =>
+      cuts.push([
+        afterPowerCut(fs, { data: 'prefix', names: 'prefix', seed: SEED + n }),
+        resolved.slice(-2),
+      ])
+    const { log } = await opened(DIR, options, fs)
+    for (let n = 0; n < 17; n++) {
+      await log.append({ key: `${n % 3}`, value: `${n}` })
+      resolved.push(`${n}`)
+    }
+    expect(await valuesOf(log.read())).not.toContain('0')
+    for (const [after, latest] of cuts) {
+      const again = await opened(DIR, options, after)
+      expect(await valuesOf(again.log.read())).toEqual(expect.arrayContaining(latest))
+    }
+  },
+)
+
 it('a failure of any operation loses no resolved append, also in a later power cut', async () => {
   const sound = new FaultFileSystem()
   await new History().run(sound)
