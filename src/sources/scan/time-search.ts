@@ -82,7 +82,6 @@ function olderBelow(segment: LogSegment, timestamp: bigint): bigint {
   )
   const walk = openWalk(segment.file, { read: 'headers', end: segment.size })
   try {
-    if (last !== undefined && !isConfirmed(segment, walk, last)) return baseOffset
     let below = last === undefined ? baseOffset : last.offset + 1n
     // Closing a segment trims the index, and gives its last entry the largest time.
     if (last !== undefined && older === timeIndex.entries) below = MAX_INT64
@@ -94,12 +93,17 @@ function olderBelow(segment: LogSegment, timestamp: bigint): bigint {
     }
     const from =
       before !== undefined && before.offset < (last?.offset ?? 0n) ? before.offset : baseOffset
+    // This pass usually meets the batch of the last entry, which saves reading that part twice.
+    let hasMetLast = false
     for (const batch of headersFrom(segment, walk, from)) {
-      if (batch.maxTimestamp >= timestamp && walk.isIntact(batch))
-        return batch.lastOffset < below ? from : below
+      hasMetLast ||= batch.lastOffset === last?.offset && batch.maxTimestamp === last.timestamp
+      if (batch.maxTimestamp >= timestamp && walk.isIntact(batch)) {
+        if (batch.lastOffset < below) below = from
+        break
+      }
       if (batch.lastOffset + 1n >= below && batch.lastOffset <= (next?.offset ?? MAX_INT64)) break
     }
-    return below
+    return last === undefined || hasMetLast || isConfirmed(segment, walk, last) ? below : baseOffset
   } finally {
     walk.close()
   }

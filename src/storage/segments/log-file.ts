@@ -118,7 +118,7 @@ export class LogFile {
 
   /** Walks the headers of batches from a position until `visit` returns `stop`; returns where the walk ended. */
   scan(
-    from: { readonly start: number; readonly name: string },
+    from: { readonly start: number; readonly readTo?: number; readonly name: string },
     visit: (batch: Batch, position: number, scanner: BatchScanner) => 'stop' | undefined,
   ): number {
     const scanner = this.scanner({ read: 'headers', ...from })

@@ -128,7 +128,8 @@ export class SegmentPositions {
     if (position < 0 || position > this.#segment.size - RECORD_BATCH_OVERHEAD) return false
     let fits = false
     try {
-      this.#scan(position, (batch) => {
+      const readTo = position + RECORD_BATCH_OVERHEAD
+      this.#log.scan({ start: position, readTo, name: this.#segment.logPath }, (batch) => {
         // before 4.1 an entry held the last offset of the whole append call, which may lie a few batches on
         fits =
           batch.magic <= 2 &&
