@@ -8,7 +8,7 @@ import {
 } from './broker-settings.ts'
 import { atLeast, parseConfigValue, type ConfigKey } from '../../internal-topics/configs/type.ts'
 import { TOPIC_CONFIGS } from '../../internal-topics/configs/topic-config-table.ts'
-import { KAFKA_BASE_SETTINGS } from './kafka-broker-settings.ts'
+import { KAFKA_BASE_SETTINGS } from '../../internal-topics/configs/kafka-broker-settings.ts'
 
 /** A setting of the broker. */
 export interface BrokerConfigKey extends ConfigKey {

@@ -1,4 +1,4 @@
-import { KAFKA_BASE_SETTINGS } from './kafka-broker-settings.ts'
+import { KAFKA_BASE_SETTINGS } from '../../internal-topics/configs/kafka-broker-settings.ts'
 import { atLeast, type ConfigCheck, type ConfigType } from '../../internal-topics/configs/type.ts'
 
 /** One setting of the broker. Its type and default are those of Kafka's table unless the row gives them. */

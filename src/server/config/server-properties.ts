@@ -5,7 +5,7 @@ import { byteOrderMarkProblem } from '../../base/text/charset.ts'
 import type { Endpoint } from '../network/listener.ts'
 import type { SaslOptions } from '../security/authentication.ts'
 import { isServed, overridden } from './broker-config.ts'
-import { baseName, brokerSettingsAt } from './kafka-broker-settings.ts'
+import { baseName, brokerSettingsAt } from '../../internal-topics/configs/kafka-broker-settings.ts'
 import { type Keystore, keystoreOf, type Truststore, truststoreOf } from './keystore-properties.ts'
 import {
   brokerListeners,

@@ -8,7 +8,7 @@ import { ALTER_CONFIGS_RESPONSE } from '../../protocol/messages/alter-configs-re
 import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../protocol/messages/incremental-alter-configs-request.ts'
 import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../protocol/messages/incremental-alter-configs-response.ts'
 import { eachInSteps, mapInSteps, type Steps } from '../../base/concurrency/steps.ts'
-import { brokerSettingsAt } from '../config/kafka-broker-settings.ts'
+import { brokerSettingsAt } from '../../internal-topics/configs/kafka-broker-settings.ts'
 import { type ApiHandler, serveApi } from '../network/api-handler.ts'
 import { CLOSE_CONNECTION } from '../network/reply.ts'
 import type { RequestContext } from '../network/request-context.ts'

@@ -10,7 +10,7 @@ import {
   baseName,
   brokerSettingsAt,
   perBrokerFault,
-} from '../config/kafka-broker-settings.ts'
+} from '../../internal-topics/configs/kafka-broker-settings.ts'
 import { atLeast, parseConfigValue, withoutBlanks } from '../../internal-topics/configs/type.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
 import { topicProperties } from './topic-manager.ts'

@@ -12,7 +12,7 @@ import {
   kafkaSetting,
   type KafkaBrokerSetting,
   type KafkaBrokerSettings,
-} from '../config/kafka-broker-settings.ts'
+} from '../../internal-topics/configs/kafka-broker-settings.ts'
 import { CLIENT_METRICS_CONFIGS } from '../config/client-metrics-config-table.ts'
 import { groupConfigsAt } from '../config/group-config-table.ts'
 import type { ConfigValues, MetadataImage } from '../../internal-topics/metadata/image.ts'

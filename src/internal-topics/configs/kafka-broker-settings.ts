@@ -1,6 +1,6 @@
-import { isSince } from '../../internal-topics/metadata/releases.ts'
-import { atLevels } from '../../internal-topics/configs/levels.ts'
-import type { ConfigType } from '../../internal-topics/configs/type.ts'
+import { isSince } from '../metadata/releases.ts'
+import { atLevels } from './levels.ts'
+import type { ConfigType } from './type.ts'
 
 /** Where a running broker takes another value of a setting: nowhere, for all brokers, or for each broker alone. */
 export type AlteredWhere = 'fixed' | 'cluster' | 'node'
