@@ -113,7 +113,7 @@ adopted unless you give --accept-loss. A partition that a broker could not load 
     )
     const { adoption, refused } = run
     if (adoption.partitions.length > 0) {
-      this.print(adoptionText(adoption, this.width))
+      this.print(adoptionText(adoption, this.tableWidth))
       for (const text of ownerLines(adoption.root)) this.print(text)
       this.print(`"kafkats serve ${shellQuoted(adoption.root)}" serves them.`)
     }

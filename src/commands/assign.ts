@@ -93,7 +93,7 @@ assigns them with uniform or range. A round is one rebalance, or one heartbeat o
       topics: new Map(flags.topic.map(topicOf)),
       changes: (flags.then ?? []).map(changeOf),
     })
-    this.print(assignText(steps, { width: this.width, color: this.color }))
+    this.print(assignText(steps, { width: this.tableWidth, color: this.color }))
     return steps.map(({ change, round, moved, paused, members }) => ({
       change: change === undefined ? null : changeText(change),
       round,

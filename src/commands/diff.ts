@@ -85,7 +85,7 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
     else if (partitions.some(({ same }) => !same)) this.setExitStatus(EXIT.different)
     const failed = failures.map(({ partition, error }) => this.partitionError(partition, error))
     if (!this.jsonEnabled()) {
-      const { width, color } = this
+      const { tableWidth: width, color } = this
       const showsAll = source.topic !== undefined || partitions.length === 1
       const isWritable = source.fs.mounts === undefined
       this.print(clusterDiffText(partitions, { width, color, showsAll, isWritable }))
@@ -106,7 +106,7 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
     const failed = found.failures.map(({ partition, error }) =>
       this.partitionError(partition, error),
     )
-    const { width, color } = this
+    const { tableWidth: width, color } = this
     this.print(rootDiffText(found.partitions, { width, color }))
     return [...found.partitions, ...failed]
   }

@@ -92,12 +92,12 @@ and otherwise group,topic,partition,offset. Groups and rows that are left out ge
             })
       const reset = { ...made, notes: made.notes.map((text) => source.shown(text)) }
       if (flags.export) await this.#export(reset, flags.group?.length !== 1)
-      else this.print(resetText(reset, { width: this.width, color: this.color }))
+      else this.print(resetText(reset, { width: this.tableWidth, color: this.color }))
       // Groups that read the same partition get the same note about it.
       for (const text of new Set(reset.notes)) this.note(text)
       return reset
     }
-    const { width, color } = this
+    const { tableWidth: width, color } = this
     const { group: ids, now } = flags
     return this.printSummary(
       async (options) => {

@@ -67,7 +67,7 @@ nodes it adds the voters, and ranks the named copies of the metadata log by last
       summary = await metadataOfCluster(connectionOf(brokers ?? '', flags), { internal })
     }
     summary = withChosenPartitions(summary, flags)
-    const { width, color } = this
+    const { tableWidth: width, color } = this
     this.print(metadataText(summary, { width, color }))
     return summary
   }

@@ -98,7 +98,7 @@ what it lacks.`
         }),
       ),
     )
-    this.print(mirrorText(result, this.width))
+    this.print(mirrorText(result, this.tableWidth))
     return result
   }
 }

@@ -105,7 +105,7 @@ prints a list of objects, each with "partition".`
       source.isList && flags.topic === undefined
         ? all.filter((each) => hasOffsets(each) || unread.has(each.partition))
         : all
-    const { width, color } = this
+    const { tableWidth: width, color } = this
     if (found.length > 0) this.print(offsetsText(found, { width, color }))
     return this.resultOf(source, outcomes, (name, result) => ({ ...name, ...result }))
   }

@@ -38,11 +38,11 @@ With --json, the result is a list of producers. For a log directory or several p
     const outcomes = await this.outcomes(source, {
       inspect: (partition) => inspectToEnd(partition, producersOf),
     })
-    const { width, color } = this
+    const { tableWidth: width, color } = this
     const found = labelled(outcomes).filter((outcome) => 'result' in outcome)
     const [only] = found
     if (source.isList) this.print(producersOverview(found, { width, color }))
-    else if (only !== undefined) this.print(producersText(only.result, color))
+    else if (only !== undefined) this.print(producersText(only.result, color, width))
     return this.resultOf(source, outcomes, (name, producers) => ({ ...name, producers }))
   }
 }

@@ -116,6 +116,7 @@ undo several repairs, restore the newest backup first; a refusal names it.`
       { skipsDamage: skipDamaged === true, namedTopics: flags.topic },
     )
     const layout = { width: this.width, color: this.color }
+    const tableLayout = { ...layout, width: this.tableWidth }
     const { restoreIntoCluster } = await import('../operations/cluster/restore/run.ts')
     const result = await restoreIntoCluster(connection, source, {
       ...{ ...options, dryRun, skipDamaged },
@@ -123,13 +124,13 @@ undo several repairs, restore the newest backup first; a refusal names it.`
       runPass: withOperationProgress,
       onError: (error) => this.reportError(error),
       onPlan: (plan) => {
-        this.print(restorePlanText(plan, layout))
+        this.print(restorePlanText(plan, tableLayout))
         for (const each of plan.damage) this.tell(damageText(each), true)
       },
       confirms: (plan) =>
         flags.yes || !canAsk()
           ? Promise.resolve(true)
-          : this.confirms(this.jsonEnabled() ? restorePlanText(plan, layout) : ''),
+          : this.confirms(this.jsonEnabled() ? restorePlanText(plan, tableLayout) : ''),
     })
     const words = [
       '--bootstrap-server',

@@ -108,7 +108,7 @@ log-start-offset-checkpoint.`
     const text = (list: RetentionList, isQuestion = false): string =>
       retentionText(
         list.flatMap((each) => ('error' in each ? [] : each)),
-        { ...length, isQuestion, keepsSpace: keepsSpace(options) },
+        { ...length, tableWidth: this.tableWidth, isQuestion, keepsSpace: keepsSpace(options) },
       )
     const targets = retentionTargets(source, options)
     const results = await this.#each(source, targets, (target) => planRetention(target, options))

@@ -33,7 +33,7 @@ With --json, the result is a list of segments. For a log directory or several pa
     const found = await withOperationProgress('Reading', (progress) =>
       listSegments(source, progress),
     )
-    const { width, color } = this
+    const { tableWidth: width, color } = this
     return this.finish(found, {
       text: (each) => segmentsText(each.segments, width),
       overview: (all) =>

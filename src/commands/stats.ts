@@ -40,7 +40,7 @@ summarized up to the damage, and the exit status is 3. The command is read-only.
     const found = await withOperationProgress('Reading', (progress) =>
       statsOf(source, { ...progress, threads: flags.threads }),
     )
-    const text = (each: PartitionStats): string => statsText(each, { width: this.width })
+    const text = (each: PartitionStats): string => statsText(each, { width: this.tableWidth })
     return this.finish(found, { text, single: (result) => result })
   }
 }

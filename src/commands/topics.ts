@@ -54,7 +54,7 @@ topic with tiered storage, the records and bytes are the local ones, and the rem
     const source = await this.open(argv, flags)
     const connection = connectionInsteadOf(argv, flags)
     const { fast, internal, topic, partition } = flags
-    const { width, color } = this
+    const { tableWidth: width, color } = this
     const { topics } = await this.printSummary(
       async (observers) => {
         const options = { ...observers, fast, internal, topic, partition }

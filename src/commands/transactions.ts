@@ -94,7 +94,11 @@ paths print a list of results, each with "partition".`
         if (named && found.open.length + found.completedCount === 0) without++
         else {
           const title = named ? `==> ${escapeLine(label)} <==\n` : ''
-          const text = transactionsText(found, { dir: partition.shown, color: this.color })
+          const text = transactionsText(found, {
+            dir: partition.shown,
+            color: this.color,
+            width: this.tableWidth,
+          })
           this.print(`${shown === 0 ? '' : '\n'}${title}${text}`)
           shown++
         }
@@ -134,7 +138,7 @@ paths print a list of results, each with "partition".`
         ids = [...ids, ...found.ids]
       },
     })
-    const { width, color } = this
+    const { tableWidth: width, color } = this
     this.print(transactionsOverview(states, ids, { width, color }))
     return []
   }

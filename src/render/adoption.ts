@@ -1,6 +1,6 @@
 import { namesText } from '../internal-topics/placement/notes.ts'
 import { formatCount, plural } from './format.ts'
-import { renderTable } from './table.ts'
+import { renderTable, textWidth } from './table.ts'
 import { wrap } from './wrap.ts'
 
 /** What `adopt` returns, as far as it is shown. */
@@ -71,5 +71,5 @@ export function adoptionText({ node, topics, partitions }: ShownAdoption, width:
           `The log directory is for Kafka ${node.releaseVersion} or later, with node.id=${node.nodeId} and the cluster id ${node.clusterId}.`,
         ]),
   ]
-  return [table, '', ...notes.map((note) => wrap(note, width))].join('\n')
+  return [table, '', ...notes.map((note) => wrap(note, textWidth(width)))].join('\n')
 }

@@ -1,6 +1,6 @@
 import type { Assignment } from '../assignors/assignment.ts'
 import type { GroupChange, SimulatedStep } from '../operations/assign/simulation.ts'
-import { plural, renderTable } from './table.ts'
+import { plural, renderTable, textWidth } from './table.ts'
 
 const HAS = '#'
 const GETS = '+'
@@ -33,17 +33,18 @@ export function assignText(
 }
 
 function rowsOf(step: SimulatedStep, width: number): string[][] {
-  const members = step.members.map((member) => ({ ...member, memberId: broken(member.memberId) }))
+  const fitted = (name: string): string => (width === Infinity ? name : broken(name))
+  const members = step.members.map((member) => ({ ...member, memberId: fitted(member.memberId) }))
   const topics = topicsOf(step)
   const ids = step.members.map(({ memberId }) => memberId)
   const names = [widthOf([HEAD[0], ...topics.keys()]), widthOf([HEAD[1], ...ids])]
-  const room = names.reduce((rest, name) => rest - 2 - name, width - 2 - HEAD[3].length)
+  const room = names.reduce((rest, name) => rest - 2 - name, textWidth(width) - 2 - HEAD[3].length)
   const most = Math.max(NARROWEST_MAP, room - (room % TICK))
   const rows: string[][] = []
   for (const [topic, count] of topics) {
     for (let from = 0; from < count; from += most) {
       const to = Math.min(count, from + most)
-      rows.push([from === 0 ? broken(topic) : '', '', rulerOf(from, to), ''])
+      rows.push([from === 0 ? fitted(topic) : '', '', rulerOf(from, to), ''])
       for (const member of members) {
         const number = from === 0 ? String(member.assigned.get(topic)?.length ?? 0) : ''
         rows.push(['', member.memberId, mapOf(member, topic, from, to), number])

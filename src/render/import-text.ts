@@ -20,7 +20,7 @@ export function previewText({ layout, firstRecords }: ImportDryRun, width: numbe
     cellOf(key),
     cellOf(value),
   ])
-  const table = renderTable({ head: ['timestamp', 'key', 'value'], rows, width })
+  const table = renderTable({ head: ['timestamp', 'key', 'value'], rows, names: [], width })
   return `${layoutText(layout)}\n${table.trimEnd()}\n\n`
 }
 

@@ -8,7 +8,7 @@ import type {
 } from '../operations/cluster/restore/result.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { formatCount, formatTime, plural } from './format.ts'
-import { renderTable } from './table.ts'
+import { renderTable, textWidth } from './table.ts'
 import { wrap } from './wrap.ts'
 import { hasWindowsShell } from '../base/platform/user.ts'
 
@@ -40,7 +40,7 @@ export function restorePlanText(
   const configs = [...groupBy(topics, ({ config }) => pairsOf(config).join(', '))]
     .filter(([text]) => text !== '')
     .map(([text, own]) =>
-      wrap(`${own.map(({ topic }) => topic).join(', ')}: ${text}`, layout.width),
+      wrap(`${own.map(({ topic }) => topic).join(', ')}: ${text}`, textWidth(layout.width)),
     )
   const groupTable = renderTable({
     head: ['group', 'offsets', 'plan'],

@@ -22,13 +22,19 @@ export interface TableInput {
   readonly rows: readonly (readonly string[])[]
   /** A column each; the rest are left. Numbers go to the right and are never broken. */
   readonly align?: readonly Align[]
-  /** Columns to fit into, 80 by default. */
+  /** The columns with names, which are the last to be wrapped; by default the first. */
+  readonly names?: readonly number[]
+  /** Leaves out a first cell that repeats the one above it, unless the width is unlimited. */
+  readonly omitsRepeats?: boolean
+  /** Columns to fit into, 80 by default. With Infinity each row is one line that stands by itself. */
   readonly width?: number
   readonly color?: boolean
 }
 
 const GAP = '  '
 const NARROWEST = 8
+/** Room for the longest name of a partition. One huge cell must not pad all other rows. */
+const WIDEST_PADDING = 255
 /** cli-table3 compares each row with all others, so its time grows with the square of the rows. A long table is drawn as several with the same columns. */
 const LINES_AT_ONCE = 32
 
@@ -53,31 +59,66 @@ const CHARS: Readonly<Record<Table.CharName, string>> = {
 
 /** Rows as text with a line under the head. If they do not fit, the widest texts take several lines; nothing is cut off. */
 export function renderTable(input: TableInput): string {
-  const { head, rows, align = [], width = 80, color = false } = input
-  const all = [head, ...rows]
+  const { head, rows, align = [], names = [0], width = 80, color = false } = input
+  const omitsRepeats = input.omitsRepeats === true && width < Infinity
+  const all = [head, ...(omitsRepeats ? withoutRepeats(rows) : rows)]
   // cli-table3 would draw a piece of the rule for a column with nothing in it.
   const used = [...head.keys()].filter((at) =>
     all.some((row) => widthOf(escapeLines(row[at] ?? '')) > 0),
   )
   const aligns = used.map((at) => align[at] ?? 'left')
   const texts = all.map((row) => used.map((at) => escapeLines(row[at] ?? '')))
+  if (width === Infinity) return lineForEachRow(texts, aligns, color)
   const columns = used.map((_, column) => texts.map((row) => row[column] ?? ''))
-  const widths = fit(columns, aligns, width - GAP.length * (used.length - 1))
-  const [titleLines = [], ...body] = texts.map((row) =>
-    row.map((text, column) => cellLines(text, widths[column] ?? 0)),
-  )
-  const titles = titleLines.map((lines) =>
+  const areNames = used.map((at) => names.includes(at))
+  const widths = fit(columns, aligns, areNames, width - GAP.length * (used.length - 1))
+  const wrapped = (row: readonly string[]): string[][] =>
+    row.map((text, column) => cellLines(text, widths[column] ?? 0))
+  const [titleTexts = [], ...body] = texts
+  const titles = wrapped(titleTexts).map((lines) =>
     lines.map((line) => paint('bold', line, color && line !== '')).join('\n'),
   )
-  const lines = body.flatMap(rowLines)
-  const pieces: string[] = []
+  // A name that is too long for the first column gets a line of its own, above the rest of its row.
+  const namesAbove = new Map<number, string>()
+  const lines: string[][] = []
+  for (const [first = '', ...rest] of body) {
+    const isAbove = areNames[0] === true && rest.length > 0 && widthOf(first) > (widths[0] ?? 0)
+    if (isAbove) namesAbove.set(lines.length, `${cellLines(first, width).join('\n')}\n`)
+    for (const line of rowLines(wrapped([isAbove ? '' : first, ...rest]))) lines.push(line)
+  }
+  const drawn: string[] = []
   for (let at = 0; at === 0 || at < lines.length; at += LINES_AT_ONCE) {
     const piece = lines.slice(at, at + LINES_AT_ONCE)
     if (at > 0 && piece.every((cells) => cells.every(isPlain)))
-      pieces.push(...piece.map((cells) => padded(cells, widths, aligns)))
-    else pieces.push(draw(at === 0 ? titles : [], piece, widths, aligns))
+      drawn.push(...piece.map((cells) => padded(cells, widths, aligns)))
+    else drawn.push(...draw(at === 0 ? titles : [], piece, widths, aligns))
   }
-  return pieces.join('\n')
+  const headLines = drawn.length - lines.length
+  return drawn.map((line, at) => (namesAbove.get(at - headLines) ?? '') + line).join('\n')
+}
+
+/** The width for the sentences around a table. They are wrapped even if its rows are not. */
+export function textWidth(tableWidth = Infinity): number {
+  return tableWidth === Infinity ? 80 : tableWidth
+}
+
+function withoutRepeats(rows: TableInput['rows']): TableInput['rows'] {
+  return rows.map((row, at) => (row[0] === rows[at - 1]?.[0] ? row.with(0, '') : row))
+}
+
+/** The table for tools such as grep. The lines of a cell become a list. */
+function lineForEachRow(
+  [head = [], ...body]: TableInput['rows'],
+  aligns: readonly Align[],
+  color: boolean,
+): string {
+  const titles = head.map((text) => paint('bold', text.replaceAll('\n', ' '), color && text !== ''))
+  const rows = body.map((row) => row.map((text) => text.replaceAll('\n', ', ')))
+  const widths = titles.map((_, at) =>
+    Math.min(WIDEST_PADDING, largestOf([titles, ...rows].map((row) => widthOf(row[at] ?? '')))),
+  )
+  const rule = rows.length === 0 ? [] : [widths.map((width) => CHARS.mid.repeat(width))]
+  return [titles, ...rule, ...rows].map((cells) => padded(cells, widths, aligns)).join('\n')
 }
 
 /** Each line of a row becomes a row of its own, because cli-table3 measures a whole cell again for each of its lines. */
@@ -92,8 +133,10 @@ function padded(
   widths: readonly number[],
   aligns: readonly Align[],
 ): string {
-  const pad = (text: string, at: number): string =>
-    aligns[at] === 'right' ? text.padStart(widths[at] ?? 0) : text.padEnd(widths[at] ?? 0)
+  const pad = (text: string, at: number): string => {
+    const blanks = ' '.repeat(Math.max(0, (widths[at] ?? 0) - widthOf(text)))
+    return aligns[at] === 'right' ? blanks + text : text + blanks
+  }
   return cells.map(pad).join(GAP).trimEnd()
 }
 
@@ -107,7 +150,7 @@ function draw(
   rows: TableInput['rows'],
   widths: readonly number[],
   aligns: readonly Align[],
-): string {
+): string[] {
   // cli-table3 knows that a terminal's escape sequences take no room, but would count our style marks.
   const styled = (cells: readonly string[]): string[] =>
     cells.map((text) => forTerminal(text, true))
@@ -122,16 +165,18 @@ function draw(
   return fromTerminal(table.toString())
     .split('\n')
     .map((line) => line.trimEnd())
-    .join('\n')
 }
 
 /**
- * Takes from left columns until all fit, or none can shrink further: each time where it breaks the fewest words, then where it
- * wraps the fewest cells, then from the widest.
+ * Takes from left columns until all fit, or none can shrink further. It wraps other texts at their
+ * blanks, then narrows a first column of names, then breaks other words, and breaks names last.
+ * Within a stage it takes where it breaks the fewest words, then where it wraps the fewest cells,
+ * then from the widest.
  */
 function fit(
   cells: readonly (readonly string[])[],
   aligns: readonly Align[],
+  areNames: readonly boolean[],
   width: number,
 ): number[] {
   const widths = cells.map((texts) => largestOf(texts.map(widthOf)))
@@ -143,11 +188,11 @@ function fit(
   const costOf = (column: number): readonly number[] => {
     const to = (widths[column] ?? 0) - 1
     const sizes = columns[column] ?? []
-    return [
-      sizes.filter(([, word]) => word > to).length,
-      sizes.filter(([size]) => size > to).length,
-      -to,
-    ]
+    const broken = sizes.filter(([, word]) => word > to).length
+    const stageOfName = column === 0 ? 1 : 3
+    const stageOfText = broken === 0 ? 0 : 2
+    const stage = areNames[column] === true ? stageOfName : stageOfText
+    return [stage, broken, sizes.filter(([size]) => size > to).length, -to]
   }
   // The first cell of a column is its title, which never breaks inside a word.
   const narrowest = columns.map(([title]) => Math.max(NARROWEST, title?.[1] ?? 0))

@@ -235,3 +235,45 @@ test('a title is never broken inside a word', () => {
   }).split('\n')
   expect(titles).toBe('transactional  coordinator')
 })
+
+describe('names in a table', () => {
+  const name = 'payment-approval-requests-retry'
+  const head = ['topic', 'last\ntime']
+
+  test('without a width, each row is one line and has its name', () => {
+    const rows = [
+      [name, 'a\nb'],
+      [name, '日本'],
+    ]
+    expect(renderTable({ head, rows, omitsRepeats: true, width: Infinity }).split('\n')).toEqual([
+      `${'topic'.padEnd(name.length)}  last time`,
+      `${'─'.repeat(name.length)}  ─────────`,
+      `${name}  a, b`,
+      `${name}  日本`,
+    ])
+  })
+
+  test('a huge cell does not pad the other rows', () => {
+    const rows = [
+      ['x'.repeat(30_000), 'a'],
+      ['y', 'b'],
+    ]
+    expect(renderTable({ head, rows, width: Infinity }).length).toBeLessThan(31_000)
+  })
+
+  test('a name that does not fit beside its row stands above it', () => {
+    const rows = Array.from({ length: 40 }, (_, n) => [n % 2 === 0 ? 'a' : name, '2026-01-01'])
+    const pair = [`${'a'.padEnd(26)}2026-01-01`, name, `${''.padEnd(26)}2026-01-01`]
+    expect(renderTable({ head, rows, width: 36 }).split('\n').slice(3)).toEqual(
+      Array.from({ length: 20 }, () => pair).flat(),
+    )
+  })
+
+  test('other texts are wrapped before a name with blanks', () => {
+    const rows = [
+      ['the billing group', 'one two three'],
+      ['a', 'one two three'],
+    ]
+    expect(renderTable({ head, rows, width: 27 })).toContain('the billing group  one two\n')
+  })
+})

@@ -42,7 +42,7 @@ export async function runCommand(
     /** Standard input and standard error are a terminal, where a command may ask. */
     readonly terminal?: boolean
     /** Width to lay out for. Only for tests of the layout itself. */
-    readonly columns?: number
+    readonly columns?: number | 'unset'
     /** Is called, after the command has written to stdout, with what it wrote. */
     readonly onStdout?: (text: string) => void
   } = {},
@@ -57,7 +57,8 @@ export async function runCommand(
   const exitCode = process.exitCode
   const log = console.log
   const { columns } = settings
-  settings.columns = options.columns ?? UNWRAPPED_COLUMNS
+  settings.columns =
+    options.columns === 'unset' ? undefined : (options.columns ?? UNWRAPPED_COLUMNS)
   process.exitCode = undefined
   // vitest's console does not go through process.stdout.
   console.log = (text = '') => process.stdout.write(`${String(text)}\n`)

@@ -109,6 +109,8 @@ export class PageFolder {
         env: {
           ...process.env,
           NODE_ENV: 'production',
+          // The pages show a terminal.
+          OCLIF_COLUMNS: '80',
           PATH: `${join(this.folder, '.bin')}:${process.env['PATH'] ?? ''}`,
         },
       },

@@ -152,6 +152,11 @@ export abstract class BaseCommand<T = void> extends Command {
     return process.stdout.isTTY ? Math.max(80, process.stdout.columns) : 80
   }
 
+  /** {@link width} for tables. It is unlimited in a pipe, so that grep finds each row on one line. */
+  protected get tableWidth(): number {
+    return settings.columns === undefined && !process.stdout.isTTY ? Infinity : this.width
+  }
+
   /** Prints text on stdout, and nothing with `--json`. Adds a newline if it is missing. */
   protected print(text: string): void {
     if (this.jsonEnabled()) return

@@ -57,7 +57,7 @@ On a busy machine, a difference of 15% means nothing. A "~" marks a ratio whose 
     if (this.jsonEnabled()) {
       for (const note of comparisonNotes(compared)) printText('stderr', note)
     }
-    this.print(renderComparison(compared, { width: this.width, color: this.color }))
+    this.print(renderComparison(compared, { width: this.tableWidth, color: this.color }))
     return compared.pairs
   }
 }

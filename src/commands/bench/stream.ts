@@ -69,7 +69,7 @@ for one combination, and a list for several.`
       methods.map((method) => ({ ...benchSizesOf(flags), compression, method, to, reader })),
     )
     const results = await runStreamBenches(modes, { dir, rounds, watch: benchWatch })
-    this.print(renderStreamBenches(results, { width: this.width, color: this.color }))
+    this.print(renderStreamBenches(results, { width: this.tableWidth, color: this.color }))
     return oneOrAll(results)
   }
 }

@@ -2,7 +2,7 @@ import type { BenchResult } from '../../operations/bench/result.ts'
 import { paint } from '../color.ts'
 import { plural } from '../format.ts'
 import { bar } from '../bars.ts'
-import { formatBytes, formatCount, formatDuration, renderTable } from '../table.ts'
+import { formatBytes, formatCount, formatDuration, renderTable, textWidth } from '../table.ts'
 import {
   fieldOf,
   formatMibRate,
@@ -181,7 +181,7 @@ function headline(
     `Node ${run.node}, ${run.cpus} cpus`,
   ]
   const line = facts.join(' · ')
-  const fitted = line.length > width ? line.replace(' · ', '\n') : line
+  const fitted = line.length > textWidth(width) ? line.replace(' · ', '\n') : line
   const lines = [fitted, load.join(' · '), machine.join(' · ')].filter((each) => each !== '')
   return paint('dim', lines.join('\n'), color)
 }

@@ -24,6 +24,7 @@ const ABOVE_LIMIT = 'Above retention.bytes, but without a whole segment to remov
 interface RetentionLayout extends TextLength {
   /** The backups are in the partition directories. */
   readonly keepsSpace: boolean
+  readonly tableWidth: number
 }
 
 /** What each topic frees, the largest first, and why the others free nothing. */
@@ -51,7 +52,7 @@ export function retentionText(
     ...passes
       .filter((each) => isVerbose || needsAttention(each))
       .map((each) => repairText(each, { ...layout, isQuestion: true }).trimEnd()),
-    passes.length === 0 ? '' : tableOf(byTopic, width),
+    passes.length === 0 ? '' : tableOf(byTopic, layout.tableWidth),
     ...[reasons, closingLines(passes, layout)].map((lines) =>
       lines.map((line) => wrap(line, width)).join('\n'),
     ),

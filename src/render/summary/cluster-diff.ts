@@ -5,7 +5,7 @@ import type { DamagedOffsets } from '../../operations/diff/replica-log.ts'
 import type { Loss } from '../../operations/diff/replica-losses.ts'
 import type { PartitionStates, ReplicaState } from '../../operations/diff/replica-states.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { formatCount, formatOffsets, plural, renderTable } from '../table.ts'
+import { formatCount, formatOffsets, plural, renderTable, textWidth } from '../table.ts'
 import { wrap, wrapHint } from '../wrap.ts'
 
 /** How many damaged places the text lists for a replica. */
@@ -49,7 +49,7 @@ export function clusterDiffText(
       replicas.filter(({ state }) => state === 'damaged').map((each) => damageText(each, layout)),
     ),
     sumsOf(partitions)
-      .map((line) => wrap(line, width))
+      .map((line) => wrap(line, textWidth(width)))
       .join('\n'),
   ]
   return `${blocks.join('\n\n')}\n`
@@ -82,7 +82,9 @@ function stateText({ isBest, isAssigned, state, divergence }: ReplicaState): str
   return parts.join(', ')
 }
 
-function damageText(replica: ReplicaState, { width, isWritable }: ClusterDiffLayout): string {
+function damageText(replica: ReplicaState, layout: ClusterDiffLayout): string {
+  const { isWritable } = layout
+  const width = textWidth(layout.width)
   const { damage, moreDamage, repairFrom } = replica
   const path = replica.path ?? ''
   const places = damage.slice(0, SHOWN_DAMAGE).map(placeText)

@@ -1,5 +1,12 @@
 import type { Alone, PartitionDiff, ReplicaDiff } from '../../operations/diff/replica-diff.ts'
-import { formatBytes, formatCount, formatOffsets, plural, renderTable } from '../table.ts'
+import {
+  formatBytes,
+  formatCount,
+  formatOffsets,
+  plural,
+  renderTable,
+  textWidth,
+} from '../table.ts'
 import { wrap } from '../wrap.ts'
 
 /** How many ranges of offsets the text lists. */
@@ -71,7 +78,7 @@ export function rootDiffText(
       'onlyIn' in each && each.onlyIn === side ? each.partition : [],
     )
     if (alone.length > 0)
-      parts.push(wrap(`Only in ${name}: ${alone.join(', ')}`, options.width ?? 80))
+      parts.push(wrap(`Only in ${name}: ${alone.join(', ')}`, textWidth(options.width)))
   }
   const same = compared.length - different.length
   parts.push(`${plural(same, 'partition is', 'partitions are')} the same.`)

@@ -1,5 +1,5 @@
 import type { GroupOffset, GroupSummary } from '../../operations/summary/groups.ts'
-import { formatCount, formatTime, plural, renderTable } from '../table.ts'
+import { formatCount, formatTime, plural, renderTable, textWidth } from '../table.ts'
 import { wrap } from '../wrap.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 import type { OffsetReset } from '../../operations/groups/reset-offsets.ts'
@@ -23,7 +23,7 @@ export function groupsText(groups: readonly GroupSummary[], options: TextOptions
     ]),
     ...options,
   })
-  const notes = problemsText(groups, options.width)
+  const notes = problemsText(groups, textWidth(options.width))
   return `${[table, ...(notes.length === 0 ? [] : [notes.join('\n')])].join('\n\n')}\n`
 }
 
@@ -37,6 +37,7 @@ export function groupText(group: GroupSummary, options: TextOptions = {}): strin
     parts.push(
       renderTable({
         head: ['member', 'client', 'host', 'partitions'],
+        names: [0, 3],
         rows: members.map((member) => [
           escapeLine(member.groupInstanceId ?? member.memberId),
           escapeLine(member.clientId),
@@ -71,7 +72,7 @@ export function groupText(group: GroupSummary, options: TextOptions = {}): strin
       }),
     )
   }
-  const notes = problemsText([group], options.width)
+  const notes = problemsText([group], textWidth(options.width))
   if (notes.length > 0) parts.push(notes.join('\n'))
   return `${parts.join('\n\n')}\n`
 }
@@ -81,6 +82,7 @@ export function resetText({ offsets, executed }: OffsetReset, options: TextOptio
   if (offsets.length === 0) return 'There are no offsets to reset.\n'
   const table = renderTable({
     head: ['group', 'topic', 'partition', 'committed', 'new offset'],
+    names: [0, 1],
     align: ['left', 'left', 'right', 'right', 'right'],
     rows: offsets.map(({ groupId, topic, partition, offsetBefore, offset }) =>
       [groupId, topic, partition, offsetBefore ?? 'none', offset].map(String),
@@ -124,7 +126,7 @@ function isHeld({ offset, logEndOffset, lastStableOffset }: GroupOffset): boolea
 const HELD = 'at or before an open transaction, which consumers of committed records cannot pass'
 
 /** A line for each kind and group; for a kind that many groups have, one that names the first. */
-function problemsText(groups: readonly GroupSummary[], width = 80): string[] {
+function problemsText(groups: readonly GroupSummary[], width: number): string[] {
   const kinds: readonly (readonly [string, (offset: GroupOffset) => boolean])[] = [
     [BEYOND_END, ({ isBeyondLogEnd }) => isBeyondLogEnd === true],
     [HELD, isHeld],

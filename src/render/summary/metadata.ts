@@ -6,7 +6,7 @@ import type {
   MetadataSummary,
   PartitionSummary,
 } from '../../operations/summary/metadata.ts'
-import { renderTable } from '../table.ts'
+import { renderTable, textWidth } from '../table.ts'
 import { wrap } from '../wrap.ts'
 
 /** The cluster in a line, its nodes, and a row for each partition. */
@@ -39,8 +39,9 @@ export function metadataText(
   const partitionTable = renderTable({
     head: ['topic', 'partition', 'leader', 'epoch', 'replicas', 'in sync', ''],
     align: ['left', 'right', 'right', 'right'],
-    rows: partitions.map((partition, i) => [
-      partitions[i - 1]?.topic === partition.topic ? '' : partition.topic,
+    omitsRepeats: true,
+    rows: partitions.map((partition) => [
+      partition.topic,
       String(partition.partition),
       partition.leader === null ? 'none' : String(partition.leader),
       String(partition.leaderEpoch),
@@ -51,7 +52,7 @@ export function metadataText(
     ...options,
   })
   const topics = partitions.length === 0 ? 'No topics.' : partitionTable
-  return `${[wrap(facts.join(', '), options.width ?? 80), ...quorumParts(metadata, options), nodeTable, topics].join('\n\n')}\n`
+  return `${[wrap(facts.join(', '), textWidth(options.width)), ...quorumParts(metadata, options), nodeTable, topics].join('\n\n')}\n`
 }
 
 /** The voters and the ranked copies. The only node of a cluster needs neither. */

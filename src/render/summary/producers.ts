@@ -2,7 +2,11 @@ import type { ProducerRow } from '../../operations/summary/producers.ts'
 import { formatTime, renderTable } from '../table.ts'
 
 /** A row for each producer; "open since" is the first offset of its open transaction. */
-export function producersText(producers: readonly ProducerRow[], color = false): string {
+export function producersText(
+  producers: readonly ProducerRow[],
+  color = false,
+  width = 80,
+): string {
   if (producers.length === 0) return 'No producers.\n'
   const known = (value: number | bigint): string => (value < 0 ? '' : value.toString())
   const table = renderTable({
@@ -26,6 +30,7 @@ export function producersText(producers: readonly ProducerRow[], color = false):
       formatTime(producer.lastTimestamp),
     ]),
     color,
+    width,
   })
   return `${table}\n`
 }

@@ -1,5 +1,5 @@
 import type { ListedTopic } from '../../operations/summary/topics.ts'
-import { formatBytes, formatCount, formatMinute, renderTable } from '../table.ts'
+import { formatBytes, formatCount, formatMinute, renderTable, textWidth } from '../table.ts'
 import { wrap } from '../wrap.ts'
 
 /** A row for each topic, its settings below the table, and how many of Kafka's own are not there. */
@@ -31,11 +31,9 @@ export function topicsText(
   )
   const parts = [table]
   if (settings.length > 0) {
-    const rows = settings.map(([topic = '', setting = ''], i) => [
-      settings[i - 1]?.[0] === topic ? '' : topic,
-      setting,
-    ])
-    parts.push(renderTable({ head: ['topic', 'configs'], rows, ...options }))
+    parts.push(
+      renderTable({ head: ['topic', 'configs'], rows: settings, omitsRepeats: true, ...options }),
+    )
   } else if (topics.every((topic) => topic.settings === null)) {
     // Only a running cluster leaves out the segments.
     const reason = topics.every(({ segments }) => segments === null)
@@ -48,9 +46,9 @@ export function topicsText(
     ...hidden,
     ...(isCounted ? [] : ['Records were not counted.']),
     ...(topics.some((each) => each.recordsAreEstimated)
-      ? [wrap(ESTIMATE_NOTE, options.width ?? 80)]
+      ? [wrap(ESTIMATE_NOTE, textWidth(options.width))]
       : []),
-    ...(hasRemote ? [wrap(REMOTE_NOTE, options.width ?? 80)] : []),
+    ...(hasRemote ? [wrap(REMOTE_NOTE, textWidth(options.width))] : []),
   ]
   if (notes.length > 0) parts.push(notes.join('\n'))
   return `${parts.join('\n\n')}\n`

@@ -14,10 +14,10 @@ export function transactionsText(
     LastTransactions,
     'lastStableOffset' | 'open' | 'holder' | 'completed' | 'completedCount'
   >,
-  options: { readonly dir: string; readonly color?: boolean },
+  options: { readonly dir: string; readonly color?: boolean; readonly width?: number },
 ): string {
   const { lastStableOffset, open, holder, completed, completedCount: count } = found
-  const { color = false } = options
+  const { color = false, width = 80 } = options
   const parts = [`Last stable offset ${lastStableOffset}: ${holderText(holder)}`]
   if (open.length === 0) parts.push('No open transactions.')
   else {
@@ -39,6 +39,7 @@ export function transactionsText(
         ...(isCoordinated ? [coordinatorText(each)] : []),
       ]),
       color,
+      width,
     })
     parts.push(`Open:\n${table}`)
     parts.push(...remedies(open, options.dir))
@@ -55,6 +56,7 @@ export function transactionsText(
         each.outcome,
       ]),
       color,
+      width,
     })
     const which =
       count > completed.length
