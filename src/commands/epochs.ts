@@ -2,6 +2,7 @@ import { PartitionsCommand } from '../cli/base/partitions-command.ts'
 import { type EpochRange, inspectEpochs } from '../operations/summary/epoch-ends.ts'
 import { epochsText } from '../render/summary/epochs.ts'
 import type { RowError, RowName } from '../operations/summary/row-names.ts'
+import { namesText } from '../internal-topics/placement/notes.ts'
 
 type Result = readonly EpochRange[]
 
@@ -13,7 +14,8 @@ export default class Epochs extends PartitionsCommand<Result, NamedEpochs> {
   static override summary = 'List leader epochs and the offsets that each of them wrote.'
   static override description = `Lists the entries of leader-epoch-checkpoint. An epoch ends at the first offset of \
 the next one, as in a response to OffsetsForLeaderEpoch, and the latest epoch ends with the log. Like a broker, the \
-command ignores entries for offsets outside the log. It is read-only.
+command ignores entries for offsets outside the log. Without that file, it lists the epochs of the batches. It is \
+read-only.
 
 With --json, the result is a list of {epoch, startOffset, endOffset}. For a log directory or several paths, it is a \
 list with one {partition, epochs} for each partition.`
@@ -31,7 +33,18 @@ list with one {partition, epochs} for each partition.`
   override async run(): Promise<Result | readonly (NamedEpochs | RowError)[]> {
     const { argv, flags } = await this.parse(Epochs)
     const source = await this.open(argv, flags)
-    const outcomes = await this.outcomes(source, { inspect: inspectEpochs })
+    const lacking: string[] = []
+    const outcomes = await this.outcomes(source, {
+      inspect: inspectEpochs,
+      onFound: ({ isFromBatches, result }, { label }) => {
+        if (isFromBatches && result.length > 0) lacking.push(label)
+      },
+    })
+    if (lacking.length > 0) {
+      this.note(
+        `there is no leader-epoch-checkpoint for ${namesText(lacking)}, so these are the epochs of the batches`,
+      )
+    }
     this.printEach(outcomes, (epochs) => epochsText(epochs, this.color))
     return this.resultOf(source, outcomes, (name, epochs) => ({ ...name, epochs }))
   }

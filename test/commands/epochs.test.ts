@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs'
+import { rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { parseJsonExact } from '../../src/render/json.ts'
@@ -89,5 +89,30 @@ describe('leader epochs', () => {
       { partition: 'ledger-0', error: { code: 'KAFKATS_CORRUPT_CHECKPOINT' } },
       { partition: 'payments-0' },
     ])
+  })
+})
+
+describe('without a checkpoint', () => {
+  function copy(): string {
+    const dir = copyFixture('broker-4.1.0/payments-0')
+    rmSync(join(dir, 'leader-epoch-checkpoint'))
+    return dir
+  }
+
+  it('the epochs are those of the batches', async () => {
+    const { stdout, stderr, exitStatus } = await runCommand(Epochs, [copy(), '--json'])
+    expect(parseJsonExact(stdout)).toEqual(
+      await epochsOf(join(FIXTURES, 'broker-4.1.0/payments-0')),
+    )
+    expect(stderr).toContain('no leader-epoch-checkpoint for payments-0')
+    expect(exitStatus).toBe(0)
+  })
+
+  it('damage that may hide an epoch is reported', async () => {
+    const dir = copy()
+    truncateSync(join(dir, '00000000000000000020.log'), 1000)
+    const { stdout, exitStatus } = await runCommand(Epochs, [dir])
+    expect(stdout).toContain('1762')
+    expect(exitStatus).toBe(3)
   })
 })

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import {
+  type EpochEntry,
   hasLiveWriter,
   LEADER_EPOCH_CHECKPOINT_NAME,
   LeaderEpochs,
@@ -9,6 +10,9 @@ import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { resultOf } from '../../sources/operation.ts'
 import { walkSegment } from '../../sources/scan/segment-walk.ts'
 import { type Inspected, inspectToEnd } from './inspect.ts'
+import type { KafkatsError } from '../../base/errors.ts'
+import { highest } from '../../base/collections/highest.ts'
+import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 
 /** A leader epoch and the offsets that it wrote. */
 export interface EpochRange {
@@ -38,13 +42,20 @@ export function epochsOf(log: Log): readonly EpochRange[] {
   }))
 }
 
+export interface InspectedEpochs extends Inspected<readonly EpochRange[]> {
+  /** There is no checkpoint, so epochs whose batches are gone, or that wrote none, are missing. */
+  readonly isFromBatches: boolean
+}
+
 /**
- * {@link epochsOf} a partition directory. After a crash the index may lead past damage at which recovery will end the log, and with it
- * the last epoch. So the last segment is walked, unless its writer still runs.
+ * {@link epochsOf} a partition directory, or those of its batches if it has no checkpoint. After a
+ * crash the index may lead past damage at which recovery will end the log, and with it the last
+ * epoch. So the last segment is walked, unless its writer still runs.
  */
-export function inspectEpochs(partition: PartitionPath): Inspected<readonly EpochRange[]> {
+export function inspectEpochs(partition: PartitionPath): InspectedEpochs {
   const { fs, dir, root } = partition
-  return inspectToEnd(partition, (log) => {
+  const isFromBatches = !fs.exists(join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
+  const { result: found, damage } = inspectToEnd(partition, (log) => {
     const last = log.segments.at(-1)
     if (last?.untrimmedEnd !== undefined && !hasLiveWriter(fs, dir, root)) {
       const range = { read: 'headers', end: last.size, isFollowed: () => false } as const
@@ -52,6 +63,27 @@ export function inspectEpochs(partition: PartitionPath): Inspected<readonly Epoc
       // `inspectLog` then repeats the work without the index.
       if (end?.kind === 'damage') throw end.error
     }
-    return epochsOf(log)
+    return isFromBatches ? epochsOfBatches(log) : { result: epochsOf(log) }
   })
+  return { result: found.result, damage: found.damage ?? damage, isFromBatches }
+}
+
+/** The epochs that a broker's recovery would write. Kafka: LogSegment.recover */
+function epochsOfBatches(log: Log): Inspected<readonly EpochRange[]> {
+  const { fs, dir, logStartOffset, logEndOffset } = log
+  const starts: EpochEntry[] = []
+  let damage: KafkatsError | undefined
+  const range = { read: 'headers', startOffset: logStartOffset } as const
+  for (const event of new PartitionWalk(readOnlyContext(fs, dir), range)) {
+    if (event.kind === 'damage') damage ??= event.error
+    if (event.kind !== 'batch' || event.claim.baseOffset >= logEndOffset) continue
+    const epoch = event.batch.partitionLeaderEpoch
+    if (epoch > (starts.at(-1)?.epoch ?? -1))
+      starts.push({ epoch, startOffset: highest(event.claim.baseOffset, logStartOffset) })
+  }
+  const result = starts.map((start, at) => ({
+    ...start,
+    endOffset: starts[at + 1]?.startOffset ?? logEndOffset,
+  }))
+  return { result, damage }
 }
