@@ -1,8 +1,9 @@
-import { readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import kafkajs from 'kafkajs'
 import { expect, it } from 'vitest'
 import Metadata from '../../src/commands/metadata.ts'
-import { metadataBatch } from '../../src/internal-topics/metadata/kraft-control.ts'
+import { metadataBatch, snapshotBytes } from '../../src/internal-topics/metadata/kraft-control.ts'
 import { METADATA_FOLDER } from '../../src/internal-topics/metadata/log.ts'
 import type { MetadataSummary } from '../../src/operations/summary/metadata.ts'
 import { parseJsonExact } from '../../src/render/json.ts'
@@ -10,6 +11,12 @@ import { fakeController } from '../support/kafka/fake-controller.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
+import { randomUuid } from '../../src/base/bytes/uuid.ts'
+import { writeMetadataRecord } from '../../src/protocol/metadata-record.ts'
+import type { MetadataRecord } from '../../src/protocol/messages/metadata-records.ts'
+import { startBroker } from '../../src/server/index.ts'
+import { atEndOfTest } from '../support/cleanup.ts'
+import { connectedTo, kafkaOf } from '../support/kafka/test-cluster.ts'
 
 const CHANGES = join(FIXTURES, 'quorum/changes')
 
@@ -123,4 +130,118 @@ it.each([
   const { stderr, exitStatus } = await runCommand(Metadata, argv)
   expect(exitStatus).toBe(2)
   expect(stderr).toContain(message)
+})
+
+const SNAPSHOT = join(CHANGES, METADATA_FOLDER, '00000000000000002073-0000000002.checkpoint')
+
+it('reads one snapshot as it reads a metadata log that ends with it', async () => {
+  const dir = join(temporaryFolder(), METADATA_FOLDER)
+  cpSync(SNAPSHOT, join(dir, basename(SNAPSHOT)))
+  expect(await summaryOf(SNAPSHOT)).toEqual({ ...(await summaryOf(dir)), copies: [] })
+})
+
+it('exits with 3 for a snapshot that was cut', async () => {
+  const file = join(temporaryFolder(), basename(SNAPSHOT))
+  writeFileSync(file, readFileSync(SNAPSHOT).subarray(0, 900))
+  expect(await runCommand(Metadata, [file])).toMatchObject({ stdout: '', exitStatus: 3 })
+})
+
+it("lists ACLs and brokers' configs, and no secret", async () => {
+  const config = (resourceName: string, name: string, value: string): MetadataRecord => ({
+    type: 'ConfigRecord',
+    value: { resourceType: 4, resourceName, name, value },
+  })
+  const acl = (
+    resourceType: number,
+    patternType: number,
+    operation: number,
+    permissionType: number,
+  ): MetadataRecord => ({
+    type: 'AccessControlEntryRecord',
+    value: {
+      id: randomUuid(),
+      resourceName: 'pay',
+      principal: 'User:app',
+      host: '*',
+      resourceType,
+      patternType,
+      operation,
+      permissionType,
+    },
+  })
+  const records = [
+    acl(5, 3, 4, 2),
+    acl(2, 4, 10, 3),
+    config('1', 'listener.name.a.ssl.key.password', 'hunter2'),
+    config('1', 'listener.name.a.plain.sasl.jaas.config', 'hunter2'),
+    config('1', 'listener.name.a.ssl.keystore.key', 'hunter2'),
+    config('1', 'listener.name.a.ssl.keystore.type', 'PEM'),
+    config('1', 'leader.replication.throttled.rate', '9'),
+    config('', 'plugin.token', 'hunter2'),
+  ]
+  const file = join(temporaryFolder(), basename(SNAPSHOT))
+  const values = records.map((record) => writeMetadataRecord(record, 0))
+  writeFileSync(file, snapshotBytes({ epoch: 2, timestamp: 0n }, values))
+  const argv = [file, '--acls', '--configs']
+  expect((await runCommand(Metadata, argv, { columns: 80 })).output).toMatchInlineSnapshot(`
+    "Cluster of unknown id, metadata up to offset 2073 in epoch 2
+
+    principal  permission  operation         resource              pattern   host
+    ─────────  ──────────  ────────────────  ────────────────────  ────────  ────
+    User:app   ALLOW       DESCRIBE_CONFIGS  TOPIC pay             PREFIXED  *
+    User:app   DENY        WRITE             TRANSACTIONAL_ID pay  LITERAL   *
+
+    config                                  broker  value
+    ──────────────────────────────────────  ──────  ────────
+    plugin.token                               all  (hidden)
+    leader.replication.throttled.rate            1  9
+    listener.name.a.plain.sasl.jaas.config       1  (hidden)
+    listener.name.a.ssl.key.password             1  (hidden)
+    listener.name.a.ssl.keystore.key             1  (hidden)
+    listener.name.a.ssl.keystore.type            1  PEM
+    "
+  `)
+  const { output } = await runCommand(Metadata, [...argv, '--json'])
+  expect(output).toContain('plugin.token')
+  expect(output).not.toContain('hunter2')
+})
+
+it('gets the same ACLs and configs from a running broker as from its directory', async () => {
+  const dir = temporaryFolder()
+  const brokerConfig = {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users': 'User:ANONYMOUS',
+  }
+  const broker = await startBroker({ dir, topics: { orders: {} }, brokerConfig })
+  atEndOfTest(() => broker.close())
+  const admin = await connectedTo(kafkaOf(broker).admin())
+  const acl = ['ord', 'pay'].map((resourceName) => ({
+    resourceType: kafkajs.AclResourceTypes.TOPIC,
+    resourceName,
+    resourcePatternType: kafkajs.ResourcePatternTypes.PREFIXED,
+    principal: 'User:shop',
+    host: '*',
+    operation: kafkajs.AclOperationTypes.READ,
+    permissionType: kafkajs.AclPermissionTypes.ALLOW,
+  }))
+  await admin.createAcls({ acl })
+  const configEntries = [
+    { name: 'log.retention.ms', value: '5000' },
+    { name: 'plugin.token', value: 'hunter2' },
+  ]
+  const resources = [{ type: kafkajs.ConfigResourceTypes.BROKER, name: '1', configEntries }]
+  await admin.alterConfigs({ resources, validateOnly: false })
+  const flags = ['--acls', '--configs', '--topic=orders']
+  const { acls, configs } = await summaryOf(dir, ...flags)
+  expect(acls).toMatchObject([{ resourceName: 'ord', operation: 'READ' }])
+  expect(configs?.filter((each) => each.broker === 1).map(({ value }) => value)).toEqual([
+    '5000',
+    null,
+  ])
+  expect(
+    await summaryOf(`--bootstrap-server=${broker.bootstrapServers.join()}`, ...flags),
+  ).toMatchObject({
+    acls,
+    configs,
+  })
 })

@@ -438,6 +438,18 @@ export function kafkaSetting(
   return own ?? (base && { ...base, altered: 'fixed' })
 }
 
+/** These can only be set on a running broker. Kafka: server/config/QuotaConfig.java */
+const THROTTLES: ReadonlySet<string> = new Set([
+  'leader.replication.throttled.rate',
+  'follower.replication.throttled.rate',
+  'replica.alter.log.dirs.io.max.bytes.per.second',
+])
+
+/** Whether a value must not be shown. As in Kafka, that includes each setting of an unknown type. */
+export function isSensitiveSetting(settings: KafkaBrokerSettings, name: string): boolean {
+  return !THROTTLES.has(name) && (kafkaSetting(settings, name)?.type ?? 'PASSWORD') === 'PASSWORD'
+}
+
 /** A setting's name without the prefix of a listener. */
 export const baseName = (name: string): string => LISTENER.exec(name)?.[1] ?? name
 

@@ -128,6 +128,30 @@ export function* readMetadataLogInSteps(
   return logOf(replay, { dir, endOffset, quorumState, snapshotOffset, bootstrapValues })
 }
 
+/**
+ * What one snapshot holds, whatever its name. The records with which a directory is formatted count too.
+ * @throws KafkatsError if it is damaged
+ */
+export function readLoneSnapshot(
+  fs: FileSystem,
+  file: string,
+): Pick<MetadataLog, 'state' | 'newerRecords' | 'voters' | 'snapshotStart'> {
+  const hint = 'copy the file again, or take the snapshot of another node'
+  const replay = new MetadataReplay({ hint })
+  runToCompletion(walkSnapshot(fs, file, (batch) => replay.addInSteps(batch), hint))
+  const { state, newerRecords, voters } = replay
+  return { state, newerRecords, voters, snapshotStart: snapshotStartOf(replay) }
+}
+
+function snapshotStartOf({
+  lastTimestamp,
+  votersValue,
+  state: { kraftVersion },
+}: MetadataReplay): SnapshotStart {
+  const hasVoters = kraftVersion > 0 && votersValue !== undefined
+  return { lastTimestamp, quorum: hasVoters ? { kraftVersion, votersValue } : undefined }
+}
+
 /** Completes what the files say with what a replay has gathered. */
 export function logOf(
   replay: MetadataReplay,
@@ -136,16 +160,13 @@ export function logOf(
     'dir' | 'endOffset' | 'quorumState' | 'snapshotOffset' | 'bootstrapValues'
   >,
 ): MetadataLog {
-  const { lastTimestamp, votersValue } = replay
-  const { kraftVersion } = replay.state
-  const hasVoters = kraftVersion > 0 && votersValue !== undefined
   return {
     ...files,
     state: replay.state,
     lastEpoch: replay.lastEpoch,
     hasOpenTransaction: replay.hasOpenTransaction,
     voters: replay.voters.length > 0 ? replay.voters : (files.quorumState?.voters ?? []),
-    snapshotStart: { lastTimestamp, quorum: hasVoters ? { kraftVersion, votersValue } : undefined },
+    snapshotStart: snapshotStartOf(replay),
     newerRecords: replay.newerRecords,
   }
 }
@@ -192,33 +213,42 @@ function ensureNew(fs: FileSystem, dir: string, quorumState: QuorumState | undef
   )
 }
 
-/**
- * Snapshots get their name when they are complete: one that is not valid, or has no footer, is damaged.
- * @returns the metadata records of the snapshot at offset 0, which are not replayed
- */
+/** @returns the metadata records of the snapshot at offset 0, which are not replayed */
 export function* readSnapshot(
   fs: FileSystem,
   { file: path, offset, epoch }: SnapshotFile,
   replay: MetadataReplay,
 ): Steps<readonly Buffer[]> {
   const values: Buffer[] = []
-  let hasFooter = false
-  const end = yield* walkMetadataFileInSteps(fs, path, 0n, function* (batch) {
-    hasFooter = isSnapshotFooter(batch)
+  yield* walkSnapshot(fs, path, function* (batch) {
     if (batch.isControl || offset > 0n) return yield* replay.addInSteps(batch)
     for (const { value } of batch.records()) if (value !== null) values.push(Buffer.from(value))
+  })
+  replay.lastEpoch = epoch
+  return values
+}
+
+/** Snapshots get their name when they are complete: one that is not valid, or has no footer, is damaged. */
+function* walkSnapshot(
+  fs: FileSystem,
+  path: string,
+  visit: (batch: Batch) => Steps<void>,
+  hint = HINT,
+): Steps<void> {
+  let hasFooter = false
+  const end = yield* walkMetadataFileInSteps(fs, path, 0n, (batch) => {
+    hasFooter = isSnapshotFooter(batch)
+    return visit(batch)
   })
   const fault = end.fault ?? (hasFooter ? undefined : new Error('it has no footer'))
   if (fault !== undefined) {
     throw new CorruptSnapshotError(`the metadata snapshot is damaged: ${fault.message}`, {
       file: path,
       position: end.position,
-      hint: HINT,
+      hint,
       cause: fault,
     })
   }
-  replay.lastEpoch = epoch
-  return values
 }
 
 /** @returns the offset after the last valid record */

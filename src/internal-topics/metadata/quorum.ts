@@ -17,7 +17,11 @@ export interface QuorumVoter {
 }
 
 /** The quorum at the end of a metadata log. Registered controllers include removed voters, so they give only the addresses. */
-export function quorumOf({ snapshotStart: { quorum }, voters: ids, state }: MetadataLog): Quorum {
+export function quorumOf({
+  snapshotStart: { quorum },
+  voters: ids,
+  state,
+}: Pick<MetadataLog, 'snapshotStart' | 'voters' | 'state'>): Quorum {
   const voters =
     quorum === undefined
       ? ids.map((id) => ({

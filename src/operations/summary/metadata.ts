@@ -16,6 +16,8 @@ import type { NodePaths } from '../../sources/locate/nodes.ts'
 import { isChosen, requireChosen, type TopicChoice } from '../../sources/locate/source.ts'
 import type { Quorum } from '../../internal-topics/metadata/quorum.ts'
 import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
+import { aclSummaries, type AclSummary, appliesToTopic } from './acls.ts'
+import { brokerConfigsOf, type BrokerConfigSummary } from './broker-configs.ts'
 
 /** The metadata of a cluster, from a log directory or from its controllers. */
 export interface ClusterMetadata {
@@ -84,7 +86,7 @@ export interface PartitionSummary<Unknown = null> extends Omit<
 /** `Unknown` is `never` for a summary of the metadata log, which has every field. */
 export interface MetadataSummary<Unknown = null> {
   readonly clusterId: string | null
-  /** The offset after the last metadata record; null like `epoch` if a cluster does not describe its controllers. */
+  /** The offset after the last metadata record; null like `epoch` if a cluster does not describe its controllers, and -1 for a snapshot whose name lacks it. */
   readonly endOffset: bigint | Unknown
   readonly epoch: number | Unknown
   readonly features: Readonly<Record<string, number>>
@@ -100,6 +102,18 @@ export interface MetadataSummary<Unknown = null> {
   readonly copies?: readonly MetadataCopySummary[]
   readonly brokers: readonly BrokerSummary<Unknown>[]
   readonly partitions: readonly PartitionSummary<Unknown>[]
+  /** Only with --acls. */
+  readonly acls?: readonly AclSummary[]
+  /** Only with --configs. */
+  readonly configs?: readonly BrokerConfigSummary[]
+}
+
+/** What a summary lists beyond the nodes and the users' topics. */
+export interface MetadataParts {
+  /** The topics that Kafka keeps for itself. */
+  readonly internal: boolean
+  readonly acls?: boolean
+  readonly configs?: boolean
 }
 
 /** @throws InvalidArgumentError for a root without a metadata log */
@@ -137,10 +151,9 @@ const ASK_CONTROLLERS =
   '"kafkats metadata --bootstrap-controller HOST:PORT" asks the controllers of a running cluster'
 const LIST_TOPICS = '"kafkats topics" lists the topics of the directory'
 
-/** @param options.internal lists the topics that Kafka keeps for itself too */
 export function summaryOfMetadata(
   { clusterId, leaderId, end, state, stored }: ClusterMetadata,
-  options: { readonly internal: boolean },
+  options: MetadataParts,
 ): MetadataSummary<never> {
   const controllers = Array.from(state.controllers.values(), ({ controllerId: id, endPoints }) => ({
     id,
@@ -179,6 +192,8 @@ export function summaryOfMetadata(
           ...rest,
         })),
     ),
+    ...(options.acls === true && { acls: aclSummaries(state.accessControl.values()) }),
+    ...(options.configs === true && { configs: brokerConfigsOf(state) }),
   }
 }
 
@@ -188,7 +203,13 @@ export function withChosenPartitions(
   choice: TopicChoice,
 ): MetadataSummary {
   requireChosen(choice, summary.partitions, 'the cluster')
-  return { ...summary, partitions: summary.partitions.filter((each) => isChosen(choice, each)) }
+  const { topic } = choice
+  const acls = summary.acls?.filter((each) => topic === undefined || appliesToTopic(each, topic))
+  return {
+    ...summary,
+    partitions: summary.partitions.filter((each) => isChosen(choice, each)),
+    ...(acls && { acls }),
+  }
 }
 
 const byId = (a: { readonly id: number }, b: { readonly id: number }): number => a.id - b.id

@@ -1,4 +1,4 @@
-import { dirname } from 'node:path'
+import { basename, dirname } from 'node:path'
 import { quorumOf } from '../../internal-topics/metadata/quorum.ts'
 import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { MetadataChoice } from '../../sources/locate/metadata-choice.ts'
@@ -10,14 +10,22 @@ import {
   unseenNotes,
   withCopiesBelow,
 } from '../../sources/locate/metadata-copies.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { readLoneSnapshot } from '../../internal-topics/metadata/log.ts'
+import { parseSnapshotName } from '../../internal-topics/metadata/snapshot-files.ts'
+import { dumpTarget } from '../../sources/locate/file-target.ts'
+import type { FilePath } from '../../sources/locate/resolve-path.ts'
 
 /**
- * The best metadata among log directories and copies of `__cluster_metadata-0`, with its quorum and the ranking.
+ * The best metadata among log directories and copies of `__cluster_metadata-0`, with its quorum and the ranking,
+ * or that of one snapshot file.
  * @throws InvalidArgumentError for other paths or several clusters, and the damage of the best copy if no other makes up for it
  */
 export function storedMetadata(given: Source): ClusterMetadata {
   const source = withCopiesBelow(given)
   const { fs, named } = source
+  const file = named.find((found) => found.kind === 'file')
+  if (file !== undefined) return metadataOfFile(file, given)
   const choice = new MetadataChoice(
     copiesIn(source),
     named.filter((found) => found.kind === 'data-root'),
@@ -42,6 +50,24 @@ export function storedMetadata(given: Source): ClusterMetadata {
     newerRecords: log.newerRecords,
     stored: { quorum: quorumOf(log), copies: summariesOf(choice, source) },
   }
+}
+
+function metadataOfFile({ shown }: FilePath, source: Source): ClusterMetadata {
+  const isSnapshot = dumpTarget(shown)?.kind === 'kraft-snapshot'
+  if (!isSnapshot || source.paths.length > 1) {
+    const why = isSnapshot
+      ? 'can only be read by itself'
+      : 'is neither a log directory nor a snapshot of the metadata'
+    throw new InvalidArgumentError(`${shown} ${why}`, {
+      file: shown,
+      hint: 'name log directories, copies of __cluster_metadata-0, or one .checkpoint file of it',
+    })
+  }
+  const snapshot = readLoneSnapshot(source.fs, shown)
+  const { state, newerRecords } = snapshot
+  const end = parseSnapshotName(basename(source.shown(shown))) ?? { offset: -1n, epoch: -1 }
+  const stored = { quorum: quorumOf(snapshot), copies: [] }
+  return { clusterId: null, leaderId: null, end, state, newerRecords, stored }
 }
 
 function summariesOf({ copies, conflicts }: MetadataChoice, source: Source): MetadataCopySummary[] {

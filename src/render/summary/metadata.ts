@@ -6,21 +6,31 @@ import type {
   MetadataSummary,
   PartitionSummary,
 } from '../../operations/summary/metadata.ts'
-import { renderTable, textWidth } from '../table.ts'
+import { renderTable, type TableInput, textWidth } from '../table.ts'
 import { wrap } from '../wrap.ts'
+import { escapeLine } from '../../base/text/escape.ts'
+import type { AclSummary } from '../../operations/summary/acls.ts'
+import type { BrokerConfigSummary } from '../../operations/summary/broker-configs.ts'
 
-/** The cluster in a line, its nodes, and a row for each partition. */
-export function metadataText(
-  metadata: MetadataSummary,
-  options: { readonly width?: number; readonly color?: boolean } = {},
-): string {
+type Layout = Pick<TableInput, 'width' | 'color'>
+
+/** The cluster in a line, its nodes, and a row for each partition. ACLs and configs take the place of both. */
+export function metadataText(metadata: MetadataSummary, options: Layout = {}): string {
   const { clusterId, endOffset, epoch, features, controllers, brokers, partitions } = metadata
   const level = features[METADATA_VERSION_FEATURE]
   const facts = [
     `Cluster ${clusterId ?? 'of unknown id'}`,
     ...(level === undefined ? [] : [`${METADATA_VERSION_FEATURE} ${levelName(level)}`]),
-    ...(endOffset === null ? [] : [`metadata up to offset ${endOffset} in epoch ${epoch}`]),
+    ...(endOffset === null || endOffset < 0n
+      ? []
+      : [`metadata up to offset ${endOffset} in epoch ${epoch}`]),
   ]
+  const title = wrap(facts.join(', '), textWidth(options.width))
+  const { acls, configs } = metadata
+  const lists = [acls && aclsText(acls, options), configs && configsText(configs, options)].filter(
+    (each) => each !== undefined,
+  )
+  if (lists.length > 0) return `${[title, ...lists].join('\n\n')}\n`
   const nodes = [
     ...controllers.map(({ id, isLeader, listeners }) => {
       const state = isLeader === null ? '' : isLeader ? 'leader' : 'follower'
@@ -52,14 +62,43 @@ export function metadataText(
     ...options,
   })
   const topics = partitions.length === 0 ? 'No topics.' : partitionTable
-  return `${[wrap(facts.join(', '), textWidth(options.width)), ...quorumParts(metadata, options), nodeTable, topics].join('\n\n')}\n`
+  return `${[title, ...quorumParts(metadata, options), nodeTable, topics].join('\n\n')}\n`
+}
+
+function aclsText(acls: readonly AclSummary[], layout: Layout): string {
+  if (acls.length === 0) return 'No ACLs.'
+  return renderTable({
+    head: ['principal', 'permission', 'operation', 'resource', 'pattern', 'host'],
+    names: [0, 3],
+    rows: acls.map((acl) =>
+      [
+        acl.principal,
+        acl.permissionType,
+        acl.operation,
+        `${acl.resourceType} ${acl.resourceName}`,
+        acl.patternType,
+        acl.host,
+      ].map(escapeLine),
+    ),
+    ...layout,
+  })
+}
+
+function configsText(configs: readonly BrokerConfigSummary[], layout: Layout): string {
+  if (configs.length === 0)
+    return 'No broker has dynamic configs. Those of server.properties are not listed.'
+  return renderTable({
+    head: ['config', 'broker', 'value'],
+    align: ['left', 'right'],
+    rows: configs.map(({ name, broker, value, isSensitive }) =>
+      [name, String(broker ?? 'all'), isSensitive ? '(hidden)' : (value ?? '')].map(escapeLine),
+    ),
+    ...layout,
+  })
 }
 
 /** The voters and the ranked copies. The only node of a cluster needs neither. */
-function quorumParts(
-  { quorum, copies = [], brokers }: MetadataSummary,
-  options: { readonly width?: number; readonly color?: boolean },
-): string[] {
+function quorumParts({ quorum, copies = [], brokers }: MetadataSummary, options: Layout): string[] {
   if (quorum === undefined) return []
   const { kind, voters } = quorum
   if (copies.length < 2 && new Set([...voters, ...brokers].map(({ id }) => id)).size < 2) return []

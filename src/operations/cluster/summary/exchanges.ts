@@ -1,5 +1,7 @@
 import { CONSUMER_GROUP_DESCRIBE_REQUEST } from '../../../protocol/messages/consumer-group-describe-request.ts'
 import { CONSUMER_GROUP_DESCRIBE_RESPONSE } from '../../../protocol/messages/consumer-group-describe-response.ts'
+import { DESCRIBE_ACLS_REQUEST } from '../../../protocol/messages/describe-acls-request.ts'
+import { DESCRIBE_ACLS_RESPONSE } from '../../../protocol/messages/describe-acls-response.ts'
 import { DESCRIBE_GROUPS_REQUEST } from '../../../protocol/messages/describe-groups-request.ts'
 import { DESCRIBE_GROUPS_RESPONSE } from '../../../protocol/messages/describe-groups-response.ts'
 import { DESCRIBE_LOG_DIRS_REQUEST } from '../../../protocol/messages/describe-log-dirs-request.ts'
@@ -24,6 +26,11 @@ export const CONSUMER_GROUP_DESCRIBE = {
   request: CONSUMER_GROUP_DESCRIBE_REQUEST,
   response: CONSUMER_GROUP_DESCRIBE_RESPONSE,
   lastVersion: 1,
+} as const
+export const DESCRIBE_ACLS = {
+  request: DESCRIBE_ACLS_REQUEST,
+  response: DESCRIBE_ACLS_RESPONSE,
+  lastVersion: 3,
 } as const
 export const DESCRIBE_GROUPS = {
   request: DESCRIBE_GROUPS_REQUEST,

@@ -3,7 +3,7 @@ import { isTopicFailure } from '../../../client/catalog.ts'
 import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
 import { BrokerUnreachableError } from '../../../base/errors.ts'
 import { isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
-import type { MetadataSummary } from '../../summary/metadata.ts'
+import type { MetadataParts, MetadataSummary } from '../../summary/metadata.ts'
 import type { Cursor } from '../../../protocol/messages/describe-topic-partitions-request.ts'
 import type { DescribeTopicPartitionsResponsePartition } from '../../../protocol/messages/describe-topic-partitions-response.ts'
 import { type Cluster, type ClusterOptions, withCluster } from '../../../client/cluster.ts'
@@ -20,6 +20,7 @@ import {
 } from './exchanges.ts'
 import { readTopics } from './partitions.ts'
 import { clusterError, refusal } from '../../../client/refusal.ts'
+import { aclsOfCluster, configsOfCluster } from './acls-and-configs.ts'
 
 const BROKERS = 1
 const PARTITIONS_PER_RESPONSE = 2000
@@ -62,7 +63,7 @@ function senderTo(cluster: Cluster, { onNote }: ClusterOptions): Send {
  */
 export function metadataOfCluster(
   connection: ClusterOptions,
-  options: { readonly internal: boolean },
+  options: MetadataParts,
 ): Promise<MetadataSummary> {
   return withCluster(connection, async (cluster) => {
     const send = senderTo(cluster, connection)
@@ -100,6 +101,13 @@ export function metadataOfCluster(
           .map(({ name, maxVersionLevel }) => [name, maxVersionLevel] as const)
           .sort(),
       ),
+      ...(options.acls === true && { acls: await aclsOfCluster(cluster) }),
+      ...(options.configs === true && {
+        configs: await configsOfCluster(
+          cluster,
+          active.map(({ nodeId }) => nodeId),
+        ),
+      }),
       controllers,
       brokers: brokers
         .map(({ id, state, rack = null, host, port }) => ({
