@@ -1,3 +1,4 @@
+import { dirname } from 'node:path'
 import { Args } from '@oclif/core'
 import { openAppendInput } from '../cli/append-input.ts'
 import { AppendCommand, type AppendResult } from '../cli/base/append-command.ts'
@@ -153,6 +154,7 @@ only argument.`
       if (target.kind === 'root' || flags.input !== 'batches' || input === undefined) {
         return this.appendTo(target, flags, partitioner, folderOptions, lines)
       }
+      this.noteRedpanda(dirname(target.dir))
       const as = flags.as ?? 'leader'
       const allowLowerEpoch = flags['allow-lower-epoch']
       const batches = batchFeed(input, {

@@ -1,4 +1,4 @@
-import { join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { LossNotAcceptedError } from '../../base/errors.ts'
 import { appendToFolder, type FolderAppendOptions } from '../../operations/append/folder.ts'
 import type { PartitionerFactory } from '../../operations/append/partitioner.ts'
@@ -12,6 +12,7 @@ import type { Destination } from '../flags/append.ts'
 import { errorToJson } from '../errors.ts'
 import type { ErrorJson } from '../../sources/error-json.ts'
 import { InterruptedError } from '../signals.ts'
+import { redpandaNote } from '../../sources/locate/below.ts'
 
 /** Totals, and the error that ended the append early if there was one. */
 export type AppendResult =
@@ -35,6 +36,7 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
     options: Omit<FolderAppendOptions, 'onNote'>,
     feed: RecordFeed,
   ): Promise<AppendOutcome<AppendedTotals>> {
+    this.noteRedpanda(target.kind === 'root' ? target.root : dirname(target.dir))
     this.interruption.hold()
     const prefix = options.fs === undefined ? '' : 'without --dry-run: '
     const all = { ...options, onNote: (text: string) => this.note(prefix + text) }
@@ -50,6 +52,11 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
       outcome,
       outcome.totals.map(({ partition }) => join(root, partition)),
     )
+  }
+
+  protected noteRedpanda(root: string): void {
+    const note = redpandaNote(root)
+    if (note !== undefined) this.note(note)
   }
 
   #noteUnknown<O>(outcome: O, dirs: readonly string[]): O {

@@ -1,8 +1,8 @@
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { type FileSystem, isDataRoot, parseFileName } from '../../storage/index.ts'
+import { diskFileSystem, type FileSystem, isDataRoot, parseFileName } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** The directory in which partitions are written until they are complete. A process that is killed leaves it. */
@@ -12,6 +12,7 @@ export const UNFINISHED_NAME = 'kafkats-unfinished'
 const MAX_DEPTH = 4
 /** A path such as `/` is not searched to its end. */
 const MAX_DIRECTORIES = 2000
+const SAMPLED_NAMES = 3
 
 /** Redpanda names the files of a segment `BASE-TERM-v1.log`, `.base_index` and `.compaction_index`. */
 const REDPANDA_FILE = /^\d+-\d+-v\d+\.(log|base_index|compaction_index)/
@@ -27,6 +28,19 @@ export function refuseRedpanda(path: string, names: readonly string[]): void {
       hint: 'start Redpanda on it, and read its topics with --bootstrap-server or "kafkats mirror"',
     },
   )
+}
+
+/** What to tell somebody who writes partitions into Redpanda's data directory; undefined elsewhere. */
+export function redpandaNote(root: string, fs: FileSystem = diskFileSystem): string | undefined {
+  const hasSegment = (dir: string, depth: number): boolean => {
+    const names = ifReadable(() => (fs.exists(dir) ? fs.list(dir) : [])) ?? []
+    if (depth === 0) return names.some((name) => REDPANDA_FILE.test(name))
+    return names.slice(0, SAMPLED_NAMES).some((name) => hasSegment(join(dir, name), depth - 1))
+  }
+  // Its segments are in NAMESPACE/TOPIC/PARTITION_REVISION, and `root` may be the namespace `kafka`.
+  const namespaces = basename(root) === 'kafka' ? ['.', 'kafka', 'redpanda'] : ['kafka', 'redpanda']
+  if (!namespaces.some((each) => hasSegment(join(root, each), 2))) return undefined
+  return `${root} belongs to Redpanda, which keeps its topics in another format and will not see these records; --bootstrap-server writes to a running Redpanda`
 }
 
 /**
