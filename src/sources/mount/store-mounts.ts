@@ -14,7 +14,7 @@ import {
   parsePartitionFolder,
 } from '../../storage/index.ts'
 import type { ArchiveStore } from '../objects/archive-store.ts'
-import { openArchive, type RunWalk } from '../objects/archive.ts'
+import { type ArchiveFile, openArchive, type RunWalk } from '../objects/archive.ts'
 import { CachedStore, type Location } from '../objects/cached-store.ts'
 import { DirectoryStore } from '../objects/directory-store.ts'
 import type { S3Options } from '../objects/s3-messages.ts'
@@ -75,7 +75,9 @@ export class StoreMounts {
     const [only, ...others] = this.#logDirectoriesIn(root, archive)
     if (only === undefined || others.length > 0) return path
     const inner = join(only, relative(root, absolute))
-    const named = archiveCandidates(path).find((each) => resolve(each) === root) ?? root
+    const named =
+      archiveCandidates(path).find((each) => resolve(each) === root) ??
+      (absolute === root ? path : root)
     return this.fs.exists(join(root, inner)) && inner !== '.' ? `${named}/${inner}` : path
   }
 
@@ -87,6 +89,11 @@ export class StoreMounts {
     const store = this.#disks.get(root) ?? new CachedStore(new DirectoryStore(root))
     this.#disks.set(root, store)
     return { store, key: relative(root, path).replaceAll(sep, '/') }
+  }
+
+  /** Whether a path is in a bucket or an archive. */
+  has(path: string): boolean {
+    return this.#mountAt(resolve(path)) !== undefined
   }
 
   isOverNetwork(path: string): boolean {
@@ -140,8 +147,20 @@ export class StoreMounts {
     const { store, key } = this.locate(root)
     const object = key === '' ? undefined : store.objectAt(key)
     if (object === undefined) return
+    const { source } = store
+    await this.mountArchiveFile(named, {
+      name: store.nameOf(key),
+      bytes: store.open(object),
+      read: (position, length) => source.read(object, position, length),
+      isOverNetwork: source.isOverNetwork,
+    })
+  }
+
+  /** Mounts an archive at a path, whatever is there. */
+  async mountArchiveFile(named: string, file: ArchiveFile): Promise<void> {
+    const root = resolve(named)
     const { runWalk, onDamage, onNote } = this.#options
-    const archive = await openArchive(store, object, {
+    const archive = await openArchive(file, {
       isNeeded: this.#neededOf(root),
       runWalk,
       onDamage,

@@ -1,14 +1,21 @@
 import { CorruptObjectError } from '../../base/errors.ts'
-import { ArchiveStore } from './archive-store.ts'
-import { bufferOf } from './bytes.ts'
-import type { CachedStore } from './cached-store.ts'
-import type { StoredObject } from './store.ts'
+import { ArchiveStore, type ReadEntry } from './archive-store.ts'
+import { bufferOf, type Bytes } from './bytes.ts'
 import { addGzippedTar, addTar } from './tar.ts'
 import { addZip } from './zip.ts'
 
 const GZIP_MAGIC = '1f8b'
 /** Those of a local file header, and of the end of an archive without entries. */
 const ZIP_MAGICS = ['504b0304', '504b0506']
+
+const TAR_MAGIC = 'ustar'
+const TAR_MAGIC_POSITION = 257
+
+/** Whether these first bytes are those of a zip file, or of a tar file, which begins with a name. */
+export function isArchive(head: Buffer): boolean {
+  const magic = head.toString('latin1', TAR_MAGIC_POSITION, TAR_MAGIC_POSITION + TAR_MAGIC.length)
+  return ZIP_MAGICS.includes(head.toString('hex', 0, 4)) || (head[0] !== 0 && magic === TAR_MAGIC)
+}
 
 /** Runs a walk that yields how many of `totalBytes` are done, and shows that. */
 export type RunWalk = (walk: Generator<number, void, void>, totalBytes: number) => Promise<void>
@@ -21,23 +28,30 @@ export interface ArchiveOptions {
   readonly onDamage?: ((error: CorruptObjectError) => void) | undefined
 }
 
-/** Lists an archive, which is an object of another store. Its first bytes tell the format, whatever its name says. Close it. */
+/** The bytes of an archive. */
+export interface ArchiveFile {
+  /** For messages. */
+  readonly name: string
+  readonly bytes: Bytes
+  /** Reads past any cache, because the entries have a cache of their own. */
+  readonly read: ReadEntry
+  readonly isOverNetwork: boolean
+}
+
+/** Lists an archive. Its first bytes tell the format, whatever its name says. Close it. */
 export async function openArchive(
-  parent: CachedStore,
-  object: StoredObject,
+  { name, bytes: archive, read, isOverNetwork }: ArchiveFile,
   options: ArchiveOptions,
 ): Promise<ArchiveStore> {
-  const { source } = parent
-  const archive = parent.open(object)
   const magic = bufferOf(archive, 0, Math.min(4, archive.size)).toString('hex')
   const isGzipped = magic.startsWith(GZIP_MAGIC)
-  const store = new ArchiveStore(parent.nameOf(object.key), source.isOverNetwork && !isGzipped)
+  const store = new ArchiveStore(name, isOverNetwork && !isGzipped)
   try {
     if (ZIP_MAGICS.includes(magic)) await addZip(store, archive)
     else {
       const walk = isGzipped
         ? addGzippedTar(store, archive, options.isNeeded)
-        : addTar(store, archive, (position, length) => source.read(object, position, length))
+        : addTar(store, archive, read)
       await options.runWalk(walk, archive.size)
     }
   } catch (error) {

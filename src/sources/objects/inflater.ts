@@ -73,7 +73,7 @@ export class Inflater {
       const reason = messageOf(this.#failure).replace(/^(zlib: )+/, '')
       throw new CorruptObjectError(`${this.#name} cannot be decompressed: ${reason}`, {
         file: this.#name,
-        hint: 'the archive is damaged or incomplete; copy it again',
+        hint: 'the file is damaged or incomplete; copy it again',
       })
     }
     const length = Math.min(STEP_BYTES, this.#input.size - this.inputPosition)

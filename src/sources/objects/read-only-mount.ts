@@ -145,7 +145,7 @@ export abstract class ReadOnlyMount extends ForwardingFileSystem {
   }
 }
 
-class ReadOnlyFile implements OpenFile {
+export class ReadOnlyFile implements OpenFile {
   readonly path: string
   readonly fd = -1
   readonly #bytes: Bytes

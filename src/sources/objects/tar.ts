@@ -42,7 +42,8 @@ export function* addGzippedTar(
   isNeeded: (key: string) => boolean,
 ): Generator<number, void, void> {
   const name = store.nameOf('')
-  const copy = new TemporaryFile(name)
+  const hint = 'name one partition in the archive, or set TMPDIR to a directory with more room'
+  const copy = new TemporaryFile({ verb: 'decompress', file: name, hint })
   store.onClose(() => copy.close())
   const inflater = new Inflater('gzip', archive, name)
   store.onClose(() => inflater.close())

@@ -7,20 +7,26 @@ import { systemErrorReason } from '../../base/platform/system-errors.ts'
 import { isZeroBytes } from '../../storage/index.ts'
 
 const OWNER_ONLY = 0o600
-const HINT = 'name one partition in the archive, or set TMPDIR to a directory with more room'
+
+/** What the error says if the bytes cannot be stored. */
+export interface TemporaryUse {
+  readonly verb: 'copy' | 'decompress'
+  readonly file: string
+  readonly hint: string
+}
 
 /**
- * Holds what is inflated of a compressed archive. The file is unlinked at once, so it goes with the process however that ends. It
- * takes at most half of the free space, because a broker may be using the same disk. Zeros are not written.
+ * Holds a stream, or what is inflated of a compressed file. The file is unlinked at once, so it
+ * goes with the process however that ends. It takes at most half of the free space, because a
+ * broker may be using the same disk. Zeros are not written.
  */
 export class TemporaryFile {
-  readonly #archive: string
+  use: TemporaryUse
   readonly #fd: number
   #roomBytes: number
 
-  /** @param archive its name, for errors */
-  constructor(archive: string) {
-    this.#archive = archive
+  constructor(use: TemporaryUse) {
+    this.use = use
     const path = join(tmpdir(), `kafkats-${randomUUID()}`)
     this.#fd = this.#attempt(() => openSync(path, 'wx+', OWNER_ONLY))
     unlinkSync(path)
@@ -38,11 +44,18 @@ export class TemporaryFile {
   }
 
   read(position: number, length: number): Buffer {
-    const bytes = Buffer.alloc(length)
-    for (let done = 0, count = -1; done < length && count !== 0; done += count) {
-      count = this.#attempt(() => readSync(this.#fd, bytes, done, length - done, position + done))
-    }
+    const bytes = Buffer.allocUnsafeSlow(length)
+    this.copy(bytes, position)
     return bytes
+  }
+
+  copy(target: Uint8Array, position: number): void {
+    const { length } = target
+    let done = 0
+    for (let count = -1; done < length && count !== 0; done += count) {
+      count = this.#attempt(() => readSync(this.#fd, target, done, length - done, position + done))
+    }
+    target.fill(0, done)
   }
 
   close(): void {
@@ -58,7 +71,8 @@ export class TemporaryFile {
   }
 
   #failure(reason: string): StoreError {
-    const message = `cannot decompress ${this.#archive} into a temporary file in ${tmpdir()}: ${reason}`
-    return new StoreError(message, { file: this.#archive, hint: HINT })
+    const { verb, file, hint } = this.use
+    const message = `cannot ${verb} ${file} into a temporary file in ${tmpdir()}: ${reason}`
+    return new StoreError(message, { file, hint })
   }
 }
