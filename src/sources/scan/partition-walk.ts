@@ -170,6 +170,11 @@ export class PartitionWalk {
     return this.#index === this.#bases.length - 1
   }
 
+  get #takesRequests(): boolean {
+    const { fs, dir } = this.#context
+    return fs.mounts?.isOverNetwork(dir) === true || fs.mounts?.remotePartOf(dir) !== undefined
+  }
+
   #enter(index: number): void {
     this.#index = index
     this.#base = this.#bases[index] ?? 0n
@@ -184,7 +189,7 @@ export class PartitionWalk {
       return
     }
     // Where reading takes requests, nothing is fetched only to confirm offsets.
-    const isChecked = read === 'whole' && this.#context.fs.mounts === undefined
+    const isChecked = read === 'whole' && !this.#takesRequests
     this.#position = this.#startPosition()
     if (isChecked && this.#position > 0) this.#readPredecessor()
   }
@@ -197,9 +202,7 @@ export class PartitionWalk {
       const found = segment.translateOffset(startOffset)
       // Where reading takes requests, the batches after the first are not fetched only to confirm its offsets.
       const isBelieved =
-        found !== undefined &&
-        found.baseOffset <= startOffset &&
-        this.#context.fs.mounts !== undefined
+        found !== undefined && found.baseOffset <= startOffset && this.#takesRequests
       if (isBelieved && found.baseOffset > this.#minOffset) this.#minOffset = found.baseOffset
       if (found !== undefined && found.baseOffset <= startOffset) return found.position
       if (found !== undefined && this.#options.doubtsGaps !== true)
