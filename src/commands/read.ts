@@ -97,7 +97,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
     })
     if (flags.follow && named.mounted !== undefined) {
       throw new InvalidArgumentError(
-        '--follow does not see what is added to a bucket or an archive',
+        '--follow does not see what is added to a bucket or an archive, nor to a stream or a renamed file',
         { hint: 'read that without --follow, and then follow the directory of the broker' },
       )
     }

@@ -14,6 +14,7 @@ import { stringify } from '../render/json.ts'
 import { Output } from '../cli/output.ts'
 import { startProgress } from '../cli/progress.ts'
 import { isAtLeast, type Finding } from '../sources/finding.ts'
+import { entryTest } from '../operations/verify/named-paths.ts'
 
 export default class Verify extends ReadingCommand<VerifyResult> {
   static override summary = 'Check logs, indexes and checkpoints for damage.'
@@ -87,9 +88,10 @@ matter, such as records that retention is about to delete. The exit status is 3 
     const source = await this.open(argv, flags, {
       // A damaged object becomes a finding.
       onDamage: () => undefined,
+      byNameOnly: entryTest(argv.map(String)),
       ...(flags.quiet && { onNote: undefined, runWalk: (walk) => walkToEnd(walk) }),
     })
-    const { paths } = source
+    const paths = source.paths.map((path) => source.shown(path))
     const findings: Finding[] = []
     const output = new Output('data')
     const lines = flags.format === 'ndjson'

@@ -105,6 +105,7 @@ export {
   logFileName,
   OFFSET_INDEX_SUFFIX,
   offsetIndexFileName,
+  offsetInFileName,
   offsetOfFileName,
   parseFileName,
   parsePartitionFolder,
@@ -201,6 +202,7 @@ export {
   readProducerSnapshot,
   readSnapshotFile,
   SNAPSHOT_ENTRY_BYTES,
+  SNAPSHOT_VERSION,
   SnapshotCrcError,
 } from './producers/snapshot.ts'
 export type { ProducerStateEntry } from './producers/state-entry.ts'

@@ -7,6 +7,7 @@ import type { Advice, HintCommand, HintPart } from '../hint-parts.ts'
 import { shellQuoted } from './shell-quoted.ts'
 
 const DISK_STEP = 'unpack or download the files first, because repairs work only on a disk'
+const NEW_DIRECTORY = 'TOPIC-0'
 
 /** What is known about the file that a hint is for. Each function is called only if a command needs its answer. */
 export interface HintPlace {
@@ -16,6 +17,8 @@ export interface HintPlace {
   readonly replicas?: () => readonly string[]
   /** Whether the file is in an archive or a bucket. */
   readonly isInStore?: () => boolean
+  /** Of a stream or a renamed file, the name without which no repair takes it. */
+  readonly kafkaName?: string
 }
 
 /** A command for {@link advice}. */
@@ -53,6 +56,8 @@ export function hintText(parts: readonly HintPart[], place: HintPlace = {}): str
     .map((part) => (typeof part === 'string' ? part : commandText(part, place)))
     .join('')
   const hasRepair = parts.some((part) => typeof part !== 'string' && part.name !== 'verify')
+  if (hasRepair && place.kafkaName !== undefined)
+    return `${text}; first save the file, uncompressed, as ${NEW_DIRECTORY}/${place.kafkaName}`
   return hasRepair && place.isInStore?.() === true ? `${text}; ${DISK_STEP}` : text
 }
 
@@ -60,7 +65,8 @@ function commandText(
   { name, dirs, needsReplica, flags = [] }: HintCommand,
   place: HintPlace,
 ): string {
-  const words = [name, dirs ?? place.dir?.() ?? []].flat()
+  const isElsewhere = name !== 'verify' && place.kafkaName !== undefined
+  const words = [name, isElsewhere ? NEW_DIRECTORY : (dirs ?? place.dir?.() ?? [])].flat()
   if (needsReplica === true) {
     const replicas = place.replicas?.() ?? []
     for (const dir of replicas.length === 0 ? ['REPLICA'] : replicas) words.push('--from', dir)

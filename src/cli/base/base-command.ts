@@ -91,7 +91,14 @@ export abstract class BaseCommand<T = void> extends Command {
     })
     if (this.#source.mounted === undefined)
       this.noteUnused(['remote-key'], 'without tiered storage')
-    else this.noteUnused(['threads', 'link'], 'on a bucket or an archive')
+    else {
+      const { mounted } = this.#source
+      const isLoose = mounted.paths.some((path) => mounted.looseFileAt(path) !== undefined)
+      this.noteUnused(
+        ['threads', 'link'],
+        isLoose ? 'on a stream or a renamed file' : 'on a bucket or an archive',
+      )
+    }
     return this.#source
   }
 

@@ -16,8 +16,9 @@ import type { DumpFormat } from './format.ts'
 import { segmentEntries, segmentIndexes } from './index-entries.ts'
 import { type IndexRow, indexRows } from './index-rows.ts'
 import { type Dumped, type DumpItem, dumpWhileChanging, orFailure } from './changing-files.ts'
-import { type ResolvedPath, resolvePath } from '../../sources/locate/resolve-path.ts'
+import { type ResolvedPath, resolvePath, shownOn } from '../../sources/locate/resolve-path.ts'
 import type { ListedPartition } from '../../sources/locate/live-partition.ts'
+import { namedFormat, namedTarget } from './named-files.ts'
 
 /** The indexes of one segment. Each call of a function reads the files again, entry by entry. */
 export interface IndexDump {
@@ -50,7 +51,7 @@ export function* dumpIndexes(
   const dumpOf = (on: FileSystem, files: SegmentFiles): IndexDump =>
     indexDumpOf(
       on,
-      mapPaths(files, (each) => source.shown(each)),
+      mapPaths(files, (each) => shownOn(fs, each)),
       options,
     )
   function* ofPath(target: string | ResolvedPath): Generator<Dumped, void, void> {
@@ -63,9 +64,30 @@ export function* dumpIndexes(
           source.note(text),
         )
     } else
-      for (const files of findSegments(fs, path)) yield* orFailure(() => render(dumpOf(fs, files)))
+      for (const files of findSegments(fs, path))
+        yield* orFailure(() => render(namedDump(source, dumpOf(fs, files))))
   }
   for (const path of logTargets) yield* orFailure(() => ofPath(path))
+}
+
+/** A dump with the paths that the user named. */
+function namedDump(source: Source, dump: IndexDump): IndexDump {
+  const { log, indexes, check } = dump
+  return {
+    ...dump,
+    log: source.shown(log),
+    indexes: indexes.map((index) => ({ ...index, target: namedTarget(source, index.target) })),
+    check: check && {
+      ...check,
+      problems: check.problems.map((each) => ({
+        ...each,
+        file: source.shown(each.file),
+        message: source.shown(each.message),
+      })),
+    },
+    entries: (index) => dump.entries(indexes.find(({ type }) => type === index.type) ?? index),
+    asKafka: (format) => dump.asKafka(namedFormat(source, format)),
+  }
 }
 
 /** The segments of a partition in order. One that a broker has changed during its check is checked once more before it is shown. */

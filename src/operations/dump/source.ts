@@ -13,6 +13,7 @@ import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import type { Batch } from '../../records/batch.ts'
 import { NotAPartitionError } from '../../base/errors.ts'
 import { isDamage } from '../../sources/read/damage.ts'
+import { namedFormat, namedTarget } from './named-files.ts'
 
 export interface SourceDumpOptions extends Omit<FileDumpOptions, 'isBeingWritten'> {
   readonly decoder: DecoderChoice
@@ -36,8 +37,13 @@ export function* dumpSource(
     if (count++ > 0) yield { kind: 'text', text: separator }
     const folder = dirname(resolve(target.path))
     const isBeingWritten = hasLiveWriter(fs, folder, dataRootOf(fs, folder))
-    const encodings = withDecoder(options.encodings, decoder, topicOf(target))
-    yield* dumpPieces(on, target, format, { ...options, ...range, encodings, isBeingWritten })
+    const encodings = withDecoder(options.encodings, decoder, topicOf(namedTarget(source, target)))
+    yield* dumpPieces(on, target, namedFormat(source, format), {
+      ...options,
+      ...range,
+      encodings,
+      isBeingWritten,
+    })
   }
   function* ofPath(path: string | ResolvedPath): Generator<Dumped, void, void> {
     const found = typeof path === 'string' ? resolvePath(path, fs) : path

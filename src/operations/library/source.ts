@@ -7,6 +7,7 @@ import {
   walkToEnd,
 } from '../../sources/operation.ts'
 import { checkedPaths, type FunctionName } from './options.ts'
+import { entryTest } from '../verify/named-paths.ts'
 
 /** Options of every function that reads. Its paths may lead into archives, S3 and the buckets of tiered storage. */
 export interface ReadingOptions extends OperationOptions {
@@ -39,7 +40,8 @@ export function sourceOfCall({ name, path, options, onDamage }: Call): Promise<O
   const { topic, partition, remote, remoteKeys, s3Endpoint, signal, onNote } = options
   signal?.throwIfAborted()
   return openSource(paths, {
-    ...{ topic, partition, onNote, onDamage },
+    ...{ topic, partition, onNote, onDamage, signal },
+    byNameOnly: name === 'verify' ? entryTest(paths) : () => name === 'recover',
     // A program without types may pass null or false for none.
     remote: remote || undefined,
     s3Endpoint: s3Endpoint || undefined,

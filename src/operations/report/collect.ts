@@ -64,7 +64,10 @@ export async function collectReport(source: OpenedSource, options: ReportOptions
     const path = target.shown
     throw new NotAPartitionError(`${path} is a file`, {
       file: path,
-      hint: `run "kafkats report ${shellQuoted(target.partition.shown)}" to report on its directory`,
+      hint:
+        source.mounted?.looseFileAt(path) !== undefined
+          ? `a report needs a directory; "kafkats info ${shellQuoted(source.shown(path))}" describes this file`
+          : `run "kafkats report ${shellQuoted(target.partition.shown)}" to report on its directory`,
     })
   }
   if (target?.kind === 'partition') needLog(target)

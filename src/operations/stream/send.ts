@@ -137,7 +137,7 @@ async function resolveMethod(
   if (plan.fs.mounts !== undefined) {
     if (method !== 'sendfile') return 'copy'
     throw new InvalidArgumentError(
-      '--method sendfile needs files on a disk, and cannot send from a bucket or an archive',
+      '--method sendfile needs files on a disk, and cannot send from a bucket or an archive, nor a stream or a renamed file',
     )
   }
   if (method !== 'auto') {

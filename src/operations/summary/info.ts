@@ -45,6 +45,7 @@ import { checkTopicPlacement } from '../verify/topic-placement.ts'
 import { verifiedNodes } from '../verify/nodes.ts'
 import { onListing } from '../../sources/locate/live-partition.ts'
 import { metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
+import { namedTarget } from '../dump/named-files.ts'
 
 /** Values of facts, by what they measure. */
 export type Fact =
@@ -123,8 +124,8 @@ export async function checkedInfoOf(
   return { ...info, problems, next, found: list.counts }
 }
 
-function problemText({ message, file }: Finding, { cluster }: Source): string {
-  return `${message} (${cluster === undefined ? basename(file) : file})`
+function problemText({ message, file }: Finding, source: Source): string {
+  return `${message} (${source.cluster === undefined ? basename(source.shown(file)) : file})`
 }
 
 /** Looks at a path without reading whole logs. Throws NotAPartitionError for a path that is nothing of Kafka's. */
@@ -142,7 +143,7 @@ export function infoOf(
         )
   let info: PathInfo
   if (only === undefined) info = nodeInfo(source, now, quote)
-  else if (only.kind === 'file') info = fileInfo(only, wordsOf(source, quote))
+  else if (only.kind === 'file') info = fileInfo(only, source, wordsOf(source, quote))
   else info = onListing(only, (listed) => partitionInfo(listed, wordsOf(source, quote), now))
   if (only?.kind !== 'file') info = withMirror(info, source, only)
   const shown = (text: string): string => source.shown(text)
@@ -172,7 +173,7 @@ function withMirror(info: PathInfo, source: Source, only: PartitionPath | undefi
 function wordsOf(source: Source, quote: Quote, { topic, partition }: TopicChoice = source): string {
   const words = [
     ...(source.cluster === undefined
-      ? source.named.map(({ shown }) => shown)
+      ? source.named.map(({ shown }) => source.shown(shown))
       : source.paths.map((path) => source.shown(path))),
     ...(topic === undefined ? [] : ['--topic', topic]),
     ...(partition === undefined ? [] : ['--partition', String(partition)]),
@@ -342,9 +343,9 @@ function withVerify(
 
 const INDEX_KINDS: readonly DumpKind[] = ['offset-index', 'time-index', 'txn-index']
 
-function fileInfo(file: FilePath, words: string): PathInfo {
+function fileInfo(file: FilePath, source: Source, words: string): PathInfo {
   const { fs } = file.partition
-  const { shown, name } = file
+  const { shown } = file
   const target = dumpTarget(shown)
   if (target === undefined) {
     throw new NotAPartitionError(`${shown} is not a Kafka file`, {
@@ -355,7 +356,9 @@ function fileInfo(file: FilePath, words: string): PathInfo {
   const { kind, baseOffset } = target
   const errors: KafkatsError[] = []
   const facts: Record<string, Fact> = { fileKind: kind, bytes: fs.stat(shown)?.size ?? 0 }
-  if (baseOffset !== undefined) facts['baseOffset'] = baseOffset
+  const { path, name } = namedTarget(source, target)
+  if (baseOffset !== undefined && fs.mounts?.looseFileAt?.(shown)?.hasOffset !== false)
+    facts['baseOffset'] = baseOffset
   if (kind === 'log' && baseOffset !== undefined) {
     attempt(errors, () => {
       const { stats, error } = resultOf(segmentStats(fs, segmentFiles(dirname(shown), baseOffset)))
@@ -382,7 +385,7 @@ function fileInfo(file: FilePath, words: string): PathInfo {
       ]
     : []
   return {
-    path: shown,
+    path,
     kind: 'file',
     facts,
     problems,

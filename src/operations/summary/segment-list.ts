@@ -1,3 +1,4 @@
+import { basename } from 'node:path'
 import { KafkatsError } from '../../base/errors.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { countedAfter, type OperationOptions } from '../../sources/operation.ts'
@@ -22,7 +23,12 @@ export async function listSegments(
   source: Source,
   options: OperationOptions,
 ): Promise<SegmentSummaries<PartitionSegments>> {
-  const { results, ...rest } = await sumEach(source, segmentsOfSource(source), options, rowsOf)
+  const { results, ...rest } = await sumEach(
+    source,
+    segmentsOfSource(source),
+    options,
+    (fs, segments) => rowsOf(source, fs, segments),
+  )
   return {
     ...rest,
     results: results.flatMap(({ result: segments, ...name }) =>
@@ -32,6 +38,7 @@ export async function listSegments(
 }
 
 function* rowsOf(
+  source: Source,
   fs: FileSystem,
   segments: readonly SizedSegment[],
 ): Generator<number, SegmentsSum<SegmentStats[]>, void> {
@@ -42,7 +49,7 @@ function* rowsOf(
   for (const segment of segments) {
     try {
       const { stats, error } = yield* countedAfter(done, segmentStats(fs, segment))
-      rows.push(stats)
+      rows.push({ ...stats, file: basename(source.shown(segment.log)) })
       if (error !== undefined) errors.push(error)
       else ends.set(segment.baseOffset, endOf(segment, stats.lastOffset))
     } catch (error) {

@@ -83,9 +83,9 @@ function findingOfObject(mounted: MountedPaths, finding: Finding): Finding {
   const { hint, ...others } = finding
   return {
     ...others,
-    file: mounted.shown(object ?? finding.file),
-    message: mounted.shown(finding.message),
-    ...(object === undefined && hint !== undefined && { hint: mounted.shown(hint) }),
+    file: mounted.asNamed(object ?? finding.file),
+    message: mounted.asNamed(finding.message),
+    ...(object === undefined && hint !== undefined && { hint: mounted.asNamed(hint) }),
   }
 }
 

@@ -6,11 +6,12 @@ import { ifReadable } from '../../base/machine-failure.ts'
 import {
   BACKUP_FOLDER_PREFIX,
   BACKUP_MANIFEST_NAME,
-  LOG_SUFFIX,
   dataRootOf,
+  diskFileSystem,
   type FileSystem,
   isDataRoot,
   LEADER_EPOCH_CHECKPOINT_NAME,
+  LOG_SUFFIX,
   parsePartitionFolder,
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
@@ -22,11 +23,7 @@ import { advice, kafkats } from '../../base/text/advice.ts'
  * because it would contradict itself as a second one.
  */
 export function pathsToVerify(fs: FileSystem, paths: readonly string[]): readonly string[] {
-  const whole = new Map(
-    [...groupBy(paths, dirname)].filter(([dir, entries]) =>
-      ifReadable(() => areAllEntries(fs, dir, entries)),
-    ),
-  )
+  const whole = wholeDirectories(fs, paths)
   const joined = paths.flatMap((path) => {
     const entries = whole.get(dirname(path))
     if (entries === undefined) return path
@@ -36,6 +33,23 @@ export function pathsToVerify(fs: FileSystem, paths: readonly string[]): readonl
   return [...same.values()]
     .flatMap(([first]) => first?.[1] ?? [])
     .flatMap((path) => logsOfBackup(fs, path) ?? path)
+}
+
+/** Tells which paths {@link pathsToVerify} replaces by their directory. Those are not judged by their content. */
+export function entryTest(paths: readonly string[]): (path: string) => boolean {
+  const whole = wholeDirectories(diskFileSystem, paths)
+  return (path) => whole.has(dirname(path))
+}
+
+function wholeDirectories(
+  fs: FileSystem,
+  paths: readonly string[],
+): ReadonlyMap<string, readonly string[]> {
+  return new Map(
+    [...groupBy(paths, dirname)].filter(([dir, entries]) =>
+      ifReadable(() => areAllEntries(fs, dir, entries)),
+    ),
+  )
 }
 
 /** What the verdict on the result of {@link pathsToVerify} does not cover, one sentence each. */

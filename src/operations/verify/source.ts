@@ -27,7 +27,6 @@ import { modeAmong } from '../../sources/start-checks/log-directories.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { KRAFT_WARNING } from '../../sources/hints.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
-import { isInStore } from '../../sources/mount/store-paths.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import { advice } from '../../base/text/advice.ts'
 import { interruptionHint } from '../../sources/locate/repair-backup.ts'
@@ -71,11 +70,11 @@ export async function verifySource(
   let taken: Promise<void> | undefined
   const ready = (): Promise<void> | undefined => taken
   const replicasOf = otherReplicas(source)
-  const afterUndoing = undoingFirst(source)
+  const afterUndoing = undoingFirst(source, (file) => mounted?.placeOf(file).isInStore?.() === true)
   const onFinding: FindingSink = (finding, cure) => {
     const found = withCure(finding, afterUndoing(finding, cure), {
       replicas: () => replicasOf(finding.file),
-      isInStore: () => isInStore(source.shown(finding.file)),
+      ...mounted?.placeOf(finding.file),
     })
     if (isAtLeast(found.severity, failOn)) ok = false
     taken = takeFinding(buckets?.shown(found) ?? found) ?? taken
@@ -100,11 +99,13 @@ export async function verifySource(
 }
 
 /** Puts the undoing of an interrupted repair before the cures for what that may have left. */
-function undoingFirst(source: Source): (finding: Finding, cure?: Cure) => Cure | undefined {
-  const { fs } = source
+function undoingFirst(
+  { fs }: Source,
+  isInStore: (file: string) => boolean,
+): (finding: Finding, cure?: Cure) => Cure | undefined {
   const hintAt = memoized((dir: string) => interruptionHint({ fs, dir, shown: dir }))
   return ({ file, severity }, cure) => {
-    if (cure === undefined || severity === 'info' || isInStore(source.shown(file))) return cure
+    if (cure === undefined || severity === 'info' || isInStore(file)) return cure
     const hint = hintAt(parseFileName(basename(file)) === undefined ? file : dirname(file))
     return hint === undefined ? cure : advice`${hint}; if that is refused, ${cure}`
   }

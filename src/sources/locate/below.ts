@@ -17,9 +17,13 @@ const SAMPLED_NAMES = 3
 /** Redpanda names the files of a segment `BASE-TERM-v1.log`, `.base_index` and `.compaction_index`. */
 const REDPANDA_FILE = /^\d+-\d+-v\d+\.(log|base_index|compaction_index)/
 
+export function isRedpandaName(name: string): boolean {
+  return REDPANDA_FILE.test(name)
+}
+
 /** Throws NotAPartitionError if one of the names is that of a Redpanda segment, whose batches have another format than Kafka's. */
 export function refuseRedpanda(path: string, names: readonly string[]): void {
-  const name = names.find((each) => REDPANDA_FILE.test(each))
+  const name = names.find(isRedpandaName)
   if (name === undefined) return
   throw new NotAPartitionError(
     `${path} is foreign data: the name ${name} is Redpanda's, whose segments are not in Kafka's format`,
@@ -34,7 +38,7 @@ export function refuseRedpanda(path: string, names: readonly string[]): void {
 export function redpandaNote(root: string, fs: FileSystem = diskFileSystem): string | undefined {
   const hasSegment = (dir: string, depth: number): boolean => {
     const names = ifReadable(() => (fs.exists(dir) ? fs.list(dir) : [])) ?? []
-    if (depth === 0) return names.some((name) => REDPANDA_FILE.test(name))
+    if (depth === 0) return names.some(isRedpandaName)
     return names.slice(0, SAMPLED_NAMES).some((name) => hasSegment(join(dir, name), depth - 1))
   }
   // Its segments are in NAMESPACE/TOPIC/PARTITION_REVISION, and `root` may be the namespace `kafka`.

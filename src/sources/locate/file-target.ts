@@ -5,15 +5,18 @@ import {
   CLEAN_SHUTDOWN_NAME,
   CLEANER_OFFSET_CHECKPOINT_NAME,
   type FileSystem,
+  LEADER_EPOCH_CHECKPOINT_NAME,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   META_PROPERTIES_NAME,
   offsetOfFileName,
   parseFileName,
+  PARTITION_METADATA_NAME,
   type PartitionFileKind,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
 } from '../../storage/index.ts'
 import { type FilePath, shownOn } from './resolve-path.ts'
+import { BOOTSTRAP_NAME } from '../../internal-topics/metadata/log.ts'
 
 /** `properties` are files of names and values: `meta.properties`, `quorum-state`, `.kafka_cleanshutdown`. */
 export type DumpKind = PartitionFileKind | 'offset-checkpoint' | 'properties'
@@ -37,6 +40,15 @@ const OFFSET_CHECKPOINTS = new Set([
 ])
 
 const PROPERTIES = new Set([META_PROPERTIES_NAME, QUORUM_STATE_NAME, CLEAN_SHUTDOWN_NAME])
+
+/** The names of Kafka's files that have no offset in them. */
+export const FIXED_NAMES: readonly string[] = [
+  ...OFFSET_CHECKPOINTS,
+  ...PROPERTIES,
+  LEADER_EPOCH_CHECKPOINT_NAME,
+  PARTITION_METADATA_NAME,
+  BOOTSTRAP_NAME,
+]
 
 const KIND_OF_TYPE: Readonly<Record<string, DumpKind>> = {
   log: 'log',

@@ -114,6 +114,8 @@ export function resolvePath(
   nodes: NodeLookup = nodeLookup(fs),
   namedPaths: readonly string[] = [],
 ): ResolvedPath {
+  const refusal = fs.mounts?.refusalOf?.(path)
+  if (refusal !== undefined) throw refusal
   const found = follow(fs, path)
   if (found.isFile) {
     refuseRedpanda(path, [basename(found.absolute)])

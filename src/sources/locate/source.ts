@@ -311,6 +311,7 @@ export class Source implements TopicChoice {
 
   /** Notes that a file was named, and its whole partition is taken. */
   noteWhole({ shown }: PartitionPath): void {
+    if (this.fs.mounts?.looseFileAt?.(shown) !== undefined) return
     this.note(`this command works on the whole partition ${shown}, and not on one of its files`)
   }
 

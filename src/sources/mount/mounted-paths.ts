@@ -28,8 +28,9 @@ import type { ResolvedPath } from '../locate/resolve-path.ts'
 import { BucketsAlone } from './buckets-alone.ts'
 import { JoinedPartitions } from './joined-partitions.ts'
 import { StoreMounts } from './store-mounts.ts'
-import { isInStore } from './store-paths.ts'
-import { type ErrorContext, finishHint } from '../hints.ts'
+import { type ErrorContext, finishHint, type HintContext } from '../hints.ts'
+import { LooseFiles } from './loose-files.ts'
+import { findLoosePath, isKnownName, STDIN_PATH } from './loose-paths.ts'
 
 /** Room for the chunks and indexes that a few readers are at. */
 const DECODED_CACHE_BYTES = 32 * 1024 * 1024
@@ -47,9 +48,13 @@ export interface MountOptions extends S3Options {
   readonly onDamage?: ((error: CorruptObjectError) => void) | undefined
   readonly onNote: (text: string) => void
   readonly runWalk: RunWalk
+  /** Ends the wait for a stream. */
+  readonly signal?: AbortSignal | undefined
+  /** Whether only its name may tell what a path is. */
+  readonly byNameOnly?: ((path: string) => boolean) | undefined
 }
 
-/** The paths of a command that reads, with the buckets, archives and tiered storage behind them. Close it. */
+/** The paths of a command that reads, with the buckets, archives, streams, renamed files and tiered storage behind them. Close it. */
 export class MountedPaths implements Mounts {
   /** To be used in place of those that were named. */
   readonly paths: string[] = []
@@ -57,16 +62,19 @@ export class MountedPaths implements Mounts {
   readonly damage = new Map<string, CorruptObjectError>()
   /** The log directories that were named as a whole and joined to {@link remote}. */
   readonly joinedRoots: JoinedPartitions[] = []
+  /** Without `onDamage`, the streams and gzipped files that end early. Report them after their records. */
+  readonly earlyEnds: CorruptObjectError[] = []
   remote: Bucket | undefined
   readonly #options: MountOptions
   readonly #context: RemoteContext
   readonly #stores: StoreMounts
+  readonly #loose: LooseFiles
   readonly #parents = new Map<string, TieredParent>()
   readonly #notes = new Set<string>()
   #tiered: TieredMount | undefined
 
   private constructor(paths: readonly string[], options: MountOptions) {
-    const { s3Endpoint, noSignRequest, runWalk, remote } = options
+    const { s3Endpoint, noSignRequest, runWalk, remote, signal } = options
     const onNote = (text: string): void => {
       if (!this.#notes.has(text)) options.onNote(text)
       this.#notes.add(text)
@@ -82,12 +90,18 @@ export class MountedPaths implements Mounts {
     this.#options = options
     this.#context = { keys, cache: new ByteCache(DECODED_CACHE_BYTES), onDamage, onNote }
     this.#stores = new StoreMounts(diskFileSystem, {
-      paths: all,
+      paths: all.map((path) => (path === '-' ? STDIN_PATH : path)),
       s3Endpoint,
       noSignRequest,
       runWalk,
       onDamage,
       onNote,
+    })
+    this.#loose = new LooseFiles(this.#stores, {
+      runWalk,
+      signal,
+      onNote,
+      onDamage: onDamage ?? ((error) => this.earlyEnds.push(error)),
     })
   }
 
@@ -104,14 +118,17 @@ export class MountedPaths implements Mounts {
       mounted.close()
       throw shown
     }
-    if (mounted.#stores.isEmpty && mounted.#parents.size === 0) return undefined
-
-    return mounted
+    const { directories, refusals } = mounted.#loose
+    const isOnDisk = mounted.#stores.isEmpty && mounted.#parents.size + refusals.size === 0
+    return isOnDisk && directories.isEmpty ? undefined : mounted
   }
 
   /** The disk with everything that the paths lead into. */
   fileSystem(): FileSystem {
-    return new ForwardingFileSystem(this.#tiered ?? this.#stores.fs, this)
+    return new ForwardingFileSystem(
+      this.#loose.directories.over(this.#tiered ?? this.#stores.fs),
+      this,
+    )
   }
 
   /** The partitions of tiered storage that have been looked at, by the absolute paths of their directories. */
@@ -156,27 +173,57 @@ export class MountedPaths implements Mounts {
     return this.#stores.withUrls(text)
   }
 
+  /** {@link shown} for people only, because it also gives renamed files their own names again. */
+  asNamed(text: string): string {
+    return this.shown(this.#loose.directories.shown(text))
+  }
+
+  refusalOf(path: string): KafkatsError | undefined {
+    return this.#loose.refusals.get(resolve(path))
+  }
+
+  looseFileAt(path: string): { readonly hasOffset: boolean } | undefined {
+    return this.#loose.directories.entryAt(path)
+  }
+
+  /** What a hint has to know about where a file is. */
+  placeOf(file: string | undefined): HintContext {
+    const loose = file === undefined ? undefined : this.#loose.directories.entryAt(file)
+    if (loose === undefined)
+      return { isInStore: () => file !== undefined && this.#stores.has(file) }
+    const {
+      shown,
+      hasOffset,
+      files: [{ kafkaName }],
+    } = loose
+    return {
+      shownDir: () => shown,
+      kafkaName: hasOffset ? kafkaName : kafkaName.replace(/^\d+/, 'OFFSET'),
+    }
+  }
+
   /** Makes an error name the object and not the file that stands for it, and buckets by their URLs. */
   shownError<E>(error: E, context?: ErrorContext): E {
     if (!(error instanceof Error)) return error
     const { file } = error as { file?: string }
     const object = file === undefined ? undefined : this.objectOf(file)
     const shown = (text: string): string =>
-      this.shown(file && object ? text.replaceAll(file, object) : text)
+      this.asNamed(file && object ? text.replaceAll(file, object) : text)
     Object.assign(error, { message: shown(error.message), file: file && shown(file) })
     if (!(error instanceof KafkatsError)) return error
-    finishHint(error, { ...context, isInStore: () => isInStore(this.shown(file ?? '')) })
+    finishHint(error, { ...context, ...this.placeOf(file) })
     return Object.assign(error, { hint: error.hint && shown(error.hint) })
   }
 
   close(): void {
     this.#stores.close()
+    this.#loose.close()
   }
 
   async #mount(named: readonly string[]): Promise<void> {
     const { remote } = this.#options
     const paths: string[] = []
-    for (const path of named) paths.push(this.#stores.withInnerPath(await this.#stores.mount(path)))
+    for (const path of named) paths.push(await this.#mountOne(path))
     if (remote === undefined) {
       const { topic, readsLittle: mayGuess } = this.#options
       const alone = new BucketsAlone(this.#stores, this.#parents, {
@@ -184,13 +231,39 @@ export class MountedPaths implements Mounts {
         topic,
         mayGuess,
       })
-      this.paths.push(...paths.map((path) => alone.show(path)))
+      this.paths.push(...paths.map((path) => (this.#isLoose(path) ? path : alone.show(path))))
     } else {
       this.remote = this.#bucketAt(await this.#stores.mount(remote))
-      this.#join(paths, this.remote)
+      this.#join(
+        paths.filter((path) => !this.#isLoose(path)),
+        this.remote,
+      )
       this.paths.push(...paths)
     }
     if (this.#parents.size > 0) this.#tiered = new TieredMount(this.#stores.fs, this.#parents)
+  }
+
+  async #mountOne(typed: string): Promise<string> {
+    const stores = this.#stores
+    const path = stores.withInnerPath(await stores.mount(typed))
+    if (this.#options.byNameOnly?.(typed) === true) return path
+    if (stores.has(path)) {
+      const isLoose = !isKnownName(basename(path)) && stores.fs.stat(path)?.isFile === true
+      return isLoose
+        ? stores.withInnerPath(await this.#loose.mount({ shown: path, file: path }))
+        : path
+    }
+    const loose = findLoosePath(path)
+    if (loose === undefined) return path
+    const mounted = await this.#loose.mount(loose)
+    const named = path === '-' ? loose.shown : path
+    // It was an archive, and the path may lead on into it.
+    if (stores.has(named)) return this.#mountOne(named)
+    return named === loose.shown ? mounted : path
+  }
+
+  #isLoose(path: string): boolean {
+    return (this.looseFileAt(path) ?? this.refusalOf(path)) !== undefined
   }
 
   /** A location that is no directory is a prefix of keys, which the plug-in joins to a topic's name without a separator. */

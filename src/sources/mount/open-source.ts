@@ -3,14 +3,21 @@ import { diskFileSystem, inStoredCase } from '../../storage/index.ts'
 import { finishHint } from '../hints.ts'
 import { Source, type SourceOptions } from '../locate/source.ts'
 import type { MountedPaths, MountOptions } from './mounted-paths.ts'
-import { isInStore, isOrdinary, refuseOtherArchive, refuseOtherUrl } from './store-paths.ts'
+import {
+  isFileOnDisk,
+  isInStore,
+  isOrdinary,
+  refuseOtherArchive,
+  refuseOtherUrl,
+} from './store-paths.ts'
+import { findLoosePath } from './loose-paths.ts'
 
 /** See {@link MountOptions} for each. */
 export interface OpenOptions
   extends
     SourceOptions,
     Pick<MountOptions, 'remote' | 's3Endpoint' | 'noSignRequest' | 'onDamage' | 'runWalk'>,
-    Partial<Pick<MountOptions, 'keyFiles' | 'readsLittle'>> {}
+    Partial<Pick<MountOptions, 'keyFiles' | 'readsLittle' | 'signal' | 'byNameOnly'>> {}
 
 /** A source with the buckets and archives behind its paths. Any number of them can be open at once. Close it. */
 export class OpenedSource extends Source {
@@ -26,6 +33,7 @@ export class OpenedSource extends Source {
     super(mounted?.fileSystem() ?? diskFileSystem, mounted?.paths ?? paths, options)
     const { remote, keyFiles = [], s3Endpoint, noSignRequest } = options
     this.mounted = mounted
+    this.losses.errors.push(...(mounted?.earlyEnds ?? []))
     this.remoteFlags = [
       ...(remote === undefined ? [] : ['--remote', remote]),
       ...[...keyFiles].flatMap(([id, file]) => ['--remote-key', `${id}=${file}`]),
@@ -37,6 +45,10 @@ export class OpenedSource extends Source {
   /** The first read of a store that has failed. Readers do without a side file that they cannot read, but this one may be intact. */
   get failure(): KafkatsError | undefined {
     return this.mounted?.failure
+  }
+
+  override shown(text: string): string {
+    return this.mounted?.asNamed(text) ?? text
   }
 
   /**
@@ -77,12 +89,25 @@ export async function openSource(
       { hint: 'to read a bucket alone, name it as the path' },
     )
   }
-  const isOnDisk = (path: string): boolean => !isInStore(path) && isOrdinary(path, diskFileSystem)
+  // A topic chooses among the entries of `data/*`, whatever else lies there.
+  const byNameOnly = (path: string): boolean =>
+    options.byNameOnly?.(path) === true ||
+    (options.topic !== undefined && paths.length > 1 && isFileOnDisk(path))
+  const isOnDisk = (path: string): boolean =>
+    !isInStore(path) &&
+    isOrdinary(path, diskFileSystem) &&
+    (byNameOnly(path) || findLoosePath(path) === undefined)
   if (remote === undefined && paths.every(isOnDisk)) return new OpenedSource(paths, options)
 
   const { MountedPaths } = await import('./mounted-paths.ts')
   const onNote = (text: string): void => options.onNote?.(text)
-  const mounted = await MountedPaths.open(paths, { ...options, keyFiles, readsLittle, onNote })
+  const mounted = await MountedPaths.open(paths, {
+    ...options,
+    keyFiles,
+    readsLittle,
+    byNameOnly,
+    onNote,
+  })
   return new OpenedSource(paths, options, mounted)
 }
 

@@ -64,6 +64,17 @@ export interface Mounts {
   maxTimestampOf(path: string): bigint | undefined
   /** Whether reading below a path takes requests over the network. */
   isOverNetwork(path: string): boolean
+  /**
+   * Why a file that was named cannot be used, if its content has shown that.
+   * @internal
+   */
+  refusalOf?(path: string): Error | undefined
+  /**
+   * Defined for a stream or a renamed file, which is shown under Kafka's name. Without `hasOffset`
+   * the offset in that name is only a placeholder.
+   * @internal
+   */
+  looseFileAt?(path: string): { readonly hasOffset: boolean } | undefined
 }
 
 /** What a partition directory shows of tiered storage. */

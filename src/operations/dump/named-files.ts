@@ -1,0 +1,32 @@
+/** Streams and renamed files are read under Kafka's names, and printed under their own. */
+import { basename } from 'node:path'
+import { type DumpTarget, dumpTarget } from '../../sources/locate/file-target.ts'
+import type { Source } from '../../sources/locate/source.ts'
+import type { DumpFormat } from './format.ts'
+import { memoized } from '../../base/collections/memoized.ts'
+
+/** A file as the user named it. It is only for printing. */
+export function namedTarget(source: Source, target: DumpTarget): DumpTarget {
+  const loose = source.fs.mounts?.looseFileAt?.(target.path)
+  if (loose === undefined) return target
+  const path = source.shown(target.path)
+  const byName = dumpTarget(path)
+  // Scripts rely on the heading of a file such as `copy.log`, which has no line for the offset.
+  const isUnnumbered = byName?.kind === 'log' && byName.baseOffset === undefined
+  const baseOffset = loose.hasOffset && !isUnnumbered ? target.baseOffset : undefined
+  return { path, name: basename(path), kind: target.kind, baseOffset }
+}
+
+/** A format that prints the {@link namedTarget} of each file. */
+export function namedFormat(source: Source, format: DumpFormat): DumpFormat {
+  if (source.fs.mounts === undefined) return format
+  const named = memoized((target: DumpTarget) => namedTarget(source, target))
+  return {
+    begin: (target) => format.begin(named(target)),
+    batch: (item, target, options) => format.batch(item, named(target), options),
+    entry: (entry, target, options) => format.entry(entry, named(target), options),
+    tail: (bytes, target) => format.tail(bytes, named(target)),
+    empty: (target) => format.empty(named(target)),
+    unused: (slots, target) => format.unused(slots, named(target)),
+  }
+}

@@ -1,0 +1,168 @@
+/** Tells which of Kafka's files a renamed one is, from what is left of its name and from its bytes. */
+import { MAX_INT32, MAX_INT64 } from '../../base/bytes/limits.ts'
+import { NotAPartitionError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { isSnapshotHeader } from '../../internal-topics/metadata/kraft-control.ts'
+import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
+import {
+  ABORTED_TXN_BYTES,
+  isZeroBytes,
+  LEADER_EPOCH_CHECKPOINT_NAME,
+  mayBeBatch,
+  META_PROPERTIES_NAME,
+  OFFSET_INDEX_ENTRY_BYTES,
+  type OpenFile,
+  PARTITION_METADATA_NAME,
+  REPLICATION_OFFSET_CHECKPOINT_NAME,
+  SNAPSHOT_ENTRY_BYTES,
+  SNAPSHOT_VERSION,
+  TIME_INDEX_ENTRY_BYTES,
+} from '../../storage/index.ts'
+import { FIXED_NAMES } from '../locate/file-target.ts'
+import { LogWalk, type LogWalkOptions } from '../scan/log-walk.ts'
+
+export const SEGMENT_SUFFIXES = ['.log', '.index', '.timeindex', '.txnindex'] as const
+export type SegmentSuffix = (typeof SEGMENT_SUFFIXES)[number]
+export type Suffix = SegmentSuffix | '.snapshot' | '.checkpoint'
+
+const LAST_SUFFIX = /^(.*)(\.(?:log|index|timeindex|txnindex|snapshot|checkpoint))(?![a-z])(.*)$/s
+const ANY_OFFSET = { first: 0n, last: MAX_INT64 }
+
+/** The four checkpoints of offsets have one format, so any of their names will do. */
+const TEXT_FILES: Readonly<Record<string, RegExp>> = {
+  [LEADER_EPOCH_CHECKPOINT_NAME]: /^0\r?\n\d+\r?\n(?:\d+ \d+\r?\n|$)/,
+  [REPLICATION_OFFSET_CHECKPOINT_NAME]: /^0\r?\n\d+\r?\n\S+ \d+ \d+\r?\n/,
+  [PARTITION_METADATA_NAME]: /^version: 0\r?\ntopic_id: /,
+  [META_PROPERTIES_NAME]: /^(?=[^]*cluster\.id=)(?:(?:#|(?:version|[a-z]+\.id)=).*\r?\n)+$/,
+}
+
+/** The first bytes of compressed files, by the program that unpacks them. */
+const PACKERS: Readonly<Record<string, string>> = {
+  gzip: '1f8b08',
+  zstd: '28b52ffd',
+  xz: 'fd377a585a00',
+  bzip2: '425a68',
+  lz4: '04224d18',
+}
+
+/** Splits `a.log.bak` into `a`, `.log` and `.bak`. A name without a suffix of Kafka's loses its own. */
+export function splitName(name: string): {
+  readonly stem: string
+  readonly suffix: Suffix | undefined
+  readonly rest: string
+} {
+  const [, stem = name.replace(/\.[^.]*$/, ''), suffix, rest = ''] = LAST_SUFFIX.exec(name) ?? []
+  return { stem, suffix: suffix as Suffix | undefined, rest }
+}
+
+/** Every batch has a zero byte in its header. */
+export function isText(head: Buffer): boolean {
+  return head.length > 0 && head.every((byte) => byte >= 0x07)
+}
+
+/** The name of a file that has no offset in it, such as `leader-epoch-checkpoint`. */
+export function findFixedName(name: string, head: Buffer): string | undefined {
+  if (head.length > 0 && !isText(head)) return undefined
+  const text = head.toString('latin1')
+  return (
+    FIXED_NAMES.find((each) => name.includes(each)) ??
+    Object.keys(TEXT_FILES).find((each) => TEXT_FILES[each]?.test(text))
+  )
+}
+
+/** Undefined for a file that is not Kafka's. A damaged file is believed to be what its name says. */
+export function findSuffix(name: string, file: OpenFile, head: Buffer): Suffix | undefined {
+  const { stem, suffix } = splitName(name)
+  if (packerOf(head) !== undefined) return undefined
+  if (isText(head)) return /^\d{20}/.test(stem) ? suffix : undefined
+  if (suffix === '.log' || suffix === '.checkpoint') return suffix
+  const walk = walkFromAnyOffset(file, 'checked')
+  try {
+    const first = walk.next()
+    if (first?.kind === 'batch')
+      return ifReadable(() => isSnapshotHeader(first.batch)) === true ? '.checkpoint' : '.log'
+    if (suffix !== undefined) return suffix
+    if (first?.kind === 'lost' && first.next === 'batch') return '.log'
+    const isCutHeader = head.length < RECORD_BATCH_OVERHEAD && head[0] === 0
+    const isLog =
+      isZeroBytes(head) ||
+      isCutHeader ||
+      first?.kind === 'damaged' ||
+      mayBeBatch(file, 0, MAX_INT32, ANY_OFFSET)
+    return suffixOfEntries(head, file.size()) ?? (isLog ? '.log' : undefined)
+  } finally {
+    walk.close()
+  }
+}
+
+/** A walk over a log whose base offset is not known. Close it. */
+export function walkFromAnyOffset(file: OpenFile, read: LogWalkOptions['read']): LogWalk {
+  return new LogWalk(file, { read, bounds: () => ANY_OFFSET })
+}
+
+/** Says what a file is for which no suffix was found. */
+export function foreignFileError(file: string, head: Buffer): NotAPartitionError {
+  const packer = packerOf(head)
+  if (packer !== undefined) {
+    const hint = `unpack it with "${packer} -dc", and pipe that into this command with - as the path`
+    return new NotAPartitionError(`${file} is compressed with ${packer}`, { file, hint })
+  }
+  const what = isText(head)
+    ? 'is text, and not a segment'
+    : 'is not a Kafka file: it holds no batch, index or snapshot'
+  return new NotAPartitionError(`${file} ${what}`, {
+    file,
+    hint: 'a broker keeps its records below log.dirs, in files such as orders-0/00000000000000000000.log',
+  })
+}
+
+function packerOf(head: Buffer): string | undefined {
+  const hex = head.toString('hex', 0, 8)
+  return Object.entries(PACKERS).find(([, magic]) => hex.startsWith(magic))?.[0]
+}
+
+const SNAPSHOT_HEADER_BYTES = 10
+/** Times in milliseconds from 1973 to 2286. */
+const TIMES = { first: 10n ** 11n, last: 10n ** 13n }
+
+/** Indexes have no magic number, but their entries rise. */
+function suffixOfEntries(head: Buffer, size: number): Suffix | undefined {
+  const rise = (
+    entryBytes: number,
+    fieldsOf: (entry: Buffer) => readonly (number | bigint)[],
+  ): boolean => {
+    const rows = entriesIn(head, entryBytes).map(fieldsOf)
+    return (
+      size % entryBytes === 0 &&
+      rows.length > 0 &&
+      rows.every((row, at) => row.every((field, i) => field > (rows[at - 1]?.[i] ?? 0)))
+    )
+  }
+  const timeOf = (entry: Buffer): bigint => {
+    const time = entry.readBigInt64BE()
+    return time >= TIMES.first && time <= TIMES.last ? time : 0n
+  }
+  const markerOf = (entry: Buffer): bigint => {
+    const [first, last] = [entry.readBigInt64BE(10), entry.readBigInt64BE(18)]
+    return entry.readInt32BE() === 0 && first >= 0n && first <= last ? last : 0n
+  }
+  if (head[0] !== 0) return undefined
+  if (rise(TIME_INDEX_ENTRY_BYTES, (entry) => [timeOf(entry)])) return '.timeindex'
+  if (rise(OFFSET_INDEX_ENTRY_BYTES, (entry) => [entry.readInt32BE(), entry.readInt32BE(4)]))
+    return '.index'
+  if (rise(ABORTED_TXN_BYTES, (entry) => [markerOf(entry)])) return '.txnindex'
+  return head[1] === SNAPSHOT_VERSION && size % SNAPSHOT_ENTRY_BYTES === SNAPSHOT_HEADER_BYTES
+    ? '.snapshot'
+    : undefined
+}
+
+/** The whole entries of an index, without the zeros that a broker has preallocated. */
+export function entriesIn(head: Buffer, entryBytes: number): Buffer[] {
+  const entries: Buffer[] = []
+  for (let at = 0; at + entryBytes <= head.length; at += entryBytes) {
+    const entry = head.subarray(at, at + entryBytes)
+    if (isZeroBytes(entry)) break
+    entries.push(entry)
+  }
+  return entries
+}

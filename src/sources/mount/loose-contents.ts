@@ -1,0 +1,112 @@
+import { createReadStream } from 'node:fs'
+import { addAbortSignal } from 'node:stream'
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
+import { type CorruptObjectError, InvalidArgumentError, StoreError } from '../../base/errors.ts'
+import { isGzip } from '../../base/text/text-file.ts'
+import type { FileSystem, OpenFile } from '../../storage/index.ts'
+import { isArchive, type RunWalk } from '../objects/archive.ts'
+import { bufferOf, type Bytes } from '../objects/bytes.ts'
+import { HEAD_BYTES, Spool } from '../objects/spool.ts'
+import { changedError } from '../objects/store.ts'
+import { resultOf } from '../operation.ts'
+import { findFixedName, isText } from './file-kind.ts'
+import { type LoosePath, STDIN_PATH } from './loose-paths.ts'
+
+/** What a stream or a file holds. */
+export interface Content {
+  /** Decompressed, unless it is an archive. Of a text there may be only the beginning. */
+  readonly bytes: Bytes
+  /** The first bytes, decompressed. */
+  readonly head: Buffer
+  /** Why decompressing has ended early. */
+  readonly damage?: CorruptObjectError | undefined
+}
+
+/** Reads streams and files, also through gzip. Close it. */
+export class LooseContents {
+  readonly #spool = new Spool()
+  readonly #runWalk: RunWalk
+  readonly #signal: AbortSignal | undefined
+  /** Only one file is open at a time, because thousands may be named. */
+  #open: { readonly path: string; readonly file: OpenFile } | undefined
+
+  constructor(runWalk: RunWalk, signal: AbortSignal | undefined) {
+    this.#runWalk = runWalk
+    this.#signal = signal
+  }
+
+  async read(fs: FileSystem, { shown, file }: LoosePath): Promise<Content> {
+    const bytes = file === undefined ? await this.#readStream(shown) : this.bytesAt(fs, file)
+    const stored = { bytes, head: headOf(bytes) }
+    const content = isGzip(stored.head) ? await this.#inflate(shown, bytes) : stored
+    const isSpooled = file === undefined || content !== stored
+    if (!isSpooled || isArchive(content.head) || content.bytes.size <= MAX_INT32) return content
+    throw new StoreError(
+      `${shown} has more than ${MAX_INT32} bytes, which no file of Kafka's has`,
+      {
+        file: shown,
+        hint: 'send several segments as a tar archive',
+      },
+    )
+  }
+
+  /** A file as it is stored. */
+  bytesAt(fs: FileSystem, path: string): Bytes {
+    const opened = (): OpenFile => {
+      if (this.#open?.path !== path) this.#closeFile()
+      return (this.#open ??= { path, file: fs.open(path, 'read') }).file
+    }
+    return {
+      size: opened().size(),
+      copy(target, position) {
+        if (opened().read(target, 0, target.length, position) < target.length)
+          throw changedError(path)
+      },
+    }
+  }
+
+  close(): void {
+    this.#closeFile()
+    this.#spool.close()
+  }
+
+  #closeFile(): void {
+    this.#open?.file.close()
+    this.#open = undefined
+  }
+
+  #readStream(path: string): Promise<Bytes> {
+    if (path === STDIN_PATH && process.stdin.isTTY) {
+      throw new InvalidArgumentError('standard input is a terminal', {
+        hint: 'pipe a segment or a tar archive into this command, or name a file',
+      })
+    }
+    const stream = path === STDIN_PATH ? process.stdin : createReadStream(path)
+    if (this.#signal !== undefined) addAbortSignal(this.#signal, stream)
+    return this.#spool.addStream(path, stream, limitOf)
+  }
+
+  async #inflate(name: string, stored: Bytes): Promise<Content> {
+    let damage: CorruptObjectError | undefined
+    const onDamage = (error: CorruptObjectError): void => void (damage = error)
+    const start = this.#spool.addGzipped(name, stored, { limit: HEAD_BYTES, onDamage })
+    resultOf(start.walk)
+    const head = headOf(start.bytes)
+    // An archive decompresses only the entries that are needed.
+    if (isArchive(head)) return { bytes: stored, head }
+    if (start.bytes.size <= HEAD_BYTES) return { bytes: start.bytes, head, damage }
+    const { bytes, walk } = this.#spool.addGzipped(name, stored, { limit: limitOf(head), onDamage })
+    await this.#runWalk(walk, stored.size)
+    return { bytes, head, damage }
+  }
+}
+
+function headOf(bytes: Bytes): Buffer {
+  return bufferOf(bytes, 0, Math.min(bytes.size, HEAD_BYTES))
+}
+
+/** A text is refused anyway, and may have no end. */
+function limitOf(head: Buffer): number {
+  if (isArchive(head) || isGzip(head)) return Infinity
+  return isText(head) && findFixedName('', head) === undefined ? 0 : MAX_INT32
+}

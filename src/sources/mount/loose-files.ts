@@ -1,0 +1,234 @@
+import { basename, dirname, join, resolve } from 'node:path'
+import { CorruptObjectError, type KafkatsError, StorageIoError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { parseSnapshotName } from '../../internal-topics/metadata/snapshot-files.ts'
+import {
+  kraftSnapshotFileName,
+  offsetInFileName,
+  type OpenFile,
+  snapshotFileName,
+} from '../../storage/index.ts'
+import { isArchive, type RunWalk } from '../objects/archive.ts'
+import { bufferOf } from '../objects/bytes.ts'
+import { ReadOnlyFile } from '../objects/read-only-mount.ts'
+import { areOfOneSegment, type BaseOffset, findBaseOffset, offsetInName } from './base-offset.ts'
+import {
+  findFixedName,
+  findSuffix,
+  foreignFileError,
+  SEGMENT_SUFFIXES,
+  type SegmentSuffix,
+  splitName,
+  walkFromAnyOffset,
+} from './file-kind.ts'
+import { type Content, LooseContents } from './loose-contents.ts'
+import { LooseDirectories, type LooseFile } from './loose-mount.ts'
+import type { LoosePath } from './loose-paths.ts'
+import type { StoreMounts } from './store-mounts.ts'
+
+export interface LooseOptions {
+  readonly runWalk: RunWalk
+  readonly signal: AbortSignal | undefined
+  /** Takes the damage at which a stream or a gzipped file ends. What came before it can be read. */
+  readonly onDamage: (error: CorruptObjectError) => void
+  readonly onNote: (text: string) => void
+}
+
+interface NamedContent extends Content {
+  readonly name: string
+  readonly mtimeMs: number
+}
+
+/**
+ * The one place that decides what a stream is, or a file whose name does not tell. An archive is
+ * mounted like any other, and a file of Kafka's appears under Kafka's name. Close it.
+ */
+export class LooseFiles {
+  readonly directories = new LooseDirectories()
+  /** Why a file cannot be used, by its absolute path. Some commands continue with their other paths. */
+  readonly refusals = new Map<string, KafkatsError>()
+  readonly #stores: StoreMounts
+  readonly #options: LooseOptions
+  readonly #contents: LooseContents
+  /** A stream can be read only once, however often it is named. */
+  readonly #paths = new Map<string, string>()
+
+  constructor(stores: StoreMounts, options: LooseOptions) {
+    this.#stores = stores
+    this.#options = options
+    this.#contents = new LooseContents(options.runWalk, options.signal)
+  }
+
+  /** @returns the path to use in its place */
+  async mount(loose: LoosePath): Promise<string> {
+    const { shown } = loose
+    try {
+      const path = this.#paths.get(shown) ?? (await this.#mount(loose))
+      this.#paths.set(shown, path)
+      return path
+    } catch (error) {
+      if (!(error instanceof StorageIoError)) throw error
+      return this.#refuse(shown, error)
+    }
+  }
+
+  close(): void {
+    this.#contents.close()
+  }
+
+  #refuse(shown: string, error: KafkatsError): string {
+    this.refusals.set(resolve(shown), error)
+    return shown
+  }
+
+  async #mount(loose: LoosePath): Promise<string> {
+    const { shown } = loose
+    const content = await this.#read(loose)
+    const { name, bytes, head, mtimeMs } = content
+    if (isArchive(head)) {
+      await this.#stores.mountArchiveFile(shown, {
+        name: shown,
+        bytes,
+        read: (position, length) => () => bufferOf(bytes, position, length),
+        isOverNetwork: this.#stores.isOverNetwork(shown),
+      })
+      return shown
+    }
+    const file = new ReadOnlyFile(shown, bytes)
+    const fixedName = findFixedName(name, head)
+    const suffix = fixedName === undefined ? findSuffix(name, file, head) : undefined
+    if ((fixedName ?? suffix) === undefined)
+      return this.#refuse(shown, content.damage ?? foreignFileError(shown, head))
+    const mayBeCut = loose.file === undefined && (suffix === '.log' || suffix === '.checkpoint')
+    const damage = content.damage ?? (mayBeCut ? findCut(file) : undefined)
+    if (damage !== undefined) this.#options.onDamage(damage)
+    const alone = (kafkaName: string, hasOffset: boolean): string =>
+      this.directories.add({ shown, hasOffset, files: [{ kafkaName, name, bytes, mtimeMs }] })
+    if (suffix === undefined) return alone(fixedName ?? name, false)
+    if (suffix === '.snapshot') {
+      const offset = offsetInName(name)
+      return alone(snapshotFileName(offset ?? 0n), offset !== undefined)
+    }
+    if (suffix === '.checkpoint') {
+      const end = parseSnapshotName(name)
+      return alone(kraftSnapshotFileName(end?.offset ?? 0n, end?.epoch ?? 0), end !== undefined)
+    }
+    return this.#mountSegment(loose, suffix, content)
+  }
+
+  async #read(loose: LoosePath): Promise<NamedContent> {
+    const { fs } = this.#stores
+    const { shown, file } = loose
+    const { mtimeMs = Date.now() } = (file === undefined ? undefined : fs.stat(file)) ?? {}
+    return { ...(await this.#contents.read(fs, loose)), name: basename(shown), mtimeMs }
+  }
+
+  async #mountSegment(
+    { shown, file }: LoosePath,
+    suffix: SegmentSuffix,
+    own: NamedContent,
+  ): Promise<string> {
+    const found = new Map([[suffix, own]])
+    const others = SEGMENT_SUFFIXES.filter((each) => each !== suffix)
+    for (const each of file === undefined ? [] : others) {
+      const path =
+        this.#namesake(shown, each) ??
+        (each === '.log' ? this.#logOfIndex(shown, suffix, own.head) : undefined)
+      const content = path === undefined ? undefined : await this.#readBeside(path)
+      if (content !== undefined) found.set(each, content)
+    }
+    const log = found.get('.log')
+    const numbered = offsetInName(own.name) === undefined ? (log ?? own) : own
+    const base = findBaseOffset(numbered.name, {
+      log: log && new ReadOnlyFile(log.name, log.bytes),
+      offsetIndex: found.get('.index')?.head,
+      timeIndex: found.get('.timeindex')?.head,
+    })
+    if (base?.from !== 'name' || numbered !== own) {
+      const note = guessText(suffix, own, log, base)
+      if (note !== undefined) this.#options.onNote(`${shown} ${note}`)
+    }
+    const fileOf = (each: SegmentSuffix): LooseFile => {
+      const { name = splitName(own.name).stem + each, bytes, mtimeMs = 0 } = found.get(each) ?? {}
+      return { kafkaName: offsetInFileName(base?.offset ?? 0n) + each, name, bytes, mtimeMs }
+    }
+    const files = [fileOf(suffix), ...others.map(fileOf)] as const
+    return this.directories.add({ shown, files, hasOffset: base !== undefined })
+  }
+
+  /** A file that was not named is left out if it cannot be read. */
+  async #readBeside(path: string): Promise<NamedContent | undefined> {
+    try {
+      return await this.#read({ shown: path, file: path })
+    } catch (error) {
+      if (!(error instanceof StorageIoError)) throw error
+      this.#options.onNote(error.message)
+      return undefined
+    }
+  }
+
+  /** The file that was renamed alike: `a.index.bak` for `a.log.bak`. Either may be gzipped. */
+  #namesake(path: string, suffix: SegmentSuffix): string | undefined {
+    const { stem, rest } = splitName(basename(path).replace(/\.gz$/, ''))
+    const plain = join(dirname(path), stem + suffix + rest)
+    const both = path.endsWith('.gz') ? [`${plain}.gz`, plain] : [plain, `${plain}.gz`]
+    return both.find(
+      (each) => basename(each) !== basename(path) && this.#stores.fs.stat(each)?.isFile === true,
+    )
+  }
+
+  /** The log beside an index that has the same offset in its name, or else the only one that fits its entries. */
+  #logOfIndex(path: string, suffix: SegmentSuffix, head: Buffer): string | undefined {
+    const { fs } = this.#stores
+    const offset = offsetInName(basename(path))
+    const fits = (log: string): boolean =>
+      offset === undefined
+        ? areOfOneSegment({
+            log: new ReadOnlyFile(log, this.#contents.bytesAt(fs, log)),
+            offsetIndex: suffix === '.index' ? head : undefined,
+            timeIndex: suffix === '.timeindex' ? head : undefined,
+          })
+        : offsetInName(basename(log)) === offset
+    const logs = (ifReadable(() => fs.list(dirname(path))) ?? [])
+      .filter((name) => name.endsWith('.log'))
+      .map((name) => join(dirname(path), name))
+      .filter((log) => ifReadable(() => fs.stat(log)?.isFile === true && fits(log)))
+    return logs.length === 1 ? logs[0] : undefined
+  }
+}
+
+/** What was assumed about a file whose name has no base offset, after its path. */
+function guessText(
+  suffix: SegmentSuffix,
+  own: NamedContent,
+  log: NamedContent | undefined,
+  base: BaseOffset | undefined,
+): string | undefined {
+  if (own.bytes.size === 0) return 'is empty'
+  if (base !== undefined) {
+    const ofLog = base.from === 'index' ? 'its index' : 'its first batch'
+    return `gets its base offset ${base.offset} from ${log === own ? ofLog : log?.name}`
+  }
+  if (suffix !== '.index' && suffix !== '.timeindex') return undefined
+  return `is ${suffix === '.index' ? 'an offset' : 'a time'} index whose base offset is not known, so its offsets are relative; with its log beside it they would be absolute`
+}
+
+/** A stream has no length, so only an incomplete last batch shows that it was cut. */
+function findCut(file: OpenFile): CorruptObjectError | undefined {
+  const walk = walkFromAnyOffset(file, 'headers')
+  try {
+    while (walk.position < walk.end) walk.advance()
+    const { fault } = walk
+    if (fault?.kind !== 'lost' || !fault.isTail || fault.problem.kind !== 'incomplete')
+      return undefined
+    return new CorruptObjectError(
+      `the stream ${file.path} was cut inside a batch, after ${walk.end} bytes`,
+      {
+        file: file.path,
+        hint: 'send it again; if it ends there again, the segment itself has a torn tail',
+      },
+    )
+  } finally {
+    walk.close()
+  }
+}

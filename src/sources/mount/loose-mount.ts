@@ -1,0 +1,100 @@
+import { basename, dirname, join, resolve, sep } from 'node:path'
+import { type FileSystem, parsePartitionFolder } from '../../storage/index.ts'
+import type { Bytes } from '../objects/bytes.ts'
+import { type Mounted, ReadOnlyMount } from '../objects/read-only-mount.ts'
+
+/** A renamed file, or one that belongs to the same segment. */
+export interface LooseFile {
+  /** The name that Kafka would give it. */
+  readonly kafkaName: string
+  /** The name that it has. */
+  readonly name: string
+  /** Undefined if it is absent. */
+  readonly bytes: Bytes | undefined
+  readonly mtimeMs: number
+}
+
+/** What stands for a file that the user named. */
+export interface LooseEntry {
+  readonly shown: string
+  /** That file comes first. */
+  readonly files: readonly [LooseFile, ...LooseFile[]]
+  /** False if the offset in Kafka's names is only a placeholder. */
+  readonly hasOffset: boolean
+}
+
+/** Keeps the directory apart from the file, which other paths of the command may still list. */
+const MARK = '!'
+
+/**
+ * Gives each renamed file a partition directory of its own, in which it has Kafka's name, so that
+ * no reader needs rules for other names. `orders-0/a.bak` becomes
+ * `orders-0/a.bak!/orders-0/00000000000000000450.log`. Nothing else is in there that could prove a loss.
+ */
+export class LooseDirectories {
+  readonly #mounted = new Map<string, Mounted>()
+  /** By the absolute path of the partition directory. `inner` is how every spelling of it ends. */
+  readonly #entries = new Map<string, LooseEntry & { readonly inner: string }>()
+
+  get isEmpty(): boolean {
+    return this.#entries.size === 0
+  }
+
+  /** @returns the path to use in the place of the file's */
+  add(entry: LooseEntry): string {
+    const { shown, files } = entry
+    const parent = basename(dirname(resolve(shown)))
+    const folder = parsePartitionFolder(parent) === undefined ? basename(shown) : parent
+    const dir = resolve(shown + MARK, folder)
+    const names: string[] = []
+    this.#mounted.set(dirname(dir), { kind: 'directory', names: () => [folder] })
+    this.#mounted.set(dir, { kind: 'directory', names: () => names })
+    for (const { kafkaName, bytes, mtimeMs } of files) {
+      if (bytes === undefined) continue
+      names.push(kafkaName)
+      this.#mounted.set(join(dir, kafkaName), {
+        kind: 'file',
+        size: () => bytes.size,
+        mtimeMs,
+        open: () => bytes,
+      })
+    }
+    this.#entries.set(dir, { ...entry, inner: join(basename(shown) + MARK, folder) })
+    return [shown + MARK, folder, files[0].kafkaName].join(sep)
+  }
+
+  /** The entry of one of the partition directories, or of a file in it. */
+  entryAt(path: string): LooseEntry | undefined {
+    const absolute = resolve(path)
+    return this.#entries.get(absolute) ?? this.#entries.get(dirname(absolute))
+  }
+
+  /** Puts the files' own paths into a text. Those cannot be opened in the place of these. */
+  shown(text: string): string {
+    if (!text.includes(MARK + sep)) return text
+    const entries = [...this.#entries.values()].filter(({ inner }) => text.includes(inner))
+    let shown = text
+    for (const { inner, files } of entries)
+      for (const { kafkaName, name } of files)
+        shown = shown.replaceAll(join(inner, kafkaName), () => name)
+    for (const { inner, files } of entries) shown = shown.replaceAll(inner, () => files[0].name)
+    return shown
+  }
+
+  over(below: FileSystem): FileSystem {
+    return this.isEmpty ? below : new LooseMount(below, this.#mounted)
+  }
+}
+
+class LooseMount extends ReadOnlyMount {
+  readonly #mounted: ReadonlyMap<string, Mounted>
+
+  constructor(below: FileSystem, mounted: ReadonlyMap<string, Mounted>) {
+    super(below)
+    this.#mounted = mounted
+  }
+
+  protected find(path: string): Mounted {
+    return this.#mounted.get(path) ?? (this.#mounted.has(dirname(path)) ? 'absent' : 'below')
+  }
+}

@@ -1,0 +1,85 @@
+import { freeBuffer } from '../../base/bytes/free-buffer.ts'
+import { CorruptObjectError } from '../../base/errors.ts'
+import { bufferOf, type Bytes } from './bytes.ts'
+import { Inflater } from './inflater.ts'
+import { TemporaryFile, type TemporaryUse } from './temporary-file.ts'
+
+/** So many first bytes tell what a file holds. */
+export const HEAD_BYTES = 256 * 1024
+
+const HINT = 'set TMPDIR to a directory with more room, or name an uncompressed file on the disk'
+
+/** Gives random access to streams and gzipped files. All of them share one temporary file. Close it. */
+export class Spool {
+  #file: TemporaryFile | undefined
+  #end = 0
+
+  /** @param limitOf from the first bytes, the size after which the rest is left unread */
+  async addStream(
+    name: string,
+    stream: AsyncIterable<Buffer>,
+    limitOf: (head: Buffer) => number,
+  ): Promise<Bytes> {
+    const bytes = this.#begin(name, 'copy')
+    let limit: number | undefined
+    for await (const chunk of stream) {
+      bytes.append(chunk)
+      freeBuffer(chunk)
+      if (bytes.size < HEAD_BYTES) continue
+      if (bytes.size > (limit ??= limitOf(bufferOf(bytes, 0, HEAD_BYTES)))) break
+    }
+    return bytes
+  }
+
+  /**
+   * Inflates up to the end, the first damage, or the first piece beyond `limit`.
+   * @returns the bytes, which are complete after the walk; that yields how much of the input is done
+   */
+  addGzipped(
+    name: string,
+    input: Bytes,
+    {
+      limit,
+      onDamage,
+    }: { readonly limit: number; readonly onDamage: (error: CorruptObjectError) => void },
+  ): { readonly bytes: Bytes; readonly walk: Generator<number, void, void> } {
+    const bytes = this.#begin(name, 'decompress')
+    function* inflate(): Generator<number, void, void> {
+      const inflater = new Inflater('gzip', input, name)
+      try {
+        for (let piece; bytes.size <= limit && (piece = inflater.next(Infinity)) !== undefined;) {
+          bytes.append(piece)
+          yield inflater.inputPosition
+        }
+      } catch (error) {
+        if (!(error instanceof CorruptObjectError)) throw error
+        onDamage(error)
+      } finally {
+        inflater.close()
+      }
+    }
+    return { bytes, walk: inflate() }
+  }
+
+  close(): void {
+    this.#file?.close()
+    this.#file = undefined
+  }
+
+  #begin(name: string, verb: TemporaryUse['verb']): Bytes & { append(piece: Buffer): void } {
+    const use = { verb, file: name, hint: HINT }
+    const file = (this.#file ??= new TemporaryFile(use))
+    file.use = use
+    const start = this.#end
+    const bytes = {
+      size: 0,
+      copy: (target: Uint8Array, position: number) => file.copy(target, start + position),
+      append: (piece: Buffer) => {
+        file.write(piece, this.#end)
+        this.#end += piece.length
+        bytes.size += piece.length
+      },
+    }
+    return bytes
+  }
+}
