@@ -89,7 +89,7 @@ adopted unless you give --accept-loss. A partition that a broker could not load 
 
   override async run(): Promise<PrintedAdoption> {
     const { argv, flags } = await this.parse(Adopt)
-    const source = await this.open(argv, flags, { skipsDamage: false })
+    const source = await this.open(argv, flags, { skipsDamage: false, byNameOnly: () => true })
     const dirs = adoptedPaths(source, flags['accept-loss'])
     requireDataRoot(flags.into, diskFileSystem)
     const run = await withConsent(

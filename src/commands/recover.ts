@@ -119,7 +119,8 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
     if (from !== undefined || flags['only-voter']) options.acceptLoss = flags['accept-loss']
     const source = this.sourceOf(argv, { ...flags, takesLost: from !== undefined }, options)
     if (folder !== undefined) return this.#salvage(source, folder, options)
-    const copies = from && (await this.open(from, flags, { skipsDamage: false }))
+    const copies =
+      from && (await this.open(from, flags, { skipsDamage: false, byNameOnly: () => true }))
     if (flags['only-voter'])
       return this.#revive(planRevival(source, copies, options), options, this.layoutOf(flags))
     const results = await this.printRepairs(

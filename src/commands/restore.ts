@@ -113,7 +113,7 @@ undo several repairs, restore the newest backup first; a refusal names it.`
     const source = await this.open(
       paths,
       { ...flags, topic },
-      { skipsDamage: skipDamaged === true, namedTopics: flags.topic },
+      { skipsDamage: skipDamaged === true, namedTopics: flags.topic, byNameOnly: () => true },
     )
     const layout = { width: this.width, color: this.color }
     const tableLayout = { ...layout, width: this.tableWidth }

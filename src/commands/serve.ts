@@ -119,7 +119,11 @@ The users file has one name:password or name:verifier on each line.`
     await checkControl(flags, settings)
     const paths = argv.length > 0 ? argv : [settings.dir]
     const source = isRead
-      ? await this.open(paths, { ...flags, topic: undefined }, { skipsDamage: false })
+      ? await this.open(
+          paths,
+          { ...flags, topic: undefined },
+          { skipsDamage: false, byNameOnly: () => !flags['read-only'] },
+        )
       : undefined
     const { dir, moreDirs = [], notes = [], advertise } = settings
     for (const note of notes) lines.tell(note, 'warn')
