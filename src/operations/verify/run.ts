@@ -37,7 +37,7 @@ import {
 } from '../../sources/locate/resolve-path.ts'
 import { HeaderCheck } from '../../sources/scan/header-check.ts'
 import { ROOT_FILE_NAMES, RootFiles } from './root.ts'
-import { checkBootstrap } from '../../sources/start-checks/metadata-files.ts'
+import { checkBootstrap, checkLoneSnapshot } from '../../sources/start-checks/metadata-files.ts'
 import {
   checkClusterFiles,
   checkTwins,
@@ -383,6 +383,18 @@ class VerifyRun {
     if (name === BOOTSTRAP_NAME) {
       checkBootstrap(fileSystem, path, reporter)
       return
+    }
+    const isLoose = fileSystem.mounts?.looseFileAt?.(path) !== undefined
+    const isLone = isLoose || partition.name !== METADATA_FOLDER
+    if (parsed?.kind === 'kraft-snapshot' && parsed.suffix === '' && isLone) {
+      checkLoneSnapshot(fileSystem, path, reporter)
+      return
+    }
+    if (isLoose && !partition.hasLog) {
+      throw new NotAPartitionError(`${path} can only be checked together with its log`, {
+        file: path,
+        hint: '"kafkats dump" prints it by itself',
+      })
     }
     const root = this.#rootOf(partition.root, reporter)
     const isOfQuorum = name === QUORUM_STATE_NAME || parsed?.kind === 'kraft-snapshot'

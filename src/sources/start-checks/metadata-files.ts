@@ -119,6 +119,22 @@ function checkSnapshot(fs: FileSystem, path: string, reporter: FindingReporter):
   }
 }
 
+/** Checks a snapshot that was copied out of its metadata log. */
+export function checkLoneSnapshot(fs: FileSystem, file: string, reporter: FindingReporter): void {
+  const { hasFooter, failure } = readRecords(fs, file, { checksums: true })
+  const hint = 'copy the file again, or take the snapshot of another node'
+  if (failure !== undefined) {
+    const { position, message } = failure
+    reporter.report(
+      'K20-metadata-snapshot',
+      { file, position },
+      `a broker cannot load this snapshot: ${message}`,
+      hint,
+    )
+  } else if (!hasFooter)
+    reporter.report('K21-snapshot-cut', { file }, 'the snapshot is incomplete', hint)
+}
+
 /** Why a broker cannot use a snapshot; undefined if it can. */
 export function problemWith(snapshot: MetadataRecords): string | undefined {
   const { replay, hasHeader, hasFooter, failure } = snapshot
