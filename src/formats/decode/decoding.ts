@@ -1,6 +1,7 @@
 import type { Decoding } from '../../sources/read/record-search.ts'
 import { decoderOf } from './decoder.ts'
 import { decodedSource, type DecoderFactory } from './source.ts'
+import type { Decoders } from './record-decoder.ts'
 
 /** How keys and values are decoded. The names are those of the flags of `kafkats read`. */
 export interface DecodingOptions {
@@ -14,11 +15,14 @@ export interface DecodingOptions {
   readonly schemaRegistry?: string | undefined
 }
 
-/** Loads the decoders. Throws InvalidArgumentError for a decoder or schema that is missing. */
-export async function decodingOf(
+/** Gives the decoders of a partition, whose schemas may lie beside it. */
+export type DecodersOf = (source: Parameters<DecoderFactory>[0]) => Decoders
+
+/** Undefined if none is named. Throws InvalidArgumentError for a decoder or schema that is missing. */
+export async function loadDecoders(
   options: DecodingOptions,
   onNote: (text: string) => void,
-): Promise<Decoding> {
+): Promise<DecodersOf | undefined> {
   const create = (
     name: string | undefined,
     schema: string | undefined,
@@ -28,7 +32,16 @@ export async function decodingOf(
       : decoderOf(name, { schema, registry: options.schemaRegistry, onNote })
   const key = await create(options.keyDecoder, options.keySchema)
   const value = await create(options.valueDecoder, options.valueSchema)
-  if (key === undefined && value === undefined) return (sources) => sources
-  return (sources) =>
-    sources.map((source) => decodedSource(source, { key: key?.(source), value: value?.(source) }))
+  if (key === undefined && value === undefined) return undefined
+  return (source) => ({ key: key?.(source), value: value?.(source) })
+}
+
+/** {@link loadDecoders} for sources of records. */
+export async function decodingOf(
+  options: DecodingOptions,
+  onNote: (text: string) => void,
+): Promise<Decoding> {
+  const decodersOf = await loadDecoders(options, onNote)
+  if (decodersOf === undefined) return (sources) => sources
+  return (sources) => sources.map((source) => decodedSource(source, decodersOf(source)))
 }

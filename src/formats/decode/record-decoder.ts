@@ -1,0 +1,95 @@
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
+import type { RecordTable } from '../../records/record-table.ts'
+import type { RecordHeader } from '../../records/record.ts'
+import type { PartitionName } from '../../sources/read/record-pass.ts'
+import type { DecodedRecord } from './decoded-record.ts'
+import { findJsonValue } from './json-in-place.ts'
+import { decodeJson } from './json-text.ts'
+import { SchemaRegistryError } from './registry-error.ts'
+
+/** What the function of a decoder module gets beside the bytes. */
+export interface DecoderContext {
+  readonly topic: string
+  readonly part: 'key' | 'value'
+  readonly headers: readonly RecordHeader[]
+}
+
+/** Returns anything that JSON can show; a bigint, a Date, a Map and bytes too. Throws for bytes that it cannot read. */
+export type Decoder = (bytes: Buffer, context: DecoderContext) => unknown
+
+/** How keys and values are decoded; what has no decoder stays as it is. */
+export interface Decoders {
+  readonly key?: Decoder | undefined
+  readonly value?: Decoder | undefined
+}
+
+type Part = DecoderContext['part']
+/** Undefined if the work is done already. */
+export type Pending = Promise<void> | undefined
+
+function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
+  return typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
+}
+
+/** Decodes the keys and values of one partition. What cannot be decoded stays as it is. */
+export class RecordDecoder {
+  readonly #source: PartitionName
+  readonly #decoders: Decoders
+  #problem: string | undefined
+  #isReported = false
+
+  constructor(source: PartitionName, decoders: Decoders) {
+    this.#source = source
+    this.#decoders = decoders
+  }
+
+  /** @param table has the record, unless that is an object */
+  decode(record: DecodedRecord, table?: RecordTable): Pending {
+    return (
+      this.#decode(record, 'key', table)?.then(() => this.#decode(record, 'value', table)) ??
+      this.#decode(record, 'value', table)
+    )
+  }
+
+  /** The note on the first record that could not be decoded. It is given only once. */
+  takeNote(): string | undefined {
+    if (this.#isReported) return undefined
+    this.#isReported = this.#problem !== undefined
+    return this.#problem
+  }
+
+  #decode(record: DecodedRecord, part: Part, table: RecordTable | undefined): Pending {
+    const decode = this.#decoders[part]
+    if (decode === undefined) return undefined
+    const { start, end } = record.view[part]
+    const json = decode === decodeJson ? table && findJsonValue(table, start, end) : undefined
+    if (json === undefined) return this.#callDecoder(record, part, decode)
+    record.replaceByJson(part, json)
+    return undefined
+  }
+
+  #callDecoder(record: DecodedRecord, part: Part, decode: Decoder): Pending {
+    const bytes = part === 'key' ? record.key : record.value
+    if (bytes === null) return undefined
+    try {
+      const decoded = decode(bytes, { topic: this.#source.topic, part, headers: record.headers })
+      if (isPromiseLike(decoded)) {
+        return Promise.resolve(decoded)
+          .then((value) => record.replace(part, bytes, value))
+          .catch((error: unknown) => this.#failed(record, part, error))
+      }
+      record.replace(part, bytes, decoded)
+    } catch (error) {
+      this.#failed(record, part, error)
+    }
+    return undefined
+  }
+
+  #failed({ offset }: DecodedRecord, part: Part, error: unknown): void {
+    // The record is not at fault, and a search without it would give a wrong result.
+    if (error instanceof SchemaRegistryError) throw error
+    throwIfMachineFailure(error)
+    this.#problem ??= `the ${part} at offset ${offset} of ${this.#source.name} cannot be decoded, and is left as it is, as others may be: ${messageOf(error)}`
+  }
+}
