@@ -8,14 +8,18 @@ import { kafkaFormat } from '../render/dump/kafka.ts'
 import { ndjsonFormat } from '../render/dump/ndjson.ts'
 import { textFormat } from '../render/dump/text.ts'
 import { dumpRulesOf } from '../storage/index.ts'
+import { batchRangeFlags, emptyRangeNote } from '../cli/flags/range.ts'
+import { decoderFlags, decodersOf } from '../cli/flags/value-decoder.ts'
+import { loadDecoders } from '../formats/decode/decoding.ts'
 
 const FORMATS = { text: textFormat, kafka: kafkaFormat, ndjson: ndjsonFormat } as const
 
 export default class Dump extends DumpCommand {
   static override summary = 'Print the content of a log, index, snapshot or checkpoint.'
   static override description = `Prints every batch of a log, every entry of an index, and every producer of a \
-snapshot. The name of a file determines its kind, and files that end in .deleted, .cleaned or .swap are read too. \
-For a directory, all such files in it are printed. The command is read-only.
+snapshot. A file may be renamed or gzipped, and - is standard input. For a directory, all of Kafka's files in it are \
+printed, also those that end in .deleted, .cleaned or .swap. With a range, only the batches that overlap it are \
+printed, each of them whole. The command is read-only.
 
 If a log is damaged, the command prints everything before the damage, reports the error and exits with 3. \
 --skip-damaged continues after the damage. Together with --print-data-log it also prints the readable records of a \
@@ -23,11 +27,17 @@ damaged, uncompressed batch, marked as UNPROVEN. --format kafka prints what kafk
 continues after a wrong checksum (isvalid: false).
 
 Records of Kafka's internal topics are decoded according to the name of their directory; for a file elsewhere, give \
---decoder. A record of an unknown type is printed as bytes.`
+--decoder. A record of an unknown type is printed as bytes. --value-decoder and --key-decoder decode other records as \
+"kafkats read" does, and imply --print-data-log.`
   static override examples = [
     {
       description: 'Print the batches of a segment.',
       command: '<%= config.bin %> dump data/orders-0/00000000000000000000.log',
+    },
+    {
+      description: 'Print the batch that has offset 450, with its records.',
+      command:
+        '<%= config.bin %> dump data/orders-0 --offset 450 --until-offset 451 --print-data-log',
     },
     {
       description: 'Print batches and records as kafka-dump-log.sh does.',
@@ -72,6 +82,8 @@ Records of Kafka's internal topics are decoded according to the name of their di
     }),
     'max-bytes': sizeFlag({ summary: 'Print only batches in the first SIZE bytes of each log.' }),
     'skip-damaged': Flags.boolean({ summary: 'Continue after damage, at the next valid batch.' }),
+    ...batchRangeFlags,
+    ...decoderFlags,
     decoder: decoderFlag,
     'kafka-version': kafkaVersionFlag,
     ...topicFlags,
@@ -81,8 +93,18 @@ Records of Kafka's internal topics are decoded according to the name of their di
   override async run(): Promise<void> {
     const { argv, flags } = await this.parse(Dump)
     const source = await this.open(argv, flags, { skipsDamage: flags['skip-damaged'] === true })
+    const empty = emptyRangeNote(flags)
+    if (empty !== undefined) this.note(empty)
+    const range = {
+      startAt: flags.offset,
+      endOffset: flags['until-offset'],
+      startTimestamp: flags.timestamp,
+      endTimestamp: flags['until-timestamp'],
+    }
+    const decoders = await loadDecoders(decodersOf(flags), (text) => this.note(text))
     // A decoder that is named asks for what it decodes, as it does in Kafka's tool.
-    const printData = flags['print-data-log'] || !['auto', 'none'].includes(flags.decoder)
+    const printData =
+      flags['print-data-log'] || decoders !== undefined || !['auto', 'none'].includes(flags.decoder)
     const deep = flags['deep-iteration'] || printData
     const { 'kafka-version': version } = flags
     const options = {
@@ -95,7 +117,9 @@ Records of Kafka's internal topics are decoded according to the name of their di
       skipDamaged: flags['skip-damaged'],
       maxBytes: flags['max-bytes'],
       checkIndexes: flags.format === 'kafka',
-      decoder: flags.decoder,
+      decoder: decoders !== undefined && flags.decoder === 'auto' ? 'none' : flags.decoder,
+      decodersOf: decoders,
+      range: Object.values(range).some((end) => end !== undefined) ? range : undefined,
       separator: flags.format === 'text' ? '\n' : '',
     }
     await this.printPieces(dumpSource(source, FORMATS[flags.format], options), flags.format)

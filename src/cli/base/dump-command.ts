@@ -10,7 +10,12 @@ export abstract class DumpCommand extends ReadingCommand {
     const output = new Output(format === 'text' ? 'text' : 'data')
     for (const piece of pieces) {
       if (piece.kind === 'text') await output.write(piece.text)
-      else {
+      else if (piece.kind === 'pause') {
+        await piece.until.catch(async (error: unknown) => {
+          await output.flush()
+          throw error
+        })
+      } else {
         await output.flush()
         this.reportError(piece.error)
       }

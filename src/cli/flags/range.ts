@@ -77,6 +77,31 @@ export const rangeFlags = {
   }),
 }
 
+/** The same ranges for whole batches. */
+export const batchRangeFlags: Pick<
+  typeof rangeFlags,
+  'offset' | 'timestamp' | 'until-offset' | 'until-timestamp'
+> = {
+  offset: {
+    ...rangeFlags.offset,
+    summary: 'Begin with the batch that has this offset.',
+    exclusive: ['timestamp'],
+  },
+  timestamp: {
+    ...rangeFlags.timestamp,
+    summary: 'Select only batches with a record of TIME or later.',
+    exclusive: [],
+  },
+  'until-offset': {
+    ...rangeFlags['until-offset'],
+    summary: 'Select only batches that begin before this offset.',
+  },
+  'until-timestamp': {
+    ...rangeFlags['until-timestamp'],
+    summary: 'Select only batches with a record before TIME.',
+  },
+}
+
 /** What the flags select, but for `--max-records`. */
 export function selectionOf(flags: {
   readonly offset?: bigint | 'earliest' | 'latest' | undefined
@@ -103,7 +128,9 @@ export function selectionOf(flags: {
 }
 
 /** A note for a range that ends where it begins, or before; the end is not included. */
-export function emptyRangeNote(flags: Parameters<typeof selectionOf>[0]): string | undefined {
+export function emptyRangeNote(
+  flags: Pick<Parameters<typeof selectionOf>[0], keyof typeof batchRangeFlags>,
+): string | undefined {
   const { offset, timestamp } = flags
   const ends = [
     { name: 'offset', begin: offset, end: flags['until-offset'] },

@@ -29,7 +29,7 @@ const ON_CLUSTER = ['with --bootstrap-server', ({ has }: Mode) => has('bootstrap
 const UNUSED: readonly UnusedFlags[] = [
   ['*', 's3-endpoint no-sign-request', 'without an s3:// path', ({ namesBucket }) => !namesBucket],
   [
-    'read export erase',
+    'read export erase dump',
     'schema-registry',
     'without --value-decoder or --key-decoder',
     ({ has }) => !has('value-decoder', 'key-decoder'),

@@ -17,12 +17,19 @@ import { dumpLog } from './log.ts'
 import { segmentFiles } from '../../sources/locate/segment-files.ts'
 import type { DumpKind, DumpTarget } from '../../sources/locate/file-target.ts'
 import type { Batch } from '../../records/batch.ts'
+import type { FileRange } from './range.ts'
+import { type DumpPause, withDecoded } from './decoding.ts'
+import type { RecordDecoder } from '../../formats/decode/record-decoder.ts'
 
 /** The topic whose records a file holds: snapshots of KRaft hold metadata, for others the directory decides. */
 export function topicOf(target: DumpTarget): string {
   if (target.kind === 'kraft-snapshot') return METADATA_TOPIC
   const folder = basename(dirname(resolve(target.path)))
   return parsePartitionFolder(folder)?.topic ?? folder
+}
+
+export function hasBatches({ kind }: DumpTarget): boolean {
+  return kind === 'log' || kind === 'kraft-snapshot'
 }
 
 export interface FileDumpOptions extends DumpFormatOptions {
@@ -32,6 +39,9 @@ export interface FileDumpOptions extends DumpFormatOptions {
   readonly maxBytes?: number | undefined
   /** See `LogDumpOptions`. */
   readonly fromOffset?: bigint | undefined
+  readonly range?: FileRange | undefined
+  /** Decodes keys and values. */
+  readonly recordDecoder?: RecordDecoder | undefined
   /** Is called after each intact batch that was printed. */
   readonly onBatch?: ((batch: Batch) => void) | undefined
   /** Another process is appending to the log: an incomplete last batch is not damage. */
@@ -47,6 +57,7 @@ export type DumpOutput =
 
 /** The same as a format returns it: bytes are valid until the next piece is requested. */
 export type DumpPiece =
+  | DumpPause
   | { readonly kind: 'text'; readonly text: DumpText }
   | { readonly kind: 'problem'; readonly error: KafkatsError }
 
@@ -55,9 +66,10 @@ export function* dumpFile(
   fs: FileSystem,
   target: DumpTarget,
   format: DumpFormat,
-  options: FileDumpOptions,
+  options: Omit<FileDumpOptions, 'recordDecoder'>,
 ): Generator<DumpOutput, void, void> {
   for (const piece of dumpPieces(fs, target, format, options)) {
+    if (piece.kind === 'pause') continue
     yield piece.kind === 'text' ? { kind: 'text', text: piece.text.toString() } : piece
   }
 }
@@ -74,7 +86,7 @@ export function* dumpPieces(
 ): Generator<DumpPiece, void, void> {
   yield text(format.begin(target))
   try {
-    if (target.kind === 'log' || target.kind === 'kraft-snapshot') {
+    if (hasBatches(target)) {
       yield* dumpBatches(fs, target, format, options)
     } else {
       yield* dumpOthers(fs, target, format, options)
@@ -91,7 +103,7 @@ function* dumpBatches(
   format: DumpFormat,
   options: FileDumpOptions,
 ): Generator<DumpPiece, void, void> {
-  const { deep, skipDamaged, asKafka, maxBytes, isBeingWritten } = options
+  const { deep, skipDamaged, asKafka, maxBytes, isBeingWritten, recordDecoder } = options
   const items = dumpLog(fs, target.path, {
     whole: deep,
     skipDamaged,
@@ -100,6 +112,7 @@ function* dumpBatches(
     isBeingWritten,
     maxBytes,
     fromOffset: options.fromOffset,
+    range: options.range,
   })
   let count = 0
   for (const item of items) {
@@ -114,7 +127,8 @@ function* dumpBatches(
     }
     count++
     try {
-      for (const piece of format.batch(item, target, options)) yield text(piece)
+      const shown = recordDecoder === undefined ? item : yield* withDecoded(item, recordDecoder)
+      for (const piece of format.batch(shown, target, options)) yield text(piece)
       if (item.valid) options.onBatch?.(item.batch)
     } catch (error) {
       if (!isDataError(error)) throw error
@@ -130,7 +144,7 @@ function* dumpBatches(
       }
     }
   }
-  if (count === 0) yield text(format.empty(target))
+  if (count === 0 && options.range === undefined) yield text(format.empty(target))
 }
 
 function* shallow(pieces: Iterable<DumpText>): Generator<DumpPiece, void, void> {

@@ -1,10 +1,15 @@
 import { basename, dirname } from 'node:path'
-import { UnsupportedCompressionError, type KafkatsError } from '../../base/errors.ts'
+import {
+  CorruptBatchError,
+  type KafkatsError,
+  UnsupportedCompressionError,
+} from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import {
   type FileSystem,
+  KRAFT_SNAPSHOT_SUFFIX,
   LOG_SUFFIX,
   type OffsetBounds,
   offsetOfFileName,
@@ -18,12 +23,16 @@ import {
 import { type DamagedBatch, LogWalk, type LostRange } from '../../sources/scan/log-walk.ts'
 import { isLastSegment } from '../../sources/scan/segment-walk.ts'
 import { unprovenBatches } from '../../sources/scan/unproven-batches.ts'
+import { type FileRange, overlaps } from './range.ts'
+import type { LogRecord } from '../../records/record.ts'
 
 export interface LogDumpOptions {
   /** Batches that lie within the first `maxBytes` bytes; all by default. */
   readonly maxBytes?: number | undefined
   /** Intact batches that end below it are left out. */
   readonly fromOffset?: bigint | undefined
+  /** Intact batches outside it are left out. Their offsets then decide, so false ones are damage. */
+  readonly range?: FileRange | undefined
   /** Batches come with all their bytes, so that their records can be read. */
   readonly whole: boolean
   /** Continue after damage, at the next batch whose checksum is right. */
@@ -46,6 +55,8 @@ export interface DumpedBatch {
   readonly valid: boolean
   /** Of a damaged batch, those records that still parse; nothing proves their bytes. Or the batch, if it has a `misplaced`. */
   readonly unproven?: Batch | undefined
+  /** The same records with their keys and values decoded, if decoders were named. */
+  readonly decoded?: readonly LogRecord[] | undefined
   /** Why its offsets cannot be right, after "its". */
   readonly misplaced?: string | undefined
 }
@@ -80,7 +91,7 @@ export function* dumpLog(
   path: string,
   options: LogDumpOptions,
 ): Generator<LogDumpItem, void, void> {
-  const { skipDamaged, showInvalid } = options
+  const { skipDamaged, showInvalid, range } = options
   const unprovenIn = (event: DamagedBatch | LostRange): Iterable<Batch> =>
     options.unproven === true ? unprovenBatches(file, event) : []
   const segment = offsetOfFileName(basename(path))
@@ -88,12 +99,15 @@ export function* dumpLog(
     options.unproven === true && segment !== undefined && path.endsWith(LOG_SUFFIX)
       ? HeaderCheck.ofPartition(fs, dirname(path))
       : undefined
+  const base = basename(path).includes(KRAFT_SNAPSHOT_SUFFIX) ? 0n : (segment ?? 0n)
+  const rangeCheck = range && HeaderCheck.ofLog(fs, path, base)
   const file = fs.open(path, 'read')
   const size = file.size()
   const end = Math.min(size, options.maxBytes ?? size)
   let nextOffset: bigint | undefined
   let nextPosition = 0
   const walk = new LogWalk(file, {
+    start: Math.min(range?.position ?? 0, end),
     end,
     read: 'checked',
     trustSizes: showInvalid && !skipDamaged,
@@ -102,6 +116,7 @@ export function* dumpLog(
   })
   try {
     for (let event = walk.next(); event !== undefined; event = walk.next()) {
+      if (range !== undefined && (nextOffset ?? 0n) >= range.endOffset) return
       const { kind, position } = event
       if (kind === 'lost') {
         const { problem, next } = event
@@ -123,6 +138,24 @@ export function* dumpLog(
       }
       const { batch } = event
       if (kind === 'batch' && batch.lastOffset < (options.fromOffset ?? batch.lastOffset)) continue
+      if (kind === 'batch' && range !== undefined) {
+        const place = { segment: base, end: walk.position }
+        const before = { nextOffset: nextOffset ?? base, isAdjacent: position === nextPosition }
+        const problem = rangeCheck?.offsetProblem(claimOf(batch), place, before)
+        if (problem !== undefined) {
+          yield {
+            kind: 'damage',
+            error: new CorruptBatchError(`a batch's ${problem.text}`, batch.place),
+          }
+          if (!skipDamaged) return
+          continue
+        }
+        if (!overlaps(walk.whole(batch), range)) {
+          nextOffset = batch.lastOffset + 1n
+          nextPosition = place.end
+          continue
+        }
+      }
       const codec = codecProblem(batch)
       if (codec === undefined && (kind === 'batch' || showInvalid)) {
         const needsAll = options.whole || (batch instanceof LegacyBatch && batch.isCompressed)
@@ -149,6 +182,7 @@ export function* dumpLog(
     }
   } finally {
     check?.close()
+    rangeCheck?.close()
     walk.close()
     file.close()
   }

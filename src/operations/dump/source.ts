@@ -4,94 +4,148 @@ import { dataRootOf, type FileSystem, hasLiveWriter, LOG_SUFFIX } from '../../st
 import { type DumpTarget, dumpTargetsIn, needDumpTarget } from '../../sources/locate/file-target.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { type DecoderChoice, withDecoder } from '../../sources/read/decoder-choice.ts'
-import { dumpPieces, type FileDumpOptions, topicOf } from './file.ts'
+import { dumpPieces, type FileDumpOptions, hasBatches, topicOf } from './file.ts'
 import type { DumpFormat } from './format.ts'
 import { type Dumped, type DumpItem, dumpWhileChanging, orFailure } from './changing-files.ts'
-import { type ResolvedPath, resolvePath } from '../../sources/locate/resolve-path.ts'
+import {
+  type PartitionPath,
+  type ResolvedPath,
+  resolvePath,
+} from '../../sources/locate/resolve-path.ts'
 import { type ListedPartition, PartitionDeletedError } from '../../sources/locate/live-partition.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import type { Batch } from '../../records/batch.ts'
 import { NotAPartitionError } from '../../base/errors.ts'
 import { isDamage } from '../../sources/read/damage.ts'
 import { namedFormat, namedTarget } from './named-files.ts'
+import { type DumpRange, RangeSearch } from './range.ts'
+import type { DecodersOf } from '../../formats/decode/decoding.ts'
+import { RecordDecoder } from '../../formats/decode/record-decoder.ts'
 
-export interface SourceDumpOptions extends Omit<FileDumpOptions, 'isBeingWritten'> {
+export interface SourceDumpOptions extends Omit<
+  FileDumpOptions,
+  'isBeingWritten' | keyof PartOptions
+> {
   readonly decoder: DecoderChoice
+  readonly decodersOf?: DecodersOf | undefined
+  /** Only the batches that overlap it are printed, and no other files. */
+  readonly range?: DumpRange | undefined
   /** What stands between two files. */
   readonly separator: string
 }
+
+type PartOptions = Pick<FileDumpOptions, 'fromOffset' | 'onBatch' | 'range' | 'recordDecoder'>
+type FilePieces = (target: DumpTarget, part?: PartOptions) => Iterable<Dumped>
 
 /** All files of a source in a format. */
 export function* dumpSource(
   source: Source,
   format: DumpFormat,
-  { decoder, separator, ...options }: SourceDumpOptions,
+  { decoder, decodersOf, range, separator, ...options }: SourceDumpOptions,
 ): Generator<Dumped, void, void> {
   const { fs, logTargets } = source
   let count = 0
+  /** By partition directory, the offset from which on a loss concerns the range. */
+  const starts = new Map<string, bigint>()
   function* pieces(
     on: FileSystem,
     target: DumpTarget,
-    range: BatchRange = {},
+    part: PartOptions = {},
   ): Generator<Dumped, void, void> {
-    if (count++ > 0) yield { kind: 'text', text: separator }
     const folder = dirname(resolve(target.path))
     const isBeingWritten = hasLiveWriter(fs, folder, dataRootOf(fs, folder))
     const encodings = withDecoder(options.encodings, decoder, topicOf(namedTarget(source, target)))
-    yield* dumpPieces(on, target, namedFormat(source, format), {
+    const all = dumpPieces(on, target, namedFormat(source, format), {
       ...options,
-      ...range,
+      ...part,
       encodings,
       isBeingWritten,
     })
+    try {
+      // A file without a batch of the range gets no heading.
+      const first = range === undefined ? [] : [all.next().value, all.next().value]
+      if (first.includes(undefined)) return
+      if (count++ > 0) yield { kind: 'text', text: separator }
+      for (const piece of first) if (piece !== undefined) yield piece
+      yield* all
+    } finally {
+      all.return()
+    }
+  }
+  function piecesIn(partition: PartitionPath, targets: readonly DumpTarget[]): FilePieces {
+    const search = range && new RangeSearch(partition.fs, partition.dir, targets, range)
+    if (search !== undefined) starts.set(partition.dir, search.lossesFrom)
+    const recordDecoder =
+      decodersOf && new RecordDecoder(partition, decodersOf({ folder: partition }))
+    return function* (target, part) {
+      // The offsets in a KRaft snapshot are not those of the log beside it.
+      if (search !== undefined && target.kind !== 'log' && targets.length > 1) return
+      const found = hasBatches(target) ? search?.rangeIn(target) : undefined
+      if (search !== undefined && found === undefined) return
+      yield* pieces(partition.fs, target, { range: found, recordDecoder, ...part })
+      const note = recordDecoder?.takeNote()
+      if (note !== undefined) source.note(note)
+    }
   }
   function* ofPath(path: string | ResolvedPath): Generator<Dumped, void, void> {
     const found = typeof path === 'string' ? resolvePath(path, fs) : path
-    if (found.kind === 'file') return yield* pieces(fs, needDumpTarget(found))
+    if (found.kind === 'file') {
+      const target = needDumpTarget(found)
+      if (range !== undefined && !hasBatches(target))
+        source.note(`${found.shown} is left out, because a range selects only batches`)
+      return yield* piecesIn(found.partition, [target])(target)
+    }
     const before = count
     const partitions = found.kind === 'partition' ? [found] : found.partitions
-    for (const target of found.kind === 'partition' ? [] : dumpTargetsIn(fs, found.shown))
-      yield* orFailure(() => pieces(fs, target))
+    if (found.kind === 'data-root' && range === undefined)
+      for (const target of dumpTargetsIn(fs, found.shown))
+        yield* orFailure(() => pieces(fs, target))
     for (const partition of partitions)
-      yield* dumpWhileChanging(partition, filesToDump(pieces), (text) => source.note(text))
+      yield* dumpWhileChanging(partition, filesToDump(piecesIn), (text) => source.note(text))
     if (count === before && partitions.every(({ hasLog }) => !hasLog))
       throw new NotAPartitionError(`${found.shown} holds no file that can be dumped`, {
         file: found.shown,
       })
   }
+  let hasProblem = false
   const isThere = (path: string | ResolvedPath): boolean => fs.exists(shownOf(path))
   const existing = new Set(logTargets.filter(isThere))
   for (const path of logTargets) {
     for (const piece of orFailure(() => ofPath(path))) {
+      hasProblem ||= piece.kind === 'problem'
       const isDeleted = piece.kind === 'problem' && existing.has(path) && !isThere(path)
       if (isDeleted && !isDamage(piece.error))
         source.note(new PartitionDeletedError({ shown: shownOf(path) }).message)
       else yield piece
     }
   }
+  if (range !== undefined && count === 0 && !hasProblem) source.note('no batch is in this range')
   // A path that cannot be resolved was reported above.
   const chosen = ifReadable(() => source.chosen)
   if (chosen !== undefined) ifReadable(() => source.reportLacks('files'))
   for (const found of chosen ?? [])
-    for (const each of found.kind === 'file' ? [] : partitionsAt(found)) source.losses.check(each)
+    for (const each of found.kind === 'file' ? [] : partitionsAt(found))
+      source.losses.check(each, (missing) =>
+        missing.within({ from: starts.get(each.dir), to: range?.endOffset }),
+      )
 }
 
 function shownOf(path: string | ResolvedPath): string {
   return typeof path === 'string' ? path : path.shown
 }
 
-type BatchRange = Pick<FileDumpOptions, 'fromOffset' | 'onBatch'>
-
 /** The files of a partition in the order of their names, and no batch twice. The cleaner moves batches into a file with an earlier name. */
 function filesToDump(
-  pieces: (fs: FileSystem, target: DumpTarget, range?: BatchRange) => Iterable<Dumped>,
+  piecesIn: (listed: ListedPartition, targets: readonly DumpTarget[]) => FilePieces,
 ): (listed: ListedPartition) => readonly DumpItem[] {
   let lastName = ''
   let nextOffset = 0n
   let isFirstListing = true
   const onBatch = ({ lastOffset }: Batch): void => void (nextOffset = lastOffset + 1n)
-  return ({ fs, dir, shown }) => {
+  return (listed) => {
+    const { fs, dir, shown } = listed
     const all = dumpTargetsIn(fs, shown)
+    const pieces = piecesIn(listed, all)
     const isLog = ({ name }: DumpTarget): boolean => name.endsWith(LOG_SUFFIX)
     const begun = all.findLast((target) => isLog(target) && target.name <= lastName)
     const end =
@@ -107,9 +161,9 @@ function filesToDump(
         name: target.name,
         pieces: () => {
           if (target.name > lastName) lastName = target.name
-          return pieces(fs, target, isLog(target) ? { fromOffset, onBatch } : {})
+          return pieces(target, isLog(target) ? { fromOffset, onBatch } : {})
         },
-        again: () => pieces(fs, target),
+        again: () => pieces(target, { recordDecoder: undefined }),
       }))
   }
 }

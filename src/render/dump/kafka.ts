@@ -50,7 +50,7 @@ export const kafkaFormat: DumpFormat = {
     const out = acquireTextBuffer()
     try {
       out.text(line)
-      yield* recordLines(out, item.batch, options)
+      yield* recordLines(out, item, options)
       yield out.view()
     } finally {
       releaseTextBuffer(out)
@@ -104,7 +104,7 @@ const NEWLINE = 0x0a
 
 function* recordLines(
   out: TextBuffer,
-  batch: Batch,
+  { batch, decoded }: DumpedBatch,
   options: DumpFormatOptions,
 ): Generator<string | Buffer, void, void> {
   const checks = batch instanceof LegacyBatch ? messageChecks(batch) : undefined
@@ -113,7 +113,7 @@ function* recordLines(
   // Without the metadata, Kafka's tool begins a line with the bar only if it prints a key.
   const keyLabel = hasMetadata ? ' key: ' : '| key: '
   const records = batch.records()
-  for (;;) {
+  for (let count = 0; ; count++) {
     let record: LogRecord | undefined
     let check: MessageCheck | undefined
     let control = ''
@@ -126,7 +126,7 @@ function* recordLines(
       yield out.view() // what precedes the damage
       throw error
     }
-    const { key, value } = record
+    const { key, value } = decoded?.[count] ?? record
     if (hasMetadata) writeRecordMetadata(out, record, batch)
     if (hasMetadata && check !== undefined) {
       const brace = options.release?.hasBraceAfterCrc === true ? '}' : ''

@@ -9,7 +9,7 @@ import type { DumpFormat, DumpFormatOptions } from '../../operations/dump/format
 import type { DumpedBatch } from '../../operations/dump/log.ts'
 import type { DumpTarget } from '../../sources/locate/file-target.ts'
 import { writeRecordJson } from '../../sources/read/record-json.ts'
-import { viewsOfRecords } from '../../sources/read/record-view.ts'
+import { type NextView, viewsOfRecords } from '../../sources/read/record-view.ts'
 
 /**
  * A line of JSON for each batch or entry. Batches have Kafka's field names; those of magic 0 and 1 have no `count` and no
@@ -30,7 +30,7 @@ export const ndjsonFormat: DumpFormat = {
     const out = acquireTextBuffer()
     try {
       out.text(`${fields},"${unproven === undefined ? 'records' : 'unproven'}":[`)
-      writeRecords(out, shown, options)
+      writeRecords(out, viewsOfRecords(shown, item.decoded ?? shown.records()), options)
       out.ascii(']}\n')
       yield* out.parts()
     } finally {
@@ -68,8 +68,7 @@ function headerBaseOffset(batch: Batch): bigint {
   return batch.magic >= 2 ? batch.baseOffset : batch.lastOffset
 }
 
-function writeRecords(out: TextBuffer, batch: Batch, { encodings }: DumpFormatOptions): void {
-  const next = viewsOfRecords(batch, batch.records())
+function writeRecords(out: TextBuffer, next: NextView, { encodings }: DumpFormatOptions): void {
   for (let view = next(), head = '{'; view !== undefined; view = next(), head = ',{') {
     out.ascii(head)
     writeRecordJson(out, view, encodings)

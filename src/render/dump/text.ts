@@ -32,11 +32,12 @@ export const textFormat: DumpFormat = {
     const { unproven } = item
     const shown = unproven ?? (item.valid ? item.batch : undefined)
     if (shown === undefined) return
+    let count = 0
     for (const record of shown.records()) {
       const parts = options.skipsRecordMetadata === true ? [] : metadataOf(record)
       if (unproven !== undefined) parts.unshift('UNPROVEN')
       if (parts.length > 0) yield `${RECORD_INDENT}${parts.join('  ')}\n`
-      yield* recordLines(shown, record, options)
+      yield* recordLines(shown, item.decoded?.[count++] ?? record, options)
     }
   },
 

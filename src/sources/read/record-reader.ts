@@ -163,7 +163,7 @@ export class RecordReader {
   }
 
   /** All records before this offset are older than a time. */
-  #startOfTime(timestamp: bigint): bigint {
+  startOfTime(timestamp: bigint): bigint {
     // Below it are the names of the engine for the start, the end and others.
     if (timestamp < 0n) return this.logStartOffset
     const { found, gaps, damage } = searchTime(
@@ -198,7 +198,7 @@ export class RecordReader {
     }
     let start = startOffset ?? logStartOffset
     if (startOffset === undefined && startTimestamp !== undefined) {
-      start = this.#startOfTime(startTimestamp)
+      start = this.startOfTime(startTimestamp)
     }
     const follow = selection.follow === true
     const viewTransactions = (): TransactionView => this.#viewTransactions(start, selection)

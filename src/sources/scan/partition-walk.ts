@@ -439,6 +439,11 @@ export class PartitionWalk {
     return undefined
   }
 
+  /** Byte position of the next batch in the current segment. */
+  get position(): number {
+    return this.#position
+  }
+
   /** The offset after the last batch that was passed. */
   get nextOffset(): bigint {
     return this.#minOffset
