@@ -54,13 +54,19 @@ function offsetWords(value: string): string[] {
 
 const DESTINATIONS = '-o --output --out --to --into --dest --destination'
 
+const BENCHES = 'bench bench:write bench:read bench:open bench:verify bench:stream'
+/** The commands that take no path of Kafka's files, and ask no cluster. */
+const WITHOUT_SOURCE = 'assign partition-of version help'
+const SOURCE_FLAGS =
+  '-b --bootstrap-server --broker-list --zookeeper -t --topic -p --partition --files --file'
+
 const SPELLINGS: readonly (Alias | Hint)[] = [
   renamed('-b --broker-list --brokers --bootstrap-servers', 'bootstrap-server'),
   renamed('-t', 'topic'),
   renamed('-p', 'partition'),
   renamed('--limit -c', 'max-messages'),
   // The --offset of erase names single records, and no beginning.
-  renamed('--from-offset', 'offset', 'read export stream'),
+  renamed('--from-offset', 'offset', 'read export stream dump'),
   renamed('--epoch', 'to-epoch'),
   renamed('-o --output', 'html'),
   {
@@ -96,6 +102,28 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   means('--remote-log-metadata-decoder', 'dump read', '--decoder=remote-metadata'),
 
   hint(
+    `${SOURCE_FLAGS} --producer-props --producer.config`,
+    '--records',
+    'this command measures the local engine on a log of its own, and uses no cluster; --records N sets how many records that has',
+  ),
+  hint(
+    SOURCE_FLAGS,
+    BENCHES,
+    'the benchmarks measure the local engine on a log of their own, and use no cluster',
+  ),
+  hint(
+    `${SOURCE_FLAGS} --dir --directory --path --log-dir --log-dirs --data-dir`,
+    WITHOUT_SOURCE,
+    'this command reads no log and asks no cluster',
+  ),
+  hint('--zookeeper', '--bootstrap-server', '--bootstrap-server HOST:PORT names a running cluster'),
+  hint(
+    '-b --bootstrap-server --broker-list --zookeeper',
+    'truncate compact retain erase recover reindex',
+    'this command changes the files of a stopped broker, and cannot change a running cluster',
+  ),
+  hint('-p --partition', 'mirror restore', '--topic NAME chooses a topic with all its partitions'),
+  hint(
     '-b --bootstrap-server --broker-list',
     '--bootstrap-controller',
     '--bootstrap-controller HOST:PORT names the controllers of a running cluster',
@@ -130,7 +158,7 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   ),
   hint(
     '-X --consumer-property --command-property',
-    '--sasl-user',
+    '--command-config',
     "--command-config FILE takes the properties of Kafka's clients; --tls-ca, --sasl-user and --sasl-password-file also say how to connect",
   ),
   hint(
@@ -139,7 +167,7 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
     `--format chooses a file format; "kafkats read --template '%k %s\\n'" takes a template`,
   ),
   hint(
-    '-s --value-deserializer --key-deserializer',
+    '-s --value-deserializer --key-deserializer --value-decoder-class --key-decoder-class',
     '--value-decoder',
     '--value-decoder and --key-decoder decode values and keys',
   ),
@@ -155,7 +183,7 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   ),
   hint(
     '--timeout-ms',
-    '--offset',
+    '--max-messages',
     'this command ends at the end of the log by itself; --max-messages N ends it sooner',
   ),
   hint('--include --whitelist', '--topic', '--topic NAME chooses a topic'),
@@ -199,12 +227,12 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   ),
   hint(
     '--since --from --start --after --from-timestamp --start-offset',
-    'read export',
+    'read export dump',
     '--timestamp TIME begins at a time, such as 2026-01-31T12:00 or "1h ago", and --offset N at an offset',
   ),
   hint(
     '--until --to --end --before --to-offset --end-offset --to-timestamp',
-    'read export',
+    'read export dump',
     '--until-timestamp TIME ends before a time, and --until-offset N before an offset',
   ),
   hint('--since', '--to-datetime', '--reset-offsets --to-datetime TIME moves a group to a time'),
@@ -354,7 +382,11 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
     '--bootstrap-server',
     '--bootstrap-server HOST:PORT names a running cluster',
   ),
-  hint('--path --log-dir --data-dir', '--dir', '--dir DIR names where the benchmark writes'),
+  hint(
+    '--directory --path --log-dir --log-dirs --data-dir',
+    '--dir',
+    '--dir DIR names where the benchmark writes',
+  ),
   hint(
     '--dir --directory --path --file --log-dir --log-dirs --data-dir',
     '*',
