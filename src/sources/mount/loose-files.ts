@@ -8,7 +8,7 @@ import {
   type OpenFile,
   snapshotFileName,
 } from '../../storage/index.ts'
-import { isArchive, type RunWalk } from '../objects/archive.ts'
+import { type ArchiveFile, isArchive, type RunWalk } from '../objects/archive.ts'
 import { bufferOf } from '../objects/bytes.ts'
 import { ReadOnlyFile } from '../objects/read-only-mount.ts'
 import { areOfOneSegment, type BaseOffset, findBaseOffset, offsetInName } from './base-offset.ts'
@@ -25,6 +25,9 @@ import { type Content, LooseContents } from './loose-contents.ts'
 import { LooseDirectories, type LooseFile } from './loose-mount.ts'
 import type { LoosePath } from './loose-paths.ts'
 import type { StoreMounts } from './store-mounts.ts'
+
+/** Room for the windows of one reader, because a stream has taken memory already. */
+const ARCHIVE_CACHE_BYTES = 32 * 1024 * 1024
 
 export interface LooseOptions {
   readonly runWalk: RunWalk
@@ -86,12 +89,13 @@ export class LooseFiles {
     const content = await this.#read(loose)
     const { name, bytes, head, mtimeMs } = content
     if (isArchive(head)) {
-      await this.#stores.mountArchiveFile(shown, {
+      const archive: ArchiveFile = {
         name: shown,
         bytes,
         read: (position, length) => () => bufferOf(bytes, position, length),
         isOverNetwork: this.#stores.isOverNetwork(shown),
-      })
+      }
+      await this.#stores.mountArchiveFile(shown, archive, ARCHIVE_CACHE_BYTES)
       return shown
     }
     const file = new ReadOnlyFile(shown, bytes)

@@ -126,8 +126,8 @@ export class StoreMounts {
     return this.#mounts.find((mount) => mount.keyOf(path) !== undefined)
   }
 
-  #add(root: string, store: Store): void {
-    const mount = new StoreMount(this.fs, root, new CachedStore(store))
+  #add(root: string, store: Store, cacheBytes?: number): void {
+    const mount = new StoreMount(this.fs, root, new CachedStore(store, cacheBytes))
     this.#mounts.unshift(mount)
     this.fs = mount
   }
@@ -157,7 +157,7 @@ export class StoreMounts {
   }
 
   /** Mounts an archive at a path, whatever is there. */
-  async mountArchiveFile(named: string, file: ArchiveFile): Promise<void> {
+  async mountArchiveFile(named: string, file: ArchiveFile, cacheBytes?: number): Promise<void> {
     const root = resolve(named)
     const { runWalk, onDamage, onNote } = this.#options
     const archive = await openArchive(file, {
@@ -165,7 +165,7 @@ export class StoreMounts {
       runWalk,
       onDamage,
     })
-    this.#add(root, archive)
+    this.#add(root, archive, cacheBytes)
     this.#archives.set(root, archive)
     const links = archive.links
       .map((link) => join(root, link))

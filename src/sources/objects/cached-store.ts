@@ -33,11 +33,11 @@ export class CachedStore {
   /** The parent of the directory that was listed last. */
   #lastParent: string | undefined
 
-  constructor(source: Store) {
+  constructor(source: Store, cacheBytes = CACHE_BYTES) {
     this.source = source
     this.#context = {
       store: source,
-      cache: new ByteCache(CACHE_BYTES),
+      cache: new ByteCache(cacheBytes),
       after: (object) => this.#after(object),
     }
   }

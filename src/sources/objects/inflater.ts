@@ -4,6 +4,7 @@ import { CorruptObjectError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { bufferOf, type Bytes } from './bytes.ts'
+import { freeBuffer } from '../../base/bytes/free-buffer.ts'
 
 /** Deflate shrinks at most 1,032 times, so one step makes at most 16 MiB. */
 const STEP_BYTES = 16 * 1024
@@ -19,6 +20,8 @@ export class Inflater {
   readonly #name: string
   readonly #stream: Gunzip | InflateRaw
   readonly #output: Buffer[] = []
+  /** All pieces of the last step, which the next one frees. */
+  readonly #made: Buffer[] = []
   #failure: unknown
   #isEnded = false
   #crc = 0
@@ -30,7 +33,10 @@ export class Inflater {
     this.#input = input
     this.#name = name
     this.#stream = format === 'gzip' ? new Gunzip(options) : new InflateRaw(options)
-    this.#stream.on('data', (piece) => this.#output.push(piece))
+    this.#stream.on('data', (piece) => {
+      this.#output.push(piece)
+      this.#made.push(piece)
+    })
     this.#stream.on('error', (error) => (this.#failure = error))
   }
 
@@ -39,7 +45,7 @@ export class Inflater {
     return this.#crc >>> 0
   }
 
-  /** The next bytes, at most `maxBytes` of them; undefined at the end. Throws CorruptObjectError. */
+  /** The next bytes, at most `maxBytes` of them; undefined at the end. They are valid until the next call. Throws CorruptObjectError. */
   next(maxBytes: number): Buffer | undefined {
     while (this.#output.length === 0 && !this.#isEnded) this.#step()
     const [first] = this.#output
@@ -75,6 +81,14 @@ export class Inflater {
         file: this.#name,
         hint: 'the file is damaged or incomplete; copy it again',
       })
+    }
+    for (const piece of this.#made.splice(0)) {
+      // A piece is a copy, or the only one in a chunk of zlib's.
+      const { buffer } = piece
+      freeBuffer(
+        buffer.byteLength === OUTPUT_CHUNK_BYTES ? new Uint8Array(buffer) : piece,
+        STEP_BYTES,
+      )
     }
     const length = Math.min(STEP_BYTES, this.#input.size - this.inputPosition)
     if (length > 0) this.#stream.write(bufferOf(this.#input, this.inputPosition, length))
