@@ -158,6 +158,7 @@ describe('a renamed index', () => {
 
   it.each([
     { 'seg.index': INDEX, 'seg.log': LOG },
+    { '1.index': INDEX, '1.log': LOG },
     { 'seg.idx': INDEX, 'seg.log.gz': gzipSync(LOG) },
     { 'copy.index': INDEX, [logFileName(20n)]: LOG, [logFileName(0n)]: COMPACTED },
     { '00000000000000000020.index.bak': INDEX, [logFileName(20n)]: LOG },
@@ -165,6 +166,12 @@ describe('a renamed index', () => {
     expect(outcomeOf(await run(`${line} --check`, saved(files)))).toEqual(
       outcomeOf(await run(`${line} --check`, `${PAYMENTS}.index`)),
     )
+  })
+
+  it('keeps the offset in its name beside the log of another segment', async () => {
+    const other = readFileSync(join(BROKER, 'payments-0', logFileName(0n)))
+    const { stdout } = await run(line, saved({ '20.index': INDEX, '20.log': other }))
+    expect(stdout).toContain('"entry":0,"offset":29,')
   })
 
   it('has them also if compaction has removed the first batches', async () => {

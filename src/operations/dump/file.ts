@@ -39,6 +39,7 @@ export interface FileDumpOptions extends DumpFormatOptions {
   readonly maxBytes?: number | undefined
   /** See `LogDumpOptions`. */
   readonly fromOffset?: bigint | undefined
+  readonly isBaseGuessed?: boolean | undefined
   readonly range?: FileRange | undefined
   /** Decodes keys and values. */
   readonly recordDecoder?: RecordDecoder | undefined
@@ -113,6 +114,7 @@ function* dumpBatches(
     maxBytes,
     fromOffset: options.fromOffset,
     range: options.range,
+    isBaseGuessed: options.isBaseGuessed,
   })
   let count = 0
   for (const item of items) {

@@ -41,6 +41,8 @@ export interface LogDumpOptions {
   readonly showInvalid: boolean
   /** Find what still parses in damaged batches, too, and intact batches whose offsets cannot be right. */
   readonly unproven?: boolean
+  /** The base offset in the file's name is a guess, so no batch is called misplaced. */
+  readonly isBaseGuessed?: boolean | undefined
   /** An incomplete last batch is an append that is under way. */
   readonly isBeingWritten?: boolean
 }
@@ -96,7 +98,10 @@ export function* dumpLog(
     options.unproven === true ? unprovenBatches(file, event) : []
   const segment = offsetOfFileName(basename(path))
   const check =
-    options.unproven === true && segment !== undefined && path.endsWith(LOG_SUFFIX)
+    options.unproven === true &&
+    options.isBaseGuessed !== true &&
+    segment !== undefined &&
+    path.endsWith(LOG_SUFFIX)
       ? HeaderCheck.ofPartition(fs, dirname(path))
       : undefined
   const base = basename(path).includes(KRAFT_SNAPSHOT_SUFFIX) ? 0n : (segment ?? 0n)

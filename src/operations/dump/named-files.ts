@@ -12,7 +12,7 @@ export function namedTarget(source: Source, target: DumpTarget): DumpTarget {
   const path = source.shown(target.path)
   const byName = dumpTarget(path)
   // Scripts rely on the heading of a file such as `copy.log`, which has no line for the offset.
-  const isUnnumbered = byName?.kind === 'log' && byName.baseOffset === undefined
+  const isUnnumbered = byName !== undefined && byName.baseOffset === undefined
   const baseOffset = loose.hasOffset && !isUnnumbered ? target.baseOffset : undefined
   return { path, name: basename(path), kind: target.kind, baseOffset }
 }

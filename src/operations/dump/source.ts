@@ -54,11 +54,13 @@ export function* dumpSource(
   ): Generator<Dumped, void, void> {
     const folder = dirname(resolve(target.path))
     const isBeingWritten = hasLiveWriter(fs, folder, dataRootOf(fs, folder))
-    const encodings = withDecoder(options.encodings, decoder, topicOf(namedTarget(source, target)))
+    const named = namedTarget(source, target)
+    const encodings = withDecoder(options.encodings, decoder, topicOf(named))
     const all = dumpPieces(on, target, namedFormat(source, format), {
       ...options,
       ...part,
       encodings,
+      isBaseGuessed: named.baseOffset === undefined,
       isBeingWritten,
     })
     try {

@@ -35,7 +35,7 @@ export function offsetInName(name: string): bigint | undefined {
 }
 
 /**
- * The number in the name counts, unless the batches show that it is something else, such as a date.
+ * The number in the name counts, unless the files show that it is something else, such as a year.
  * Otherwise the first batch tells. Compaction may have removed earlier ones, which an index shows.
  */
 export function findBaseOffset(name: string, parts: SegmentParts): BaseOffset | undefined {
@@ -44,14 +44,13 @@ export function findBaseOffset(name: string, parts: SegmentParts): BaseOffset | 
   if (byName !== undefined && /^\d{20}\./.test(name)) return byName
   const [first, second] = parts.log === undefined ? [] : firstBatches(parts.log)
   if (first === undefined) return byName
-  const isInDoubt = second !== undefined && second.baseOffset !== first.lastOffset + 1n
-  if (
-    named !== undefined &&
-    (mayBeBase(named, first.baseOffset) || (isInDoubt && mayBeBase(named, second.baseOffset)))
-  )
-    return byName
   const offset = lowest(first.baseOffset, second?.baseOffset)
   const implied = impliedBases(parts).filter((each) => mayBeBase(each, offset))
+  if (named !== undefined && (named === offset || !implied.includes(offset))) {
+    const isInDoubt = second !== undefined && second.baseOffset !== first.lastOffset + 1n
+    if (mayBeBase(named, first.baseOffset) || (isInDoubt && mayBeBase(named, second.baseOffset)))
+      return byName
+  }
   // An entry for an append of several batches implies too low a base, so the highest one counts.
   const [best = offset, next = best] = implied.sort((a, b) => Number(b - a))
   return best < offset && next === best

@@ -11,7 +11,13 @@ import {
 import { type ArchiveFile, isArchive, type RunWalk } from '../objects/archive.ts'
 import { bufferOf } from '../objects/bytes.ts'
 import { ReadOnlyFile } from '../objects/read-only-mount.ts'
-import { areOfOneSegment, type BaseOffset, findBaseOffset, offsetInName } from './base-offset.ts'
+import {
+  areOfOneSegment,
+  type BaseOffset,
+  findBaseOffset,
+  offsetInName,
+  type SegmentParts,
+} from './base-offset.ts'
 import {
   findFixedName,
   findSuffix,
@@ -141,13 +147,26 @@ export class LooseFiles {
       const content = path === undefined ? undefined : await this.#readBeside(path)
       if (content !== undefined) found.set(each, content)
     }
-    const log = found.get('.log')
-    const numbered = offsetInName(own.name) === undefined ? (log ?? own) : own
-    const base = findBaseOffset(numbered.name, {
+    const partsOf = (log: NamedContent | undefined): SegmentParts => ({
       log: log && new ReadOnlyFile(log.name, log.bytes),
       offsetIndex: found.get('.index')?.head,
       timeIndex: found.get('.timeindex')?.head,
     })
+    const named = offsetInName(own.name)
+    let log = found.get('.log')
+    const numbered = named === undefined ? (log ?? own) : own
+    let base = findBaseOffset(numbered.name, partsOf(log))
+    // A log that fits neither the name of an index nor its entries is another segment's.
+    if (
+      log !== own &&
+      named !== undefined &&
+      named !== base?.offset &&
+      !areOfOneSegment(partsOf(log))
+    ) {
+      found.delete('.log')
+      log = undefined
+      base = { offset: named, from: 'name' }
+    }
     if (base?.from !== 'name' || numbered !== own) {
       const note = guessText(suffix, own, log, base)
       if (note !== undefined) this.#options.onNote(`${shown} ${note}`)

@@ -1,5 +1,5 @@
 /** Finds the paths that only their content can explain, without loading the code that reads it. */
-import { realpathSync, statSync } from 'node:fs'
+import { lstatSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { parseFileName } from '../../storage/index.ts'
 import { isRedpandaName } from '../locate/below.ts'
@@ -27,16 +27,24 @@ export function isKnownName(name: string): boolean {
   )
 }
 
-/** The stream or the file on the disk that a path names or leads into, unless a name explains it. */
-export function findLoosePath(path: string): LoosePath | undefined {
+/**
+ * The stream or the file on the disk that a path names or leads into, unless a name explains it.
+ * `rest` is what follows it in the path.
+ */
+export function findLoosePath(path: string): (LoosePath & { readonly rest: string }) | undefined {
   if (isInStore(path)) return undefined
   for (let shown = path; shown !== dirname(shown); shown = dirname(shown)) {
     const stat = ifThere(() => statSync(shown))
     if (stat?.isDirectory() === true) return undefined
-    if (path === '-') return { shown: STDIN_PATH, file: undefined }
+    const rest = path.slice(shown.length)
+    if (path === '-') return { shown: STDIN_PATH, file: undefined, rest }
     const file = stat?.isFile() === true ? ifThere(() => realpathSync(shown)) : undefined
-    if (file !== undefined) return isKnownName(basename(file)) ? undefined : { shown, file }
-    if (shown === STDIN_PATH || stat?.isFIFO() === true) return { shown, file }
+    if (file !== undefined) {
+      if (isKnownName(basename(file))) return undefined
+      // As everywhere, a link to a file stands for that file.
+      return { shown: lstatSync(shown).isSymbolicLink() ? file : shown, file, rest }
+    }
+    if (shown === STDIN_PATH || stat?.isFIFO() === true) return { shown, file, rest }
   }
   return undefined
 }

@@ -256,10 +256,10 @@ export class MountedPaths implements Mounts {
     const loose = findLoosePath(path)
     if (loose === undefined) return path
     const mounted = await this.#loose.mount(loose)
-    const named = path === '-' ? loose.shown : path
+    const named = loose.shown + loose.rest
     // It was an archive, and the path may lead on into it.
     if (stores.has(named)) return this.#mountOne(named)
-    return named === loose.shown ? mounted : path
+    return loose.rest === '' ? mounted : path
   }
 
   #isLoose(path: string): boolean {

@@ -189,6 +189,7 @@ export class StoreMounts {
       const isSegment = key.endsWith(LOG_SUFFIX) && parseFileName(splitKey(key).name) !== undefined
       if (
         !isSegment ||
+        named.length === 0 ||
         named.includes(undefined) ||
         key.split('/').some((part) => named.includes(part))
       )
