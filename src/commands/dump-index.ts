@@ -19,7 +19,7 @@ type Format = 'text' | 'kafka' | 'ndjson'
 export default class DumpIndex extends DumpCommand {
   static override summary = 'Print the indexes of a segment side by side.'
   static override description = `Shows the entries of a segment's indexes, and draws where in the log they point. \
-The command is read-only.
+A renamed index needs its log beside it, or its offsets are relative. The command is read-only.
 
 The widest gap is the longest stretch of the log without an entry, in bytes; a lookup by offset scans such a \
 stretch. In the drawing, each cell stands for an equal part of the .log file. A dot has no entry, and a higher block \

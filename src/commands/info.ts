@@ -24,7 +24,8 @@ directories get only quick checks; "kafkats verify" checks everything. The comma
   static override strict = false
   static override args = {
     path: Args.string({
-      description: 'The log directories of a node, a partition directory, or a file.',
+      description:
+        'The log directories of a node, a partition directory, or a file; - is standard input.',
       required: true,
       ignoreStdin: true,
     }),

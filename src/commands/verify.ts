@@ -44,7 +44,8 @@ matter, such as records that retention is about to delete. The exit status is 3 
   static override strict = false
   static override args = {
     path: Args.string({
-      description: 'One or more partition directories, files in them, or log directories.',
+      description:
+        'One or more partition directories, files in them, or log directories; - is standard input.',
       required: true,
       ignoreStdin: true,
     }),

@@ -37,6 +37,8 @@ const PAGES = [
 const SETUP = `alias kafkats="node '$PWD/bin/dev.js'"\nnpm run --silent example-data\n`
 /** Recipes with programs that the tests do not install. `blocks.test.ts` parses their lines of kafkats. */
 const OTHER_PROGRAMS = /^ *(duckdb|kaskade) /m
+/** `pipes.test.ts` runs these. */
+const PIPES = /^kubectl exec .* \|$/m
 /** `echo $?` keeps the status of the command before it. */
 const FINDS_DAMAGE = /^kafkats verify |--dry-run|^echo \$\?/
 
@@ -120,7 +122,7 @@ test.each([...PAGES, 'docs/reference/library.md', 'docs/platforms.md'])(
     )
     for (const { language, text } of blocksOf(page)) {
       if (['docs/cookbook.md', 'docs/export.md'].includes(page) && language === 'sh')
-        expect(text).toMatch(OTHER_PROGRAMS)
+        expect(text).toMatch(text.startsWith('kubectl') ? PIPES : OTHER_PROGRAMS)
       else if (language === 'ts') expect(examples).toContain(text)
       else if (language === 'sh') expect(shell).toContain(text)
       else if (language === 'text') expect(text).toMatch(/^orders-0\/kafkats-cut-/)
