@@ -367,7 +367,7 @@ describe('files', () => {
       fixture('crash/state-before.json'),
       fixture('crash/ledger-0/leader-epoch-checkpoint'),
     )
-    expect(stderr).toContain('state-before.json is not a file that can be dumped')
+    expect(stderr).toContain('state-before.json is not a segment: it is text')
     expect(stdout).toContain('START OFFSET')
     expect(exitStatus).toBe(1)
     expect((await run(fixture('nowhere.log'))).exitStatus).toBe(1)

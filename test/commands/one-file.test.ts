@@ -234,8 +234,8 @@ describe.each(['read', 'dump', 'dump-index', 'verify', 'info', 'stats', 'offsets
   (line) => {
     it('says what a foreign file is', async () => {
       for (const [input, what] of [
-        [saved({ 'server.log': TEXT }), 'server.log is text'],
-        [gzipSync(TEXT.repeat(10_000)), '/dev/stdin is text'],
+        [saved({ 'server.log': TEXT }), 'server.log is not a segment: it is text'],
+        [gzipSync(TEXT.repeat(10_000)), '/dev/stdin is not a segment: it is text'],
         [saved({ 'seg.log.zst': Buffer.from('28b52ffd0058', 'hex') }), 'zstd -dc'],
         [Buffer.from('89504e470d0a1a0a0000000d', 'hex'), 'is not a Kafka file'],
       ] as const) {

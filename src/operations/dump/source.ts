@@ -35,7 +35,7 @@ export interface SourceDumpOptions extends Omit<
 }
 
 type PartOptions = Pick<FileDumpOptions, 'fromOffset' | 'onBatch' | 'range' | 'recordDecoder'>
-type FilePieces = (target: DumpTarget, part?: PartOptions) => Iterable<Dumped>
+type FilePieces = (target: DumpTarget, part?: PartOptions) => Generator<Dumped, void, void>
 
 /** All files of a source in a format. */
 export function* dumpSource(
@@ -79,7 +79,7 @@ export function* dumpSource(
     if (search !== undefined) starts.set(partition.dir, search.lossesFrom)
     const recordDecoder =
       decodersOf && new RecordDecoder(partition, decodersOf({ folder: partition }))
-    return function* (target, part) {
+    return function* (target, part): Generator<Dumped, void, void> {
       // The offsets in a KRaft snapshot are not those of the log beside it.
       if (search !== undefined && target.kind !== 'log' && targets.length > 1) return
       const found = hasBatches(target) ? search?.rangeIn(target) : undefined

@@ -57,7 +57,7 @@ function metadataOfFile({ shown }: FilePath, source: Source): ClusterMetadata {
   if (!isSnapshot || source.paths.length > 1) {
     const why = isSnapshot
       ? 'can only be read by itself'
-      : 'is neither a log directory nor a snapshot of the metadata'
+      : 'is not a log directory or a snapshot of the metadata'
     throw new InvalidArgumentError(`${shown} ${why}`, {
       file: shown,
       hint: 'name log directories, copies of __cluster_metadata-0, or one .checkpoint file of it',

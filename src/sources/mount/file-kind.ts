@@ -1,4 +1,5 @@
 /** Tells which of Kafka's files a renamed one is, from what is left of its name and from its bytes. */
+import { extname } from 'node:path'
 import { MAX_INT32, MAX_INT64 } from '../../base/bytes/limits.ts'
 import { NotAPartitionError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
@@ -75,6 +76,8 @@ export function findSuffix(name: string, file: OpenFile, head: Buffer): Suffix |
   const { stem, suffix } = splitName(name)
   if (packerOf(head) !== undefined) return undefined
   if (isText(head)) return /^\d{20}/.test(stem) ? suffix : undefined
+  // Only the name speaks for or against an empty file.
+  if (head.length === 0) return suffix ?? (['', '.gz'].includes(extname(name)) ? '.log' : undefined)
   if (suffix === '.log' || suffix === '.checkpoint') return suffix
   const walk = walkFromAnyOffset(file, 'checked')
   try {
@@ -108,7 +111,7 @@ export function foreignFileError(file: string, head: Buffer): NotAPartitionError
     return new NotAPartitionError(`${file} is compressed with ${packer}`, { file, hint })
   }
   const what = isText(head)
-    ? 'is text, and not a segment'
+    ? 'is not a segment: it is text'
     : 'is not a Kafka file: it holds no batch, index or snapshot'
   return new NotAPartitionError(`${file} ${what}`, {
     file,
