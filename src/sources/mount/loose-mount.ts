@@ -33,8 +33,15 @@ const MARK = '!'
  */
 export class LooseDirectories {
   readonly #mounted = new Map<string, Mounted>()
-  /** By the absolute path of the partition directory. `inner` is how every spelling of it ends. */
-  readonly #entries = new Map<string, LooseEntry & { readonly inner: string }>()
+  /** By the absolute path of the partition directory. */
+  readonly #entries = new Map<string, LooseEntry>()
+  /** By the name of the file: how every spelling of its directory ends, and what is in there. */
+  readonly #byName = new Map<
+    string,
+    { readonly inner: string; readonly files: LooseEntry['files'] }[]
+  >()
+  /** A text does not show where a name begins, and thousands of files have only a few lengths. */
+  readonly #nameLengths = new Set<number>()
 
   get isEmpty(): boolean {
     return this.#entries.size === 0
@@ -59,7 +66,12 @@ export class LooseDirectories {
         open: () => bytes,
       })
     }
-    this.#entries.set(dir, { ...entry, inner: join(basename(shown) + MARK, folder) })
+    this.#entries.set(dir, entry)
+    const name = basename(shown)
+    const namesakes = this.#byName.get(name) ?? []
+    namesakes.push({ inner: join(name + MARK, folder), files })
+    this.#byName.set(name, namesakes)
+    this.#nameLengths.add(name.length)
     return [shown + MARK, folder, files[0].kafkaName].join(sep)
   }
 
@@ -71,8 +83,14 @@ export class LooseDirectories {
 
   /** Puts the files' own paths into a text. Those cannot be opened in the place of these. */
   shown(text: string): string {
-    if (!text.includes(MARK + sep)) return text
-    const entries = [...this.#entries.values()].filter(({ inner }) => text.includes(inner))
+    const entries = text
+      .split(MARK + sep)
+      .slice(0, -1)
+      .flatMap((before) =>
+        [...this.#nameLengths].flatMap((length) => this.#byName.get(before.slice(-length)) ?? []),
+      )
+      .filter(({ inner }) => text.includes(inner))
+      .sort((a, b) => b.inner.length - a.inner.length)
     let shown = text
     for (const { inner, files } of entries)
       for (const { kafkaName, name } of files)
