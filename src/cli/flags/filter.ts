@@ -10,7 +10,8 @@ import { printNote } from '../note.ts'
 /** Whose records; the command is not `strict`, so that there can be several. */
 export const recordArgs = {
   path: Args.string({
-    description: 'A partition directory, a .log file, or a log directory; repeatable.',
+    description:
+      'A partition directory, a segment, a log directory, or - for standard input; repeatable.',
     ignoreStdin: true,
   }),
 }
