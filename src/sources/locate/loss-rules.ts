@@ -82,8 +82,10 @@ export function judgeGap(facts: GapFacts): Verdict {
   if (snapshot === 'naming' || (hasSnapshot && isOnlyReplica)) return lost('snapshot')
   if (policy !== 'delete') return unproven
   if (isNearRewritten) return isNamedLater && !mayBeAdopted ? lost('policy') : unproven
-  // A follower copies the gaps of its leader, but it makes no empty segments of them.
-  if (isNamedLater || wasLeader || emptySegment !== 'none') return lost('policy')
+  if (isNamedLater || wasLeader) return lost('policy')
+  // A follower copies the gaps of its leader, but it makes no empty segments of them. The mark of an
+  // adoption loses its time in a copy, and gets a snapshot in a recovery.
+  if (emptySegment !== 'none') return mayBeAdopted ? unproven : lost('policy')
   return otherGapCount < GAPS_OF_CLEANER ? lost('policy') : unproven
 }
 

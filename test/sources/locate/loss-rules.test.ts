@@ -75,6 +75,8 @@ it.each<[Partial<GapFacts>, string]>([
     { emptySegment: 'rolled', policy: 'compacted', checkpoint: 'before', ...LEADER },
     'lost snapshot',
   ],
+  [{ emptySegment: 'rolled', isOnlyReplica: true }, 'unknown conflict'],
+  [{ emptySegment: 'rolled', isOnlyReplica: true, isNamedLater: true }, 'lost policy'],
   [{ emptySegment: 'bare' }, 'lost policy'],
   [{ emptySegment: 'bare', ...LEADER }, 'lost policy'],
   [{ emptySegment: 'bare', isOnlyReplica: true, isNamedLater: true }, 'unknown conflict'],

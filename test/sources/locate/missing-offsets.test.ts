@@ -122,13 +122,15 @@ describe('the verdict', () => {
     }
   })
 
-  it('knows the mark of an adoption after its time or its snapshots have changed', async () => {
+  it('knows the mark of an adoption after its time, its snapshots or both have changed', async () => {
     const root = temporaryFolder()
     await succeeds(Adopt, without(alone(), 900n), '--into', root)
     const [dir, copy] = [join(root, 'orders-none-0'), join(copyFixture(root), 'orders-none-0')]
     utimesSync(join(copy, logFileName(900n)), 1e9, 1e9)
     await succeeds(Recover, dir, '--recovery-point=0')
     for (const each of [dir, copy]) expect(verdictsOn(each)).toEqual(['unknown 900-1350'])
+    await succeeds(Recover, copy, '--recovery-point=0')
+    expect(verdictsOn(copy)).toEqual(['unknown 900-1350'])
   })
 
   it('is told by verify even without its notes, if offsets are possibly lost', async () => {
