@@ -4,7 +4,12 @@ import { expect, it } from 'vitest'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { noteLosses } from '../../src/sources/locate/loss-report.ts'
 import { noteLostSegments } from '../../src/sources/locate/root-losses.ts'
-import { diskFileSystem as fs, logFileName } from '../../src/storage/index.ts'
+import {
+  diskFileSystem as fs,
+  logFileName,
+  offsetIndexFileName,
+  timeIndexFileName,
+} from '../../src/storage/index.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { runLine } from '../support/readers.ts'
 
@@ -37,6 +42,18 @@ it('names the lost segments of a log directory that is to be served', () => {
   const notes: string[] = []
   noteLostSegments(fs, withLostEnd(), (text) => notes.push(text))
   expect(notes).toEqual([expect.stringMatching(LOSS)])
+})
+
+it.each([
+  [0n, 449],
+  [900n, 1349],
+])('names the segment %s before serving, although its indexes are lost too', (base, last) => {
+  const root = copyFixture('broker-4.1.0')
+  for (const nameOf of [logFileName, offsetIndexFileName, timeIndexFileName])
+    rmSync(join(root, 'orders-none-0', nameOf(base)))
+  const notes: string[] = []
+  noteLostSegments(fs, root, (text) => notes.push(text))
+  expect(notes).toEqual([expect.stringContaining(`offsets ${base} to ${last} are lost`)])
 })
 
 it('names the loss of the only segment, and nothing of a new partition', () => {

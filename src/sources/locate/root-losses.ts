@@ -1,14 +1,9 @@
 import { join, resolve } from 'node:path'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { countUpTo } from '../../base/collections/count-while.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import {
-  type FileSystem,
-  isLivePartitionFolder,
-  LOG_SUFFIX,
-  OFFSET_INDEX_SUFFIX,
-  type TopicPartition,
-} from '../../storage/index.ts'
+import { type FileSystem, isLivePartitionFolder, type TopicPartition } from '../../storage/index.ts'
 import type { Absence } from './absence.ts'
 import { lostLogs, noteLosses } from './loss-report.ts'
 import { MissingOffsets } from './missing-offsets.ts'
@@ -40,8 +35,8 @@ export function lossesInRoot(
 }
 
 /**
- * {@link noteLosses} for the partitions that have an index without its log, which a broker removes
- * when it starts. Reading the other partitions too would slow down every start.
+ * {@link noteLosses} for the partitions whose proof of a loss a broker removes when it starts.
+ * Reading all segments of the other partitions too would slow down every start.
  */
 export function noteLostSegments(
   fs: FileSystem,
@@ -50,11 +45,18 @@ export function noteLostSegments(
 ): void {
   const node = new NodeLayout([resolve(root)], { fs })
   for (const folder of ifReadable(() => fs.list(root))?.filter(isLivePartitionFolder) ?? []) {
-    const dir = join(root, folder)
-    const names = new Set(ifReadable(() => fs.list(dir)))
-    const isOrphan = (name: string): boolean =>
-      name.endsWith(OFFSET_INDEX_SUFFIX) &&
-      !names.has(name.replace(OFFSET_INDEX_SUFFIX, LOG_SUFFIX))
-    if ([...names].some(isOrphan)) noteLosses({ fs, dir, node }, onNote)
+    const log = { fs, dir: join(root, folder), node }
+    if (ifReadable(() => losesProof(new MissingOffsets(log))) === true) noteLosses(log, onNote)
   }
+}
+
+/** Loading removes the indexes and snapshots that have no log, and the epochs before the first. */
+function losesProof(missing: MissingOffsets): boolean {
+  const { bases, lostBases, snapshots } = missing.former
+  const isInLostGap = (snapshot: bigint): boolean => {
+    const at = countUpTo(bases, snapshot)
+    const next = bases[at]
+    return bases[at - 1] !== snapshot && next !== undefined && missing.before(next)?.fate === 'lost'
+  }
+  return lostBases.length > 0 || missing.atStart()?.fate === 'lost' || snapshots.some(isInLostGap)
 }
