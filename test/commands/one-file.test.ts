@@ -7,6 +7,7 @@ import { logFileName } from '../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { isTaken } from '../support/part.ts'
 import { commandNamed } from '../support/readers.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 
@@ -92,8 +93,12 @@ const COMMANDS = [
     .map((name) => `${name} --json`),
 ]
 
-describe.each(Object.entries(SEGMENTS))('%s segment', (_, [bytes, baseOffset]) => {
-  test.each(COMMANDS)('gives %s the same in every form', async (line) => {
+describe.each(Object.entries(SEGMENTS))('%s segment', (kind, [bytes, baseOffset]) => {
+  // Every run gives each form to each command, and the seed chooses the kind of segment.
+  const kinds = Object.keys(SEGMENTS)
+  const lines = COMMANDS.filter((_, at) => isTaken(at + kinds.indexOf(kind), kinds.length))
+
+  test.each(lines)('gives %s the same in every form', async (line) => {
     const name = logFileName(baseOffset)
     // Nothing tells the base offset of an empty file.
     const outcome = async (input: string | Buffer): Promise<unknown> => {

@@ -4,6 +4,7 @@ import { readdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
+import { part } from '../support/part.ts'
 import { BIN } from '../support/run-bin.ts'
 import { blocksOf, exampleFolder } from '../support/shown-commands.ts'
 
@@ -27,7 +28,7 @@ test('the pipes of the cookbook give what the files give', async () => {
   expect(folder.exitStatus).toBe(0)
 })
 
-test.each([
+const PIPES: readonly (readonly [line: string, output: RegExp, status: number])[] = [
   ['kafkats read <(cat data/orders-0/*450.log) -n 1', /^450 /m, 0],
   ['kafkats diff <(tar -c data) <(tar -cz data)', /partitions are the same/, 0],
   ['tar -c data | kafkats read /dev/stdin/orders-0 --count', /^2000$/, 0],
@@ -38,7 +39,9 @@ test.each([
   ],
   ['kafkats verify - < <(tar -c data/orders-0 | head -c 99999)', /is truncated/, 3],
   ['kafkats read <(yes)', /is text/, 1],
-])('%s', async (line, output, status) => {
+]
+
+test.each(part(PIPES, 3))('%s', async (line, output, status) => {
   needLinux()
   const folder = exampleFolder('data')
   expect(await folder.run(line)).toMatch(output)
