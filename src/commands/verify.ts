@@ -120,7 +120,11 @@ matter, such as records that retention is about to delete. The exit status is 3 
         takeFinding,
       )
     } catch (error) {
-      if (!readerGone.signal.aborted) throw error
+      if (!readerGone.signal.aborted) {
+        // What was not found may lie after the damage at which an archive ends.
+        for (const damage of source.mounted?.damage.values() ?? []) this.reportError(damage)
+        throw error
+      }
       result = NOTHING
     } finally {
       progress?.stop()

@@ -1,6 +1,7 @@
 import { cpSync, readdirSync, readFileSync, writeFileSync, mkdirSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
+import { create } from 'tar'
 import { describe, expect, it, test } from 'vitest'
 import { info, verify } from '../../src/operations/index.ts'
 import { logFileName } from '../../src/storage/index.ts'
@@ -272,6 +273,23 @@ test('dump continues after a text among its files', async () => {
   expect(stdout).toContain('20..20')
   expect(exitStatus).toBe(1)
 })
+
+test.each([
+  ['verify', ['keyed-0'], 512],
+  [
+    'verify --topic=payments',
+    ['meta.properties', 'keyed-0/partition.metadata', 'payments-0'],
+    2048,
+  ],
+])(
+  '%s names the cut of an archive that ends before what it looks for',
+  async (line, names, size) => {
+    const tar = await create({ cwd: BROKER }, names).concat()
+    const { stderr, exitStatus } = await run(line, tar.subarray(0, size))
+    expect(stderr).toContain('/dev/stdin is truncated')
+    expect(exitStatus).toBe(3)
+  },
+)
 
 test('a terminal is not waited for', async () => {
   const { stderr } = await runCommand(await commandNamed('read'), ['-'], { terminal: true })
