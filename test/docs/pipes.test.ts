@@ -38,6 +38,7 @@ const PIPES: readonly (readonly [line: string, output: RegExp, status: number])[
     0,
   ],
   ['kafkats verify - < <(tar -c data/orders-0 | head -c 99999)', /is truncated/, 3],
+  ['kafkats verify - < data', /standard input is a directory/, 2],
   ['kafkats read <(yes)', /is text/, 1],
 ]
 

@@ -1,4 +1,4 @@
-import { createReadStream } from 'node:fs'
+import { createReadStream, fstatSync } from 'node:fs'
 import { addAbortSignal } from 'node:stream'
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import { type CorruptObjectError, InvalidArgumentError, StoreError } from '../../base/errors.ts'
@@ -79,6 +79,12 @@ export class LooseContents {
     if (path === STDIN_PATH && process.stdin.isTTY) {
       throw new InvalidArgumentError('standard input is a terminal', {
         hint: 'pipe a segment or a tar archive into this command, or name a file',
+      })
+    }
+    // Node.js presents a directory as an empty stream, which would pass for an intact segment.
+    if (path === STDIN_PATH && fstatSync(0).isDirectory()) {
+      throw new InvalidArgumentError('standard input is a directory', {
+        hint: 'name the directory in the place of -',
       })
     }
     const stream = path === STDIN_PATH ? process.stdin : createReadStream(path)
