@@ -291,6 +291,18 @@ test.each([
   },
 )
 
+test.each([
+  ['index', 101],
+  ['timeindex', 50],
+  ['txnindex', 110],
+])('a piped .%s that ends inside an entry is a damaged index', async (suffix, size) => {
+  const bytes = readFileSync(`${PAYMENTS}.${suffix}`).subarray(0, size)
+  const line = 'dump-index --format=ndjson'
+  const piped = await run(line, bytes)
+  expect(piped.stdout).toContain('"entry":2,')
+  expect(piped.exitStatus).toBe(3)
+})
+
 test('a terminal is not waited for', async () => {
   const { stderr } = await runCommand(await commandNamed('read'), ['-'], { terminal: true })
   expect(stderr).toContain('standard input is a terminal')

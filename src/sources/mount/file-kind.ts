@@ -26,6 +26,12 @@ export const SEGMENT_SUFFIXES = ['.log', '.index', '.timeindex', '.txnindex'] as
 export type SegmentSuffix = (typeof SEGMENT_SUFFIXES)[number]
 export type Suffix = SegmentSuffix | '.snapshot' | '.checkpoint'
 
+export const ENTRY_BYTES: Readonly<Partial<Record<Suffix, number>>> = {
+  '.index': OFFSET_INDEX_ENTRY_BYTES,
+  '.timeindex': TIME_INDEX_ENTRY_BYTES,
+  '.txnindex': ABORTED_TXN_BYTES,
+}
+
 const LAST_SUFFIX = /^(.*)(\.(?:log|index|timeindex|txnindex|snapshot|checkpoint))(?![a-z])(.*)$/s
 const ANY_OFFSET = { first: 0n, last: MAX_INT64 }
 
@@ -125,6 +131,8 @@ function packerOf(head: Buffer): string | undefined {
 }
 
 const SNAPSHOT_HEADER_BYTES = 10
+/** If the size does not speak for an index, more entries have to. */
+const MIN_ENTRIES_IF_CUT = 3
 /** Times in milliseconds from 1973 to 2286. */
 const TIMES = { first: 10n ** 11n, last: 10n ** 13n }
 
@@ -136,8 +144,7 @@ function suffixOfEntries(head: Buffer, size: number): Suffix | undefined {
   ): boolean => {
     const rows = entriesIn(head, entryBytes).map(fieldsOf)
     return (
-      size % entryBytes === 0 &&
-      rows.length > 0 &&
+      rows.length >= (size % entryBytes === 0 ? 1 : MIN_ENTRIES_IF_CUT) &&
       rows.every((row, at) => row.every((field, i) => field > (rows[at - 1]?.[i] ?? 0)))
     )
   }

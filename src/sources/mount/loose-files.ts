@@ -19,12 +19,14 @@ import {
   type SegmentParts,
 } from './base-offset.ts'
 import {
+  ENTRY_BYTES,
   findFixedName,
   findSuffix,
   foreignFileError,
   SEGMENT_SUFFIXES,
   type SegmentSuffix,
   splitName,
+  type Suffix,
   walkFromAnyOffset,
 } from './file-kind.ts'
 import { type Content, LooseContents } from './loose-contents.ts'
@@ -109,8 +111,8 @@ export class LooseFiles {
     const suffix = fixedName === undefined ? findSuffix(name, file, head) : undefined
     if ((fixedName ?? suffix) === undefined)
       return this.#refuse(shown, content.damage ?? foreignFileError(shown, head))
-    const mayBeCut = loose.file === undefined && (suffix === '.log' || suffix === '.checkpoint')
-    const damage = content.damage ?? (mayBeCut ? findCut(file) : undefined)
+    const mayBeCut = loose.file === undefined && suffix !== undefined
+    const damage = content.damage ?? (mayBeCut ? findCut(file, suffix) : undefined)
     if (damage !== undefined) this.#options.onDamage(damage)
     const alone = (kafkaName: string, hasOffset: boolean): string =>
       this.directories.add({ shown, hasOffset, files: [{ kafkaName, name, bytes, mtimeMs }] })
@@ -236,8 +238,15 @@ function guessText(
   return `is ${suffix === '.index' ? 'an offset' : 'a time'} index whose base offset is not known, so its offsets are relative; with its log beside it they would be absolute`
 }
 
-/** A stream has no length, so only an incomplete last batch shows that it was cut. */
-function findCut(file: OpenFile): CorruptObjectError | undefined {
+/** A stream has no length, so only an incomplete last batch or entry shows that it was cut. */
+function findCut(file: OpenFile, suffix: Suffix): CorruptObjectError | undefined {
+  if (file.size() % (ENTRY_BYTES[suffix] ?? 1) !== 0) {
+    return new CorruptObjectError(
+      `the stream ${file.path} was cut inside an index entry, after ${file.size()} bytes`,
+      { file: file.path, hint: 'send it again' },
+    )
+  }
+  if (suffix !== '.log' && suffix !== '.checkpoint') return undefined
   const walk = walkFromAnyOffset(file, 'headers')
   try {
     while (walk.position < walk.end) walk.advance()
