@@ -303,6 +303,12 @@ test.each([
   expect(piped.exitStatus).toBe(3)
 })
 
+test('a gzipped file of which nothing can be decompressed is not called empty', async () => {
+  const { stderr, exitStatus } = await run('read', gzipSync(LOG).subarray(0, 12))
+  expect(stderr).not.toContain('is empty')
+  expect(exitStatus).toBe(3)
+})
+
 test('a terminal is not waited for', async () => {
   const { stderr } = await runCommand(await commandNamed('read'), ['-'], { terminal: true })
   expect(stderr).toContain('standard input is a terminal')

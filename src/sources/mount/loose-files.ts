@@ -229,7 +229,7 @@ function guessText(
   log: NamedContent | undefined,
   base: BaseOffset | undefined,
 ): string | undefined {
-  if (own.bytes.size === 0) return 'is empty'
+  if (own.bytes.size === 0) return own.damage === undefined ? 'is empty' : undefined
   if (base !== undefined) {
     const ofLog = base.from === 'index' ? 'its index' : 'its first batch'
     return `gets its base offset ${base.offset} from ${log === own ? ofLog : log?.name}`
