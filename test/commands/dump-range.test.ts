@@ -116,6 +116,11 @@ test.each(['--offset=99', '--offset=latest', '--timestamp=2100-01-01'])(
   },
 )
 
+test('the hint for an unknown flag names the range', async () => {
+  const { stderr } = await runCommand(Dump, [FIXTURES, '-n', '1'])
+  expect(stderr).toContain('--offset, --until-offset')
+})
+
 describe('decoders', () => {
   const log = join(FIXTURES, 'broker-4.1.0/payments-0/00000000000000000020.log')
 

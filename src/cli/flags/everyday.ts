@@ -18,7 +18,7 @@ export const EVERYDAY_FLAGS: Readonly<Record<string, string>> = {
   compact: 'config dry-run yes json',
   copy: 'compression topic partitions skip-damaged bootstrap-server json',
   diff: 'cluster topic partition json',
-  dump: 'print-data-log deep-iteration format skip-damaged max-bytes',
+  dump: 'print-data-log deep-iteration offset until-offset format skip-damaged max-bytes',
   'dump-index': 'type check format',
   erase: 'offset key where topic dry-run yes no-backup json',
   export: 'output format topic offset timestamp where value-decoder resume force bootstrap-server',
