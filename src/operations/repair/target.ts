@@ -94,7 +94,10 @@ function partitionOf(found: PartitionPath | FilePath): PartitionPath {
   const path = found.shown
   throw new InvalidArgumentError(`${path} is a file; this command works on a whole partition`, {
     file: path,
-    hint: 'name the partition directory that it is in',
+    hint:
+      parseFileName(found.name) === undefined
+        ? 'a renamed segment must first get its name back, such as orders-0/00000000000000000450.log; then name that directory'
+        : 'name the partition directory that it is in',
   })
 }
 
