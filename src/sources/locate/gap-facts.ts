@@ -1,10 +1,15 @@
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { countUpTo } from '../../base/collections/count-while.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import { GAP_MARK_MODIFIED_MS } from '../../internal-topics/placement/compaction.ts'
-import { compareBackups, logFileName, offsetIndexFileName } from '../../storage/index.ts'
+import {
+  CLEANER_OFFSET_CHECKPOINT_NAME,
+  compareBackups,
+  logFileName,
+  offsetIndexFileName,
+} from '../../storage/index.ts'
 import { isRewrittenSegment, segmentEndOf } from '../scan/segment-probes.ts'
 import type { OffsetSpan } from './absence.ts'
 import { type Backup, backupsIn } from './backup-manifests.ts'
@@ -70,8 +75,11 @@ export class GapEvidence {
     const isIndexed = this.isIndexed(gap)
     // Most gaps lie below the checkpoint, where the batches around them need not be read.
     const isSettled = isIndexed || checkpoint === 'after'
+    const { fs, dir } = this.#former
     return {
       checkpoint,
+      lacksCheckpointFile:
+        checkpoint === 'none' && !fs.exists(join(dirname(dir), CLEANER_OFFSET_CHECKPOINT_NAME)),
       isIndexed,
       snapshot: isSettled ? 'none' : this.#snapshotIn(gap),
       isNamedLater: !isSettled && hasProducerFrom(this.#former, gap.to, gap.from),

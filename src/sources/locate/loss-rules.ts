@@ -53,6 +53,8 @@ export interface GapFacts {
   readonly isNearRewritten: boolean
   /** The other gaps between segments nearby that no file names. `erase` leaves none. */
   readonly otherGapCount: number
+  /** The cleaner's checkpoint file is gone, which alone shows compaction by a broker's default. */
+  readonly lacksCheckpointFile: boolean
 }
 
 /** One other gap may be a second lost segment. */
@@ -81,7 +83,8 @@ export function judgeGap(facts: GapFacts): Verdict {
   if (emptySegment === 'mark' || (emptySegment === 'bare' && mayBeAdopted)) return unproven
   if (snapshot === 'naming' || (hasSnapshot && isOnlyReplica)) return lost('snapshot')
   if (policy !== 'delete') return unproven
-  if (isNearRewritten) return isNamedLater && !mayBeAdopted ? lost('policy') : unproven
+  if (isNearRewritten)
+    return isNamedLater && !mayBeAdopted && !facts.lacksCheckpointFile ? lost('policy') : unproven
   if (isNamedLater || wasLeader) return lost('policy')
   // A follower copies the gaps of its leader, but it makes no empty segments of them. The mark of an
   // adoption loses its time in a copy, and gets a snapshot in a recovery.

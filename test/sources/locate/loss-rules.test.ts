@@ -34,6 +34,7 @@ const DENSE: GapFacts = {
   wasLeader: false,
   isNearRewritten: false,
   otherGapCount: 0,
+  lacksCheckpointFile: false,
 }
 
 const LEADER = { isOnlyReplica: true, wasLeader: true }
@@ -63,6 +64,7 @@ it.each<[Partial<GapFacts>, string]>([
   [{ isNearRewritten: true, isNamedLater: true }, 'lost policy'],
   [{ isNearRewritten: true, isNamedLater: true, isOnlyReplica: true }, 'unknown conflict'],
   [{ isNearRewritten: true, isNamedLater: true, ...LEADER }, 'lost policy'],
+  [{ isNearRewritten: true, isNamedLater: true, lacksCheckpointFile: true }, 'unknown conflict'],
   [{ otherGapCount: 2, snapshot: 'naming', policy: 'unknown' }, 'lost snapshot'],
   [{ otherGapCount: 2, isInReplica: true, policy: 'unknown' }, 'lost replica'],
   [{ otherGapCount: 2, isNamedLater: true }, 'lost policy'],

@@ -53,6 +53,17 @@ describe('the verdict', () => {
       expect([...verdictsOn(dir), ...verdictsOn(copyFixture(dir))], dir).toEqual([])
   })
 
+  it.each(['payments-0', 'orders-none-0', 'disorder-0'])(
+    "finds no loss in %s if only the cleaner's deleted checkpoint knew of compaction",
+    async (name) => {
+      const dir = inBroker(name)
+      const flags = ['--config', 'cleanup.policy=compact', '--no-backup', '--yes']
+      expect(await runCommand(Compact, [dir, ...flags])).toMatchObject({ exitStatus: 0 })
+      rmSync(join(dirname(dir), 'cleaner-offset-checkpoint'))
+      expect(verdictsOn(dir).filter((verdict) => verdict.startsWith('lost'))).toEqual([])
+    },
+  )
+
   it.each([
     [0n, '.log', 'lost 0-450'],
     [0n, '', 'unknown 0-450'],
