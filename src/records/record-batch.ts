@@ -73,7 +73,10 @@ export class RecordBatch extends BatchView implements CursorBatch {
 
   /** Wraps at 64 bits, as in Kafka; only a damaged batch comes there. */
   get lastOffset(): bigint {
-    return BigInt.asIntN(64, this.baseOffset + BigInt(this.lastOffsetDelta))
+    const { baseOffset, lastOffsetDelta } = this
+    return lastOffsetDelta === 0
+      ? baseOffset
+      : BigInt.asIntN(64, baseOffset + BigInt(lastOffsetDelta))
   }
 
   get lastOffsetDelta(): number {

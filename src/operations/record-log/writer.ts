@@ -12,14 +12,13 @@ import {
 import type { Leader } from '../append/leader.ts'
 import type { EndGoal, LogSettings } from './arguments.ts'
 import { asksForCleanup, Cleanup } from './cleanup.ts'
-import { CallEncoder } from './encoder.ts'
+import { CallEncoder, type EncodedCall } from './encoder.ts'
 import { forProgram } from './hints.ts'
 import { openDurably } from './opening.ts'
 import type { AppendedOffsets, RecordToAppend } from './record-log.ts'
 import { truncateOpenLog, truncationOffset } from './truncation.ts'
 
-interface AppendCall {
-  readonly batches: readonly Buffer[]
+interface AppendCall extends EncodedCall {
   readonly resolve: (offsets: AppendedOffsets) => void
   readonly reject: (error: unknown) => void
   /** It is set once the batches are written. */
@@ -97,8 +96,8 @@ export class LogWriter {
     resolve: AppendCall['resolve'],
     reject: AppendCall['reject'],
   ): void {
-    const batches = this.#encoder.encode(records, BigInt(Date.now()))
-    const call = { batches, resolve, reject, offsets: undefined }
+    const { batches, trustsRecords } = this.#encoder.encode(records)
+    const call = { batches, trustsRecords, resolve, reject, offsets: undefined }
     const last = this.#jobs.at(-1)
     if (Array.isArray(last)) last.push(call)
     else this.#enqueue([call])
@@ -212,8 +211,9 @@ export class LogWriter {
     const leaderEpoch = this.#leaderEpoch
     const accepted = calls.filter((call) => call.batches.length < 2 || this.#isAcceptable(call))
     const appends: LogAppend[] = []
-    for (const { batches } of accepted)
-      for (const bytes of batches) appends.push({ bytes, leaderEpoch })
+    for (const { batches, trustsRecords } of accepted)
+      for (const bytes of batches)
+        appends.push({ bytes, leaderEpoch, trustsRecords, trustsChecksum: true })
     let lastOffset = log.logEndOffset - 1n
     const outcomes = log.appendAllAsLeader(appends)
     for (const outcome of outcomes)

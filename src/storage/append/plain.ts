@@ -1,6 +1,6 @@
 import { int32At, putInt32 } from '../../base/bytes/int32.ts'
 import { crc32c } from '../../base/bytes/checksum.ts'
-import { int64NumberAt, putInt64 } from '../../base/bytes/int64.ts'
+import { int64At, int64NumberAt, int64Of, putInt64 } from '../../base/bytes/int64.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import {
   ATTRIBUTES_POSITION,
@@ -53,8 +53,10 @@ export function planPlainAppend(bytes: Buffer, params: LeaderAppendParams): Appe
   if (count <= 0 || int32At(bytes, LAST_OFFSET_DELTA_POSITION) !== count - 1) return undefined
   const hasProducerId = int32At(bytes, PRODUCER_ID_POSITION) >= 0
   if (hasProducerId && int32At(bytes, BASE_SEQUENCE_POSITION) < 0) return undefined
-  const sum = crc32c(bytes.subarray(ATTRIBUTES_POSITION))
-  if (sum !== int32At(bytes, CRC_POSITION) >>> 0) return undefined
+  if (params.trustsChecksum !== true) {
+    const sum = crc32c(bytes.subarray(ATTRIBUTES_POSITION))
+    if (sum !== int32At(bytes, CRC_POSITION) >>> 0) return undefined
+  }
   const batch = new RecordBatch(bytes, undefined, 0)
   const maxTimestamp = int64NumberAt(bytes, MAX_TIMESTAMP_POSITION)
   // A header with another value is corrected, which changes the checksum.
@@ -65,8 +67,8 @@ export function planPlainAppend(bytes: Buffer, params: LeaderAppendParams): Appe
     bytes,
     batches: [batch],
     firstOffset: logEndOffset,
-    lastOffset: logEndOffset + BigInt(count - 1),
-    maxTimestamp: BigInt(maxTimestamp),
+    lastOffset: logEndOffset + int64Of(0, count - 1),
+    maxTimestamp: int64At(bytes, MAX_TIMESTAMP_POSITION),
     logAppendTime: -1n,
     validBytes: length,
     rollOffset: logEndOffset,

@@ -40,6 +40,8 @@ export interface LeaderAppendParams {
   readonly bounds?: AppendBounds | undefined
   /** See `LogAppend.trustsRecords`. */
   readonly trustsRecords?: boolean | undefined
+  /** @internal See `LogAppend.trustsChecksum`. */
+  readonly trustsChecksum?: boolean | undefined
   readonly ignoresRecordSize?: boolean | undefined
   /** `topic-partition`. */
   readonly topicPartition: string

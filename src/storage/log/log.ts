@@ -299,6 +299,7 @@ export class Log {
       maxDecompressedBytes: options.maxDecompressedBytes ?? this.#maxDecompressedBytes,
       bounds: options.bounds,
       trustsRecords: options.trustsRecords,
+      trustsChecksum: options.trustsChecksum,
       ignoresRecordSize: options.ignoresRecordSize,
       topicPartition: this.#name,
     }

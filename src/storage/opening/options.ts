@@ -124,6 +124,11 @@ export interface LogAppend {
    * False by default.
    */
   readonly trustsRecords?: boolean | undefined
+  /**
+   * Nobody else has had the batch since it was built, so its checksum need not be computed again.
+   * @internal
+   */
+  readonly trustsChecksum?: boolean | undefined
   /** `max.message.bytes` does not apply. False by default. Kafka: UnifiedLog.append, ignoreRecordSize */
   readonly ignoresRecordSize?: boolean | undefined
 }
