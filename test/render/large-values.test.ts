@@ -156,6 +156,7 @@ describe('a large value', () => {
           let text = ''
           for (const piece of pieces) {
             if (piece.kind === 'problem') throw piece.error
+            if (piece.kind !== 'text') continue
             const isRaw = format === kafkaFormat && piece.text.length === value.length
             if (!isRaw) expect(piece.text.length).toBeLessThan(LARGE_BYTES * 10)
             text += piece.text.toString()
