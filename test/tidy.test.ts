@@ -15,7 +15,7 @@ const MIN_EXAMPLES = 2
 
 const ENGINE = ['base', 'records', 'storage']
 /** What both the toolkit and the broker stand on. */
-const SHARED = [...ENGINE, 'protocol', 'internal-topics']
+const SHARED = [...ENGINE, 'protocol', 'schema-types', 'internal-topics']
 const TOOLKIT = ['sources', 'formats', 'operations', 'render']
 
 /** Each entry of src is a layer, and may import the layers that are listed for it. */
@@ -25,7 +25,8 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   storage: ['base', 'records'],
   assignors: ['base'],
   protocol: ['base', 'records'],
-  'internal-topics': [...ENGINE, 'protocol'],
+  'schema-types': ['base'],
+  'internal-topics': [...ENGINE, 'protocol', 'schema-types'],
   client: SHARED,
   // The toolkit.
   sources: SHARED,

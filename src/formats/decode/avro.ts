@@ -6,7 +6,7 @@ import { TextBuffer } from '../../base/text/text-buffer.ts'
 import { avroJsonWriter, readAvro, readBranch, readSmallLong, type Tap } from './avro-json.ts'
 import { CONVERTED, PlainSchemas } from './avro-schema.ts'
 import { type ColumnType, TypedValue } from './column-type.ts'
-import type { Schema } from '../../internal-topics/schemas/registered-schemas.ts'
+import type { Schema } from '../../schema-types/schema.ts'
 
 /** The JSON of several values shares a buffer until it has this size. */
 const SHARED_BYTES = 12 * 1024

@@ -1,6 +1,6 @@
 import type protobuf from 'protobufjs'
 import { type ColumnType, JSON_TYPE } from './column-type.ts'
-import { CONFLUENT_DECIMAL } from '../../internal-topics/schemas/protobuf-imports.ts'
+import { CONFLUENT_DECIMAL } from '../../schema-types/protobuf/imports.ts'
 
 const SCALARS: Readonly<Record<string, ColumnType>> = {
   bool: { kind: 'boolean' },

@@ -2,12 +2,12 @@ import type protobuf from 'protobufjs'
 import { InvalidInputError } from '../../base/errors.ts'
 import { type ColumnType, TypedValue } from './column-type.ts'
 import { decimalText } from './decimal-text.ts'
-import { CONFLUENT_DECIMAL } from '../../internal-topics/schemas/protobuf-imports.ts'
-import { protobufRoot } from '../../internal-topics/schemas/protobuf-root.ts'
+import { CONFLUENT_DECIMAL } from '../../schema-types/protobuf/imports.ts'
+import { protobufRoot } from '../../schema-types/protobuf/root.ts'
 import { messagesOf, namesAt } from './protobuf-indexes.ts'
 import { protobufColumnType } from './protobuf-type.ts'
 import { protobufValue } from './protobuf-value.ts'
-import type { Schema } from '../../internal-topics/schemas/registered-schemas.ts'
+import type { Schema } from '../../schema-types/schema.ts'
 
 /** @param path the indexes of the message; a message that was named goes before them */
 export type ProtobufDecoder = (bytes: Buffer, path: readonly number[]) => TypedValue

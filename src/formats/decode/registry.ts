@@ -10,9 +10,9 @@ import {
 import { isGuid } from './framing.ts'
 import {
   type RegisteredSchema,
-  type Schema,
   withReferences,
 } from '../../internal-topics/schemas/registered-schemas.ts'
+import type { Schema } from '../../schema-types/schema.ts'
 import { SchemaRegistryError } from './registry-error.ts'
 import { MEDIA_TYPE, type RegistryServer, registryServersOf } from './registry-urls.ts'
 import type { SchemaSource } from './schemas.ts'

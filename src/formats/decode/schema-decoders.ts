@@ -10,7 +10,7 @@ import { avroDecoder } from './avro.ts'
 import { type FramedBytes, isGuid, unframe } from './framing.ts'
 import { protobufDecoder } from './protobuf.ts'
 import { readIndexes } from './protobuf-indexes.ts'
-import type { Schema } from '../../internal-topics/schemas/registered-schemas.ts'
+import type { Schema } from '../../schema-types/schema.ts'
 import { schemasIn, type SchemaSource } from './schemas.ts'
 import { findSchemasPartition, schemasBeside, schemasInTopic } from './schemas-topic.ts'
 import type { Decoder, DecoderFactory } from './source.ts'
@@ -75,7 +75,7 @@ async function avro(schema: Schema): Promise<Decode> {
   const decode = await avroDecoder(schema).catch(async (error: unknown) => {
     if (!(error instanceof SyntaxError)) throw error
     // A file may have comments, which a registry and `append` accept.
-    const { avroSchema } = await import('../../internal-topics/schemas/types/avro/schema.ts')
+    const { avroSchema } = await import('../../schema-types/avro/schema.ts')
     return avroDecoder({ ...schema, text: avroSchema(schema, schema.references).text() })
   })
   return ({ bytes, schema: id }) => decode(bytes, id !== undefined)

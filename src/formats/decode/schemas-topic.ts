@@ -10,9 +10,9 @@ import { isGuid } from './framing.ts'
 import type { SchemasRecord } from '../../internal-topics/schemas/records.ts'
 import {
   type RegisteredSchema,
-  type Schema,
   withReferences,
 } from '../../internal-topics/schemas/registered-schemas.ts'
+import type { Schema } from '../../schema-types/schema.ts'
 import { chooseById, SchemaState } from '../../internal-topics/schemas/state.ts'
 import type { SchemaSource } from './schemas.ts'
 import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { readTextFile } from '../../base/text/text-file.ts'
-import type { Schema } from '../../internal-topics/schemas/registered-schemas.ts'
+import type { Schema } from '../../schema-types/schema.ts'
 
 /**
  * Finds the schema of an id; `undefined` asks for that of bytes that name none. Throws InvalidArgumentError if there is none, and

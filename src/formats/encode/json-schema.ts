@@ -1,6 +1,6 @@
 import type { Ajv, AnySchema, ErrorObject } from 'ajv'
-import { draftOf, validatorOf } from '../../internal-topics/schemas/json-drafts.ts'
-import type { Schema } from '../../internal-topics/schemas/registered-schemas.ts'
+import { draftOf, validatorOf } from '../../schema-types/json/drafts.ts'
+import type { Schema } from '../../schema-types/schema.ts'
 import { listed } from '../input/record.ts'
 import { stepsOf, typesOfJsonSchema } from './json-schema-types.ts'
 import { ROOT } from './json-nodes.ts'

@@ -1,6 +1,6 @@
 import type protobuf from 'protobufjs'
 import { memoized } from '../../base/collections/memoized.ts'
-import { CONFLUENT_DECIMAL } from '../../internal-topics/schemas/protobuf-imports.ts'
+import { CONFLUENT_DECIMAL } from '../../schema-types/protobuf/imports.ts'
 import { quoted } from '../input/record.ts'
 import type { JsonNodes } from './json-nodes.ts'
 import { inside, Mismatch } from './mismatch.ts'

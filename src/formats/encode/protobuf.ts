@@ -1,6 +1,6 @@
 import { InvalidInputError } from '../../base/errors.ts'
-import { protobufRoot } from '../../internal-topics/schemas/protobuf-root.ts'
-import type { Schema } from '../../internal-topics/schemas/registered-schemas.ts'
+import { protobufRoot } from '../../schema-types/protobuf/root.ts'
+import type { Schema } from '../../schema-types/schema.ts'
 import { indexesByName, messagesOf, writeIndexes } from '../decode/protobuf-indexes.ts'
 import { listed, quoted } from '../input/record.ts'
 import { ROOT } from './json-nodes.ts'

@@ -2,10 +2,10 @@ import { InvalidInputError } from '../../base/errors.ts'
 import {
   contextOf,
   type RegisteredSchema,
-  type Schema,
   type SchemaReference,
 } from '../../internal-topics/schemas/registered-schemas.ts'
-import { parseSchema } from '../../internal-topics/schemas/types/parsed-schema.ts'
+import type { Schema } from '../../schema-types/schema.ts'
+import { parseSchema } from '../../schema-types/parsed-schema.ts'
 import { Registry, RegistryRefusal } from '../decode/registry.ts'
 import { SchemaRegistryError } from '../decode/registry-error.ts'
 import { quoted } from '../input/record.ts'

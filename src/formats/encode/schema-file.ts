@@ -1,4 +1,4 @@
-import type { Schema } from '../../internal-topics/schemas/registered-schemas.ts'
+import type { Schema } from '../../schema-types/schema.ts'
 import { schemasIn } from '../decode/schemas.ts'
 
 /** JSON Schema has none of these types. */

@@ -1,6 +1,6 @@
 import { InvalidInputError } from '../../base/errors.ts'
-import type { Schema } from '../../internal-topics/schemas/registered-schemas.ts'
-import { parseSchema } from '../../internal-topics/schemas/types/parsed-schema.ts'
+import type { Schema } from '../../schema-types/schema.ts'
+import { parseSchema } from '../../schema-types/parsed-schema.ts'
 
 /** The subjects of a registry, asked through its REST API or read from its topic. */
 export interface Subjects {

@@ -13,6 +13,7 @@
  */
 import { createHash } from 'node:crypto'
 import { uuidText } from '../../base/bytes/uuid.ts'
+import { isRecord } from '../../schema-types/is-record.ts'
 import {
   contextName,
   qualified,
@@ -131,11 +132,6 @@ export function guidOf({
     hash.update(name).update(subject).update(int32)
   }
   return uuidText(hash.digest())
-}
-
-/** Whether a parsed JSON value is an object. */
-export function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 export function isReference(value: unknown): value is SchemaReference {

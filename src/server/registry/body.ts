@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import { messageOf } from '../../base/platform/system-errors.ts'
-import { isRecord, type Setting } from '../../internal-topics/schemas/records.ts'
+import type { Setting } from '../../internal-topics/schemas/records.ts'
+import { isRecord } from '../../schema-types/is-record.ts'
 import { RegistryError } from './errors.ts'
 
 const MAX_BODY_BYTES = 1024 * 1024

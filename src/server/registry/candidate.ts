@@ -14,9 +14,9 @@ import {
   type SchemaReference,
   withReferences,
 } from '../../internal-topics/schemas/registered-schemas.ts'
-import { SchemaLimitError } from '../../internal-topics/schemas/types/limits.ts'
-import { parseSchema } from '../../internal-topics/schemas/types/parsed-schema.ts'
-import type { ParsedSchema } from '../../internal-topics/schemas/types/schema-type.ts'
+import { SchemaLimitError } from '../../schema-types/limits.ts'
+import { parseSchema } from '../../schema-types/parsed-schema.ts'
+import type { ParsedSchema } from '../../schema-types/schema-type.ts'
 import { RegistryError } from './errors.ts'
 import { LATEST } from './lookups.ts'
 import { refuseUnsupported, settingOf } from './settings.ts'

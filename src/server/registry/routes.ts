@@ -6,8 +6,8 @@ import {
   contextOf,
   withoutContext,
 } from '../../internal-topics/schemas/registered-schemas.ts'
-import { SchemaLimitError } from '../../internal-topics/schemas/types/limits.ts'
-import { SCHEMA_TYPES } from '../../internal-topics/schemas/types/parsed-schema.ts'
+import { SchemaLimitError } from '../../schema-types/limits.ts'
+import { SCHEMA_TYPES } from '../../schema-types/parsed-schema.ts'
 import { candidateOf, findSame, parseRegistered, typeOf, validateCandidate } from './candidate.ts'
 import { judge } from './compatibility.ts'
 import { deleteSubject, deleteVersion } from './deletion.ts'

@@ -1,5 +1,6 @@
 /** Configs and modes. The empty subject stands for the global ones, and a context's prefix for that context's. */
-import { isRecord, type Setting, type SettingType } from '../../internal-topics/schemas/records.ts'
+import type { Setting, SettingType } from '../../internal-topics/schemas/records.ts'
+import { isRecord } from '../../schema-types/is-record.ts'
 import { contextOf } from '../../internal-topics/schemas/registered-schemas.ts'
 import { RegistryError } from './errors.ts'
 import { COMPATIBILITY_LEVELS } from './options.ts'

@@ -12,16 +12,16 @@ import { inside, Mismatch } from '../mismatch.ts'
 import { decimalOf, digitCountOf, integerOf, rescaled, twosComplement } from '../numbers.ts'
 import { bytesOf, stringOf } from '../scalars.ts'
 import { unknownField } from '../serializer.ts'
-import type { AvroType, AvroWriter } from './writer.ts'
+import type { AvroEncoder, AvroWriter } from './writer.ts'
 
 const UUID = /^[\da-f]{8}(?:-?[\da-f]{4}){3}-?[\da-f]{12}$/i
 
-interface Contents extends Pick<AvroType, 'takes' | 'kinds'> {
+interface Contents extends Pick<AvroEncoder, 'takes' | 'kinds'> {
   readonly bytesOf: (node: number, to: AvroWriter) => Uint8Array
 }
 
 /** `bytes` or `fixed`, with the logical types that they can have. */
-export function binaryType(name: string, object: AvroObject): AvroType {
+export function binaryType(name: string, object: AvroObject): AvroEncoder {
   const size = object.type === 'fixed' ? object.size : undefined
   const { takes, kinds, bytesOf } = contentsOf(object, size)
   return {

@@ -12,9 +12,9 @@ import {
   timestampOf,
 } from '../times.ts'
 import { uuidOf } from './binary.ts'
-import type { AvroType } from './writer.ts'
+import type { AvroEncoder } from './writer.ts'
 
-export const STRING: AvroType = {
+export const STRING: AvroEncoder = {
   name: 'string',
   takes: ['string'],
   kinds: ['string'],
@@ -29,7 +29,7 @@ export const STRING: AvroType = {
   },
 }
 
-const UUID: AvroType = {
+const UUID: AvroEncoder = {
   ...STRING,
   kinds: ['word'],
   write(node, to) {
@@ -58,9 +58,9 @@ export const PRIMITIVES = {
   float: floatType('float'),
   double: floatType('double'),
   string: STRING,
-} satisfies Record<string, AvroType>
+} satisfies Record<string, AvroEncoder>
 
-function integerType(name: 'int' | 'long'): AvroType {
+function integerType(name: 'int' | 'long'): AvroEncoder {
   return {
     name,
     takes: ['number', 'string'],
@@ -76,7 +76,7 @@ function integerType(name: 'int' | 'long'): AvroType {
   }
 }
 
-function floatType(name: 'float' | 'double'): AvroType {
+function floatType(name: 'float' | 'double'): AvroEncoder {
   return {
     name,
     takes: ['number', 'string'],
@@ -99,7 +99,7 @@ function floatType(name: 'float' | 'double'): AvroType {
 const TIMES = { time: timeOfDayOf, timestamp: timestampOf, 'local-timestamp': localTimestampOf }
 
 /** A string or an integer with its logical type. As in Avro's specification, one that is unknown or misplaced is ignored. */
-export function withLogicalType(type: AvroType, logicalType = ''): AvroType {
+export function withLogicalType(type: AvroEncoder, logicalType = ''): AvroEncoder {
   if (type === STRING && logicalType === 'uuid') return UUID
   if (type.name === 'int' && logicalType === 'date') return timeType(type, 'date', dateOf)
   const match = /^(time|(?:local-)?timestamp)-(millis|micros|nanos)$/.exec(logicalType)
@@ -110,10 +110,10 @@ export function withLogicalType(type: AvroType, logicalType = ''): AvroType {
 }
 
 function timeType(
-  integer: AvroType,
+  integer: AvroEncoder,
   kind: TextKind,
   parse: (json: JsonNodes, node: number) => number | bigint,
-): AvroType {
+): AvroEncoder {
   return {
     ...integer,
     kinds: [kind],

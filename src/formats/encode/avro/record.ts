@@ -1,17 +1,17 @@
 import { JsonNodes, ROOT } from '../json-nodes.ts'
 import { inside, Mismatch } from '../mismatch.ts'
 import { type FieldType, unknownField } from '../serializer.ts'
-import { type AvroType, AvroWriter } from './writer.ts'
+import { type AvroEncoder, AvroWriter } from './writer.ts'
 
 interface Field extends FieldType {
   readonly name: string
   readonly quotedName: Buffer
-  readonly type: AvroType
+  readonly type: AvroEncoder
   readonly writeDefault: (to: AvroWriter) => void
 }
 
 /** A record gets its fields after it has a name, because they may refer to it. */
-export class RecordType implements AvroType {
+export class RecordType implements AvroEncoder {
   readonly name: string
   readonly takes = ['object'] as const
   readonly kinds = ['nested'] as const
@@ -23,7 +23,7 @@ export class RecordType implements AvroType {
   }
 
   /** @param byDefault the JSON of the field's default, if it has one */
-  add(name: string, type: AvroType, byDefault: string | undefined): void {
+  add(name: string, type: AvroEncoder, byDefault: string | undefined): void {
     const field = {
       name,
       quotedName: Buffer.from(JSON.stringify(name)),
@@ -73,7 +73,7 @@ export class RecordType implements AvroType {
 }
 
 /** A default is checked only when a record needs it, because registries hold schemas with invalid ones. */
-function defaultWriter(type: AvroType, byDefault: string | undefined): Field['writeDefault'] {
+function defaultWriter(type: AvroEncoder, byDefault: string | undefined): Field['writeDefault'] {
   let bytes: Buffer | undefined
   // A default that needs itself is invalid too.
   let isTried = false

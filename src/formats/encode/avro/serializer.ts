@@ -1,8 +1,8 @@
 import { decodeVarint } from '../../../base/bytes/varint.ts'
-import type { Schema } from '../../../internal-topics/schemas/registered-schemas.ts'
-import type { AvroType as Model } from '../../../internal-topics/schemas/types/avro/parse.ts'
-import { printJson } from '../../../internal-topics/schemas/types/json-tree.ts'
-import { parseSchema } from '../../../internal-topics/schemas/types/parsed-schema.ts'
+import type { Schema } from '../../../schema-types/schema.ts'
+import type { AvroType } from '../../../schema-types/avro/parse.ts'
+import { printJson } from '../../../schema-types/json-tree.ts'
+import { parseSchema } from '../../../schema-types/parsed-schema.ts'
 import type { AvroObject } from '../../decode/avro-schema.ts'
 import { ROOT } from '../json-nodes.ts'
 import { inside } from '../mismatch.ts'
@@ -12,14 +12,14 @@ import { binaryType } from './binary.ts'
 import { PRIMITIVES, STRING, withLogicalType } from './primitives.ts'
 import { RecordType } from './record.ts'
 import { unionType } from './union.ts'
-import { type AvroType, AvroWriter } from './writer.ts'
+import { type AvroEncoder, AvroWriter } from './writer.ts'
 
 /**
  * Writes JSON in Avro's binary encoding. The library would need it parsed, which rounds numbers, and it drops unknown fields.
  * Throws for a schema that cannot be used.
  */
 export async function avroSerializer(schema: Schema): Promise<Serializer> {
-  const type = typeOf((await parseSchema(schema)).model as Model, new Map())
+  const type = typeOf((await parseSchema(schema)).model as AvroType, new Map())
   return {
     kinds: type.kinds,
     fields: type.fields ?? new Map(),
@@ -37,7 +37,7 @@ export async function avroSerializer(schema: Schema): Promise<Serializer> {
 }
 
 /** @param records those that were begun, because a record may contain itself */
-function typeOf(model: Model, records: Map<Model, AvroType>): AvroType {
+function typeOf(model: AvroType, records: Map<AvroType, AvroEncoder>): AvroEncoder {
   const properties = (): AvroObject => JSON.parse(printJson(model.json)) as AvroObject
   switch (model.kind) {
     case 'record': {
@@ -72,7 +72,7 @@ function typeOf(model: Model, records: Map<Model, AvroType>): AvroType {
   }
 }
 
-function enumType(name: string, symbols: readonly string[]): AvroType {
+function enumType(name: string, symbols: readonly string[]): AvroEncoder {
   const indexes = new Map(symbols.map((symbol, index) => [symbol, index]))
   return {
     name,
@@ -83,7 +83,7 @@ function enumType(name: string, symbols: readonly string[]): AvroType {
 }
 
 /** An array is one block of items with their count before it, and then an empty block. So is a map. */
-function arrayType(type: AvroType): AvroType {
+function arrayType(type: AvroEncoder): AvroEncoder {
   return {
     name: 'array',
     takes: ['list'],
@@ -103,7 +103,7 @@ function arrayType(type: AvroType): AvroType {
   }
 }
 
-function mapType(type: AvroType): AvroType {
+function mapType(type: AvroEncoder): AvroEncoder {
   return {
     name: 'map',
     takes: ['object'],

@@ -2,7 +2,7 @@ import { memoized } from '../../../base/collections/memoized.ts'
 import { listed } from '../../input/record.ts'
 import type { JsonKind } from '../json-nodes.ts'
 import { Mismatch } from '../mismatch.ts'
-import type { AvroType, AvroWriter, UnionChoice } from './writer.ts'
+import type { AvroEncoder, AvroWriter, UnionChoice } from './writer.ts'
 
 /** Serializers take these for a number or a text only if no other branch holds it. */
 function rankOf({ type: { name, kinds } }: UnionChoice): number {
@@ -13,7 +13,7 @@ function rankOf({ type: { name, kinds } }: UnionChoice): number {
  * A value takes the first branch from which `read` prints it as it was given, and otherwise the one that converts the least.
  * `{"branch": value}` names its branch, unless another one holds that object as it is.
  */
-export function unionType(types: readonly AvroType[]): AvroType {
+export function unionType(types: readonly AvroEncoder[]): AvroEncoder {
   const branches = types
     .map((type, index) => ({ type, index, isWrapped: false }))
     .sort((a, b) => rankOf(a) - rankOf(b))
@@ -31,7 +31,7 @@ export function unionType(types: readonly AvroType[]): AvroType {
   }
   const noBranch = `fits none of the types ${listed(types.map(({ name }) => name))}`
   const values = types.filter(({ name }) => name !== 'null')
-  const union: AvroType = {
+  const union: AvroEncoder = {
     name: 'union',
     takes: types.flatMap(({ takes }) => takes),
     kinds: types.flatMap(({ kinds }) => kinds),
@@ -41,7 +41,7 @@ export function unionType(types: readonly AvroType[]): AvroType {
       const first = candidates[0]
       if (first === undefined) throw to.json.mismatch(node, noBranch)
       if (candidates.length === 1) return writeBranch(first, node, to)
-      const all = (to.choices ??= new Map<AvroType, Map<number, UnionChoice | Mismatch>>())
+      const all = (to.choices ??= new Map<AvroEncoder, Map<number, UnionChoice | Mismatch>>())
       const choices = all.get(union) ?? new Map<number, UnionChoice | Mismatch>()
       all.set(union, choices)
       const choice = choices.get(node) ?? choose(candidates, node, to, noBranch)

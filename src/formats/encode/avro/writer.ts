@@ -7,7 +7,7 @@ import type { FieldType, TextKind } from '../serializer.ts'
 const MAX_LONG_BYTES = 10
 
 /** A type of Avro, which writes the nodes of JSON that comply with it. */
-export interface AvroType {
+export interface AvroEncoder {
   /** Its name as a branch of a union. */
   readonly name: string
   /** The kinds of JSON that can comply with it. */
@@ -27,7 +27,7 @@ export class AvroWriter {
   /** How many values so far `read` would print in another way than they were given. */
   conversions = 0
   /** The branch that each union has chosen for a node. Unions inside unions would otherwise take exponential time. */
-  choices: Map<AvroType, Map<number, UnionChoice | Mismatch>> | undefined
+  choices: Map<AvroEncoder, Map<number, UnionChoice | Mismatch>> | undefined
 
   constructor(json: JsonNodes, out: RowBuffer, isDefault = false) {
     this.json = json
@@ -56,7 +56,7 @@ export class AvroWriter {
 
 export interface UnionChoice {
   readonly index: number
-  readonly type: AvroType
+  readonly type: AvroEncoder
   /** The value is `{"branch": value}`. */
   readonly isWrapped: boolean
 }

@@ -2,12 +2,12 @@ import avsc from 'avsc'
 import fc from 'fast-check'
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { InvalidInputError } from '../../../src/base/errors.ts'
-import { messagesOf } from '../../../src/formats/decode/protobuf-indexes.ts'
-import { Comparison } from '../../../src/internal-topics/schemas/types/comparison.ts'
-import { parseSchema } from '../../../src/internal-topics/schemas/types/parsed-schema.ts'
-import type { ParsedSchema } from '../../../src/internal-topics/schemas/types/schema-type.ts'
-import { fuzz } from '../../support/fuzz.ts'
+import { InvalidInputError } from '../../src/base/errors.ts'
+import { messagesOf } from '../../src/formats/decode/protobuf-indexes.ts'
+import { Comparison } from '../../src/schema-types/comparison.ts'
+import { parseSchema } from '../../src/schema-types/parsed-schema.ts'
+import type { ParsedSchema } from '../../src/schema-types/schema-type.ts'
+import { fuzz } from '../support/fuzz.ts'
 
 /** A schema is built from a list of choices, so that changing one of them gives a related schema. */
 const choices = fc.array(fc.noBias(fc.nat(2519)), { minLength: 150, maxLength: 150 })
@@ -110,7 +110,7 @@ async function expectStable(type: string, schema: ParsedSchema) {
   }
 }
 
-const ALL = readFileSync(new URL('../../interop/serve/registry/all.proto', import.meta.url), 'utf8')
+const ALL = readFileSync(new URL('../interop/serve/registry/all.proto', import.meta.url), 'utf8')
 const PIECES =
   `{ } [ ] < > ( ) " ' \\ , : ; . = - /* // \n 0 1e999 null true __proto__ group map option max 😀`.split(
     ' ',

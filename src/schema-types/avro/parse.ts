@@ -1,4 +1,4 @@
-import { InvalidInputError } from '../../../../base/errors.ts'
+import { InvalidInputError } from '../../base/errors.ts'
 import { type Json, JsonNumber, type JsonObject, parseJsonTree, printJson } from '../json-tree.ts'
 import { checkedName, checkLevel } from '../limits.ts'
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { Comparison } from '../../../src/internal-topics/schemas/types/comparison.ts'
-import { parseSchema } from '../../../src/internal-topics/schemas/types/parsed-schema.ts'
-import type { Schema } from '../../../src/internal-topics/schemas/registered-schemas.ts'
-import type { ParsedSchema } from '../../../src/internal-topics/schemas/types/schema-type.ts'
+import { Comparison } from '../../src/schema-types/comparison.ts'
+import { parseSchema } from '../../src/schema-types/parsed-schema.ts'
+import type { Schema } from '../../src/schema-types/schema.ts'
+import type { ParsedSchema } from '../../src/schema-types/schema-type.ts'
 
 const schemaOf = (type: string, given: unknown, referenced = {}): Schema => ({
   type,

@@ -1,4 +1,4 @@
-import { groupBy } from '../../../../base/collections/group-by.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
 import { type Comparison, inField, type Problem, problem } from '../comparison.ts'
 import { printJson } from '../json-tree.ts'
 import { type AvroField, type AvroType, shortName, typeName } from './parse.ts'

@@ -1,4 +1,4 @@
-import { InvalidInputError } from '../../../../base/errors.ts'
+import { InvalidInputError } from '../../base/errors.ts'
 import { checkedName, checkLevel, StepBudget } from '../limits.ts'
 import {
   type Definition,

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { protobufDecoder } from '../../../src/formats/decode/protobuf.ts'
-import type { Schema } from '../../../src/internal-topics/schemas/registered-schemas.ts'
+import { protobufDecoder } from '../../src/formats/decode/protobuf.ts'
+import type { Schema } from '../../src/schema-types/schema.ts'
 
 const entry = (key: string, value: string) =>
   `repeated .shop.Cart.LabelsEntry labels = 2; message LabelsEntry { option map_entry = true; ${key} key = 1; ${value} value = 2; }`

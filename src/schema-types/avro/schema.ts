@@ -1,4 +1,4 @@
-import type { Schema } from '../../registered-schemas.ts'
+import type { Schema } from '../schema.ts'
 import type { ParsedSchema } from '../schema-type.ts'
 import { compareAvro } from './compare.ts'
 import { type AvroType, type NamedType, parseAvro } from './parse.ts'

@@ -1,4 +1,4 @@
-import { InvalidInputError } from '../../../base/errors.ts'
+import { InvalidInputError } from '../base/errors.ts'
 
 export const MAX_LEVELS = 256
 /** A full name is repeated wherever its type is used. */

@@ -1,5 +1,5 @@
-import { InvalidInputError } from '../../../base/errors.ts'
-import type { Schema } from '../registered-schemas.ts'
+import { InvalidInputError } from '../base/errors.ts'
+import type { Schema } from './schema.ts'
 import type { ParsedSchema } from './schema-type.ts'
 import { SchemaLimitError } from './limits.ts'
 

@@ -1,7 +1,7 @@
 import { unescape } from 'node:querystring'
-import { InvalidInputError } from '../../../../base/errors.ts'
-import { draftOf, type JsonDraft } from '../../json-drafts.ts'
-import type { Schema } from '../../registered-schemas.ts'
+import { InvalidInputError } from '../../base/errors.ts'
+import { draftOf, type JsonDraft } from './drafts.ts'
+import type { Schema } from '../schema.ts'
 import { type Json, parseJsonTree } from '../json-tree.ts'
 import { checkedName, checkLevel } from '../limits.ts'
 

@@ -1,5 +1,5 @@
 import type protobuf from 'protobufjs'
-import { groupBy } from '../../../../base/collections/group-by.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
 import {
   type Element,
   type Enum,

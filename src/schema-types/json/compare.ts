@@ -1,5 +1,5 @@
 import { RE2JS, RE2JSException } from 're2js'
-import { isTooLarge } from '../../../../base/text/pattern-size.ts'
+import { isTooLarge } from '../../base/text/pattern-size.ts'
 import { cannotJudge, type Comparison, inField, type Problem, problem } from '../comparison.ts'
 import { printJson } from '../json-tree.ts'
 import { type JsonNode, memberOf } from './parse.ts'

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { InvalidInputError } from '../../../../base/errors.ts'
+import { InvalidInputError } from '../../base/errors.ts'
 
 const SPACE = /\s+|\/\/.*|\/\*[^]*?\*\//y
 const TOKEN =

@@ -1,4 +1,4 @@
-import { InvalidInputError } from '../../../../base/errors.ts'
+import { InvalidInputError } from '../../base/errors.ts'
 import { type Json, JsonNumber, printJson } from '../json-tree.ts'
 import { checkLevel, StepBudget } from '../limits.ts'
 import { type AvroType, type NamedType, typeName } from './parse.ts'

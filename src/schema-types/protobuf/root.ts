@@ -1,6 +1,6 @@
 import type protobuf from 'protobufjs'
-import { builtInImport } from './protobuf-imports.ts'
-import type { Schema } from './registered-schemas.ts'
+import { builtInImport } from './imports.ts'
+import type { Schema } from '../schema.ts'
 
 /** Parses a schema and all that it imports into one root, whose types are resolved. */
 export async function protobufRoot(

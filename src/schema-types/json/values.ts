@@ -1,4 +1,4 @@
-import { compareDecimals, type Decimal, parseDecimal } from '../../../../base/text/decimal-order.ts'
+import { compareDecimals, type Decimal, parseDecimal } from '../../base/text/decimal-order.ts'
 import { type Problem, problem } from '../comparison.ts'
 import { type Json, JsonNumber, printJson, sortedJson } from '../json-tree.ts'
 import type { StepBudget } from '../limits.ts'

@@ -1,4 +1,4 @@
-import { groupBy } from '../../../../base/collections/group-by.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
 import { cannotJudge, type Comparison, inField, type Problem, problem } from '../comparison.ts'
 import {
   type Definition,

@@ -1,4 +1,4 @@
-import { InvalidInputError } from '../../../../base/errors.ts'
+import { InvalidInputError } from '../../base/errors.ts'
 import { checkLevel, StepBudget } from '../limits.ts'
 import {
   type Element,

@@ -1,5 +1,5 @@
-import { InvalidInputError } from '../../../base/errors.ts'
-import { messageOf } from '../../../base/platform/system-errors.ts'
+import { InvalidInputError } from '../base/errors.ts'
+import { messageOf } from '../base/platform/system-errors.ts'
 import { checkLevel } from './limits.ts'
 
 /** A number as it was written. */

@@ -1,4 +1,4 @@
-import { groupBy } from '../../../../base/collections/group-by.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
 import { checkLevel } from '../limits.ts'
 import type { Option, OptionValue } from './model.ts'
 
