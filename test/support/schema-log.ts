@@ -60,6 +60,12 @@ export class SchemaLog {
     return stdout
   }
 
+  /** The bytes of each value after the id of its schema, in hex. */
+  async stored(): Promise<string[]> {
+    const { stdout } = await runCommand(Read, [this.dir, '--format=ndjson', '--encoding=hex'])
+    return [...stdout.matchAll(/"value":"0000000007(\w*)"/g)].map(([, hex = '']) => hex)
+  }
+
   /** The JSON of each value, as it is printed. */
   async values(): Promise<string[]> {
     const lines = (await this.read('--format', 'ndjson')).split('\n').slice(0, -1)

@@ -51,6 +51,7 @@ export class PlainSchemas {
   of(schema: unknown, namespace = ''): PlainSchema {
     if (typeof schema === 'string') return this.#byName(schema, namespace)
     if (Array.isArray(schema)) {
+      if (schema.length === 0) return withoutValues(`Type${this.#namedCount++}`)
       const branches = schema.map((each) => this.of(each, namespace))
       const column = branches.map((each) => each.column).reduce(unifiedType, { kind: 'null' })
       return { schema: branches.map((each) => each.schema), column }
@@ -130,15 +131,25 @@ export class PlainSchemas {
   }
 }
 
+/** A leading dot stands for the empty namespace. */
 function fullName(name: string, namespace: string): string {
-  return name.includes('.') || namespace === '' ? name : `${namespace}.${name}`
+  return (name.includes('.') ? name : `${namespace}.${name}`).replace(/^\./, '')
 }
 
 function converted<T>(schema: object, convert: (value: T) => unknown): object {
   return { ...schema, logicalType: CONVERTED, convert }
 }
 
+/** Java accepts an empty union or enum, and the library does not. */
+function withoutValues(name: string): PlainSchema {
+  const refuse = (): never => {
+    throw new InvalidInputError('an empty union or enum has a value')
+  }
+  return { schema: converted({ type: 'fixed', name, size: 1 }, refuse), column: STRING }
+}
+
 function ofEnum(name: string, symbols: readonly string[]): PlainSchema {
+  if (symbols.length === 0) return withoutValues(name)
   const schema = { type: 'enum', name, symbols: symbols.map((_, i) => `s${i}`) }
   return {
     schema: converted(schema, (symbol: string) => symbols[Number(symbol.slice(1))]),

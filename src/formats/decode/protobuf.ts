@@ -3,8 +3,7 @@ import { InvalidInputError } from '../../base/errors.ts'
 import { type ColumnType, TypedValue } from './column-type.ts'
 import { decimalText } from './decimal-text.ts'
 import { CONFLUENT_DECIMAL } from '../../schema-types/protobuf/imports.ts'
-import { protobufRoot } from '../../schema-types/protobuf/root.ts'
-import { messagesOf, namesAt } from './protobuf-indexes.ts'
+import { nameOf, ProtobufMessages } from './protobuf-messages.ts'
 import { protobufColumnType } from './protobuf-type.ts'
 import { protobufValue } from './protobuf-value.ts'
 import type { Schema } from '../../schema-types/schema.ts'
@@ -23,23 +22,24 @@ export async function protobufDecoder(
 ): Promise<ProtobufDecoder> {
   const { default: library } = await import('protobufjs')
   Object.assign(library.wrappers, { [CONFLUENT_DECIMAL]: DECIMAL_AS_TEXT })
-  const { root, package: name } = await protobufRoot(schema, library)
-  const messages = messagesOf(schema.text)
-  const named = message === undefined ? undefined : root.lookupType(message)
+  const messages = await ProtobufMessages.of(schema, library)
+  const named =
+    message === undefined
+      ? undefined
+      : (messages.named(message, onNote) ?? messages.root.lookupType(message))
   const byPath = new Map<string, protobuf.Type>()
   const typeAt = (path: readonly number[]): protobuf.Type => {
     const indexes = path.join('.')
     const known = byPath.get(indexes)
     if (known !== undefined) return known
-    const [first, other] = namesAt(messages, path).map((each) => (name ? `${name}.${each}` : each))
-    if (first === undefined)
+    const [type, other] = messages.at(path)
+    if (type === undefined)
       throw new InvalidInputError(`the schema has no message with the indexes ${indexes}`)
     if (other !== undefined) {
       onNote?.(
-        `the message indexes ${indexes} are read as the message ${first}, but a serializer that normalizes schemas would mean ${other}; to choose that one, give the schema as FILE#${other}`,
+        `the message indexes ${indexes} are read as the message ${nameOf(type)}, but a serializer that normalizes schemas would mean ${nameOf(other)}; to choose that one, give the schema as FILE#${nameOf(other)}`,
       )
     }
-    const type = root.lookupType(`.${first}`)
     byPath.set(indexes, type)
     return type
   }

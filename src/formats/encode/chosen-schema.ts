@@ -81,7 +81,10 @@ export async function chooseSchema(
   const found = await subjects.findVersion(subject, version === undefined ? version : +version)
   const name = `${version === undefined ? '' : `version ${version} of the `}subject ${quoted(subject)}`
   if (found === undefined) throw new InvalidArgumentError(`${subjects.place} has no ${name}`)
-  return { serializer: await compile(found.schema, message, name), obtainId: () => found.id }
+  return {
+    serializer: await compile(found.schema, message, name, options),
+    obtainId: () => found.id,
+  }
 }
 
 async function ofFile(
@@ -91,7 +94,7 @@ async function ofFile(
 ): Promise<ChosenSchema> {
   const { path, subject, message } = file
   const schema = await readSchemaFile(path, options.onNote)
-  const serializer = await compile(schema, message, path)
+  const serializer = await compile(schema, message, path, options)
   const subjects = await findSubjects(options)
   const found =
     subjects === undefined
@@ -99,7 +102,8 @@ async function ofFile(
       : await subjects.findSchema(subject, schema)
   if (found !== undefined) {
     // Consumers count the messages of Protobuf in the registered text.
-    const stored = found.schema === schema ? serializer : await compile(found.schema, message, path)
+    const stored =
+      found.schema === schema ? serializer : await compile(found.schema, message, path, options)
     return { serializer: stored, obtainId: () => found.id }
   }
   if (!(subjects instanceof RegistrySubjects && options.registers)) {
@@ -151,12 +155,13 @@ async function compile(
   schema: Schema,
   message: string | undefined,
   name: string,
+  { onNote }: SchemaOptions,
 ): Promise<Serializer> {
   try {
-    if (schema.type === 'PROTOBUF') return await protobufSerializer(schema, message)
+    if (schema.type === 'PROTOBUF') return await protobufSerializer(schema, message, onNote)
     if (message !== undefined) throw new Error(`only Protobuf has messages such as #${message}`)
     return schema.type === 'JSON'
-      ? await jsonSchemaSerializer(schema)
+      ? await jsonSchemaSerializer(schema, onNote)
       : await avroSerializer(schema)
   } catch (cause) {
     throwIfMachineFailure(cause)

@@ -1,37 +1,18 @@
-import type { Ajv, AnySchema, ErrorObject } from 'ajv'
-import { draftOf, validatorOf } from '../../schema-types/json/drafts.ts'
+import type { ErrorObject } from 'ajv'
 import type { Schema } from '../../schema-types/schema.ts'
 import { listed } from '../input/record.ts'
 import { stepsOf, typesOfJsonSchema } from './json-schema-types.ts'
 import { ROOT } from './json-nodes.ts'
+import { compileJsonSchema } from './json-validator.ts'
 import { Mismatch } from './mismatch.ts'
-import { parseDecimal, rescaled } from './numbers.ts'
 import { NO_SUCH_FIELD, type Serializer } from './serializer.ts'
 
 /** Validates JSON, and writes it unchanged. Loads the library, and throws for a schema that cannot be used. */
-export async function jsonSchemaSerializer(schema: Schema): Promise<Serializer> {
-  const draft = draftOf((JSON.parse(schema.text) as { $schema?: unknown } | null)?.$schema)
-  const ajv = await validatorOf(draft, { ownProperties: true, validateSchema: false })
-  // Later drafts ignore the `id` of draft 4, but the library refuses it.
-  if (draft !== 'draft-04') ajv.removeKeyword('id')
-  useDecimalMultiples(ajv)
-  const documents = new Map<string, unknown>()
-  const parse = ({ text, references }: Schema, base: string): AnySchema => {
-    const parsed = JSON.parse(text) as AnySchema
-    const id = typeof parsed === 'object' ? (parsed[ajv.opts.schemaId] ?? base) : base
-    for (const { name, schema: each } of references) {
-      // The library looks for a `$ref` below the id of the schema that has it.
-      const uri = ajv.opts.uriResolver.resolve(id, name)
-      if (documents.has(uri)) continue
-      const document = parse(each, uri)
-      documents.set(name, document).set(uri, document)
-      ajv.addSchema(document, uri)
-    }
-    // With `$async` the library would return a promise in place of its verdict.
-    return typeof parsed === 'object' ? { ...parsed, $async: false } : parsed
-  }
-  const root = parse(schema, '')
-  const validate = ajv.compile(root)
+export async function jsonSchemaSerializer(
+  schema: Schema,
+  onNote: (text: string) => void,
+): Promise<Serializer> {
+  const { root, documents, validate } = await compileJsonSchema(schema, onNote)
   return {
     ...typesOfJsonSchema(root, documents),
     write(json, out) {
@@ -42,22 +23,6 @@ export async function jsonSchemaSerializer(schema: Schema): Promise<Serializer> 
       out.range(json.source, json.startOf(ROOT), json.endOf(ROOT) - json.startOf(ROOT))
     },
   }
-}
-
-/** The library divides doubles, by which 19.99 is no multiple of 0.01. */
-function useDecimalMultiples(ajv: Ajv): void {
-  ajv.removeKeyword('multipleOf').addKeyword({
-    keyword: 'multipleOf',
-    type: 'number',
-    errors: false,
-    error: { message: ({ schema }) => `must be a multiple of ${String(schema)}` },
-    validate(divisor: number, number: number) {
-      const [step, given] = [divisor, number].map((each) => parseDecimal(String(each)))
-      if (step === undefined || given === undefined || step.unscaled === 0n) return false
-      const unscaled = rescaled(given, step.scale)
-      return unscaled !== undefined && unscaled % step.unscaled === 0n
-    },
-  })
 }
 
 /** Each branch of `oneOf` or `anyOf` has an error, and the one that came furthest says most. */

@@ -1,7 +1,7 @@
 import { InvalidInputError } from '../../base/errors.ts'
-import { protobufRoot } from '../../schema-types/protobuf/root.ts'
 import type { Schema } from '../../schema-types/schema.ts'
-import { indexesByName, messagesOf, writeIndexes } from '../decode/protobuf-indexes.ts'
+import { writeIndexes } from '../decode/protobuf-indexes.ts'
+import { nameOf, ProtobufMessages } from '../decode/protobuf-messages.ts'
 import { listed, quoted } from '../input/record.ts'
 import { ROOT } from './json-nodes.ts'
 import { kindsOfField, messageOf } from './protobuf-message.ts'
@@ -15,22 +15,20 @@ import { NO_SUCH_FIELD, type Serializer } from './serializer.ts'
 export async function protobufSerializer(
   schema: Schema,
   message: string | undefined,
+  onNote: (text: string) => void,
 ): Promise<Serializer> {
   const { default: library } = await import('protobufjs')
-  const { root, package: prefix } = await protobufRoot(schema, library)
-  const all = indexesByName(messagesOf(schema.text), prefix ? `.${prefix}` : '')
-  const ending = `.${message?.replace(/^\./, '')}`
-  const [found] = all
-    .filter(({ name }) => message === undefined || name.endsWith(ending))
-    .sort((a, b) => a.path.length - b.path.length)
-  if (found === undefined) {
-    const names = listed(all.map(({ name }) => name.slice(1)))
+  const messages = await ProtobufMessages.of(schema, library)
+  const all = [...messages.own.keys()]
+  const type = message === undefined ? all[0] : messages.named(message, onNote)
+  const path = type && messages.own.get(type)
+  if (type === undefined || path === undefined) {
+    const names = listed(all.map(nameOf))
     throw new InvalidInputError(
       `it has no message${names === '' ? '' : ` ${quoted(message ?? '')}, only ${names}`}`,
     )
   }
-  const type = root.lookupType(found.name)
-  const indexes = writeIndexes(found.path)
+  const indexes = writeIndexes(path)
   return {
     kinds: ['nested'],
     fields: new Map(
@@ -48,10 +46,8 @@ export async function protobufSerializer(
         const isOwn =
           error instanceof Mismatch && error.message === NO_SUCH_FIELD && error.path.length === 1
         if (!isOwn || message !== undefined || all.length === 1) throw error
-        const others = listed(
-          all.filter((each) => each !== found).map(({ name }) => `#${name.slice(1)}`),
-        )
-        const hint = `the first message, ${found.name.slice(1)}, was taken; for another, add one of ${others} to the subject or the file`
+        const others = listed(all.filter((each) => each !== type).map((each) => `#${nameOf(each)}`))
+        const hint = `the first message, ${nameOf(type)}, was taken; for another, add one of ${others} to the subject or the file`
         throw new Mismatch(error.message, [error.hint ?? [], hint].flat().join('; '), error.path)
       }
     },

@@ -9,17 +9,11 @@ import {
   type Scope,
   type TypeUse,
 } from './model.ts'
-
-/** A package, a message or an enum, with the names inside it. */
-interface Namespace {
-  readonly inner: Map<string, Namespace>
-  readonly outer?: Namespace
-  definition?: Definition
-}
+import { Namespace } from './names.ts'
 
 /** Resolves the names of types as a compiler does, and checks the messages. Its methods throw InvalidInputError. */
 export class Linker {
-  readonly #root: Namespace = { inner: new Map() }
+  readonly #root = new Namespace<Definition>()
   readonly #budget = new StepBudget()
 
   /** A built-in type gives way to a file's own, because some clients register the well-known imports too. */
@@ -65,8 +59,8 @@ export class Linker {
         .flatMap((each) => [each, ...each.fields])
         .map(({ type }) => type)
       for (const use of [...uses, ...extending].filter(({ name }) => !SCALARS.has(name))) {
-        const found = this.#find(use.name, namespace)
-        if (found === undefined || (found.file !== undefined && !visible.has(found.file)))
+        const found = namespace.find(use.name, (each) => visible.has(each.file ?? file))
+        if (found === undefined)
           throw new InvalidInputError(`the type ${use.name} is neither defined nor imported`)
         use.definition = found
       }
@@ -88,31 +82,11 @@ export class Linker {
     return messages
   }
 
-  #namespace(fullName: string): Namespace {
+  #namespace(fullName: string): Namespace<Definition> {
     const names = checkedName(fullName).split('.').slice(1)
     // The package and the messages may each have all levels.
     checkLevel(names.length / 2)
-    return names.reduce((outer, name) => {
-      const namespace = outer.inner.get(name) ?? { inner: new Map(), outer }
-      outer.inner.set(name, namespace)
-      return namespace
-    }, this.#root)
-  }
-
-  #find(name: string, from: Namespace): Definition | undefined {
-    const parts = name.split('.').filter(Boolean)
-    for (
-      let scope: Namespace | undefined = name.startsWith('.') ? this.#root : from;
-      scope;
-      scope = scope.outer
-    ) {
-      const found = parts.reduce<Namespace | undefined>(
-        (outer, part) => outer?.inner.get(part),
-        scope,
-      )
-      if (found?.definition !== undefined) return found.definition
-    }
-    return undefined
+    return names.reduce((outer, name) => outer.inner(name), this.#root)
   }
 
   #check(message: Message, { syntax }: ProtoFile): void {

@@ -1,35 +1,65 @@
 import type protobuf from 'protobufjs'
-import { builtInImport } from './imports.ts'
+import { memoized } from '../../base/collections/memoized.ts'
 import type { Schema } from '../schema.ts'
+import { builtInImport } from './imports.ts'
+import { qualifyTypes } from './qualify.ts'
+
+/** The library does not tell which imports are public. */
+const PUBLIC_IMPORT = /\bimport\s+public\s*["']([^"']+)/g
 
 /** Parses a schema and all that it imports into one root, whose types are resolved. */
 export async function protobufRoot(
   schema: Schema,
   library: typeof protobuf,
 ): Promise<protobuf.IParserResult> {
+  try {
+    return await rootOf(schema, library, (text) => text)
+  } catch (error) {
+    const { plainProto } = await import('./plain-text.ts')
+    // Only the first error has the line numbers of the user's file.
+    return rootOf(schema, library, plainProto).catch(() => Promise.reject(error as Error))
+  }
+}
+
+async function rootOf(
+  schema: Schema,
+  library: typeof protobuf,
+  prepare: (text: string) => string,
+): Promise<protobuf.IParserResult> {
   const root = new library.Root()
   /** Two files may import the same one. */
   const isAdded = new Set<string>()
   const imports = new Set<string>()
-  const parse = ({ text, references }: Schema): protobuf.IParserResult => {
+  const files = new Map<string, Record<'imports' | 'exports', readonly string[]>>()
+  const parse = (filename: string, { text, references }: Schema): protobuf.IParserResult => {
     for (const { name, schema: each } of references) {
       if (isAdded.has(name)) continue
       isAdded.add(name)
-      parse(each)
+      parse(name, each)
     }
-    const parsed = library.parse(text, root, { keepCase: true })
-    for (const path of [...(parsed.imports ?? []), ...(parsed.weakImports ?? [])]) imports.add(path)
+    Object.assign(library.parse, { filename })
+    const parsed = library.parse(prepare(text), root, { keepCase: true })
+    const own = [...(parsed.imports ?? []), ...(parsed.weakImports ?? [])]
+    const exports = [...text.matchAll(PUBLIC_IMPORT)].map(([, path = '']) => path)
+    files.set(filename, { imports: own, exports })
+    for (const path of own) imports.add(path)
     return parsed
   }
-  const parsed = parse(schema)
+  const filesSeenBy = memoized((file: string) => {
+    const seen = new Set([file, ...(files.get(file)?.imports ?? [])])
+    for (const each of seen) for (const path of files.get(each)?.exports ?? []) seen.add(path)
+    return seen
+  })
+  const parsed = parse('', schema)
   // The loop also gets to what the built-in files import.
   for (const path of imports) {
     const builtIn = isAdded.has(path) ? undefined : await builtInImport(path, library)
     // The library's copy of this file lacks a type that it uses.
     if (path === 'google/protobuf/api.proto') imports.add('google/protobuf/any.proto')
-    if (typeof builtIn === 'string') parse({ text: builtIn, references: [] })
+    if (typeof builtIn === 'string') parse(path, { text: builtIn, references: [] })
     else if (builtIn !== undefined) addMissing(root.define('google.protobuf'), builtIn)
   }
+  qualifyTypes(root, library, filesSeenBy)
   restoreMaps(root.resolveAll(), library)
   root.resolveAll()
   return parsed

@@ -1,0 +1,62 @@
+import type protobuf from 'protobufjs'
+import { protobufRoot } from '../../schema-types/protobuf/root.ts'
+import type { Schema } from '../../schema-types/schema.ts'
+import { indexesByName, type MessageNode, messagesOf, namesAt } from './protobuf-indexes.ts'
+
+/** The full name of a message, as users write it. */
+export function nameOf(type: protobuf.Type): string {
+  return type.fullName.slice(1)
+}
+
+/** The message with exactly this full name. The library would also take the end of a name. */
+export function findMessage(root: protobuf.Root, name: string): protobuf.Type | undefined {
+  const found = root.lookup(`.${name}`)
+  return found?.fullName === `.${name}` && 'fieldsArray' in found && 'oneofsArray' in found
+    ? (found as protobuf.Type)
+    : undefined
+}
+
+/** Finds the messages of a schema by their names and indexes, for the decoder and the encoder. */
+export class ProtobufMessages {
+  /** The messages of the file itself, in its order and with their indexes. */
+  readonly own = new Map<protobuf.Type, readonly number[]>()
+  readonly root: protobuf.Root
+  readonly #nodes: readonly MessageNode[]
+  readonly #prefix: string
+
+  static async of(schema: Schema, library: typeof protobuf): Promise<ProtobufMessages> {
+    return new ProtobufMessages(schema.text, await protobufRoot(schema, library))
+  }
+
+  private constructor(text: string, { root, package: prefix }: protobuf.IParserResult) {
+    this.root = root
+    this.#nodes = messagesOf(text)
+    this.#prefix = prefix ? `.${prefix}` : ''
+    for (const { name, path } of indexesByName(this.#nodes, this.#prefix))
+      this.own.set(root.lookupType(name), path)
+  }
+
+  /** The messages that indexes can stand for, as {@link namesAt} finds them. */
+  at(path: readonly number[]): protobuf.Type[] {
+    return namesAt(this.#nodes, path).map((name) => this.root.lookupType(`${this.#prefix}.${name}`))
+  }
+
+  /**
+   * The message that `#name` means: the one with that full name, or else the outermost of the
+   * file's own whose name ends so.
+   */
+  named(name: string, onNote?: (text: string) => void): protobuf.Type | undefined {
+    const bare = name.replace(/^\./, '')
+    const exact = name.includes('.') ? findMessage(this.root, bare) : undefined
+    if (exact !== undefined) return exact
+    const [first, second] = [...this.own]
+      .filter(([type]) => type.fullName.endsWith(`.${bare}`))
+      .sort(([, a], [, b]) => a.length - b.length)
+    if (first !== undefined && first[1].length === second?.[1].length) {
+      onNote?.(
+        `#${name} is taken for ${nameOf(first[0])}, but may also mean ${nameOf(second[0])}; a full name decides`,
+      )
+    }
+    return first?.[0]
+  }
+}

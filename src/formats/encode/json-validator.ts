@@ -1,0 +1,87 @@
+import type { Ajv, AnySchema, Options, ValidateFunction } from 'ajv'
+import { bundledSchema } from '../../schema-types/json/bundle.ts'
+import { draftOf, validatorOf } from '../../schema-types/json/drafts.ts'
+import type { JsonNode } from '../../schema-types/json/parse.ts'
+import { parseSchema } from '../../schema-types/parsed-schema.ts'
+import type { Schema } from '../../schema-types/schema.ts'
+import { quoted } from '../input/record.ts'
+import { findPattern, type Pattern } from './json-patterns.ts'
+import { parseDecimal, rescaled } from './numbers.ts'
+
+export interface CompiledJsonSchema {
+  readonly root: unknown
+  /** The schemas that it refers to, by their names. */
+  readonly documents: ReadonlyMap<string, unknown>
+  readonly validate: ValidateFunction
+}
+
+/** Loads the library, and throws for a schema that neither it nor the registry's parser accepts. */
+export async function compileJsonSchema(
+  schema: Schema,
+  onNote: (text: string) => void,
+  options: Options = {},
+): Promise<CompiledJsonSchema> {
+  const draft = draftOf((JSON.parse(schema.text) as { $schema?: unknown } | null)?.$schema)
+  const regExp = (source: string): Pattern & { toString(): string } => {
+    const pattern = findPattern(source)
+    if (pattern === undefined)
+      onNote(`the pattern ${quoted(source)} has an unknown syntax, so any text passes it`)
+    // The library tells patterns apart by their strings.
+    return { test: (text) => pattern?.test(text) ?? true, toString: () => source }
+  }
+  const create = async (): Promise<Ajv> => {
+    const code = { regExp: Object.assign(regExp, { code: 'findPattern' }) }
+    const ajv = await validatorOf(draft, {
+      ownProperties: true,
+      validateSchema: false,
+      code,
+      ...options,
+    })
+    // Later drafts ignore the `id` of draft 4, but the library refuses it.
+    if (draft !== 'draft-04') ajv.removeKeyword('id')
+    useDecimalMultiples(ajv)
+    return ajv
+  }
+  try {
+    return compile(await create(), schema)
+  } catch {
+    const root = bundledSchema((await parseSchema(schema)).model as JsonNode) as AnySchema
+    return { root, documents: new Map(), validate: (await create()).compile(root) }
+  }
+}
+
+function compile(ajv: Ajv, schema: Schema): CompiledJsonSchema {
+  const documents = new Map<string, unknown>()
+  const parse = ({ text, references }: Schema, base: string): AnySchema => {
+    const parsed = JSON.parse(text) as AnySchema
+    const id = typeof parsed === 'object' ? (parsed[ajv.opts.schemaId] ?? base) : base
+    for (const { name, schema: each } of references) {
+      // The library looks for a `$ref` below the id of the schema that has it.
+      const uri = ajv.opts.uriResolver.resolve(id, name)
+      if (documents.has(uri)) continue
+      const document = parse(each, uri)
+      documents.set(name, document).set(uri, document)
+      ajv.addSchema(document, uri)
+    }
+    // With `$async` the library would return a promise in place of its verdict.
+    return typeof parsed === 'object' ? { ...parsed, $async: false } : parsed
+  }
+  const root = parse(schema, '')
+  return { root, documents, validate: ajv.compile(root) }
+}
+
+/** The library divides doubles, by which 19.99 is no multiple of 0.01. */
+function useDecimalMultiples(ajv: Ajv): void {
+  ajv.removeKeyword('multipleOf').addKeyword({
+    keyword: 'multipleOf',
+    type: 'number',
+    errors: false,
+    error: { message: ({ schema }) => `must be a multiple of ${String(schema)}` },
+    validate(divisor: number, number: number) {
+      const [step, given] = [divisor, number].map((each) => parseDecimal(String(each)))
+      if (step === undefined || given === undefined || step.unscaled === 0n) return false
+      const unscaled = rescaled(given, step.scale)
+      return unscaled !== undefined && unscaled % step.unscaled === 0n
+    },
+  })
+}

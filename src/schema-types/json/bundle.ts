@@ -1,0 +1,35 @@
+import { type Json, type JsonObject, printJson } from '../json-tree.ts'
+import type { JsonNode } from './parse.ts'
+
+/** The keywords that only give names to schemas, or hold those that a `$ref` names. */
+const OF_NAMES = ['$id', 'id', '$anchor', '$schema', '$ref', '$defs', 'definitions']
+
+/**
+ * A parsed schema as one document, in which each `$ref` points to a definition of that document.
+ * The validator then need not agree with the registry on what the names mean.
+ */
+export function bundledSchema(root: JsonNode): unknown {
+  const numbers = new Map([[root, 0]])
+  const copy = ({ json, inner, target }: JsonNode): Json => {
+    if (!(json instanceof Map)) return json
+    const object: JsonObject = new Map()
+    for (const [keyword, value] of json) {
+      if (OF_NAMES.includes(keyword) || keyword === '$async') continue
+      // OpenAPI's keyword only widens a type, and the validator refuses any other use.
+      if (keyword === 'nullable' && (value !== true || !json.has('type'))) continue
+      const nodes = inner.get(keyword)
+      const only = nodes?.get('')
+      if (nodes === undefined) object.set(keyword, value)
+      else if (only?.json === value) object.set(keyword, copy(only))
+      else if (Array.isArray(value)) object.set(keyword, [...nodes.values()].map(copy))
+      else object.set(keyword, new Map([...nodes].map(([name, each]) => [name, copy(each)])))
+    }
+    if (target === undefined) return object
+    if (!numbers.has(target)) numbers.set(target, numbers.size)
+    return object.set('$ref', `#/definitions/${numbers.get(target)}`)
+  }
+  const definitions: Record<number, unknown> = {}
+  // The loop also gets to the schemas that it adds.
+  for (const [node, number] of numbers) definitions[number] = JSON.parse(printJson(copy(node)))
+  return { $ref: '#/definitions/0', definitions }
+}

@@ -1,0 +1,30 @@
+import type { Element, Enum, Message, Scope } from './model.ts'
+import { parseProto } from './parse.ts'
+import { printProto } from './print.ts'
+
+/** The options that decide how a record is written or printed. */
+const NEEDED = /^(?:packed|json_name|map_entry|allow_alias|features(?:\.\w+)?)$/
+
+/**
+ * A file with only what records need. The library refuses some spellings of options, services and
+ * reservations that protoc and the registry accept. Throws InvalidInputError.
+ */
+export function plainProto(text: string): string {
+  const file = parseProto(text)
+  reduceScope(file)
+  return printProto({ ...file, services: [] })
+}
+
+function reduceScope(scope: Scope | Message): void {
+  const fields = scope.extends.flatMap((each) => each.fields)
+  const own = 'fields' in scope ? [...scope.fields, ...scope.oneofs, ...scope.extensionRanges] : []
+  const values = scope.enums.flatMap((each) => each.values)
+  for (const each of [scope, ...scope.enums, ...fields, ...own, ...values]) reduce(each)
+  for (const message of scope.messages) reduceScope(message)
+}
+
+function reduce(element: Pick<Element, 'options'> | Enum | Message): void {
+  const { options } = element
+  for (const each of options.splice(0)) if (NEEDED.test(each.name)) options.push(each)
+  if ('reserved' in element) element.reserved.length = element.reservedNames.length = 0
+}
