@@ -2,6 +2,7 @@ import type { Views } from '../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Headers, InputRecord, InputTable } from '../../records/input-table.ts'
 import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
+import { checkHeaders, type ConsoleFields } from './console-headers.ts'
 import { decodeBytes } from './encoding.ts'
 import { noteOrigin, type OriginOptions, withoutSchemaIds } from './origin.ts'
 import { atLine, NO_HEADERS } from './record.ts'
@@ -38,9 +39,10 @@ export class ConsoleReader implements TextReader {
   readonly #encodings: Encodings
   readonly #onNote: (text: string) => void
   readonly #origins: OriginOptions
-  #fields: { readonly hasHeaders: boolean; readonly hasKey: boolean } | undefined
+  #fields: ConsoleFields | undefined
   #lineEnd = '\n'
   #isNullNoted = false
+  #isTabNoted = false
 
   constructor(
     options: OriginOptions & {
@@ -58,6 +60,7 @@ export class ConsoleReader implements TextReader {
     const sample =
       this.#fields === undefined ? [...recordTexts(bytes)].slice(0, isLast ? undefined : -1) : []
     const { schemas, file } = this.#origins
+    this.#checkSample(sample)
     for (const text of recordTexts(bytes.subarray(this.position))) {
       if (to.isFull || (!isLast && this.position + text.length === bytes.length)) return
       if (schemas !== undefined) noteOrigin(to, { line: this.line, file })
@@ -71,6 +74,21 @@ export class ConsoleReader implements TextReader {
     }
   }
 
+  /** A file whose first records show a tab in a header is refused before any of them is appended. */
+  #checkSample(sample: readonly string[]): void {
+    if (!LABELS.test(sample[0] ?? '')) return
+    const fields = fieldsIn(sample)
+    let { line } = this
+    try {
+      for (const text of sample) {
+        checkHeaders(text.replace(LABELS, ''), fields)
+        line += text.split('\n').length - 1
+      }
+    } catch (error) {
+      throw atLine(error, line)
+    }
+  }
+
   #record(text: string, sample: readonly string[]): InputRecord {
     if (this.#fields === undefined && text.endsWith('\r\n')) this.#lineEnd = '\r\n'
     const { hasHeaders, hasKey } = (this.#fields ??= fieldsIn(sample))
@@ -80,6 +98,12 @@ export class ConsoleReader implements TextReader {
     if (fields.length <= count)
       throw new InvalidArgumentError('it has fewer fields than the lines before it')
     const value = line.replace(LABELS, '').slice(fields.slice(0, count).join('').length + count)
+    if (checkHeaders(line.replace(LABELS, ''), this.#fields) === 'unclear' && !this.#isTabNoted) {
+      this.#isTabNoted = true
+      this.#onNote(
+        `line ${this.line} has further tabs, which are taken as part of its value; if a header or the key has one, the record is wrong`,
+      )
+    }
     const time = TIME.exec(line)?.[1]
     return {
       timestamp: time === undefined ? undefined : BigInt(time),
@@ -126,10 +150,10 @@ function* recordTexts(bytes: Buffer): Generator<string, void, void> {
 }
 
 /** A value may have tabs itself, so the record with the fewest fields shows what was printed. */
-function fieldsIn(sample: readonly string[]): { hasHeaders: boolean; hasKey: boolean } {
+function fieldsIn(sample: readonly string[]): ConsoleFields {
   const records = sample
     .filter((text) => LABELS.test(text))
-    .map((text) => text.replace(LABELS, '').split('\t', 3))
+    .map((text) => text.replace(LABELS, '').split('\t', 4))
   if (!LABELS.test(sample[0] ?? '')) {
     throw new InvalidArgumentError(
       'it does not begin with a timestamp such as CreateTime:1767225600000',
@@ -143,5 +167,9 @@ function fieldsIn(sample: readonly string[]): { hasHeaders: boolean; hasKey: boo
   const hasHeaders =
     (count > 1 && firsts.includes('NO_HEADERS')) ||
     (count > 2 && firsts.every((first) => first.includes(':')))
-  return { hasHeaders, hasKey: count > (hasHeaders ? 2 : 1) }
+  const hasKey = count > (hasHeaders ? 2 : 1)
+  const hasTabsInValues = records.some(
+    (fields) => fields[0] === 'NO_HEADERS' && fields.length > (hasKey ? 3 : 2),
+  )
+  return { hasHeaders, hasKey, hasTabsInValues }
 }
