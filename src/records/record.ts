@@ -40,6 +40,8 @@ export interface LogRecord {
   readonly keyJson?: Buffer | 'text' | undefined
   /** The value likewise. */
   readonly valueJson?: Buffer | 'text' | undefined
+  /** @internal The members `keyType` and `valueType` of its JSON, each after a comma. */
+  readonly typesJson?: string | undefined
   /** What the decoders returned for them. */
   readonly decoded?: { readonly key?: unknown; readonly value?: unknown } | undefined
 }

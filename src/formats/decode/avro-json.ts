@@ -13,6 +13,7 @@ export interface Tap {
   /** Rounds a number beyond ±2^52. */
   readLong(): number
   readDouble(): number
+  readString(): string
 }
 
 /** Reads one value, and writes what `jsonTextOf` gives for it. */

@@ -43,6 +43,8 @@ export interface PlainSchema {
  * Connect and Debezium often fail there. A reader needs no default, and each name that the library might refuse is replaced and put back.
  */
 export class PlainSchemas {
+  /** The named types as they were written but with full names, by the names that replace those. */
+  readonly originals = new Map<string, AvroObject>()
   /** The types that have a name, by their full names. */
   readonly #named = new Map<string, PlainSchema>()
   #namedCount = 0
@@ -97,6 +99,7 @@ export class PlainSchemas {
   #define(object: AvroObject, outer: string): PlainSchema {
     const full = fullName(object.name ?? '', object.namespace ?? outer)
     const name = `Type${this.#namedCount++}`
+    this.originals.set(name, { ...object, name: full })
     // A type inside itself is JSON.
     this.#named.set(full, { schema: name, column: JSON_TYPE })
     const plain =

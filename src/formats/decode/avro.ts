@@ -5,6 +5,7 @@ import { QUOTE } from '../../base/text/json-scan.ts'
 import { TextBuffer } from '../../base/text/text-buffer.ts'
 import { avroJsonWriter, readAvro, readBranch, readSmallLong, type Tap } from './avro-json.ts'
 import { CONVERTED, PlainSchemas } from './avro-schema.ts'
+import { AvroTypeNames } from './avro-type-names.ts'
 import { type ColumnType, TypedValue } from './column-type.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 
@@ -37,12 +38,14 @@ export async function avroDecoder(schema: Schema): Promise<AvroDecoder> {
   const logicalTypes = { [CONVERTED]: convertedType(avro) }
   const Union = unionType(avro)
   const AnyKeys = mapType(avro)
-  const typeHook = (each: avsc.Schema, options: unknown): avsc.Type | undefined =>
-    Array.isArray(each)
-      ? new Union(each, options)
-      : (each as { type?: unknown }).type === 'map'
-        ? new AnyKeys(each, options)
-        : undefined
+  const unions: avsc.types.WrappedUnionType[] = []
+  const typeHook = (each: avsc.Schema, options: unknown): avsc.Type | undefined => {
+    if ((each as { type?: unknown }).type === 'map') return new AnyKeys(each, options)
+    if (!Array.isArray(each)) return undefined
+    const union = new Union(each, options)
+    unions.push(union)
+    return union
+  }
   const plain = new PlainSchemas()
   const isAdded = new Set<Schema>()
   const typeOf = ({ text, references }: Schema): { type: avsc.Type; column: ColumnType } => {
@@ -61,6 +64,7 @@ export async function avroDecoder(schema: Schema): Promise<AvroDecoder> {
   // Confluent's serializers write a value that is nothing but bytes without its length.
   const isBytes = type.branchName === 'bytes'
   const writeJson = avroJsonWriter(type)
+  const typeNames = new AvroTypeNames(unions, plain.originals)
   const Tap = boundedTap(avro)
   let out = new TextBuffer()
   return (given, isFramed) => {
@@ -74,7 +78,8 @@ export async function avroDecoder(schema: Schema): Promise<AvroDecoder> {
     if (tap.pos < bytes.length) throw new InvalidInputError('trailing data')
     const json = out.since(start)
     const read = (): unknown => readAvro(type, new Tap(bytes))
-    return new TypedValue(read, column, json[0] === QUOTE ? undefined : json)
+    const names = typeNames.areNeeded ? typeNames.read(type, new Tap(bytes)) : undefined
+    return new TypedValue(read, column, json[0] === QUOTE ? undefined : json, names)
   }
 }
 
@@ -109,7 +114,9 @@ function withLength(bytes: Buffer): Buffer {
 }
 
 /** Unions whose values are those of their branches. The library's own do not take two kinds of numbers or of records. */
-function unionType(avro: typeof avsc): new (schema: avsc.Schema, options: unknown) => avsc.Type {
+function unionType(
+  avro: typeof avsc,
+): new (schema: avsc.Schema, options: unknown) => avsc.types.WrappedUnionType {
   return class Union extends avro.types.WrappedUnionType {
     _read(tap: Tap): unknown {
       return readAvro(readBranch(this.types, tap), tap)
@@ -120,7 +127,7 @@ function unionType(avro: typeof avsc): new (schema: avsc.Schema, options: unknow
 /** The library's own maps lose the key `__proto__`. A negative count is followed by the size of its block. */
 function mapType(avro: typeof avsc): new (schema: avsc.Schema, options: unknown) => avsc.Type {
   return class AnyKeys extends avro.types.MapType {
-    _read(tap: Tap & { readString(): string }): unknown {
+    _read(tap: Tap): unknown {
       const map = Object.create(null) as Record<string, unknown>
       for (let count = tap.readLong(); count !== 0; count = tap.readLong()) {
         if (count < 0) tap.readLong()

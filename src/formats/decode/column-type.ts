@@ -22,12 +22,15 @@ export class TypedValue {
   readonly type: ColumnType
   /** The value as JSON, if it is no string and its decoder has written that already. */
   readonly json: Buffer | undefined
+  /** The JSON of `valueType` or `keyType`: the names of types that the value does not tell. */
+  readonly typeNames: string | undefined
 
   /** @param value the value, or a function that reads it if it is asked for */
-  constructor(value: unknown, type: ColumnType, json?: Buffer) {
+  constructor(value: unknown, type: ColumnType, json?: Buffer, typeNames?: string) {
     this.#value = value
     this.type = type
     this.json = json
+    this.typeNames = typeNames
   }
 
   get value(): unknown {

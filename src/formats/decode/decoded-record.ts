@@ -1,5 +1,6 @@
 import type { LogRecord, RecordHeader } from '../../records/record.ts'
 import { RecordView, type ViewedRecord } from '../../sources/read/record-view.ts'
+import { TypedValue } from './column-type.ts'
 import { decodedBytesOf, JsonValue } from './json-text.ts'
 
 /** A record with decoded parts. The formats take its view, so bigints and buffers are made only for a caller that asks. */
@@ -7,6 +8,7 @@ export class DecodedRecord implements ViewedRecord {
   readonly view: RecordView
   #keyJson: LogRecord['keyJson']
   #valueJson: LogRecord['valueJson']
+  typesJson: string | undefined
   readonly decoded: { key: unknown; value: unknown } = { key: undefined, value: undefined }
 
   /** Copies the view, which moves on to the next record. */
@@ -28,6 +30,8 @@ export class DecodedRecord implements ViewedRecord {
     else this.#valueJson = json
     this.view[part].set(text, 0, text.length)
     this.decoded[part] = decoded
+    if (decoded instanceof TypedValue && decoded.typeNames !== undefined)
+      this.typesJson = `${this.typesJson ?? ''},"${part}Type":${decoded.typeNames}`
   }
 
   /** {@link replace} for JSON, which is its own text. A null stays as it is. */

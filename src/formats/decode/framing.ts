@@ -15,7 +15,7 @@ import type { RecordHeader } from '../../records/record.ts'
 
 const ID_MAGIC = 0
 const GUID_MAGIC = 1
-const ID_BYTES = 5
+export const ID_BYTES = 5
 const GUID_BYTES = 17
 const GUID_LENGTH = 36
 export const SCHEMA_HEADERS = {

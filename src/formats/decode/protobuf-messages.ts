@@ -41,6 +41,16 @@ export class ProtobufMessages {
     return namesAt(this.#nodes, path).map((name) => this.root.lookupType(`${this.#prefix}.${name}`))
   }
 
+  /** Whether the entries of a map are among the messages that these indexes pass over. */
+  countsMaps(path: readonly number[]): boolean {
+    let nodes = this.#nodes
+    for (const index of path) {
+      if (nodes.slice(0, index).some(({ name }) => name === undefined)) return true
+      nodes = nodes[index]?.nested ?? []
+    }
+    return false
+  }
+
   /**
    * The message that `#name` means: the one with that full name, or else the outermost of the
    * file's own whose name ends so.

@@ -7,9 +7,27 @@ const correctedTypes = new WeakSet<protobuf.Type>()
  * A message as a plain object. An unset field has its default only if it has no presence, because then the bytes cannot tell the two
  * apart. An unset message outside of a oneof is null, and any other unset field is absent.
  */
-export function protobufValue(type: protobuf.Type, bytes: Buffer): unknown {
+export function protobufValue(type: protobuf.Type, message: protobuf.Message): object {
   correct(type)
-  return type.toObject(type.decode(bytes), { longs: BigInt, enums: String, defaults: true })
+  return type.toObject(message, { longs: BigInt, enums: String, defaults: true })
+}
+
+/**
+ * A field that the schema cannot read, at any depth. The reader of the message must have kept them.
+ * @returns the message that has it, and its bytes from its tag on
+ */
+export function findUnknownField(
+  value: unknown,
+): { readonly type: protobuf.Type; readonly bytes: Uint8Array } | undefined {
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return undefined
+  const { $type: type, $unknowns } = value as { $type: protobuf.Type; $unknowns?: unknown }
+  if (Array.isArray($unknowns) && $unknowns[0] instanceof Uint8Array)
+    return { type, bytes: $unknowns[0] }
+  for (const each of Object.values(value)) {
+    const found = findUnknownField(each)
+    if (found !== undefined) return found
+  }
+  return undefined
 }
 
 /**

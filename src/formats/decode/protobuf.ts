@@ -1,11 +1,12 @@
 import type protobuf from 'protobufjs'
+import { memoized } from '../../base/collections/memoized.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import { type ColumnType, TypedValue } from './column-type.ts'
 import { decimalText } from './decimal-text.ts'
 import { CONFLUENT_DECIMAL } from '../../schema-types/protobuf/imports.ts'
 import { nameOf, ProtobufMessages } from './protobuf-messages.ts'
 import { protobufColumnType } from './protobuf-type.ts'
-import { protobufValue } from './protobuf-value.ts'
+import { findUnknownField, protobufValue } from './protobuf-value.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 
 /** @param path the indexes of the message; a message that was named goes before them */
@@ -44,10 +45,42 @@ export async function protobufDecoder(
     return type
   }
   const columns = new Map<protobuf.Type, ColumnType>()
+  const typeNameOf = memoized((type: protobuf.Type) => findTypeName(type, [...messages.own.keys()]))
+  let isUnknownNoted = false
   return (bytes, path) => {
     const type = named ?? typeAt(path)
-    return new TypedValue(protobufValue(type, bytes), protobufColumnType(type, columns))
+    const parsed = type.decode(
+      Object.assign(library.Reader.create(bytes), { discardUnknown: isUnknownNoted }),
+    )
+    const unknown = isUnknownNoted ? undefined : findUnknownField(parsed)
+    if (unknown !== undefined) {
+      isUnknownNoted = true
+      onNote?.(unknownFieldNote(unknown.type, library.Reader.create(unknown.bytes).uint32() >>> 3))
+    }
+    return new TypedValue(
+      protobufValue(type, parsed),
+      protobufColumnType(type, columns),
+      undefined,
+      typeNameOf(type),
+    )
   }
+}
+
+/** The JSON of a message's name, unless the encoder would take it for its values without a guess. */
+function findTypeName(
+  type: protobuf.Type,
+  [first, ...others]: readonly protobuf.Type[],
+): string | undefined {
+  const printed = Object.keys(protobufValue(type, type.create()))
+  const isClear =
+    type === first && !others.some(({ fields }) => printed.every((name) => name in fields))
+  return isClear ? undefined : JSON.stringify(nameOf(type))
+}
+
+function unknownFieldNote(type: protobuf.Type, number: number): string {
+  const name = type.fieldsById[number]?.name
+  const what = name === undefined ? `the field number ${number}` : `a value of the field ${name}`
+  return `a record has ${what}, which is unknown to the schema of ${nameOf(type)}; decoded records lack such fields, so append would lose them`
 }
 
 /** The library calls `toObject` for each message of the type, and needs `fromObject` to exist. */

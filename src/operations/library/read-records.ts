@@ -43,6 +43,10 @@ export interface RecordJson {
 export interface DecodedRecordJson extends Omit<RecordJson, 'key' | 'value'> {
   readonly key: unknown
   readonly value: unknown
+  /** The Protobuf message or the branches of Avro unions, where the key does not tell them. */
+  readonly keyType?: unknown
+  /** The same for the value. */
+  readonly valueType?: unknown
 }
 
 /** What `readRecords` yields with these options. */
@@ -121,7 +125,7 @@ function jsonOf(
   batch: SelectedBatch['batch'],
   encodings: Encodings,
 ): DecodedRecordJson {
-  const { offset, timestamp, sequence } = record
+  const { offset, timestamp, sequence, typesJson } = record
   const { timestampType, partitionLeaderEpoch, producerId, producerEpoch, isTransactional } = batch
   return {
     offset,
@@ -135,6 +139,7 @@ function jsonOf(
     ]),
     partitionLeaderEpoch,
     ...(producerId >= 0n && { producerId, producerEpoch, sequence, isTransactional }),
+    ...(typesJson !== undefined && (JSON.parse(`{${typesJson.slice(1)}}`) as object)),
   }
 }
 

@@ -116,6 +116,7 @@ export function writeRecordJson(out: TextBuffer, view: RecordView, encodings: En
       out.text(`,"controlType":${JSON.stringify(context.controlType)}`)
     }
   }
+  if (record?.typesJson !== undefined) out.text(record.typesJson)
   out.ascii('}')
 }
 

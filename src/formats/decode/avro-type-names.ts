@@ -1,0 +1,101 @@
+import type avsc from 'avsc'
+import { readAvro, readBranch, type Tap } from './avro-json.ts'
+import type { AvroObject } from './avro-schema.ts'
+
+/**
+ * Names the branches of unions that a printed value does not tell apart. The names form a tree
+ * with the shape of the value, whose size is at most proportional to that of the value:
+ *
+ *   "shop.Refunded"                        the value itself
+ *   {"events":{"1":"shop.Refunded"}}       by field, by key of a map, or by position in a list
+ *   ["shop.Refunded",{"cause":"shop.Late"}]   both
+ */
+export class AvroTypeNames {
+  readonly #originals: ReadonlyMap<string, AvroObject>
+  /** For each union, the JSON of the names of its unclear branches. */
+  readonly #unclear = new Map<avsc.Type, ReadonlyMap<avsc.Type, string>>()
+
+  /** @param originals the named types as they were written, by the library's names for them */
+  constructor(
+    unions: readonly avsc.types.WrappedUnionType[],
+    originals: ReadonlyMap<string, AvroObject>,
+  ) {
+    this.#originals = originals
+    for (const union of unions) {
+      const objects = new Map(union.types.map((type) => [type, this.#originalOf(type)]))
+      const all = [...objects.values()]
+      const unclear = [...objects]
+        .filter(([, own]) => all.some((other) => other !== own && mayHold(other, own)))
+        .map(([type, { name }]) => [type, JSON.stringify(name)] as const)
+      if (unclear.length > 0) this.#unclear.set(union, new Map(unclear))
+    }
+  }
+
+  /** Whether any value of the schema can need names. */
+  get areNeeded(): boolean {
+    return this.#unclear.size > 0
+  }
+
+  /** Reads a valid value, and returns the JSON of its names; undefined if it needs none. */
+  read(given: avsc.Type, tap: Tap): string | undefined {
+    const type = storedType(given)
+    if (type.typeName === 'union:wrapped') {
+      const branch = readBranch((type as avsc.types.WrappedUnionType).types, tap)
+      const name = this.#unclear.get(type)?.get(branch)
+      const inner = this.read(branch, tap)
+      return name !== undefined && inner !== undefined ? `[${name},${inner}]` : (name ?? inner)
+    }
+    if (!['record', 'array', 'map'].includes(type.typeName)) return void readAvro(type, tap)
+    // A map may have a key twice, and the last one counts.
+    const members = new Map<string, string>()
+    for (const [step, inner] of this.#partsOf(type, tap)) {
+      const names = this.read(inner, tap)
+      if (names === undefined) members.delete(step)
+      else members.set(step, `${JSON.stringify(step)}:${names}`)
+    }
+    return members.size === 0 ? undefined : `{${[...members.values()].join()}}`
+  }
+
+  /** The caller reads each part before it asks for the next. */
+  *#partsOf(type: avsc.Type, tap: Tap): Generator<readonly [string, avsc.Type]> {
+    if (type.typeName === 'record') {
+      const written = this.#originalOf(type).fields
+      for (const [index, field] of (type as avsc.types.RecordType).fields.entries())
+        yield [written?.[index]?.name ?? field.name, field.type]
+      return
+    }
+    for (let index = 0, count = tap.readLong(); count !== 0; count = tap.readLong()) {
+      if (count < 0) tap.readLong()
+      for (let left = Math.abs(count); left > 0; left--) {
+        yield type.typeName === 'map'
+          ? [tap.readString(), (type as avsc.types.MapType).valuesType as avsc.Type]
+          : [String(index++), (type as avsc.types.ArrayType).itemsType]
+      }
+    }
+  }
+
+  #originalOf(type: avsc.Type): AvroObject {
+    const { name = '', typeName } = storedType(type)
+    return this.#originals.get(name) ?? { type: typeName, name: typeName }
+  }
+}
+
+/** A type without the conversion of its values. */
+function storedType(type: avsc.Type): avsc.Type {
+  return (type as Partial<avsc.types.LogicalType>).underlyingType ?? type
+}
+
+/** Whether the encoder may take a printed value of `own` for one of `other`. */
+function mayHold(other: AvroObject, own: AvroObject): boolean {
+  if (own.type === 'fixed') return other.type === 'fixed' && other.size === own.size
+  if (own.type === 'map') return other.fields !== undefined
+  if (own.symbols !== undefined) {
+    const symbols = new Set(other.symbols)
+    return own.symbols.some((symbol) => symbols.has(symbol))
+  }
+  if (own.fields === undefined) return false
+  if (other.fields === undefined) return other.type === 'map'
+  const names = new Set(own.fields.map(({ name }) => name))
+  const further = other.fields.filter(({ name }) => !names.delete(name))
+  return names.size === 0 && further.every((field) => 'default' in field)
+}
