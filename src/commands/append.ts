@@ -135,11 +135,11 @@ only argument.`
     })
     const options = { text: 'Appending', totalBytes: input?.sizeInBytes, isHidden: isTyped }
     const outcome = await withProgress(options, async (onProgress) => {
-      const lines = recordFeed(groups, {
+      const lines = await recordFeed(groups, {
         headers,
         key,
         emptyAsNull: flags['empty-as-null'],
-        encode: await bySchema?.begin(),
+        encoding: bySchema,
         signal: this.interruption.signal,
         now: () => flags.timestamp ?? nowOf(flags.now),
         lingerMs: input?.sizeInBytes === undefined ? flags['linger-ms'] : undefined,

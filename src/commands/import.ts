@@ -118,8 +118,8 @@ then sets configs of the topic, unless they could remove records that it has. If
     const groups = flags['dry-run'] ? withPreview(input.groups, firstRecords) : input.groups
     const options = { text: 'Importing', totalBytes: input.sizeInBytes, isHidden: isTyped }
     const outcome = await withProgress(options, async (onProgress) => {
-      const feed = recordFeed(groups, {
-        encode: await bySchema?.begin(),
+      const feed = await recordFeed(groups, {
+        encoding: bySchema,
         signal: this.interruption.signal,
         now: () => nowOf(flags.now),
         onProgress: () => onProgress(input.doneBytes()),

@@ -41,6 +41,36 @@ describe('with _schemas', () => {
   const hexOf = async (dir: string): Promise<string> =>
     (await runCommand(Read, [dir, '--value-decoder', 'hex', '--template', '%s '])).stdout
 
+  test.each<[object, string[], string?]>([
+    [{}, [], 'add --already-encrypted'],
+    [{ tags: [] }, [], 'encrypts fields'],
+    [{ tags: ['IN_METADATA'] }, [], 'encrypts fields'],
+    [{ type: 'ENCRYPT_PAYLOAD' }, ['--already-encrypted'], 'encrypts all its bytes'],
+    [{}, ['--already-encrypted']],
+    [{ disabled: true }, []],
+    [{ tags: ['UNUSED'] }, []],
+  ])('an encryption rule with %j and the flags %j', async (more, flags, refusal) => {
+    const ruleSet = { domainRules: [{ name: 'hide', type: 'ENCRYPT', tags: ['PII'], ...more }] }
+    const schema = { ...ORDER, fields: [{ name: 'a', type: 'string', 'confluent:tags': ['PII'] }] }
+    const metadata = { tags: { 'Order.a': ['IN_METADATA'] } }
+    const log = await logWith(versionOf(1, schema, { ruleSet, metadata }))
+    const stdin = '{"value":null}\n{"value":{"a":"a"}}\n'
+    for (const choice of [
+      '--value-subject=orders-value',
+      `--value-schema=${log.file('a.avsc', JSON.stringify(schema))}`,
+    ]) {
+      const { stderr, exitStatus } = await runCommand(
+        Append,
+        [log.dir, choice, '--input=ndjson', ...flags],
+        { stdin },
+      )
+      expect([exitStatus, stderr]).toEqual(
+        refusal ? [1, expect.stringContaining(refusal)] : [0, ''],
+      )
+    }
+    expect(await hexOf(log.dir)).toBe((refusal ? ' ' : ' 00000000010261 ').repeat(2))
+  })
+
   test('a subject, a version, a file and another log directory give their ids', async () => {
     const { root, dir, schema } = await orders()
     const other = join(temporaryFolder(), 'orders-0')
@@ -173,4 +203,26 @@ describe('with a registry', () => {
     }
     expect(await get('subjects/orders-value/versions')).toEqual([1])
   })
+})
+
+test('--register waits for the first record, and registers without any', async () => {
+  const broker = await startBroker({ schemaRegistry: true })
+  onTestFinished(() => broker.close())
+  const log = new SchemaLog('avro', ORDER)
+  const flags = [
+    `--schema-registry=${broker.schemaRegistryUrl}`,
+    '--register',
+    '--key-schema',
+    log.schema,
+  ]
+  const subjects = async () => (await fetch(`${broker.schemaRegistryUrl}/subjects`)).json()
+  for (const run of [
+    () => log.append('{"id":"x"}', ...flags, '--key=1'),
+    () => log.append('{"id":1}', ...flags, '--key=x'),
+    () => log.append('{', ...flags, '--input=ndjson'),
+    () => log.import(log.file('a.csv', 'id\nx\n'), ...flags),
+  ])
+    expect([(await run()).exitStatus, await subjects()]).toEqual([1, []])
+  await log.append('', ...flags)
+  expect(await subjects()).toEqual(['orders-key', 'orders-value'])
 })

@@ -38,7 +38,23 @@ export const schemaFlags = {
     helpGroup: 'SCHEMA',
     dependsOn: ['schema-registry'],
   }),
+  'native-json': Flags.boolean({
+    summary:
+      "Read values in Avro's JSON encoding or Protobuf's JSON mapping, as Confluent's console producers do.",
+    helpGroup: 'SCHEMA',
+  }),
+  bytea: Flags.boolean({
+    summary: 'Read \\x and hex digits in a field of bytes as PostgreSQL writes them.',
+    helpGroup: 'SCHEMA',
+  }),
+  'already-encrypted': Flags.boolean({
+    summary:
+      'Write with a schema that has an encryption rule; the input must have those fields encrypted.',
+    helpGroup: 'SCHEMA',
+  }),
 }
+
+const NEED_SCHEMA = ['schema-registry', 'native-json', 'bytea', 'already-encrypted'] as const
 
 export type SchemaFlags = Omit<Interfaces.InferredFlags<typeof schemaFlags>, 'json'>
 
@@ -56,15 +72,18 @@ export async function schemaEncodingOf(
   if (registers && (key?.path ?? value?.path) === undefined)
     throw new InvalidArgumentError('--register needs --value-schema FILE or --key-schema FILE')
   if (key === undefined && value === undefined) {
-    if (registry === undefined) return undefined
-    throw new InvalidArgumentError('--schema-registry needs a schema to encode by', {
+    const given = NEED_SCHEMA.find((name) => (flags[name] ?? false) !== false)
+    if (given === undefined) return undefined
+    throw new InvalidArgumentError(`--${given} needs a schema to encode by`, {
       hint: 'add --value-subject NAME or --value-schema FILE, or the same for keys',
     })
   }
   const { recordEncodingOf } = await import('../../formats/encode/record-encoding.ts')
+  const notation = { isNative: flags['native-json'], isBytea: flags.bytea }
+  const isEncrypted = flags['already-encrypted']
   return recordEncodingOf(
     { key, value },
-    { ...placeOf(target), registry, registers, isDryRun, onNote },
+    { ...placeOf(target), registry, registers, isDryRun, notation, isEncrypted, onNote },
   )
 }
 

@@ -40,7 +40,7 @@ export class Cells {
   /** Notes what a cell shows about how the table writes numbers and dates. */
   learn(text: string, kinds: readonly TextKind[]): void {
     if (kinds.some((kind) => kind === 'date' || kind in UNIT_DIGITS)) this.#dates.learn(text.trim())
-    else if (!kinds.includes('string') && kinds.some((kind) => NUMBERS.includes(kind)))
+    if (!kinds.includes('string') && kinds.some((kind) => NUMBERS.includes(kind)))
       this.#numbers.learn(text.trim())
   }
 

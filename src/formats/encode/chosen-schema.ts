@@ -12,11 +12,13 @@ import { findSchemasPartition, schemasBeside } from '../decode/schemas-topic.ts'
 import { quoted } from '../input/record.ts'
 import { avroSerializer } from './avro/serializer.ts'
 import { jsonSchemaSerializer } from './json-schema.ts'
+import type { Mismatch } from './mismatch.ts'
 import { protobufSerializer } from './protobuf.ts'
 import { RegistrySubjects } from './registry-subjects.ts'
+import { refusalByRules } from './rules.ts'
 import { readSchemaFile } from './schema-file.ts'
 import type { Serializer } from './serializer.ts'
-import type { Subjects } from './subjects.ts'
+import type { SchemaWithId, Subjects } from './subjects.ts'
 import { subjectsInTopic } from './topic-subjects.ts'
 
 /** What the user has said about the schema of keys or values. For Protobuf, `#Message` may follow either. */
@@ -32,6 +34,8 @@ export interface SchemaOptions {
   /** A file that the registry lacks is added to it. */
   readonly registers: boolean
   readonly isDryRun: boolean
+  /** The input has those fields encrypted that a rule of the schema encrypts. */
+  readonly isEncrypted: boolean
   /** Undefined if the records go to several topics. */
   readonly topic: string | undefined
   /** A partition directory of the log directory that is written. It need not exist. */
@@ -41,8 +45,12 @@ export interface SchemaOptions {
 
 export interface ChosenSchema {
   readonly serializer: Serializer
-  /** Returns its id, for which it may have to be registered. */
-  readonly obtainId: () => Promise<number> | number
+  /** It is 0 until the schema is registered. */
+  readonly id: number
+  /** Why nothing but null may be written with this schema. */
+  readonly refusal: Mismatch | undefined
+  /** Adds the schema to the registry; absent if it is there. */
+  readonly register?: () => Promise<ChosenSchema>
 }
 
 type Part = 'key' | 'value'
@@ -81,10 +89,16 @@ export async function chooseSchema(
   const found = await subjects.findVersion(subject, version === undefined ? version : +version)
   const name = `${version === undefined ? '' : `version ${version} of the `}subject ${quoted(subject)}`
   if (found === undefined) throw new InvalidArgumentError(`${subjects.place} has no ${name}`)
-  return {
-    serializer: await compile(found.schema, message, name, options),
-    obtainId: () => found.id,
-  }
+  return chosen(await compile(found.schema, message, name, options), found, options)
+}
+
+function chosen(
+  serializer: Serializer,
+  version: SchemaWithId,
+  options: SchemaOptions,
+): ChosenSchema {
+  const refusal = refusalByRules(version, options.isEncrypted, options.onNote)
+  return { serializer, id: version.id, refusal }
 }
 
 async function ofFile(
@@ -104,7 +118,7 @@ async function ofFile(
     // Consumers count the messages of Protobuf in the registered text.
     const stored =
       found.schema === schema ? serializer : await compile(found.schema, message, path, options)
-    return { serializer: stored, obtainId: () => found.id }
+    return chosen(stored, found, options)
   }
   if (!(subjects instanceof RegistrySubjects && options.registers)) {
     const url = options.registry === undefined ? '--schema-registry URL with ' : ''
@@ -116,14 +130,16 @@ async function ofFile(
     )
   }
   await subjects.checkNew(subject, schema)
-  const obtainId = async (): Promise<number> => {
+  // A new version inherits the rules of the latest one.
+  const expected = { ...(await subjects.findVersion(subject)), id: 0, schema }
+  const register = async (): Promise<ChosenSchema> => {
     // The id of a dry run reaches no log.
-    const added = options.isDryRun ? 0 : await subjects.register(subject, schema)
-    const how = options.isDryRun ? 'would be registered' : `is registered with the id ${added}`
+    const added = options.isDryRun ? expected : await subjects.register(subject, schema)
+    const how = options.isDryRun ? 'would be registered' : `is registered with the id ${added.id}`
     options.onNote(`${path} ${how} in the subject ${quoted(subject)}`)
-    return added
+    return chosen(serializer, added, options)
   }
-  return { serializer, obtainId }
+  return { ...chosen(serializer, expected, options), register }
 }
 
 /** Without a registry, a file is named after its id, as in the directories of schemas that `read` takes. */

@@ -163,6 +163,27 @@ export class JsonNodes {
     return members
   }
 
+  /** False for an object that has a member of another name. */
+  hasOnly(node: number, names: ReadonlyMap<string, unknown>): boolean {
+    if (this.kindOf(node) !== 'object') return true
+    for (let at = node + 1; at < this.after(node); at = this.after(at + 1))
+      if (!names.has(this.textOf(at))) return false
+    return true
+  }
+
+  /** The names and list positions that lead to a value. */
+  pathOf(node: number): Mismatch['path'] {
+    const path: (string | number)[] = []
+    for (let outer = ROOT; outer < node;) {
+      const parts = this.kindOf(outer) === 'list' ? this.itemsOf(outer) : this.membersOf(outer)
+      const [step = '', part = node] =
+        [...parts.entries()].find(([, at]) => node < this.after(at)) ?? []
+      path.push(step)
+      outer = part
+    }
+    return path
+  }
+
   /** An error whose sentence begins with the node. */
   mismatch(node: number, predicate: string, hint?: string): Mismatch {
     const kind = this.kindOf(node)

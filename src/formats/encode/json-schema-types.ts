@@ -36,7 +36,7 @@ const KINDS = new Map<unknown, TextKind>([
 export function typesOfJsonSchema(
   root: unknown,
   documents: ReadonlyMap<string, unknown>,
-): Omit<Serializer, 'write'> {
+): Omit<Serializer, 'type' | 'write'> {
   /** Adds a schema with those that it is combined from. */
   const add = (schema: unknown, document: unknown, parts: Parts = new Map()): Parts => {
     if (typeof schema !== 'object' || schema === null || parts.has(schema)) return parts

@@ -6,6 +6,7 @@ import { ROOT } from './json-nodes.ts'
 import { compileJsonSchema } from './json-validator.ts'
 import { Mismatch } from './mismatch.ts'
 import { NO_SUCH_FIELD, type Serializer } from './serializer.ts'
+import { lacksFormat, TIME_FORMATS, type TimeFormat } from './time-checks.ts'
 
 /** Validates JSON, and writes it unchanged. Loads the library, and throws for a schema that cannot be used. */
 export async function jsonSchemaSerializer(
@@ -13,13 +14,29 @@ export async function jsonSchemaSerializer(
   onNote: (text: string) => void,
 ): Promise<Serializer> {
   const { root, documents, validate } = await compileJsonSchema(schema, onNote)
+  const hasTimes = /"format":"(?:date|time|date-time)"/.test(
+    JSON.stringify([root, ...documents.values()]),
+  )
+  // A wrong format is no reason to refuse a value, so a second validator looks for it.
+  const options = { validateFormats: true, formats: TIME_FORMATS }
+  const strict = hasTimes ? (await compileJsonSchema(schema, onNote, options)).validate : undefined
   return {
+    type: 'JSON',
     ...typesOfJsonSchema(root, documents),
-    write(json, out) {
+    write(given, out) {
+      const { json } = given
       // This refuses a repeated name, of which only the last value would be validated.
       for (let node = ROOT; node < json.after(ROOT); node++)
         if (json.kindOf(node) === 'object') json.membersOf(node)
-      if (validate(JSON.parse(json.jsonOf(ROOT))) !== true) throw mismatchOf(validate.errors ?? [])
+      const value: unknown = JSON.parse(json.jsonOf(ROOT))
+      if (strict?.(value) !== true) {
+        if (validate(value) !== true) throw mismatchOf(validate.errors ?? [])
+        const error = strict?.errors?.find(({ keyword }) => keyword === 'format')
+        if (error !== undefined) {
+          const format = error.params['format'] as TimeFormat
+          given.guess(error.schemaPath, pathAt(error.instancePath), () => lacksFormat(format))
+        }
+      }
       out.range(json.source, json.startOf(ROOT), json.endOf(ROOT) - json.startOf(ROOT))
     },
   }
@@ -35,7 +52,7 @@ function mismatchOf(errors: readonly ErrorObject[]): Mismatch {
 }
 
 function mismatchOfError({ instancePath, params, message }: ErrorObject): Mismatch {
-  const path = stepsOf(instancePath).map((step) => (/^\d{1,9}$/.test(step) ? Number(step) : step))
+  const path = pathAt(instancePath)
   const { missingProperty, additionalProperty, unevaluatedProperty, allowedValues, type } =
     params as Record<string, unknown>
   const unknown = additionalProperty ?? unevaluatedProperty
@@ -48,4 +65,8 @@ function mismatchOfError({ instancePath, params, message }: ErrorObject): Mismat
       ? message
       : `must have the type ${[type].flat().map(String).join(' or ')}`
   return new Mismatch(`it ${rule}`, undefined, path)
+}
+
+function pathAt(pointer: string): Mismatch['path'] {
+  return stepsOf(pointer).map((step) => (/^\d{1,9}$/.test(step) ? Number(step) : step))
 }

@@ -16,13 +16,18 @@ export class Mismatch extends Error {
     this.path = path
   }
 
-  /** The path as in `items[0].price`, and of a long one only the end. */
-  get field(): string {
-    const field = this.path
-      .map((step, i) => (typeof step === 'number' ? `[${step}]` : i === 0 ? step : `.${step}`))
-      .join('')
-    return field.length > MAX_FIELD_LENGTH ? `…${field.slice(-MAX_FIELD_LENGTH)}` : field
+  /** The same error with a further hint. */
+  withHint(hint: string): Mismatch {
+    return new Mismatch(this.message, [this.hint ?? [], hint].flat().join('; '), this.path)
   }
+}
+
+/** A path as in `items[0].price`, and of a long one only the end. */
+export function fieldAt(path: Mismatch['path']): string {
+  const field = path
+    .map((step, i) => (typeof step === 'number' ? `[${step}]` : i === 0 ? step : `.${step}`))
+    .join('')
+  return field.length > MAX_FIELD_LENGTH ? `…${field.slice(-MAX_FIELD_LENGTH)}` : field
 }
 
 /** The error of a field or an item as that of the value around it. Any other error stays as it is. */

@@ -1,128 +1,133 @@
-import { isUtf8 } from 'node:buffer'
-import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidInputError } from '../../base/errors.ts'
-import { OPEN_OBJECT } from '../../base/text/json-scan.ts'
 import { type Field, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { frameOf } from '../decode/framing.ts'
-import { jsonTextOf } from '../decode/json-text.ts'
-import { type Form, originOf, type RowOrigin, type TableOrigin } from '../input/origin.ts'
-import { inFile, InvalidLineError } from '../input/record.ts'
-import type { RowBuffer } from '../input/row-buffer.ts'
-import { Cells, isJson, takesText } from './cells.ts'
-import { JsonNodes } from './json-nodes.ts'
-import { Mismatch } from './mismatch.ts'
-import type { Serializer } from './serializer.ts'
-import { TableRows } from './table-rows.ts'
+import { originOf, type RowOrigin } from '../input/origin.ts'
+import { inFile, InvalidLineError, quoted } from '../input/record.ts'
+import { RowBuffer } from '../input/row-buffer.ts'
+import type { ChosenSchema } from './chosen-schema.ts'
+import { checkNotEncoded } from './encoded-already.ts'
+import { GivenValue, type Notation } from './given-value.ts'
+import { ROOT } from './json-nodes.ts'
+import { fieldAt, Mismatch } from './mismatch.ts'
+import { type PartOptions, PartReader } from './part-reader.ts'
 
 /** Replaces the keys or the values of rows by their bytes in Confluent's wire format. */
 export class PartEncoder {
   readonly #part: 'key' | 'value'
   readonly #field: Field
-  readonly #serializer: Serializer
-  readonly #onNote: (text: string) => void
+  readonly #schema: ChosenSchema
+  readonly #options: PartOptions
   readonly #frame: Buffer
-  /** A text that begins like an object can only be JSON. */
-  readonly #wantsJson: boolean
-  readonly #json = new JsonNodes()
-  readonly #rows = new WeakMap<TableOrigin, TableRows>()
-  #last: { readonly table: TableOrigin | undefined; readonly cells: Cells } | undefined
+  readonly #reader: PartReader
 
-  constructor(
-    part: 'key' | 'value',
-    serializer: Serializer,
-    id: number,
-    onNote: (text: string) => void,
-  ) {
-    this.#onNote = onNote
+  constructor(part: 'key' | 'value', schema: ChosenSchema, options: PartOptions) {
     this.#part = part
     this.#field = part === 'key' ? KEY : VALUE
-    this.#serializer = serializer
-    this.#frame = frameOf(id)
-    this.#wantsJson = !takesText(serializer.kinds)
+    this.#schema = schema
+    this.#options = options
+    this.#frame = frameOf(schema.id)
+    this.#reader = new PartReader(part, schema.serializer, options)
   }
 
   /** A null stays null. Throws InvalidLineError, or InvalidInputError for a row that has no line. */
   encode(table: InputTable, row: number, out: RowBuffer): void {
-    if (table.lengthOf(row, this.#field) < 0) return
-    const origin = originOf(table, row)
     const start = out.length
-    out.bytes(this.#frame)
-    try {
-      this.#serializer.write(this.#scan(table, row, origin), out)
-    } catch (error) {
-      throw error instanceof Mismatch ? this.#refusal(error, origin) : error
-    }
+    const given = this.write(table, row, out)
+    if (given === undefined) return
+    if (given.guesses.length > 0) this.#noteGuesses(given, originOf(table, row))
     table.setRange(row, this.#field, out.views, start, out.length - start)
   }
 
-  #scan(table: InputTable, row: number, origin: RowOrigin | undefined): JsonNodes {
-    const json = this.#json
-    const source = table.sourceOf(row, this.#field)
-    const start = table.startOf(row, this.#field)
-    const end = start + table.lengthOf(row, this.#field)
-    const bytes = source.of(start, end)
-    const form = (this.#field === KEY ? origin?.keyForm : origin?.valueForm) ?? 'text'
-    const isText = form === 'text' || form === 'string'
-    if (!isUtf8(bytes)) {
-      if (isText && this.#serializer.kinds.includes('bytes'))
-        return json.scanText(jsonTextOf(bytes))
-      throw new Mismatch('it is not UTF-8', this.#hintIfEncoded(bytes))
+  /** The same, but it leaves the row as it is. Returns what it has written; undefined for a null. */
+  write(table: InputTable, row: number, out: RowBuffer): GivenValue | undefined {
+    if (table.lengthOf(row, this.#field) < 0) return undefined
+    const { serializer, refusal } = this.#schema
+    const origin = originOf(table, row)
+    try {
+      if (refusal !== undefined) throw refusal
+      const given = this.#reader.read(table, row, origin)
+      checkNotEncoded(given, this.#part, serializer, this.#frame, origin?.table?.layout.isPrinted)
+      const names = this.#field === KEY ? origin?.keyType : origin?.valueType
+      const hasPlaces = names === undefined || given.nameTypes(ROOT, names)
+      out.bytes(this.#frame)
+      this.#serialize(given, origin, out)
+      if (names !== undefined) this.#checkTypes(given, hasPlaces)
+      return given
+    } catch (error) {
+      throw error instanceof Mismatch ? this.#refusal(error, origin) : error
     }
-    if (isText && !(this.#wantsJson && bytes[0] === OPEN_OBJECT))
-      return json.scanText(this.#jsonOfText(bytes, form, origin?.table))
-    json.scan(source, start, end)
-    if (form !== 'row' || origin?.table === undefined) return json
-    let rows = this.#rows.get(origin.table)
-    if (rows === undefined)
-      this.#rows.set(
-        origin.table,
-        (rows = new TableRows(origin.table, this.#serializer, this.#onNote)),
-      )
-    return rows.changesRows ? json.scanText(rows.jsonOf(json)) : json
   }
 
-  /** In lines and in CSV, `read` and `export` print a string without quotes, and anything else as JSON. */
-  #jsonOfText(bytes: Uint8Array, form: Form, table: TableOrigin | undefined): string {
-    const { kinds, fields } = this.#serializer
-    const text = asBuffer(bytes).toString()
-    const hint = kinds.includes('bytes') ? undefined : this.#hintIfEncoded(bytes)
-    if (hint !== undefined) throw new Mismatch('it begins with the id of a schema already', hint)
-    // JSON that was read without a decoder is a string.
-    const isNested = this.#wantsJson && /^\s*[{[]/.test(text)
-    if (form === 'string' && !isNested) return JSON.stringify(text)
-    if (isNested || kinds.length === 0) return text
-    // Connect's keys are records of one field, which a plain column can fill.
-    const [only] = this.#part === 'key' && this.#wantsJson && fields.size === 1 ? fields : []
-    if (only !== undefined)
-      return `{${JSON.stringify(only[0])}:${this.#cellsOf(table).jsonOf(text, only[1].kinds)}}`
-    const isPrinted = table === undefined || table.layout.valueEncoding !== -1
-    const mayBeJson =
-      (this.#wantsJson && kinds.some((kind) => kind !== 'word')) ||
-      (!kinds.includes('string') && text.startsWith('"'))
-    if (isPrinted && mayBeJson && isJson(text)) return text
-    return this.#cellsOf(table).jsonOf(text, kinds)
+  #serialize(given: GivenValue, origin: RowOrigin | undefined, out: RowBuffer): void {
+    try {
+      this.#schema.serializer.write(given, out)
+    } catch (error) {
+      if (!(error instanceof Mismatch)) throw error
+      const hint = this.#findHint(given, origin)
+      throw hint === undefined ? error : error.withHint(hint)
+    }
   }
 
-  #cellsOf(table: TableOrigin | undefined): Cells {
-    if (this.#last !== undefined && this.#last.table === table) return this.#last.cells
-    const cells = new Cells(table?.dates, table?.text?.delimiter)
-    for (const row of table?.text?.sample ?? [])
-      cells.learn(row[table?.layout[this.#part] ?? 0] ?? '', this.#serializer.kinds)
-    this.#last = { table, cells }
-    return cells
-  }
-
-  /** `read` prints the stored bytes if it has no decoder, and a schema of strings would take them for a text. */
-  #hintIfEncoded(bytes: Uint8Array): string | undefined {
-    return bytes.length > this.#frame.length && bytes[0] === 0 && bytes[1] === 0
-      ? `read the records with --${this.#part}-decoder, or append them without a schema`
+  /** Names the flag with which a refused value would be accepted. */
+  #findHint(
+    { json, notation, author }: GivenValue,
+    origin: RowOrigin | undefined,
+  ): string | undefined {
+    const { serializer } = this.#schema
+    const fitsIn = (other: Partial<Notation>): boolean => {
+      try {
+        serializer.write(new GivenValue(json, { ...notation, ...other }, author), new RowBuffer())
+        return true
+      } catch (error) {
+        if (error instanceof Mismatch) return false
+        throw error
+      }
+    }
+    if (author === 'kafkats') return undefined
+    if (fitsIn({ isBytea: true })) return "if bytes are in PostgreSQL's hex format, add --bytea"
+    if (author === 'user' && fitsIn({ isNative: true }))
+      return "if the input is in the format's own JSON, as a console producer takes it, add --native-json"
+    const isCell =
+      this.#field === VALUE &&
+      origin?.table?.layout.isWholeRow === false &&
+      json.kindOf(ROOT) !== 'object'
+    return isCell && serializer.fields.size > 0
+      ? 'import fills the fields from all columns with --whole-row'
       : undefined
   }
 
-  #refusal(mismatch: Mismatch, origin: RowOrigin | undefined): unknown {
-    const { path, field, hint } = mismatch
-    const what = `${path.length === 0 ? '' : `the field ${JSON.stringify(field)} of `}the ${this.#part}`
-    const message = `${what} is refused: ${mismatch.message}`
+  #checkTypes(given: GivenValue, hasPlaces: boolean): void {
+    const field = `${this.#part}Type`
+    const node = given.findRetyped()
+    if (node !== undefined)
+      given.guess(
+        field,
+        node,
+        () =>
+          `is written as another type than ${quoted(given.typeAt(node) ?? '')}, which ${field} names`,
+      )
+    else if (!hasPlaces)
+      given.guess(field, ROOT, () => `lacks a part that ${field} names, so its types may be wrong`)
+  }
+
+  #noteGuesses({ guesses, json }: GivenValue, origin: RowOrigin | undefined): void {
+    const { noted, onNote } = this.#options
+    for (const { kind, place, predicate } of guesses) {
+      if (noted.has(kind)) continue
+      noted.add(kind)
+      const line =
+        origin && `${origin.file === undefined ? '' : `${origin.file}, `}line ${origin.line}: `
+      const path = typeof place === 'number' ? json.pathOf(place) : place
+      onNote(`${line ?? ''}${this.#nameAt(path)} ${predicate()}`)
+    }
+  }
+
+  #nameAt(path: Mismatch['path']): string {
+    return `${path.length === 0 ? '' : `the field ${JSON.stringify(fieldAt(path))} of `}the ${this.#part}`
+  }
+
+  #refusal({ path, hint, message: reason }: Mismatch, origin: RowOrigin | undefined): unknown {
+    const message = `${this.#nameAt(path)} is refused: ${reason}`
     if (origin === undefined) return new InvalidInputError(message, { hint })
     return inFile(new InvalidLineError(origin.line, message, undefined, hint), origin.file)
   }

@@ -1,127 +1,61 @@
 import type protobuf from 'protobufjs'
 import { memoized } from '../../base/collections/memoized.ts'
-import { CONFLUENT_DECIMAL } from '../../schema-types/protobuf/imports.ts'
+import { findMessage } from '../decode/protobuf-messages.ts'
 import { quoted } from '../input/record.ts'
+import { GivenValue } from './given-value.ts'
 import type { JsonNodes } from './json-nodes.ts'
-import { inside, Mismatch } from './mismatch.ts'
-import { decimalOf, digitCountOf, floatOf, integerOf, twosComplement } from './numbers.ts'
-import { booleanOf, bytesOf, stringOf, symbolOf } from './scalars.ts'
-import { type TextKind, unknownField } from './serializer.ts'
-import { dateOf, DAY_MS, timestampOf } from './times.ts'
+import { fieldAt, inside, Mismatch } from './mismatch.ts'
+import { integerIn, NULL_VALUE, scalarOf, scalarOfMessage, TIMESTAMP } from './protobuf-scalars.ts'
+import { checkDepth, LIST_VALUE, STRUCT, structOf, VALUE } from './protobuf-struct.ts'
+import { stringOf } from './scalars.ts'
+import { unknownField } from './serializer.ts'
+import { checkUnit } from './time-checks.ts'
 
 /** Checks JSON against a message, and makes the object that the library encodes. Its own `fromObject` rounds, and drops unknown fields. */
 
-/** The readers of Protobuf refuse more. */
-const MAX_DEPTH = 100
-const SECOND_NANOS = 1_000_000_000n
-const WRAPPER = /^\.google\.protobuf\.(?:Double|Float|U?Int(?:32|64)|Bool|String|Bytes)Value$/
+const ANY = '.google.protobuf.Any'
+const STRUCTS = [VALUE, STRUCT, LIST_VALUE]
 
-/** A type whose value is one scalar of JSON. */
-interface Scalar {
-  readonly kind: TextKind
-  readonly read: (json: JsonNodes, node: number) => unknown
-}
-
-const SCALARS: Readonly<Record<string, Scalar>> = {
-  bool: { kind: 'boolean', read: booleanOf },
-  string: { kind: 'string', read: stringOf },
-  bytes: { kind: 'bytes', read: bytesOf },
-  float: { kind: 'float', read: (json, node) => floatOf(json, node, 'float') },
-  double: { kind: 'float', read: (json, node) => floatOf(json, node, 'double') },
-  [CONFLUENT_DECIMAL]: {
-    kind: 'decimal',
-    read(json, node) {
-      const { unscaled, scale } = decimalOf(json, node)
-      return { value: twosComplement(unscaled), precision: digitCountOf(unscaled), scale }
-    },
-  },
-  '.google.protobuf.Timestamp': {
-    kind: 'nanos',
-    read(json, node) {
-      const count = timestampOf(json, node, 'nanos')
-      const nanos = ((count % SECOND_NANOS) + SECOND_NANOS) % SECOND_NANOS
-      return { seconds: longOf((count - nanos) / SECOND_NANOS), nanos: Number(nanos) }
-    },
-  },
-  '.google.type.Date': {
-    kind: 'date',
-    read(json, node) {
-      const date = new Date(dateOf(json, node) * DAY_MS)
-      return { year: date.getUTCFullYear(), month: date.getUTCMonth() + 1, day: date.getUTCDate() }
-    },
-  },
-}
-
-function longOf(integer: bigint): { readonly low: number; readonly high: number } {
-  return {
-    low: Number(BigInt.asIntN(32, integer)),
-    high: Number(BigInt.asIntN(32, integer >> 32n)),
-  }
-}
-
-function integerIn(type: string, json: JsonNodes, node: number): bigint {
-  const isSigned = !type.startsWith('u') && !type.startsWith('f')
-  return integerOf(json, node, type.endsWith('64') ? 64 : 32, isSigned)
-}
-
-/** Undefined for a message that can only be an object. */
-const scalarOf = memoized(({ type, resolvedType }: protobuf.FieldBase): Scalar | undefined => {
-  if (resolvedType === null) {
-    const convert = type.endsWith('64') ? longOf : Number
-    return SCALARS[type] ?? { kind: 'integer', read: (...at) => convert(integerIn(type, ...at)) }
-  }
-  if ('valuesById' in resolvedType) return enumScalar(resolvedType)
-  const [field] = resolvedType.fieldsArray
-  const wrapped = field && WRAPPER.test(resolvedType.fullName) ? scalarOf(field) : undefined
-  if (wrapped === undefined) return SCALARS[resolvedType.fullName]
-  return { kind: wrapped.kind, read: (...at) => ({ value: wrapped.read(...at) }) }
-})
-
-/** An open enum also takes numbers that have no name. Readers would drop those of a closed one. */
-function enumScalar(type: protobuf.Enum): Scalar {
-  const symbols = new Map(Object.entries(type.values))
-  const { _features: features } = type as unknown as { _features: { enum_type: string } }
-  return {
-    kind: 'word',
-    read(json, node) {
-      if (!/^-?\d+$/.test(json.textOf(node))) return symbolOf(json, node, symbols)
-      const number = Number(integerOf(json, node, 32))
-      const isKept = features.enum_type !== 'CLOSED' || number in type.valuesById
-      return isKept ? number : symbolOf(json, node, symbols)
-    },
-  }
-}
-
-export function kindsOfField(field: protobuf.Field): TextKind[] {
-  const scalar = field.map || field.repeated ? undefined : scalarOf(field)
-  if (scalar === undefined) return ['nested']
-  return field.resolvedType === null ? [scalar.kind] : [scalar.kind, 'nested']
-}
+/** The library builds a full name anew each time. */
+const fullNameOf = memoized((type: protobuf.ReflectionObject | null) => type?.fullName ?? '')
 
 /** A field is also known by the name that Protobuf's own JSON gives it. */
 const fieldsByName = memoized(
   ({ fieldsArray }: protobuf.Type) =>
     new Map([
-      ...fieldsArray.map((field) => [field.jsonName, field] as const),
+      ...fieldsArray.map(
+        (field) =>
+          [field.declaringField ? `[${field.name.slice(1)}]` : field.jsonName, field] as const,
+      ),
       ...fieldsArray.map((field) => [field.name, field] as const),
     ]),
 )
 
+/** Whether a message has a field for each member of an object. */
+export function hasFieldsOf(type: protobuf.Type, json: JsonNodes, node: number): boolean {
+  return json.hasOnly(node, fieldsByName(type))
+}
+
 /** A null leaves its field unset. Throws Mismatch. */
-export function messageOf(type: protobuf.Type, json: JsonNodes, node: number, depth = 0): object {
-  if (depth >= MAX_DEPTH)
-    throw new Mismatch(`it is nested more than ${MAX_DEPTH} messages deep, which is the limit`)
+export function messageOf(
+  type: protobuf.Type,
+  given: GivenValue,
+  node: number,
+  depth = 0,
+  members = given.json.membersOf(node),
+): object {
+  checkDepth(depth)
   const message: Record<string, unknown> = {}
   const isSet = (name: string): boolean => Object.hasOwn(message, name)
-  for (const [name, member] of json.membersOf(node)) {
+  for (const [name, member] of members) {
     const field = fieldsByName(type).get(name)
     if (field === undefined) throw unknownField(name, Object.keys(type.fields))
-    if (json.kindOf(member) === 'null') continue
+    if (given.json.kindOf(member) === 'null' && !storesNull(field, given, member)) continue
     try {
       if (isSet(field.name)) throw new Mismatch('it is given twice')
       const other = field.partOf?.oneof.find(isSet)
       if (other !== undefined) throw new Mismatch(`${quoted(other)} of the same oneof is set too`)
-      message[field.name] = fieldOf(field, json, member, depth)
+      message[field.name] = fieldOf(field, given, member, depth)
     } catch (error) {
       throw inside(name, error)
     }
@@ -131,25 +65,40 @@ export function messageOf(type: protobuf.Type, json: JsonNodes, node: number, de
   throw new Mismatch('it is missing, but is required', undefined, [missing.name])
 }
 
-function fieldOf(field: protobuf.FieldBase, json: JsonNodes, node: number, depth: number): unknown {
-  if (field.map) return mapOf(field as protobuf.MapField, json, node, depth)
-  if (!field.repeated) return valueOf(field, json, node, depth)
-  return json.itemsOf(node).map((item, index) => {
+/** In Protobuf's own JSON, null is a value of two types. */
+function storesNull(field: protobuf.Field, given: GivenValue, node: number): boolean {
+  const name = fullNameOf(field.resolvedType)
+  if (field.map || field.repeated || (name !== VALUE && name !== NULL_VALUE)) return false
+  if (name === VALUE || field.hasPresence)
+    given.guessNotation(node, 'unset', "a NullValue, as in Protobuf's JSON")
+  return given.notation.isNative
+}
+
+function fieldOf(
+  field: protobuf.FieldBase,
+  given: GivenValue,
+  node: number,
+  depth: number,
+): unknown {
+  if (field.map) return mapOf(field as protobuf.MapField, given, node, depth)
+  if (!field.repeated) return valueOf(field, given, node, depth)
+  return given.json.itemsOf(node).map((item, index) => {
     try {
-      return valueOf(field, json, item, depth)
+      return valueOf(field, given, item, depth)
     } catch (error) {
       throw inside(index, error)
     }
   })
 }
 
-function mapOf(field: protobuf.MapField, json: JsonNodes, node: number, depth: number): object {
+function mapOf(field: protobuf.MapField, given: GivenValue, node: number, depth: number): object {
+  const { json } = given
   const map = Object.create(null) as Record<string, unknown>
   for (const [name, member] of json.membersOf(node)) {
     try {
       const key = keyOf(field.keyType, json, member - 1)
       if (key in map) throw new Mismatch('it is given twice')
-      map[key] = valueOf(field, json, member, depth)
+      map[key] = valueOf(field, given, member, depth)
     } catch (error) {
       throw inside(name, error)
     }
@@ -164,14 +113,92 @@ function keyOf(type: string, json: JsonNodes, node: number): string {
   throw json.mismatch(node, 'is not a boolean')
 }
 
-function valueOf(field: protobuf.FieldBase, json: JsonNodes, node: number, depth: number): unknown {
+function valueOf(
+  field: protobuf.FieldBase,
+  given: GivenValue,
+  node: number,
+  depth: number,
+): unknown {
   const { resolvedType: type } = field
-  const scalar = scalarOf(field)
-  const isMessage = type !== null && 'fieldsArray' in type
-  const hasFields =
-    json.kindOf(node) === 'object' &&
-    !(scalar?.kind === 'bytes' && json.membersOf(node).has('base64'))
-  return isMessage && (scalar === undefined || hasFields)
-    ? messageOf(type, json, node, depth + 1)
-    : scalar?.read(json, node)
+  if (type === null || !('fieldsArray' in type)) return scalarOf(field)?.read(given, node)
+  // A struct is in one notation as a whole, and its outermost message has decided that.
+  if (STRUCTS.includes(fullNameOf(field.parent))) return messageOf(type, given, node, depth + 1)
+  const value = nestedOf(type, given, node, depth + 1)
+  if (fullNameOf(type) === TIMESTAMP && given.json.kindOf(node) === 'object') {
+    const seconds = given.json.membersOf(node).get('seconds')
+    if (seconds !== undefined) checkUnit(given, seconds, field, 'timestamp', 's')
+  }
+  return value
+}
+
+/** A message inside another. A well-known type may also be written as in Protobuf's own JSON. */
+function nestedOf(type: protobuf.Type, given: GivenValue, node: number, depth: number): unknown {
+  const { json } = given
+  const name = fullNameOf(type)
+  if (STRUCTS.includes(name))
+    return findPrintedStruct(type, given, node, depth) ?? structOf(type, json, node, depth)
+  const scalar = scalarOfMessage(type)
+  if (scalar !== undefined && json.kindOf(node) !== 'object') return scalar.read(given, node)
+  const members = json.membersOf(node)
+  if (scalar?.kind === 'bytes' && members.has('base64')) return scalar.read(given, node)
+  const url = name === ANY ? members.get('@type') : undefined
+  return url === undefined
+    ? messageOf(type, given, node, depth, members)
+    : anyOf(type, given, node, url, depth)
+}
+
+/** Undefined unless a struct is written with the fields of its message, as `read` prints it. */
+function findPrintedStruct(
+  type: protobuf.Type,
+  given: GivenValue,
+  node: number,
+  depth: number,
+): object | undefined {
+  const { json, guesses } = given
+  if (given.notation.isNative || json.kindOf(node) !== 'object' || !hasFieldsOf(type, json, node))
+    return undefined
+  const count = guesses.length
+  try {
+    const message = messageOf(type, given, node, depth)
+    if (fullNameOf(type) === VALUE && json.after(node) === node + 1)
+      given.guessNotation(node, 'a Value without a kind', "an empty object, as in Protobuf's JSON")
+    return message
+  } catch (error) {
+    if (!(error instanceof Mismatch) || fullNameOf(type) === LIST_VALUE) throw error
+    guesses.length = count
+    const reason = `${quoted(fieldAt(error.path))} does not fit the message ${type.name}: ${error.message}`
+    given.guess(type, node, () => `is read as plain JSON, because ${reason}`)
+    return undefined
+  }
+}
+
+/** Only Protobuf's own JSON has `@type`, so the whole object is read in that notation. */
+function anyOf(
+  any: protobuf.Type,
+  outer: GivenValue,
+  node: number,
+  urlNode: number,
+  depth: number,
+): object {
+  checkDepth(depth)
+  const { json, notation, author } = outer
+  const url = stringOf(json, urlNode)
+  const type = findMessage(any.root, url.slice(url.lastIndexOf('/') + 1))
+  if (type === undefined) {
+    const hint = 'for another type, give {"type_url":"…","value":{"base64":"…"}}'
+    throw json.mismatch(urlNode, 'names no message of the schema or its imports', hint)
+  }
+  const given = new GivenValue(json, { ...notation, isNative: true }, author)
+  const members = json.membersOf(node)
+  members.delete('@type')
+  const name = fullNameOf(type)
+  const hasOwnForm =
+    [ANY, ...STRUCTS].includes(name) ||
+    (name.startsWith('.google.protobuf.') && scalarOfMessage(type) !== undefined)
+  const inner = hasOwnForm && members.size === 1 ? members.get('value') : undefined
+  const message =
+    inner === undefined
+      ? messageOf(type, given, node, depth + 1, members)
+      : nestedOf(type, given, inner, depth + 1)
+  return { type_url: url, value: type.encode(message as object).finish() }
 }

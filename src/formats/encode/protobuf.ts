@@ -1,55 +1,109 @@
+import type protobuf from 'protobufjs'
+import { memoized } from '../../base/collections/memoized.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 import { writeIndexes } from '../decode/protobuf-indexes.ts'
 import { nameOf, ProtobufMessages } from '../decode/protobuf-messages.ts'
 import { listed, quoted } from '../input/record.ts'
+import { GivenValue, typesMeant } from './given-value.ts'
 import { ROOT } from './json-nodes.ts'
-import { kindsOfField, messageOf } from './protobuf-message.ts'
 import { Mismatch } from './mismatch.ts'
-import { NO_SUCH_FIELD, type Serializer } from './serializer.ts'
+import { hasFieldsOf, messageOf } from './protobuf-message.ts'
+import { kindsOfField } from './protobuf-scalars.ts'
+import type { Serializer } from './serializer.ts'
 
 /**
  * Writes JSON as Protobuf, after the indexes of its message. Loads the library, and throws for a schema that cannot be used.
- * @param message its name, which needs no package; by default the first one of the file
+ * @param message its name, which needs no package; by default the one that a record names, or else the first of the file
  */
 export async function protobufSerializer(
   schema: Schema,
   message: string | undefined,
   onNote: (text: string) => void,
 ): Promise<Serializer> {
-  const { default: library } = await import('protobufjs')
-  const messages = await ProtobufMessages.of(schema, library)
+  const messages = await ProtobufMessages.of(schema, (await import('protobufjs')).default)
   const all = [...messages.own.keys()]
-  const type = message === undefined ? all[0] : messages.named(message, onNote)
-  const path = type && messages.own.get(type)
-  if (type === undefined || path === undefined) {
+  const usual = message === undefined ? all[0] : messages.named(message, onNote)
+  if (usual === undefined || !messages.own.has(usual)) {
     const names = listed(all.map(nameOf))
     throw new InvalidInputError(
       `it has no message${names === '' ? '' : ` ${quoted(message ?? '')}, only ${names}`}`,
     )
   }
-  const indexes = writeIndexes(path)
+  const candidates = message === undefined ? all : [usual]
+  const indexesOf = memoized((type: protobuf.Type) => {
+    const path = messages.own.get(type) ?? []
+    if (messages.countsMaps(path)) {
+      const [, other] = messages.at(path)
+      onNote(
+        `${nameOf(type)} gets the message indexes ${path.join('.')}, which count the maps before it; Java's deserializer may find ${other === undefined ? 'no message' : nameOf(other)} there, unless the schema declares its nested messages before its maps`,
+      )
+    }
+    return writeIndexes(path)
+  })
   return {
+    type: 'PROTOBUF',
     kinds: ['nested'],
     fields: new Map(
-      type.fieldsArray.map((field) => [
+      usual.fieldsArray.map((field) => [
         field.name,
         { kinds: kindsOfField(field), isOptional: !field.required },
       ]),
     ),
     isOpen: false,
-    write(json, out) {
-      out.bytes(indexes)
-      try {
-        out.bytes(type.encode(messageOf(type, json, ROOT)).finish())
-      } catch (error) {
-        const isOwn =
-          error instanceof Mismatch && error.message === NO_SUCH_FIELD && error.path.length === 1
-        if (!isOwn || message !== undefined || all.length === 1) throw error
-        const others = listed(all.filter((each) => each !== type).map((each) => `#${nameOf(each)}`))
-        const hint = `the first message, ${nameOf(type)}, was taken; for another, add one of ${others} to the subject or the file`
-        throw new Mismatch(error.message, [error.hint ?? [], hint].flat().join('; '), error.path)
-      }
+    write(given, out) {
+      const { type, value } = chooseMessage(usual, candidates, given)
+      given.writesAs(ROOT, nameOf(type))
+      out.bytes(indexesOf(type))
+      out.bytes(type.encode(value).finish())
     },
+  }
+}
+
+function chooseMessage(
+  usual: protobuf.Type,
+  all: readonly protobuf.Type[],
+  given: GivenValue,
+): { readonly type: protobuf.Type; readonly value: object } {
+  const name = given.typeAt(ROOT)
+  const named = name === undefined ? [] : typesMeant(name, all, nameOf)
+  const type = named[0] ?? usual
+  try {
+    const value = messageOf(type, given, ROOT)
+    if (given.notes(type)) noteRival(type, named.length > 0 ? named : all, given)
+    return { type, value }
+  } catch (error) {
+    // A program may have made another message of the value, and have left its type as it was.
+    const other = [...named, usual].find((each) => each !== type && fits(each, given))
+    given.guesses.length = 0
+    if (other !== undefined) return { type: other, value: messageOf(other, given, ROOT) }
+    const isOfOther = error instanceof Mismatch && !hasFieldsOf(type, given.json, ROOT)
+    if (!isOfOther || named.length > 0 || all.length === 1) throw error
+    const others = listed(all.filter((each) => each !== type).map((each) => `#${nameOf(each)}`))
+    throw error.withHint(
+      `the first message, ${nameOf(type)}, was taken; for another, add one of ${others} to the subject or the file`,
+    )
+  }
+}
+
+function noteRival(type: protobuf.Type, all: readonly protobuf.Type[], given: GivenValue): void {
+  const rival = all.find((each) => each !== type && fits(each, given))
+  if (rival === undefined) return
+  given.guess(
+    type,
+    ROOT,
+    () =>
+      `is written as ${nameOf(type)}, but fits ${nameOf(rival)} too; #${nameOf(rival)} after the subject or the file chooses that message`,
+  )
+}
+
+function fits(type: protobuf.Type, { json, notation, author }: GivenValue): boolean {
+  if (!hasFieldsOf(type, json, ROOT)) return false
+  try {
+    messageOf(type, new GivenValue(json, notation, author), ROOT)
+    return true
+  } catch (error) {
+    if (error instanceof Mismatch) return false
+    throw error
   }
 }

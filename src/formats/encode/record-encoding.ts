@@ -1,8 +1,10 @@
+import { nameFinder } from '../../base/text/name-like.ts'
 import type { InputRows } from '../../records/input-table.ts'
-import type { InputSchemas } from '../input/origin.ts'
-import type { RecordGroup } from '../input/record.ts'
+import type { InputSchemas } from '../input/columns.ts'
+import { once, type RecordGroup } from '../input/record.ts'
 import { RowBuffer } from '../input/row-buffer.ts'
 import { chooseSchema, type SchemaChoice, type SchemaOptions } from './chosen-schema.ts'
+import type { Notation } from './given-value.ts'
 import { PartEncoder } from './part-encoder.ts'
 
 /** Defaults can make rows far larger than their input, so they are passed on when they have so many bytes. */
@@ -15,28 +17,37 @@ export type EncodeRows = (rows: InputRows) => RecordGroup
 export interface RecordEncoding {
   /** The readers of the input need these. */
   readonly schemas: InputSchemas
-  /** Registers the schemas that need it. Call it once the input is open, so that a wrong path registers nothing. */
+  /** Whether {@link begin} adds a schema to a registry. */
+  readonly registers: boolean
+  /** Throws for the first of these rows what encoding it would throw, and changes nothing. */
+  check(rows: InputRows): void
+  /** Registers the schemas that need it. */
   begin(): Promise<EncodeRows>
 }
 
 /** Throws InvalidArgumentError for a schema that is missing or cannot be used, and SchemaRegistryError. */
 export async function recordEncodingOf(
   choices: Readonly<Record<'key' | 'value', SchemaChoice | undefined>>,
-  options: SchemaOptions,
+  given: SchemaOptions & { readonly notation: Notation },
 ): Promise<RecordEncoding> {
-  const { onNote } = options
+  const options = { ...given, onNote: once(given.onNote), noted: new Set() }
   const key = choices.key && (await chooseSchema('key', choices.key, options))
   const value = choices.value && (await chooseSchema('value', choices.value, options))
+  const fields = [...(value?.serializer.fields.keys() ?? [])]
   return {
     schemas: {
       key: key !== undefined,
       value: value !== undefined,
-      valueFields: [...(value?.serializer.fields.keys() ?? [])],
+      findField: fields.length === 0 ? undefined : nameFinder(fields),
+    },
+    registers: (key?.register ?? value?.register) !== undefined,
+    check({ table, start }) {
+      if (key) new PartEncoder('key', key, options).write(table, start, new RowBuffer())
+      if (value) new PartEncoder('value', value, options).write(table, start, new RowBuffer())
     },
     async begin() {
-      const keys = key && new PartEncoder('key', key.serializer, await key.obtainId(), onNote)
-      const values =
-        value && new PartEncoder('value', value.serializer, await value.obtainId(), onNote)
+      const keys = key && new PartEncoder('key', (await key.register?.()) ?? key, options)
+      const values = value && new PartEncoder('value', (await value.register?.()) ?? value, options)
       const out = new RowBuffer()
       return function* ({ table, start, end }) {
         for (let row = start; row < end; start = row) {

@@ -34,25 +34,25 @@ export class RegistrySubjects implements Subjects {
       `${pathOf(subject)}/versions/${version ?? 'latest'}`,
       'id',
     )
-    return found && { id: found.id, schema: await this.#registry.withReferences(found) }
+    return found && { ...found, schema: await this.#registry.withReferences(found) }
   }
 
   async findSchema(subject: string, schema: Schema): Promise<SchemaWithId | undefined> {
     const found = await this.#find(subject, schema)
-    if (found !== undefined) return { id: found.id, schema }
+    if (found !== undefined) return { ...found, schema }
     const latest = await this.findVersion(subject)
     return latest !== undefined && (await isSameSchema(schema, latest.schema)) ? latest : undefined
   }
 
-  /** Adds a schema and the files that it imports, and returns its id. */
-  async register(subject: string, schema: Schema): Promise<number> {
+  /** Adds a schema and the files that it imports. The registry may give it default rules. */
+  async register(subject: string, schema: Schema): Promise<SchemaWithId> {
     for (const { name, schema: each } of schema.references) {
       const imported = [contextOf(subject) + name, each] as const
       if ((await this.#find(...imported)) === undefined) await this.register(...imported)
     }
     const body = await this.#bodyOf(subject, schema)
     const added = body && (await this.#ask<Version>(`${pathOf(subject)}/versions`, 'id', body))
-    if (added !== undefined) return added.id
+    if (added !== undefined) return { ...(await this.#find(subject, schema)), ...added, schema }
     throw new SchemaRegistryError(`${this.place} has not added the schema to ${quoted(subject)}`)
   }
 

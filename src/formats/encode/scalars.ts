@@ -2,6 +2,7 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { LETTER_T } from '../../base/text/json-scan.ts'
 import { exactBytesOf } from '../input/json/record-fields.ts'
 import { listed } from '../input/record.ts'
+import type { GivenValue } from './given-value.ts'
 import type { JsonNodes } from './json-nodes.ts'
 import { Mismatch } from './mismatch.ts'
 
@@ -20,8 +21,44 @@ export function stringOf(json: JsonNodes, node: number): string {
   return text
 }
 
-export function bytesOf(json: JsonNodes, node: number): Uint8Array {
-  if (json.kindOf(node) === 'string') return Buffer.from(stringOf(json, node))
+/** How a format's own JSON writes bytes in a string. */
+export interface NativeBytes {
+  readonly name: string
+  /** Undefined for a text that is not in this notation. */
+  readonly decode: (text: string) => Buffer | undefined
+  /** Whether a text suggests this notation, and would give other bytes in it. */
+  readonly isLikely: (text: string) => boolean
+}
+
+function bytesOfText(given: GivenValue, node: number, native: NativeBytes): Uint8Array {
+  const { json, notation, author } = given
+  const text = stringOf(json, node)
+  if (text.startsWith('\\x')) {
+    const isHex = text.length % 2 === 0 && /^\\x[\da-fA-F]*$/.test(text)
+    if (notation.isBytea && isHex) return Buffer.from(text.slice(2), 'hex')
+    if (notation.isBytea) throw json.mismatch(node, 'does not have pairs of hex digits')
+    if (isHex && author !== 'kafkats')
+      given.guess(
+        'bytea',
+        node,
+        () => "is read as text; if it is PostgreSQL's hex format, add --bytea",
+      )
+  }
+  if (notation.isNative) return nativeBytesOf(json, node, native)
+  if (given.mayBeNative && native.isLikely(text) && native.decode(text) !== undefined)
+    given.guessNotation(node, 'UTF-8 text', native.name)
+  return Buffer.from(text)
+}
+
+export function nativeBytesOf(json: JsonNodes, node: number, native: NativeBytes): Buffer {
+  const bytes = native.decode(stringOf(json, node))
+  if (bytes === undefined) throw json.mismatch(node, `is not ${native.name}`)
+  return bytes
+}
+
+export function bytesOf(given: GivenValue, node: number, native: NativeBytes): Uint8Array {
+  const { json } = given
+  if (json.kindOf(node) === 'string') return bytesOfText(given, node, native)
   try {
     const bytes = exactBytesOf(json.source.of(json.startOf(node), json.endOf(node)), 'it')
     if (bytes !== undefined) return bytes

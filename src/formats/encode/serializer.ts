@@ -1,6 +1,6 @@
 import { listed } from '../input/record.ts'
 import type { RowBuffer } from '../input/row-buffer.ts'
-import type { JsonNodes } from './json-nodes.ts'
+import type { GivenValue } from './given-value.ts'
 import { Mismatch } from './mismatch.ts'
 import type { TimestampKind } from './times.ts'
 
@@ -21,13 +21,14 @@ export interface FieldType {
 
 /** Writes keys or values by one schema. */
 export interface Serializer {
+  readonly type: 'AVRO' | 'PROTOBUF' | 'JSON'
   readonly kinds: readonly TextKind[]
   /** Empty unless the schema is one of objects. */
   readonly fields: ReadonlyMap<string, FieldType>
   /** An object may have other fields too. */
   readonly isOpen: boolean
   /** Writes what follows the id of the schema. Throws Mismatch. */
-  write(json: JsonNodes, out: RowBuffer): void
+  write(given: GivenValue, out: RowBuffer): void
 }
 
 export const NO_SUCH_FIELD = 'the schema has no such field'

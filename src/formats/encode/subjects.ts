@@ -15,6 +15,9 @@ export interface Subjects {
 export interface SchemaWithId {
   readonly id: number
   readonly schema: Schema
+  /** The parts of a data contract, as the registry has them. */
+  readonly ruleSet?: unknown
+  readonly metadata?: unknown
 }
 
 /** Serializers register a schema in their own spelling, such as with full names, so the normalized texts are compared. */

@@ -1,9 +1,12 @@
-import { nameLike } from '../../base/text/name-like.ts'
+import { nameFinder } from '../../base/text/name-like.ts'
 import type { TableOrigin } from '../input/origin.ts'
 import { Cells, takesText } from './cells.ts'
 import { type JsonNodes, ROOT } from './json-nodes.ts'
 import { inside, Mismatch } from './mismatch.ts'
 import type { FieldType, Serializer } from './serializer.ts'
+
+/** The names that pandas gives to an index that has none. */
+const PANDAS_INDEX = /^(?:Unnamed: 0|__index_level_0__)$/
 
 interface Column {
   readonly quotedName: string
@@ -16,8 +19,7 @@ export class TableRows {
   /** False if the rows are those objects already. */
   readonly changesRows: boolean
   readonly #columns = new Map<string, Column>()
-  /** Undefined once the note was given. */
-  #noteQuotes: ((text: string) => void) | undefined
+  readonly #onNote: (text: string) => void
   readonly #cells: Cells | undefined
 
   constructor(
@@ -25,18 +27,25 @@ export class TableRows {
     { fields, isOpen }: Serializer,
     onNote: (text: string) => void,
   ) {
-    this.#noteQuotes = onNote
+    this.#onNote = onNote
     const cells = (this.#cells = text && new Cells(dates, text.delimiter))
     const given = new Set(names)
-    const unnamed = [...fields.keys()].filter((name) => !given.has(name))
+    const findUnnamed = cells && nameFinder([...fields.keys()].filter((name) => !given.has(name)))
     this.changesRows = cells !== undefined
     for (const [column, header] of names.entries()) {
       if (header === undefined) continue
-      const name = cells && !fields.has(header) ? (nameLike(header, unnamed) ?? header) : header
+      const name = fields.has(header) ? header : (findUnnamed?.(header) ?? header)
       const field = fields.get(name)
       // The record has the column of its key or timestamp, so the value need not.
       const isElsewhere = column === layout.key || column === layout.timestamp
-      if (field === undefined && isElsewhere && !isOpen && fields.size > 0) this.changesRows = true
+      const isIndex = (column === 0 && header === '') || PANDAS_INDEX.test(header)
+      const hasNoPlace = field === undefined && !isOpen && fields.size > 0
+      if (hasNoPlace && isIndex && !isElsewhere) {
+        const which =
+          header === '' ? 'the first column has no name, so it' : `the column "${header}"`
+        onNote(`${which} is taken for the index that pandas writes, and is left out`)
+      }
+      if (hasNoPlace && (isElsewhere || isIndex)) this.changesRows = true
       else this.#columns.set(header, { quotedName: JSON.stringify(name), field })
       for (const row of text?.sample ?? []) cells?.learn(row[column] ?? '', field?.kinds ?? [])
     }
@@ -64,10 +73,9 @@ export class TableRows {
     const { kinds, isOptional } = field
     const text = row.kindOf(node) === 'null' ? undefined : row.textOf(node)
     if (text === '' && takesText(kinds) && kinds.includes('null')) {
-      this.#noteQuotes?.(
+      this.#onNote(
         'an empty cell in quotes becomes an empty string; one without quotes becomes null',
       )
-      this.#noteQuotes = undefined
     }
     if (text !== undefined && (takesText(kinds) || text.trim() !== ''))
       return this.#cells.jsonOf(text, kinds)

@@ -16,12 +16,12 @@ export async function subjectsInTopic(
       const found = state
         .versionsOf(subject)
         .findLast((each) => each.version === (version ?? each.version))
-      return found && { id: found.id, schema: await withStoredReferences(found, state, dir) }
+      return found && { ...found, schema: await withStoredReferences(found, state, dir) }
     },
     async findSchema(subject, file) {
       for (const stored of state.versionsOf(subject).reverse()) {
         const schema = await withStoredReferences(stored, state, dir)
-        if (await isSameSchema(file, schema)) return { id: stored.id, schema }
+        if (await isSameSchema(file, schema)) return { ...stored, schema }
       }
       return undefined
     },

@@ -1,5 +1,4 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { nameLike } from '../../base/text/name-like.ts'
 import { COLUMNS, UNDECODED } from '../export/row.ts'
 import { listed, quoted } from './record.ts'
 
@@ -32,8 +31,21 @@ export interface ColumnChoice {
   readonly omitsNulls?: boolean | undefined
 }
 
+/** Which parts of the records have a schema. */
+export interface InputSchemas {
+  readonly key: boolean
+  readonly value: boolean
+  /** The field of the values that a column's name means; undefined unless they are objects. */
+  readonly findField: ((name: string) => string | undefined) | undefined
+}
+
 /** Which column fills each field of a record, -1 for none. */
 export interface Layout extends Readonly<Record<Field, number>> {
+  /** The columns that name the types of encoded keys and values. */
+  readonly keyType: number
+  readonly valueType: number
+  /** `read` or `export` has written the table. */
+  readonly isPrinted: boolean
   /** The value is the whole row as JSON. */
   readonly isWholeRow: boolean
   /** A key or value may be any JSON. In an export it is text, null or `{"base64":"…"}`, and anything else is a mistake. */
@@ -54,6 +66,9 @@ export interface Layout extends Readonly<Record<Field, number>> {
 
 const WHOLE_ROW = {
   ...fieldsOf(() => -1),
+  keyType: -1,
+  valueType: -1,
+  isPrinted: false,
   isWholeRow: true,
   takesJson: true,
   hasKeysAlone: false,
@@ -71,12 +86,12 @@ const WHOLE_ROW = {
  *
  * @param names undefined for an empty column
  * @param choice undefined where only records are accepted, and no other tables
- * @param valueFields of the schema of values. They tell a table whose own columns are named like `key` or `value`.
+ * @param schemas the fields of the values tell a table whose own columns are named like `key` or `value`.
  */
 export function layoutOf(
   names: readonly (string | undefined)[],
   choice: ColumnChoice | undefined,
-  valueFields: readonly string[] = [],
+  schemas?: InputSchemas,
 ): Layout {
   const lowerNames = names.map((name) => name?.toLowerCase())
   const namesOf = (test: (column: number) => boolean): string[] =>
@@ -121,13 +136,17 @@ export function layoutOf(
   const plainJson = (['key', 'value'] as const).filter(
     (field) => !/^(?:key|value)$/i.test(choice?.[field] ?? field),
   )
-  const isField = (name: string): boolean => nameLike(name, valueFields) !== undefined
-  const areFields = !isOfRecords && valueFields.length > 0 && namesOf(() => true).every(isField)
+  const isField = (name: string): boolean => schemas?.findField?.(name) !== undefined
+  const areFields =
+    !isOfRecords && schemas?.findField !== undefined && namesOf(() => true).every(isField)
+  const isPrinted = has('timestamptype')
+  const isType = (name: string): boolean => isPrinted && /^(?:key|value)Type$/.test(name)
   const fillsFields =
     choice?.value === undefined &&
     (lacksValues
       ? areFields
-      : isField('value') && (foreign.some(isField) || (areFields && has('timestamp'))))
+      : isField('value') &&
+        (foreign.some((name) => isField(name) && !isType(name)) || (areFields && has('timestamp'))))
   const isCertain = choice !== undefined && (choice.isWholeRow === true || fillsFields)
   if (isCertain || (lacksValues && (isChosen || hasData))) {
     if (!isChosen && !isCertain && foreign.length === 1) refuseMisspelt(foreign, ['value'], true)
@@ -144,10 +163,18 @@ export function layoutOf(
   const isExport = has('offset')
   const isLost = (name: string): boolean => !isExport || /^(?:key|value|timestamp)$/i.test(name)
   const lostTopic = columns.partition === -1 ? namesOf((column) => column === columns.topic) : []
-  const dropped = [...new Set([...foreign, ...[...unused, ...lostTopic].filter(isLost)])]
+  const typeOf = (part: 'key' | 'value'): number =>
+    schemas?.[part] === true && !plainJson.includes(part) ? names.indexOf(`${part}Type`) : -1
+  const [keyType, valueType] = [typeOf('key'), typeOf('value')]
+  const dropped = [...new Set([...foreign, ...[...unused, ...lostTopic].filter(isLost)])].filter(
+    (name) => name !== names[keyType] && name !== names[valueType],
+  )
   const unnamed: Field[] = choice?.timestamp === undefined ? ['timestamp', 'headers'] : ['headers']
   return {
     ...columns,
+    keyType,
+    valueType,
+    isPrinted,
     isWholeRow: false,
     takesJson: isChosen || isKcat,
     hasKeysAlone: lacksValues && !isFromLog,

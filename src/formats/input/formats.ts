@@ -103,7 +103,7 @@ export async function* lineRecords(
 ): RecordGroups {
   const format = formatOfName(input.name)
   // Lines that a schema takes for objects are text, and an empty one cannot be a record.
-  const hasObjects = (options.schemas?.valueFields.length ?? 0) > 0
+  const hasObjects = options.schemas?.findField !== undefined
   if (format !== undefined) {
     const reader = format === 'ndjson' ? '--input ndjson' : '"kafkats import"'
     options.onNote(`each line of ${input.name} becomes a value; ${reader} reads the records in it`)

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream'
 import { InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
-import type { InputRows, InputTable } from '../../records/input-table.ts'
+import type { InputTable } from '../../records/input-table.ts'
 import { type DateOrder, YearLastDates } from './dates.ts'
 import type { ImportDecisions } from './decisions.ts'
 import { type FileOptions, FileRecords, parquetFromPipe } from './file-records.ts'
@@ -12,7 +12,7 @@ import { Input } from './input.ts'
 import { NotJsonError } from './json/items.ts'
 import { lookAhead } from './look-ahead.ts'
 import { type PartitionChoice, PartitionFilter, severalPartitions, topicOf } from './partitions.ts'
-import { InvalidLineError, type RecordGroup, type RecordGroups, takenRows } from './record.ts'
+import { InvalidLineError, once, type RecordGroups, takenRows, withFirst } from './record.ts'
 
 /** A pipe of up to this size is held in memory if it has to be read twice. */
 const MAX_HELD_BYTES = 16 * 1024 * 1024
@@ -92,15 +92,6 @@ export async function openImport(
   }
 }
 
-/** The files of one table would all give the same notes. */
-function once(onNote: (text: string) => void): (text: string) => void {
-  const noted = new Set<string>()
-  return (text) => {
-    if (!noted.has(text)) onNote(text)
-    noted.add(text)
-  }
-}
-
 /** JSON is the format of input that has no name. */
 function withFormatHint(error: unknown): unknown {
   if (!(error instanceof InvalidLineError) || !(error.cause instanceof NotJsonError)) return error
@@ -174,29 +165,6 @@ async function* chosen(groups: RecordGroups, filter: PartitionFilter): RecordGro
   for await (const group of groups)
     yield takenRows(group, partitionOf, (partition) => filter.takes(partition))
   filter.end()
-}
-
-/** Reads the first record, which stays part of the groups. */
-async function withFirst(groups: RecordGroups): Promise<{
-  readonly first: { readonly partition: string | undefined } | undefined
-  readonly groups: RecordGroups
-}> {
-  for (let next = await groups.next(); next.done !== true; next = await groups.next()) {
-    const group = next.value
-    const first = group.next()
-    if (first.done === true) continue
-    function* whole(rows: InputRows): RecordGroup {
-      yield rows
-      yield* group
-    }
-    async function* all(rows: InputRows): RecordGroups {
-      yield whole(rows)
-      yield* groups
-    }
-    const { table, start } = first.value
-    return { first: { partition: table.partitionOf(start) }, groups: all(first.value) }
-  }
-  return { first: undefined, groups }
 }
 
 /** The bytes of a pipe for a second reading, if it may name partitions and is small. */

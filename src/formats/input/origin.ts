@@ -1,17 +1,9 @@
 import type { Headers, InputTable } from '../../records/input-table.ts'
 import { SCHEMA_HEADERS } from '../decode/framing.ts'
-import type { Layout } from './columns.ts'
+import type { InputSchemas, Layout } from './columns.ts'
 import type { YearLastDates } from './dates.ts'
 
 /** Rows are encoded by a schema only after those of other partitions were left out, so the readers note what that step must know. */
-
-/** Which parts of the records have a schema. */
-export interface InputSchemas {
-  readonly key: boolean
-  readonly value: boolean
-  /** Empty unless the values are objects. */
-  readonly valueFields: readonly string[]
-}
 
 export interface OriginOptions {
   /** Without them no origins are noted. */
@@ -35,6 +27,8 @@ export interface TableOrigin {
   readonly names: readonly (string | undefined)[]
   readonly layout: Layout
   readonly dates: YearLastDates
+  /** The columns have types, as in Parquet, so no notation applies to their JSON. */
+  readonly isTyped?: boolean | undefined
   /** Only CSV and TSV have this. The sample holds the cells of the first rows. */
   readonly text?:
     { readonly delimiter: string; readonly sample: readonly (readonly string[])[] } | undefined
@@ -46,6 +40,9 @@ export interface RowOrigin {
   /** Both are `text` by default. */
   readonly keyForm?: Form
   readonly valueForm?: Form
+  /** The parsed fields of these names. */
+  readonly keyType?: unknown
+  readonly valueType?: unknown
   readonly table?: TableOrigin
 }
 

@@ -28,6 +28,41 @@ export function* takenRows<Kind>(
   }
 }
 
+/** Reads the first record, which stays part of the groups. */
+export async function withFirst(groups: RecordGroups): Promise<{
+  readonly first: (InputRows & { readonly partition: string | undefined }) | undefined
+  readonly groups: RecordGroups
+}> {
+  for (let next = await groups.next(); next.done !== true; next = await groups.next()) {
+    const group = next.value
+    const first = group.next()
+    if (first.done === true) continue
+    function* whole(rows: InputRows): RecordGroup {
+      yield rows
+      yield* group
+    }
+    async function* all(rows: InputRows): RecordGroups {
+      yield whole(rows)
+      yield* groups
+    }
+    const { table, start } = first.value
+    return {
+      first: { ...first.value, partition: table.partitionOf(start) },
+      groups: all(first.value),
+    }
+  }
+  return { first: undefined, groups }
+}
+
+/** Passes each note on once, because many files or rows would give the same. */
+export function once(onNote: (text: string) => void): (text: string) => void {
+  const noted = new Set<string>()
+  return (text) => {
+    if (!noted.has(text)) onNote(text)
+    noted.add(text)
+  }
+}
+
 export function isEmptyLine(table: InputTable, row: number): boolean {
   return table.lengthOf(row, VALUE) === 0 && !table.hasKey(row)
 }

@@ -1,5 +1,6 @@
 import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { compactJson } from '../../base/text/compact-json.ts'
 import { type Headers, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { partitionNameOf } from '../export/partition-name.ts'
 import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
@@ -62,19 +63,20 @@ export class Table {
    */
   constructor(
     names: readonly (string | undefined)[],
-    options: TableOptions & Pick<TableOrigin, 'text'>,
+    options: TableOptions & Pick<TableOrigin, 'text' | 'isTyped'>,
     headerEncoding: Encoding = 'utf8',
   ) {
     const added = options.pathColumns?.filter(({ name }) => !names.includes(name)) ?? []
     this.#names = [...names, ...added.map(({ name }) => name)]
     this.#withPathColumns = added.length === 0 ? undefined : withPathColumns(names.length, added)
-    this.#layout = layoutOf(this.#names, options.columns, options.schemas?.valueFields)
+    this.#layout = layoutOf(this.#names, options.columns, options.schemas)
     this.dates = options.dates ?? new YearLastDates()
     this.#origin = options.schemas && {
       names: this.#names,
       layout: this.#layout,
       dates: this.dates,
       text: options.text,
+      isTyped: options.isTyped,
     }
     this.#options = options
     this.#headerEncoding = headerEncoding
@@ -144,7 +146,17 @@ export class Table {
     const { key, value, isWholeRow } = this.#layout
     const keyForm = formOf(row, key, table)
     const valueForm = isWholeRow ? 'row' : formOf(row, value, table)
-    noteOrigin(to, { line, file: this.#options.file, keyForm, valueForm, table })
+    const keyType = typeNamesOf(row, this.#layout.keyType)
+    const valueType = typeNamesOf(row, this.#layout.valueType)
+    noteOrigin(to, {
+      line,
+      file: this.#options.file,
+      keyForm,
+      valueForm,
+      keyType,
+      valueType,
+      table,
+    })
   }
 
   #place(
@@ -298,6 +310,13 @@ function formOf(row: Row, column: number, table: TableOrigin): Form {
   const kind = column === -1 ? 'null' : row.kindOf(column)
   if (kind === 'null' || table.text !== undefined) return 'text'
   return kind === 'json' || (kind === 'bytes' && row.isJson?.(column) === true) ? 'json' : 'string'
+}
+
+/** A name, or a tree of names. A cell of text may hold the JSON of a tree. */
+function typeNamesOf(row: Row, column: number): unknown {
+  if (column === -1 || row.kindOf(column) === 'null') return undefined
+  const bytes = asBuffer(row.bytesOf(column))
+  return compactJson(bytes) === undefined ? bytes.toString() : JSON.parse(bytes.toString())
 }
 
 function isSame(a: Uint8Array, b: Uint8Array): boolean {

@@ -1,8 +1,8 @@
 import { padded } from '../../base/bytes/copy-range.ts'
 import { type Headers, type InputRows, KEY, VALUE } from '../../records/input-table.ts'
-import type { EncodeRows } from '../../formats/encode/record-encoding.ts'
+import type { EncodeRows, RecordEncoding } from '../../formats/encode/record-encoding.ts'
 import { isSlower } from '../../formats/input/is-slower.ts'
-import type { RecordGroups } from '../../formats/input/record.ts'
+import { type RecordGroups, withFirst } from '../../formats/input/record.ts'
 import { likelyUnit, timestampText } from '../../sources/scan/segment-age.ts'
 import type { RecordFeed, RecordSink } from './sink.ts'
 import { untilAborted } from '../../base/concurrency/unless-aborted.ts'
@@ -22,7 +22,7 @@ export interface FeedOptions {
   /** Empty keys and values become null. */
   readonly emptyAsNull?: boolean | undefined
   /** Encodes keys and values by their schemas, before a partitioner sees them. */
-  readonly encode?: EncodeRows | undefined
+  readonly encoding?: RecordEncoding | undefined
   /** How long a record waits for its batch to become full. 0: until the input pauses. By default until the input ends. */
   readonly lingerMs?: number | undefined
   /** Ends the input, even while it waits. The records that were read are appended, and then the feed rejects with the reason. */
@@ -32,10 +32,35 @@ export interface FeedOptions {
   readonly onNote: (text: string) => void
 }
 
-/** Adds the records of an input as they arrive. The records before an invalid one are appended. */
-export function recordFeed(input: RecordGroups, options: FeedOptions): RecordFeed {
-  const groups = untilAborted(input, options.signal)
-  const { lingerMs, encode } = options
+/**
+ * Adds the records of an input as they arrive. The records before an invalid one are appended.
+ * A new schema is registered once the first record complies with it, and before a log is opened.
+ */
+export async function recordFeed(input: RecordGroups, options: FeedOptions): Promise<RecordFeed> {
+  const { encoding, signal } = options
+  let groups = untilAborted(input, signal)
+  if (encoding?.registers === true) {
+    try {
+      const { first, groups: all } = await withFirst(groups)
+      groups = all
+      if (first !== undefined) {
+        completing(options)(first)
+        encoding.check(first)
+      }
+    } catch (error) {
+      // The append reports this record like any later one.
+      return () => Promise.reject(error as Error)
+    }
+  }
+  return feedOf(groups, await encoding?.begin(), options)
+}
+
+function feedOf(
+  groups: RecordGroups,
+  encode: EncodeRows | undefined,
+  options: FeedOptions,
+): RecordFeed {
+  const { lingerMs } = options
   const complete = completing(options)
   let isUnitNoted = false
   const add = (sink: RecordSink, rows: InputRows): void => {

@@ -1,4 +1,5 @@
 import { uuidText } from '../../../base/bytes/uuid.ts'
+import { decodeVarint } from '../../../base/bytes/varint.ts'
 import { InvalidInputError } from '../../../base/errors.ts'
 import {
   type AvroObject,
@@ -6,15 +7,21 @@ import {
   meaningOfBytes,
   scaleOf,
 } from '../../decode/avro-schema.ts'
-import { MAX_SCALE } from '../../decode/decimal-text.ts'
+import { decimalText, MAX_SCALE } from '../../decode/decimal-text.ts'
 import type { JsonNodes } from '../json-nodes.ts'
 import { inside, Mismatch } from '../mismatch.ts'
 import { decimalOf, digitCountOf, integerOf, rescaled, twosComplement } from '../numbers.ts'
-import { bytesOf, stringOf } from '../scalars.ts'
+import { bytesOf, type NativeBytes, nativeBytesOf, stringOf } from '../scalars.ts'
 import { unknownField } from '../serializer.ts'
 import type { AvroEncoder, AvroWriter } from './writer.ts'
 
 const UUID = /^[\da-f]{8}(?:-?[\da-f]{4}){3}-?[\da-f]{12}$/i
+
+const CODE_POINTS: NativeBytes = {
+  name: "a character for each byte, as in Avro's JSON encoding",
+  decode: (text) => (/[\u0100-\uffff]/.test(text) ? undefined : Buffer.from(text, 'latin1')),
+  isLikely: (text) => /[\x80-\xff]/.test(text),
+}
 
 interface Contents extends Pick<AvroEncoder, 'takes' | 'kinds'> {
   readonly bytesOf: (node: number, to: AvroWriter) => Uint8Array
@@ -28,6 +35,7 @@ export function binaryType(name: string, object: AvroObject): AvroEncoder {
     name,
     takes,
     kinds,
+    family: size === undefined ? undefined : 'fixed',
     write(node, to) {
       const bytes = to.isDefault
         ? Buffer.from(stringOf(to.json, node), 'latin1')
@@ -50,16 +58,30 @@ function contentsOf(object: AvroObject, size: number | undefined): Contents {
     case 'big-decimal':
       return { takes: ['string', 'number'], kinds: ['decimal'], bytesOf: bigDecimalBytes }
     case 'uuid':
-      return { takes: ['string'], kinds: ['word'], bytesOf: uuidBytes }
+      return {
+        takes: ['string'],
+        kinds: ['word'],
+        bytesOf: (...at) => findNativeBytes(...at) ?? uuidBytes(...at),
+      }
     case 'duration':
-      return { takes: ['object', 'string'], kinds: ['nested'], bytesOf: durationBytes }
+      return {
+        takes: ['object', 'string'],
+        kinds: ['nested'],
+        bytesOf: (...at) => findNativeBytes(...at) ?? durationBytes(...at),
+      }
     case undefined:
       return {
         takes: ['string', 'object'],
         kinds: ['bytes'],
-        bytesOf: (node, { json }) => bytesOf(json, node),
+        bytesOf: (node, { given }) => bytesOf(given, node, CODE_POINTS),
       }
   }
+}
+
+/** Avro's JSON encoding ignores logical types. Undefined for any other notation. */
+function findNativeBytes(node: number, { given, json }: AvroWriter): Buffer | undefined {
+  const isNative = given.notation.isNative && json.kindOf(node) === 'string'
+  return isNative ? nativeBytesOf(json, node, CODE_POINTS) : undefined
 }
 
 /** Whether a decimal is written as `read` prints one. */
@@ -74,6 +96,8 @@ function decimalBytes(object: AvroObject, size: number | undefined): Contents['b
     throw new InvalidInputError(`a decimal has the scale ${scale}`)
   return (node, to) => {
     const { json } = to
+    const native = findNativeBytes(node, to)
+    if (native !== undefined) return checkedDecimal(native, object, node, to)
     const decimal = decimalOf(json, node)
     const unscaled = rescaled(decimal, scale)
     if (unscaled === undefined)
@@ -85,14 +109,43 @@ function decimalBytes(object: AvroObject, size: number | undefined): Contents['b
       )
     if (size !== undefined && BigInt.asIntN(8 * size, unscaled) !== unscaled)
       throw json.mismatch(node, `is too large for ${8 * size} bits`)
-    if (decimal.scale !== scale || !isPrinted(json, node)) to.conversions++
+    const isConverted = decimal.scale !== scale || !isPrinted(json, node)
+    if (isConverted) to.conversions++
+    // People write "19.9" too, but seldom a whole number in quotes.
+    if (
+      (to.wrapped === node || (isConverted && decimal.scale <= 0)) &&
+      json.kindOf(node) === 'string'
+    )
+      to.given.guessNotation(node, `the number ${json.textOf(node)}`, CODE_POINTS.name)
     return twosComplement(unscaled, size)
   }
+}
+
+/** Any text is a decimal in Avro's JSON encoding, so one that was meant as its digits must stand out. */
+function checkedDecimal(bytes: Buffer, object: AvroObject, node: number, to: AvroWriter): Buffer {
+  const { json, given } = to
+  const { precision = MAX_SCALE } = object
+  const hint = 'leave out --native-json for decimals such as "19.99"'
+  if (bytes.length === 0) throw json.mismatch(node, 'is not a decimal')
+  if (bytes.length > MAX_SCALE || decimalText(bytes, 0).replace('-', '').length > precision)
+    throw json.mismatch(node, `is too large for a precision of ${precision} as bytes`, hint)
+  if (to.wrapped !== node && bytes.length > 2 && isPrinted(json, node))
+    given.guess(
+      'native',
+      node,
+      () => `is read as the bytes of ${decimalText(bytes, scaleOf(object))}; ${hint}`,
+    )
+  return bytes
 }
 
 /** The unscaled value as Avro's `bytes`, and then the scale as its `int`. */
 function bigDecimalBytes(node: number, to: AvroWriter): Uint8Array {
   const { json, out } = to
+  const native = findNativeBytes(node, to)
+  if (native !== undefined) {
+    if (isBigDecimal(native)) return native
+    throw json.mismatch(node, "is not a big-decimal in Avro's JSON encoding")
+  }
   const { unscaled, scale } = decimalOf(json, node)
   if (!isPrinted(json, node)) to.conversions++
   const start = out.length
@@ -101,6 +154,16 @@ function bigDecimalBytes(node: number, to: AvroWriter): Uint8Array {
   const bytes = Buffer.from(out.since(start))
   out.length = start
   return bytes
+}
+
+function isBigDecimal(bytes: Buffer): boolean {
+  const { next = 0, value: length = 0 } = decodeVarint(bytes, 0, bytes.length) ?? {}
+  const end = next + length
+  return (
+    length > 0 &&
+    end < bytes.length &&
+    decodeVarint(bytes, end, bytes.length)?.next === bytes.length
+  )
 }
 
 export function uuidOf(json: JsonNodes, node: number): string {

@@ -1,17 +1,9 @@
 import { hasEscapes } from '../../../base/text/json-scan.ts'
-import type { JsonNodes } from '../json-nodes.ts'
-import { findSmallInteger, floatOf, integerOf, parseDecimal } from '../numbers.ts'
+import type { AvroObject } from '../../decode/avro-schema.ts'
+import { findSmallInteger, floatOf, integerOf } from '../numbers.ts'
 import { booleanOf, stringOf } from '../scalars.ts'
-import type { TextKind } from '../serializer.ts'
-import {
-  dateOf,
-  localTimestampOf,
-  refuseCompactTime,
-  timeOfDayOf,
-  type TimestampKind,
-  timestampOf,
-} from '../times.ts'
 import { uuidOf } from './binary.ts'
+import { findTimeType } from './times.ts'
 import type { AvroEncoder } from './writer.ts'
 
 export const STRING: AvroEncoder = {
@@ -96,37 +88,8 @@ function floatType(name: 'float' | 'double'): AvroEncoder {
   }
 }
 
-const TIMES = { time: timeOfDayOf, timestamp: timestampOf, 'local-timestamp': localTimestampOf }
-
 /** A string or an integer with its logical type. As in Avro's specification, one that is unknown or misplaced is ignored. */
-export function withLogicalType(type: AvroEncoder, logicalType = ''): AvroEncoder {
-  if (type === STRING && logicalType === 'uuid') return UUID
-  if (type.name === 'int' && logicalType === 'date') return timeType(type, 'date', dateOf)
-  const match = /^(time|(?:local-)?timestamp)-(millis|micros|nanos)$/.exec(logicalType)
-  if (match === null || type.name !== (logicalType === 'time-millis' ? 'int' : 'long')) return type
-  const [what, unit] = match.slice(1) as [keyof typeof TIMES, TimestampKind]
-  const kind = what === 'time' ? what : unit
-  return timeType(type, kind, (json, node) => TIMES[what](json, node, unit))
-}
-
-function timeType(
-  integer: AvroEncoder,
-  kind: TextKind,
-  parse: (json: JsonNodes, node: number) => number | bigint,
-): AvroEncoder {
-  return {
-    ...integer,
-    kinds: [kind],
-    write(node, to) {
-      const { json } = to
-      if (kind !== 'time' && json.kindOf(node) === 'string') refuseCompactTime(json.textOf(node))
-      if (json.kindOf(node) === 'number' || parseDecimal(json.textOf(node)) !== undefined)
-        return integer.write(node, to)
-      const count = BigInt(parse(json, node))
-      if (count !== BigInt.asIntN(64, count))
-        throw json.mismatch(node, 'is too far from 1970 for a 64-bit integer')
-      to.conversions++
-      to.long(count)
-    },
-  }
+export function withLogicalType(type: AvroEncoder, object: AvroObject): AvroEncoder {
+  if (type === STRING && object.logicalType === 'uuid') return UUID
+  return findTimeType(type, object) ?? type
 }

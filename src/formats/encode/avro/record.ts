@@ -1,3 +1,4 @@
+import { AS_PRINTED, GivenValue } from '../given-value.ts'
 import { JsonNodes, ROOT } from '../json-nodes.ts'
 import { inside, Mismatch } from '../mismatch.ts'
 import { type FieldType, unknownField } from '../serializer.ts'
@@ -15,6 +16,7 @@ export class RecordType implements AvroEncoder {
   readonly name: string
   readonly takes = ['object'] as const
   readonly kinds = ['nested'] as const
+  readonly family = 'object'
   readonly fields = new Map<string, Field>()
   readonly #inOrder: Field[] = []
 
@@ -39,6 +41,7 @@ export class RecordType implements AvroEncoder {
   write(node: number, to: AvroWriter): void {
     const { json } = to
     const members = this.#isInOrder(json, node) ? undefined : this.#membersOf(json, node)
+    to.given.writesAs(node, this.name)
     let next = node + 2
     for (const field of this.#inOrder) {
       const member = members === undefined ? next : members.get(field.name)
@@ -85,7 +88,8 @@ function defaultWriter(type: AvroEncoder, byDefault: string | undefined): Field[
       isTried = true
       const start = out.length
       try {
-        type.write(ROOT, new AvroWriter(new JsonNodes().scanText(byDefault), out, true))
+        const given = new GivenValue(new JsonNodes().scanText(byDefault), AS_PRINTED, 'user')
+        type.write(ROOT, new AvroWriter(given, out, true))
         bytes = Buffer.from(out.since(start))
       } catch (error) {
         if (!(error instanceof Mismatch)) throw error

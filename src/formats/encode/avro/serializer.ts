@@ -21,12 +21,13 @@ import { type AvroEncoder, AvroWriter } from './writer.ts'
 export async function avroSerializer(schema: Schema): Promise<Serializer> {
   const type = typeOf((await parseSchema(schema)).model as AvroType, new Map())
   return {
+    type: 'AVRO',
     kinds: type.kinds,
     fields: type.fields ?? new Map(),
     isOpen: false,
-    write(json, out) {
+    write(given, out) {
       const start = out.length
-      type.write(ROOT, new AvroWriter(json, out))
+      type.write(ROOT, new AvroWriter(given, out))
       if (type.name !== 'bytes') return
       // Confluent's serializers write a value that is nothing but bytes without its length.
       const bytes = out.reserve(0)
@@ -68,7 +69,7 @@ function typeOf(model: AvroType, records: Map<AvroType, AvroEncoder>): AvroEncod
     case 'map':
       return mapType(typeOf(model.item, records))
     default:
-      return withLogicalType(PRIMITIVES[model.kind], properties().logicalType)
+      return withLogicalType(PRIMITIVES[model.kind], properties())
   }
 }
 
@@ -78,6 +79,7 @@ function enumType(name: string, symbols: readonly string[]): AvroEncoder {
     name,
     takes: ['string'],
     kinds: ['word'],
+    family: 'enum',
     write: (node, to) => to.long(symbolOf(to.json, node, indexes)),
   }
 }
@@ -106,6 +108,7 @@ function arrayType(type: AvroEncoder): AvroEncoder {
 function mapType(type: AvroEncoder): AvroEncoder {
   return {
     name: 'map',
+    family: 'object',
     takes: ['object'],
     kinds: ['nested'],
     write(node, to) {

@@ -1,5 +1,6 @@
 import { memoized } from '../../../base/collections/memoized.ts'
 import { listed } from '../../input/record.ts'
+import { typesMeant, typesNamed } from '../given-value.ts'
 import type { JsonKind } from '../json-nodes.ts'
 import { Mismatch } from '../mismatch.ts'
 import type { AvroEncoder, AvroWriter, UnionChoice } from './writer.ts'
@@ -9,27 +10,53 @@ function rankOf({ type: { name, kinds } }: UnionChoice): number {
   return name === 'float' ? 2 : name === 'double' || kinds.includes('bytes') ? 1 : 0
 }
 
+function nameOf({ type }: UnionChoice): string {
+  return type.name
+}
+
 /**
- * A value takes the first branch from which `read` prints it as it was given, and otherwise the one that converts the least.
- * `{"branch": value}` names its branch, unless another one holds that object as it is.
+ * A value takes the branch that its record names. Otherwise it takes the first branch from which
+ * `read` prints it as it was given, or else the one that converts the least. `{"branch": value}`
+ * names its branch, unless another one holds that object as it is.
  */
 export function unionType(types: readonly AvroEncoder[]): AvroEncoder {
   const branches = types
     .map((type, index) => ({ type, index, isWrapped: false }))
     .sort((a, b) => rankOf(a) - rankOf(b))
+  const wrapped = branches.map((branch) => ({ ...branch, isWrapped: true }))
   const branchesFor = memoized((kind: JsonKind) =>
     branches.filter(({ type }) => type.takes.includes(kind)),
   )
-  const candidatesOf = (node: number, { json }: AvroWriter): readonly UnionChoice[] => {
+  const names = listed(types.map(({ name }) => name))
+  const candidatesOf = (node: number, { json, given }: AvroWriter): readonly UnionChoice[] => {
     const kind = json.kindOf(node)
     const end = json.after(node)
     const hasOneMember = kind === 'object' && end > node + 1 && json.after(node + 2) === end
-    if (!hasOneMember) return branchesFor(kind)
-    const name = json.textOf(node + 1)
-    const named = branches.filter(({ type }) => `.${type.name}`.endsWith(`.${name}`))
-    return [...branchesFor(kind), ...named.map((branch) => ({ ...branch, isWrapped: true }))]
+    const named = hasOneMember ? typesNamed(json.textOf(node + 1), wrapped, nameOf) : undefined
+    const { isNative } = given.notation
+    if (named?.length) return isNative ? named : [...branchesFor(kind), ...named]
+    if (!isNative || kind === 'null' || given.author === 'cells') return branchesFor(kind)
+    throw json.mismatch(
+      node,
+      `does not name one of the types ${names}`,
+      `Avro's JSON encoding writes a union as {"TYPE": value}; leave out --native-json for values as "kafkats read" prints them`,
+    )
   }
-  const noBranch = `fits none of the types ${listed(types.map(({ name }) => name))}`
+  const noBranch = `fits none of the types ${names}`
+  const decide = (
+    candidates: readonly UnionChoice[],
+    node: number,
+    to: AvroWriter,
+  ): UnionChoice | Mismatch => {
+    const name = to.given.typeAt(node)
+    const named =
+      name === undefined
+        ? undefined
+        : choose(typesMeant(name, candidates, nameOf), node, to, noBranch)
+    return named === undefined || named instanceof Mismatch
+      ? choose(candidates, node, to, noBranch)
+      : named
+  }
   const values = types.filter(({ name }) => name !== 'null')
   const union: AvroEncoder = {
     name: 'union',
@@ -44,9 +71,10 @@ export function unionType(types: readonly AvroEncoder[]): AvroEncoder {
       const all = (to.choices ??= new Map<AvroEncoder, Map<number, UnionChoice | Mismatch>>())
       const choices = all.get(union) ?? new Map<number, UnionChoice | Mismatch>()
       all.set(union, choices)
-      const choice = choices.get(node) ?? choose(candidates, node, to, noBranch)
+      const choice = choices.get(node) ?? decide(candidates, node, to)
       if (to.json.after(node) > node + 1) choices.set(node, choice)
       if (choice instanceof Mismatch) throw choice
+      noteRival(choice, node, to)
       writeBranch(choice, node, to)
     },
   }
@@ -55,8 +83,32 @@ export function unionType(types: readonly AvroEncoder[]): AvroEncoder {
 
 function writeBranch({ index, type, isWrapped }: UnionChoice, node: number, to: AvroWriter): void {
   if (isWrapped) to.conversions++
+  to.given.writesAs(node, type.name)
   to.long(index)
-  type.write(isWrapped ? node + 2 : node, to)
+  to.wrapped = isWrapped ? node + 2 : undefined
+  type.write(to.wrapped ?? node, to)
+}
+
+function noteRival({ type, isWrapped, rival }: UnionChoice, node: number, to: AvroWriter): void {
+  if (rival === undefined) return
+  const { name } = rival.type
+  if (rival.isWrapped && !isWrapped)
+    return to.given.guessNotation(
+      node,
+      `the type ${type.name}`,
+      `the branch ${name} in Avro's JSON encoding`,
+    )
+  to.given.guess(
+    type,
+    node,
+    () => `is written as ${type.name}, but fits ${name} too; {"${name}": …} chooses that type`,
+  )
+}
+
+/** Whether it would be a guess to prefer a branch, if the other one holds the value too. */
+function areRivals(chosen: UnionChoice, other: UnionChoice): boolean {
+  if (chosen.isWrapped || other.isWrapped) return other.isWrapped
+  return chosen.type.family !== undefined && chosen.type.family === other.type.family
 }
 
 /** Tries the candidates, and takes back what they write. If all fail, the one that came furthest tells why. */
@@ -66,13 +118,22 @@ function choose(
   to: AvroWriter,
   noBranch: string,
 ): UnionChoice | Mismatch {
-  const { out, conversions } = to
+  const { out, conversions, given, json } = to
   const start = out.length
+  const guesses = given.guesses.length
+  const fitting: UnionChoice[] = []
   let best: { readonly choice: UnionChoice; readonly conversions: number } | undefined
   let nearest: { readonly error: Mismatch; readonly length: number } | undefined
   for (const choice of candidates) {
+    // No later branch is better than one that converts nothing, so it matters only for a note.
+    if (best?.conversions === conversions) {
+      const isOpen = given.notes(best.choice.type) && areRivals(best.choice, choice)
+      const fields = choice.isWrapped ? undefined : choice.type.fields
+      if (!isOpen || (fields !== undefined && !json.hasOnly(node, fields))) continue
+    }
     try {
       writeBranch(choice, node, to)
+      fitting.push(choice)
       if (to.conversions < (best?.conversions ?? Infinity))
         best = { choice, conversions: to.conversions }
     } catch (error) {
@@ -84,8 +145,11 @@ function choose(
         nearest = { error, length }
     }
     out.length = start
+    given.guesses.length = guesses
     to.conversions = conversions
-    if (best?.conversions === conversions) break
   }
-  return best?.choice ?? nearest?.error ?? to.json.mismatch(node, noBranch)
+  if (best === undefined) return nearest?.error ?? json.mismatch(node, noBranch)
+  const { choice } = best
+  const rival = fitting.find((other) => other !== choice && areRivals(choice, other))
+  return rival === undefined ? choice : { ...choice, rival }
 }

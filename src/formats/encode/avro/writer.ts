@@ -1,5 +1,6 @@
 import { encodeVarint, encodeVarlong } from '../../../base/bytes/varint.ts'
 import type { RowBuffer } from '../../input/row-buffer.ts'
+import type { GivenValue } from '../given-value.ts'
 import type { JsonKind, JsonNodes } from '../json-nodes.ts'
 import type { Mismatch } from '../mismatch.ts'
 import type { FieldType, TextKind } from '../serializer.ts'
@@ -14,23 +15,29 @@ export interface AvroEncoder {
   readonly takes: readonly JsonKind[]
   readonly kinds: readonly TextKind[]
   readonly fields?: ReadonlyMap<string, FieldType> | undefined
+  /** A union may have several branches of one family, which mean different things to consumers. */
+  readonly family?: 'object' | 'enum' | 'fixed' | undefined
   /** Throws Mismatch. */
   readonly write: (node: number, to: AvroWriter) => void
 }
 
 /** The state of writing one value in Avro's binary encoding. */
 export class AvroWriter {
+  readonly given: GivenValue
   readonly json: JsonNodes
   readonly out: RowBuffer
   /** The JSON is the default of a field, in which each character of a string is one byte. */
   readonly isDefault: boolean
   /** How many values so far `read` would print in another way than they were given. */
   conversions = 0
+  /** The node inside the last `{"branch": value}`. */
+  wrapped: number | undefined
   /** The branch that each union has chosen for a node. Unions inside unions would otherwise take exponential time. */
   choices: Map<AvroEncoder, Map<number, UnionChoice | Mismatch>> | undefined
 
-  constructor(json: JsonNodes, out: RowBuffer, isDefault = false) {
-    this.json = json
+  constructor(given: GivenValue, out: RowBuffer, isDefault = false) {
+    this.given = given
+    this.json = given.json
     this.out = out
     this.isDefault = isDefault
   }
@@ -59,4 +66,6 @@ export interface UnionChoice {
   readonly type: AvroEncoder
   /** The value is `{"branch": value}`. */
   readonly isWrapped: boolean
+  /** Another branch that holds the value, and may be the intended one. */
+  readonly rival?: UnionChoice
 }

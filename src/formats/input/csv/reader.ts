@@ -7,6 +7,7 @@ import { type JsonMember, jsonMembersOf, RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
 import { Table, type TableOptions } from '../table.ts'
 import type { TextReader } from '../text-reader.ts'
+import { isPlainCell, withValueColumn } from '../value-column.ts'
 import { asBuffer, type Views } from '../../../base/bytes/views.ts'
 import { type CsvDialect, type CsvOptions, delimiterNameOf, dialectOf } from './dialect.ts'
 import { CsvFields, INCOMPLETE } from './fields.ts'
@@ -192,7 +193,10 @@ class CsvRows implements Row {
       delimiter: String.fromCharCode(this.#dialect.syntax.delimiter),
       sample: below.map(({ cells }) => cells),
     }
-    const table = new Table(names, { ...this.#options, text })
+    const options = withValueColumn(this.#options, names, (column) =>
+      isPlainCell(text.sample.find((cells) => cells[column])?.[column] ?? ''),
+    )
+    const table = new Table(names, { ...options, text })
     table.announce()
     const other = below.find((row) => hasWanted(row, []))
     if (hasHeader && table.layout.isWholeRow && other !== undefined)

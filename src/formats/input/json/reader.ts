@@ -6,6 +6,7 @@ import { RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
 import type { Table, TableOptions } from '../table.ts'
 import { LINE_FEED, LOOP_FROM_BYTES, type TextReader } from '../text-reader.ts'
+import { isPlainCell } from '../value-column.ts'
 import { asBuffer, Views } from '../../../base/bytes/views.ts'
 import { CLOSE_LIST, COMMA, OPEN_LIST, OPEN_OBJECT } from '../../../base/text/json-scan.ts'
 import { INCOMPLETE, isBlank, JsonItems, NotJsonError, unexpectedAt } from './items.ts'
@@ -136,9 +137,15 @@ export class JsonReader implements TextReader, Row {
   }
 
   #otherTable(names: readonly Buffer[], isLast: boolean): Table | undefined {
-    const table = this.#tables.next(`[${names.join()}]`, (test, waits) =>
-      this.#someAhead(test, waits && !isLast),
-    )
+    const list = `[${names.join()}]`
+    if (this.#last === undefined && this.#hasValueSchema) {
+      this.#tables.begin(
+        list,
+        (column) =>
+          this.kindOf(column) !== 'null' && isPlainCell(asBuffer(this.bytesOf(column)).toString()),
+      )
+    }
+    const table = this.#tables.next(list, (test, waits) => this.#someAhead(test, waits && !isLast))
     this.#last = table && { table, names }
     return table
   }

@@ -1,6 +1,7 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import type { ColumnChoice, Layout } from '../columns.ts'
 import { Table, type TableOptions } from '../table.ts'
+import { withValueColumn } from '../value-column.ts'
 
 /** The tables of so many sets of names are kept, if their names are short. */
 const MAX_TABLES = 1000
@@ -23,6 +24,11 @@ export class JsonTables {
 
   constructor(options: TableOptions) {
     this.#options = options
+  }
+
+  /** Lets the first object show what its field `value` holds. */
+  begin(names: string, isPlain: (column: number) => boolean): void {
+    this.#options = withValueColumn(this.#options, JSON.parse(names) as string[], isPlain)
   }
 
   /**

@@ -13,6 +13,7 @@ import { type JsonMember, jsonMembersOf, RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
 import { Table, type TableOptions } from '../table.ts'
 import { TableFiller } from '../table-filler.ts'
+import { withValueColumn } from '../value-column.ts'
 import { ColumnCursor } from './column.ts'
 import { applyDescription, type Exported } from './exported.ts'
 import { type Field, fieldOf } from './fields.ts'
@@ -129,7 +130,11 @@ class ParquetRows implements Row {
     this.#members = jsonMembersOf(names)
     this.#isText = elements.map(isText)
     try {
-      this.#table = new Table(names, options)
+      // Text may be the JSON of whole values, and a struct has no type of its own.
+      const isPlain = (column: number): boolean =>
+        (elements[column]?.type ?? 'BYTE_ARRAY') !== 'BYTE_ARRAY' &&
+        elements[column]?.logical_type?.type !== 'NULL'
+      this.#table = new Table(names, { ...withValueColumn(options, names, isPlain), isTyped: true })
     } catch (error) {
       throw atLine(error, 1)
     }

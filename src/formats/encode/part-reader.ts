@@ -1,0 +1,122 @@
+import { isUtf8 } from 'node:buffer'
+import { asBuffer } from '../../base/bytes/views.ts'
+import { OPEN_OBJECT } from '../../base/text/json-scan.ts'
+import { type Field, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
+import { ID_BYTES } from '../decode/framing.ts'
+import { jsonTextOf } from '../decode/json-text.ts'
+import type { Form, RowOrigin, TableOrigin } from '../input/origin.ts'
+import { Cells, isJson, takesText } from './cells.ts'
+import { encodedAlready, looksEncoded } from './encoded-already.ts'
+import { AS_PRINTED, type Author, GivenValue, type Notation } from './given-value.ts'
+import { JsonNodes, ROOT } from './json-nodes.ts'
+import { Mismatch } from './mismatch.ts'
+import type { Serializer } from './serializer.ts'
+import { TableRows } from './table-rows.ts'
+
+export interface PartOptions {
+  readonly notation: Notation
+  /** The kinds of guesses that have had their note. */
+  readonly noted: Set<unknown>
+  readonly onNote: (text: string) => void
+}
+
+/** Turns the keys or the values of rows, in any input format, into the JSON for a serializer. */
+export class PartReader {
+  readonly #part: 'key' | 'value'
+  readonly #field: Field
+  readonly #serializer: Serializer
+  readonly #options: PartOptions
+  /** A text that begins like an object can only be JSON. */
+  readonly #wantsJson: boolean
+  readonly #json = new JsonNodes()
+  readonly #rows = new WeakMap<TableOrigin, TableRows>()
+  #last: { readonly table: TableOrigin | undefined; readonly cells: Cells } | undefined
+
+  constructor(part: 'key' | 'value', serializer: Serializer, options: PartOptions) {
+    this.#part = part
+    this.#field = part === 'key' ? KEY : VALUE
+    this.#serializer = serializer
+    this.#options = options
+    this.#wantsJson = !takesText(serializer.kinds)
+  }
+
+  /** The result is valid until the next call. Throws Mismatch. */
+  read(table: InputTable, row: number, origin: RowOrigin | undefined): GivenValue {
+    const json = this.#json
+    const source = table.sourceOf(row, this.#field)
+    const start = table.startOf(row, this.#field)
+    const end = start + table.lengthOf(row, this.#field)
+    const bytes = source.of(start, end)
+    const form = (this.#field === KEY ? origin?.keyForm : origin?.valueForm) ?? 'text'
+    const isText = form === 'text' || form === 'string'
+    const from = origin?.table
+    if (!isUtf8(bytes)) {
+      if (!isText || !this.#serializer.kinds.includes('bytes'))
+        throw looksEncoded(bytes) ? encodedAlready(this.#part) : new Mismatch('it is not UTF-8')
+      json.scanText(jsonTextOf(bytes))
+      return this.#given('kafkats', AS_PRINTED)
+    }
+    if (isText && !(this.#wantsJson && bytes[0] === OPEN_OBJECT))
+      return this.#ofText(bytes, form, from)
+    json.scan(source, start, end)
+    if (isText || from === undefined)
+      return this.#given(from?.text && from.layout.isPrinted ? 'kafkats' : 'user')
+    if (form === 'row') {
+      let rows = this.#rows.get(from)
+      if (rows === undefined)
+        this.#rows.set(from, (rows = new TableRows(from, this.#serializer, this.#options.onNote)))
+      if (rows.changesRows) json.scanText(rows.jsonOf(json))
+    }
+    if (from.isTyped) return this.#given('kafkats', AS_PRINTED)
+    return this.#given(from.text ? 'cells' : from.layout.isPrinted ? 'kafkats' : 'user')
+  }
+
+  #given(author: Author, notation = this.#options.notation): GivenValue {
+    return new GivenValue(this.#json, notation, author, this.#options.noted)
+  }
+
+  #ofText(bytes: Uint8Array, form: Form, table: TableOrigin | undefined): GivenValue {
+    const { kinds, type } = this.#serializer
+    const text = asBuffer(bytes).toString()
+    if (!kinds.includes('bytes') && text.startsWith('\0\0') && bytes.length > ID_BYTES)
+      throw encodedAlready(this.#part)
+    const { isNative } = this.#options.notation
+    // In the lines of Avro's console producer, a string has quotes, and a union is wrapped or null.
+    const start = kinds.length === 1 ? /^"/ : isNative ? /^["{n]/ : /^\{\s*"(?:string|bytes)"/
+    const looksNative = type === 'AVRO' && table === undefined && start.test(text) && isJson(text)
+    const json = isNative && looksNative ? text : this.#jsonOfText(text, form, table)
+    this.#json.scanText(json)
+    const given = this.#given(table?.layout.isPrinted && !isNative ? 'kafkats' : 'cells')
+    if (looksNative && json !== text)
+      given.guessNotation(ROOT, 'text with its quotes', "in Avro's JSON encoding")
+    return given
+  }
+
+  /** In lines and in CSV, `read` and `export` print a string without quotes, and anything else as JSON. */
+  #jsonOfText(text: string, form: Form, table: TableOrigin | undefined): string {
+    const { kinds, fields } = this.#serializer
+    // JSON that was read without a decoder is a string.
+    const isNested = this.#wantsJson && /^\s*[{[]/.test(text)
+    if (form === 'string' && !isNested) return JSON.stringify(text)
+    if (isNested || kinds.length === 0) return text
+    // Connect's keys are records of one field, which a plain column can fill.
+    const [only] = this.#part === 'key' && this.#wantsJson && fields.size === 1 ? fields : []
+    if (only !== undefined)
+      return `{${JSON.stringify(only[0])}:${this.#cellsOf(table).jsonOf(text, only[1].kinds)}}`
+    const isPrinted = table === undefined || table.layout.valueEncoding !== -1
+    const mayBeJson =
+      (this.#wantsJson && kinds.some((kind) => kind !== 'word')) ||
+      (!kinds.includes('string') && text.startsWith('"'))
+    if (isPrinted && mayBeJson && isJson(text)) return text
+    return this.#cellsOf(table).jsonOf(text, kinds)
+  }
+
+  #cellsOf(table: TableOrigin | undefined): Cells {
+    if (this.#last !== undefined && this.#last.table === table) return this.#last.cells
+    const cells = new Cells(table?.dates, table?.text?.delimiter)
+    for (const row of table?.text?.sample ?? [])
+      cells.learn(row[table?.layout[this.#part] ?? 0] ?? '', this.#serializer.kinds)
+    this.#last = { table, cells }
+    return cells
+  }
+}

@@ -1,0 +1,63 @@
+import type protobuf from 'protobufjs'
+import type { JsonKind, JsonNodes } from './json-nodes.ts'
+import { inside, Mismatch } from './mismatch.ts'
+import { floatOf } from './numbers.ts'
+import { booleanOf, stringOf } from './scalars.ts'
+
+/** The readers of Protobuf refuse more. */
+const MAX_DEPTH = 100
+
+export const VALUE = '.google.protobuf.Value'
+export const STRUCT = '.google.protobuf.Struct'
+export const LIST_VALUE = '.google.protobuf.ListValue'
+
+/** The fields of `Value` by their numbers, because the library's copy of the file has other names. */
+const FIELDS: Readonly<Record<JsonKind, number>> = {
+  null: 1,
+  number: 2,
+  string: 3,
+  boolean: 4,
+  object: 5,
+  list: 6,
+}
+
+export function checkDepth(depth: number): void {
+  if (depth >= MAX_DEPTH)
+    throw new Mismatch(`it is nested more than ${MAX_DEPTH} messages deep, which is the limit`)
+}
+
+/** Any JSON as a `Value`, an object as a `Struct`, or a list as a `ListValue`. Throws Mismatch. */
+export function structOf(
+  type: protobuf.Type,
+  json: JsonNodes,
+  node: number,
+  depth: number,
+): object {
+  checkDepth(depth)
+  const kind = json.kindOf(node)
+  const field = type.fieldsById[type.fullName === VALUE ? FIELDS[kind] : 1]
+  if (field === undefined) throw json.mismatch(node, `has no field in ${type.name}`)
+  const innerOf = (inner: number): object =>
+    structOf(field.resolvedType as protobuf.Type, json, inner, depth + (field.map ? 2 : 1))
+  const partOf = (part: number, step: string | number): object => {
+    try {
+      return innerOf(part)
+    } catch (error) {
+      throw inside(step, error)
+    }
+  }
+  const contents = (): unknown => {
+    if (field.repeated) return json.itemsOf(node).map(partOf)
+    if (field.map) {
+      const members = [...json.membersOf(node)]
+      return Object.fromEntries(
+        members.map(([name, at]) => [stringOf(json, at - 1), partOf(at, name)]),
+      )
+    }
+    if (kind === 'null') return 0
+    if (kind === 'number') return floatOf(json, node, 'double')
+    if (kind === 'string') return stringOf(json, node)
+    return kind === 'boolean' ? booleanOf(json, node) : innerOf(node)
+  }
+  return { [field.name]: contents() }
+}

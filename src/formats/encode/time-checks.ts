@@ -1,0 +1,90 @@
+import type { GivenValue } from './given-value.ts'
+import { findSmallInteger } from './numbers.ts'
+
+/** Finds times that are written as they were given, but that consumers will probably misread. */
+
+const DATE = '\\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\\d|3[01])'
+const TIME = '(?:[01]\\d|2[0-3]):[0-5]\\d:[0-6]\\d(?:\\.\\d+)?(?:Z|[+-]\\d\\d:\\d\\d)'
+
+/** The formats of RFC 3339, by their names in JSON Schema. */
+export const TIME_FORMATS = {
+  date: new RegExp(`^${DATE}$`),
+  time: new RegExp(`^${TIME}$`, 'i'),
+  'date-time': new RegExp(`^${DATE}T${TIME}$`, 'i'),
+}
+
+export type TimeFormat = keyof typeof TIME_FORMATS
+
+const EXAMPLES = { date: '2026-01-31', time: '13:05:00Z', 'date-time': '2026-01-31T13:05:00Z' }
+const PER_SECOND = { s: 1, millis: 1e3, micros: 1e6, nanos: 1e9 }
+/** These are the years 1980 to 2100. The usual "never", 9999-12-31, is 1978 in the next unit. */
+const USUAL_SECONDS = { least: 3.2e8, most: 4.1e9 }
+/** Spreadsheets have these day numbers from 2000 to 2036. From 1970 on they are 2070 to 2106. */
+const SPREADSHEET_DAYS = { least: 36_526, most: 50_000 }
+/** This is 9999-12-31. */
+const MAX_DAYS = 2_932_896
+const DAY_SECONDS = 86_400
+
+type Unit = keyof typeof PER_SECOND
+
+export function lacksFormat(format: TimeFormat): string {
+  return `is written as it is, but lacks the format ${format}, so consumers may refuse it; write it like ${EXAMPLES[format]}`
+}
+
+/** @param field each field gets one note */
+export function checkTimeFormat(
+  given: GivenValue,
+  node: number,
+  field: unknown,
+  format: TimeFormat,
+): void {
+  if (given.notes(field) && !TIME_FORMATS[format].test(given.json.textOf(node)))
+    given.guess(field, node, () => lacksFormat(format))
+}
+
+/**
+ * Checks an integer that is stored as a date or time.
+ * @param field each field gets one note
+ */
+export function checkUnit(
+  given: GivenValue,
+  node: number,
+  field: unknown,
+  what: 'date' | 'time' | 'timestamp' | 'local-timestamp',
+  unit: Unit,
+): void {
+  if (!given.notes(field)) return
+  const { json } = given
+  const count = findSmallInteger(json, node) ?? Number(json.textOf(node))
+  const doubt =
+    what === 'date'
+      ? doubtOfDays(count)
+      : (what === 'time' ? doubtOfTime : doubtOfTimestamp)(count, unit)
+  if (doubt === undefined) return
+  const stored = `${json.textOf(node)} ${what === 'date' ? 'days' : `${unit}econds`}`
+  const start = what === 'time' ? 'midnight' : '1970'
+  given.guess(
+    field,
+    node,
+    () => `is written as ${stored} since ${start}, but ${doubt}; a text in ISO 8601 is converted`,
+  )
+}
+
+function doubtOfDays(days: number): string | undefined {
+  if (days > MAX_DAYS) return doubtOfTimestamp(days) ?? 'that is after the year 9999'
+  const { least, most } = SPREADSHEET_DAYS
+  return days >= least && days < most ? 'looks like the day number of a spreadsheet' : undefined
+}
+
+function doubtOfTime(count: number, unit: Unit): string | undefined {
+  return count > DAY_SECONDS * PER_SECOND[unit] ? 'that is more than a day' : undefined
+}
+
+function doubtOfTimestamp(count: number, unit?: Unit): string | undefined {
+  for (const each in PER_SECOND) {
+    const seconds = count / PER_SECOND[each as Unit]
+    if (seconds >= USUAL_SECONDS.least && seconds < USUAL_SECONDS.most)
+      return each === unit ? undefined : `looks like ${each}econds`
+  }
+  return undefined
+}
