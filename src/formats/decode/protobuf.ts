@@ -1,6 +1,7 @@
 import type protobuf from 'protobufjs'
 import { memoized } from '../../base/collections/memoized.ts'
 import { InvalidInputError } from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { type ColumnType, TypedValue } from './column-type.ts'
 import { decimalText } from './decimal-text.ts'
 import { CONFLUENT_DECIMAL } from '../../schema-types/protobuf/imports.ts'
@@ -9,8 +10,13 @@ import { protobufColumnType } from './protobuf-type.ts'
 import { findUnknownField, protobufValue } from './protobuf-value.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 
-/** @param path the indexes of the message; a message that was named goes before them */
-export type ProtobufDecoder = (bytes: Buffer, path: readonly number[]) => TypedValue
+export interface ProtobufDecoder {
+  /** @param path the indexes of the message; a message that was named goes before them */
+  (bytes: Buffer, path: readonly number[]): TypedValue
+  /** Whether the bytes parse to their end, with no unknown field at any depth. */
+  readonly isWholeMessage: (bytes: Buffer, path: readonly number[]) => boolean
+  readonly messages: ProtobufMessages
+}
 
 /**
  * Decodes Protobuf by a `.proto` text. Loads the library.
@@ -47,7 +53,7 @@ export async function protobufDecoder(
   const columns = new Map<protobuf.Type, ColumnType>()
   const typeNameOf = memoized((type: protobuf.Type) => findTypeName(type, [...messages.own.keys()]))
   let isUnknownNoted = false
-  return (bytes, path) => {
+  const decode = (bytes: Buffer, path: readonly number[]): TypedValue => {
     const type = named ?? typeAt(path)
     const parsed = type.decode(
       Object.assign(library.Reader.create(bytes), { discardUnknown: isUnknownNoted }),
@@ -64,6 +70,16 @@ export async function protobufDecoder(
       typeNameOf(type),
     )
   }
+  const isWholeMessage = (bytes: Buffer, path: readonly number[]): boolean => {
+    const reader = Object.assign(library.Reader.create(bytes), { discardUnknown: false })
+    try {
+      return findUnknownField((named ?? typeAt(path)).decode(reader)) === undefined
+    } catch (error) {
+      throwIfMachineFailure(error)
+      return false
+    }
+  }
+  return Object.assign(decode, { isWholeMessage, messages })
 }
 
 /** The JSON of a message's name, unless the encoder would take it for its values without a guess. */
