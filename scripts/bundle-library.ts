@@ -14,6 +14,7 @@ export const MODULES_WITH_PACKAGES = [
   'client/jks',
   'client/key-stores',
   'formats/decode/avro',
+  'formats/decode/descriptor-set',
   'formats/decode/protobuf',
   'formats/encode/protobuf',
   'schema-types/json/drafts',

@@ -1,5 +1,5 @@
 import { fstatSync } from 'node:fs'
-import type { Decoding } from '../sources/read/record-search.ts'
+import type { SourcesWrapper } from '../sources/read/record-search.ts'
 import { sizeOfSources } from '../sources/read/record-source.ts'
 import { watchedSource } from '../sources/read/watched-source.ts'
 import { isWholeRange } from './flags/range.ts'
@@ -19,7 +19,7 @@ export function isStdoutPiped(): boolean {
 
 interface ReadProgress {
   /** Wraps the stored partitions, so that passes count too which find nothing or only choose the latest records. */
-  readonly counted: Decoding
+  readonly counted: SourcesWrapper
   stop(): void
 }
 
@@ -31,7 +31,7 @@ export async function startReadProgress(
   const progress = await startProgress(options)
   const passCount = flags['latest-per-key'] ? 2 : 1
   let doneBytes = 0
-  const counted: Decoding = (sources) => {
+  const counted: SourcesWrapper = (sources) => {
     if (!isProgressShown(options)) return sources
     const size = isWholeRange(flags) ? sizeOfSources(sources) : undefined
     return sources.map((source) =>

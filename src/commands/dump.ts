@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core'
 import { DumpCommand } from '../cli/base/dump-command.ts'
 import { encodingFlags, encodingsOf, kafkaVersionFlag, sizeFlag } from '../cli/flags/common.ts'
-import { decoderFlag } from '../cli/flags/decoder.ts'
+import { decoderFlag, internalChoiceOf } from '../cli/flags/decoder.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { dumpSource } from '../operations/dump/source.ts'
 import { kafkaFormat } from '../render/dump/kafka.ts'
@@ -27,8 +27,8 @@ damaged, uncompressed batch, marked as UNPROVEN. --format kafka prints what kafk
 continues after a wrong checksum (isvalid: false).
 
 Records of Kafka's internal topics are decoded according to the name of their directory; for a file elsewhere, give \
---decoder. A record of an unknown type is printed as bytes. --value-decoder and --key-decoder decode other records as \
-"kafkats read" does, and imply --print-data-log.`
+--decoder. A record of an unknown type is printed as bytes. --value-decoder, --key-decoder and --header-decoder \
+decode other records as "kafkats read" does, and imply --print-data-log.`
   static override examples = [
     {
       description: 'Print the batches of a segment.',
@@ -101,7 +101,8 @@ Records of Kafka's internal topics are decoded according to the name of their di
       startTimestamp: flags.timestamp,
       endTimestamp: flags['until-timestamp'],
     }
-    const decoders = await loadDecoders(decodersOf(flags), (text) => this.note(text))
+    const named = decodersOf(flags)
+    const decoders = await loadDecoders(named, (text) => this.note(text))
     // A decoder that is named asks for what it decodes, as it does in Kafka's tool.
     const printData =
       flags['print-data-log'] || decoders !== undefined || !['auto', 'none'].includes(flags.decoder)
@@ -117,7 +118,10 @@ Records of Kafka's internal topics are decoded according to the name of their di
       skipDamaged: flags['skip-damaged'],
       maxBytes: flags['max-bytes'],
       checkIndexes: flags.format === 'kafka',
-      decoder: decoders !== undefined && flags.decoder === 'auto' ? 'none' : flags.decoder,
+      decoder:
+        (named.keyDecoder ?? named.valueDecoder) !== undefined && flags.decoder === 'auto'
+          ? 'none'
+          : internalChoiceOf(flags.decoder),
       decodersOf: decoders,
       range: Object.values(range).some((end) => end !== undefined) ? range : undefined,
       separator: flags.format === 'text' ? '\n' : '',

@@ -13,6 +13,7 @@ import {
   prepareErasures,
 } from '../operations/repair/erase.ts'
 import { erasureText } from '../render/repair/erasure.ts'
+import { mirrorMakerFlag } from '../cli/flags/decoder.ts'
 import { decoderFlags, decodersOf } from '../cli/flags/value-decoder.ts'
 import { isLossAccepted } from '../cli/question.ts'
 import { eachPartition, oneOrList, type OneOrList } from '../operations/repair/each.ts'
@@ -77,6 +78,7 @@ each replica needs the same command. A topic with tiered storage is refused.`
       summary: 'Select only records whose timestamp is before TIME.',
       helpGroup: 'FILTER',
     }),
+    decoder: mirrorMakerFlag,
     ...decoderFlags,
     ...encodingFlags,
     ...cutFlags,
@@ -98,7 +100,7 @@ each replica needs the same command. A topic with tiered storage is refused.`
     const targets = topicTargets(source)
     source.reportLacks('partitions')
     const onNote = (text: string): void => this.note(text)
-    const reading = { decoded: await decodingOf(decodersOf(flags), onNote), onNote }
+    const reading = { decoding: await decodingOf(decodersOf(flags), onNote), onNote }
     const erasures = await prepareErasures(targets, selection, options, reading)
     const layout = this.layoutOf(flags)
     const asks = !isLossAccepted(flags)

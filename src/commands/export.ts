@@ -4,6 +4,7 @@ import { RecordsCommand } from '../cli/base/records-command.ts'
 import { clusterFlags } from '../cli/flags/cluster.ts'
 import { columnFlags, columnsOf } from '../cli/flags/columns.ts'
 import { encodingFlags } from '../cli/flags/common.ts'
+import { mirrorMakerFlag } from '../cli/flags/decoder.ts'
 import { decoderFlags, decodersOf } from '../cli/flags/value-decoder.ts'
 import { filterFlags, recordArgs } from '../cli/flags/filter.ts'
 import { Output, STDOUT_NAME } from '../cli/output.ts'
@@ -80,6 +81,7 @@ continues after the damage.`
       helpValue: 'N',
     }),
     ...columnFlags,
+    decoder: mirrorMakerFlag,
     ...decoderFlags,
     ...encodingFlags,
     ...clusterFlags,

@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core'
 import { RecordsCommand } from '../cli/base/records-command.ts'
 import { clusterFlags } from '../cli/flags/cluster.ts'
 import { encodingFlags } from '../cli/flags/common.ts'
-import { decoderFlag } from '../cli/flags/decoder.ts'
+import { decoderFlag, internalChoiceOf } from '../cli/flags/decoder.ts'
 import { decoderFlags, decodersOf } from '../cli/flags/value-decoder.ts'
 import { filterFlags, recordArgs } from '../cli/flags/filter.ts'
 import { rangeFlags } from '../cli/flags/range.ts'
@@ -111,8 +111,9 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
     const isFiltered =
       flags['latest-per-key'] ||
       (selection.filter ?? flags.timestamp ?? flags['until-timestamp']) !== undefined
+    const decoder = internalChoiceOf(flags.decoder)
     const formatOf = (place: PartitionName, label?: string): RecordFormat => {
-      const own = withDecoder(encodings, flags.decoder, place.topic)
+      const own = withDecoder(encodings, decoder, place.topic)
       return recordFormat(format, flags.template, { place, encodings: own, label, isFiltered })
     }
     // An invalid template is refused before anything is opened.
@@ -135,7 +136,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
     const records = await this.openRecords(request, {
       decoders: decodersOf(flags),
       progress,
-      printedWith: (topic) => withDecoder(encodings, flags.decoder, topic).decoder,
+      printedWith: (topic) => withDecoder(encodings, decoder, topic).decoder,
       watched: noteBatch && ((stored) => stored.map((it) => watchedSource(it, noteBatch))),
     })
     try {

@@ -24,6 +24,11 @@ export interface RecordHeader {
   /** UTF-8 text in Kafka's clients; kept as bytes, because nothing checks that it is. */
   readonly key: Buffer
   readonly value: Buffer | null
+  /**
+   * The value is the text that a decoder has made of it, so no encoding applies.
+   * @internal
+   */
+  readonly isDecoded?: true
 }
 
 /** A record as readers see it. The buffers are views of the batch, or of its decompressed payload. */
@@ -42,6 +47,11 @@ export interface LogRecord {
   readonly valueJson?: Buffer | 'text' | undefined
   /** @internal The members `keyType` and `valueType` of its JSON, each after a comma. */
   readonly typesJson?: string | undefined
+  /**
+   * The text of the key inside a decoded windowed key.
+   * @internal
+   */
+  readonly innerKey?: Buffer | undefined
   /** What the decoders returned for them. */
   readonly decoded?: { readonly key?: unknown; readonly value?: unknown } | undefined
 }

@@ -58,11 +58,11 @@ export function writeRecordText(out: TextBuffer, view: RecordView, encodings: En
 }
 
 function writeHeaders(out: TextBuffer, view: RecordView, encoding: Encoding): void {
-  view.visitHeaders((key, value) => {
+  view.visitHeaders((key, value, _, isDecoded) => {
     out.ascii('  [')
     writeBytes(out, key, 'utf8')
     out.ascii('=')
-    writeBytes(out, value, encoding)
+    writeBytes(out, value, isDecoded ? 'utf8' : encoding)
     out.ascii(']')
   })
 }

@@ -180,13 +180,17 @@ describe('an unknown option', () => {
       )
       const names = [
         ...known,
+        // It becomes keyDecoder and valueDecoder before the names are checked.
+        'decoder',
         ...refused.keys(),
         ...withoutEffect,
         ...permissions,
         ...ofResets,
         ...ofClusters,
       ]
-      const options = Object.keys(flags).map((flag) => flag.replace('remote-key', 'remoteKeys'))
+      const options = Object.keys(flags).map((flag) =>
+        flag.replace(/remote-key|header-decoder/, '$&s'),
+      )
       expect(options.filter((flag) => nameLike(flag, names) === undefined)).toEqual([])
     },
   )

@@ -8,6 +8,7 @@ import {
   PARQUET_CODECS,
   type ParquetOptions,
 } from '../../formats/export/parquet.ts'
+import { type DecoderFlags, decodersOf } from './value-decoder.ts'
 
 /** How a command writes records to a table; spread them into `flags`. */
 export const columnFlags = {
@@ -39,11 +40,9 @@ export const columnFlags = {
   }),
 }
 
-interface ColumnFlags {
+interface ColumnFlags extends DecoderFlags {
   readonly 'key-as'?: ColumnKind | undefined
   readonly 'value-as'?: ColumnKind | undefined
-  readonly 'key-decoder'?: string | undefined
-  readonly 'value-decoder'?: string | undefined
   readonly 'escape-formulas'?: boolean | undefined
   readonly compression?: ParquetOptions['codec'] | undefined
 }
@@ -78,7 +77,7 @@ export function columnsOf(
   if (flags['escape-formulas'] === true && format !== 'csv' && format !== 'tsv') {
     throw new InvalidArgumentError(`--escape-formulas is for csv and tsv, and this is ${format}`)
   }
-  const { 'key-decoder': keyDecoder, 'value-decoder': valueDecoder } = flags
+  const { keyDecoder, valueDecoder } = decodersOf(flags)
   const kinds = columnKindsOf(
     { keyDecoder, valueDecoder },
     { key: flags['key-as'], value: flags['value-as'] },

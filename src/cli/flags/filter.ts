@@ -1,10 +1,11 @@
 import { Args, Flags } from '@oclif/core'
 import { decodeText } from '../../formats/input/encoding.ts'
 import { parseCondition } from '../../sources/read/condition-syntax.ts'
-import { RecordFilter, type Wanted, wantedText } from '../../sources/read/filter.ts'
+import { isWanted, RecordFilter, type Wanted, wantedText } from '../../sources/read/filter.ts'
 import { parsePattern } from '../../sources/read/pattern.ts'
 import { parseOffset } from './parse.ts'
 import type { Encoding } from './common.ts'
+import { type DecoderFlags, decodersOf } from './value-decoder.ts'
 import { printNote } from '../note.ts'
 
 /** Whose records; the command is not `strict`, so that there can be several. */
@@ -72,7 +73,7 @@ export const filterFlags = {
   }),
 }
 
-interface FilterFlags {
+interface FilterFlags extends DecoderFlags {
   readonly key?: readonly string[] | undefined
   readonly 'key-regex'?: string | undefined
   readonly 'value-regex'?: string | undefined
@@ -96,6 +97,7 @@ export function filterOf(
   const [keyPattern, valuePattern] = [flags['key-regex'], flags['value-regex']].map((text) =>
     text === undefined ? undefined : parsePattern(text, matching),
   )
+  const decoded = Object.keys(decodersOf(flags).headerDecoders ?? {})
   return RecordFilter.from({
     keys: key?.map((text) => wanted(text, encodings.key, '--key')),
     keyPattern,
@@ -104,7 +106,9 @@ export function filterOf(
       const at = text.indexOf('=')
       const name = wantedText(at === -1 ? text : text.slice(0, at), matching.ignoreCase)
       if (at === -1) return { name, value: undefined }
-      const value = wanted(text.slice(at + 1), encodings.value, `the value of --header ${text}`)
+      const isDecoded = decoded.some((it) => isWanted(Buffer.from(it), name))
+      const encoding = isDecoded ? 'utf8' : encodings.value
+      const value = wanted(text.slice(at + 1), encoding, `the value of --header ${text}`)
       return { name, value }
     }),
     producerId: flags['producer-id'],

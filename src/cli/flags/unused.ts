@@ -32,7 +32,7 @@ const UNUSED: readonly UnusedFlags[] = [
     'read export erase dump',
     'schema-registry',
     'without --value-decoder or --key-decoder',
-    ({ has }) => !has('value-decoder', 'key-decoder'),
+    ({ has }) => !has('value-decoder', 'key-decoder', 'header-decoder'),
   ],
   [
     '*',

@@ -1,6 +1,7 @@
 import { Flags } from '@oclif/core'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { DECODERS } from '../../formats/decode/decoder.ts'
-import type { DecodingOptions } from '../../formats/decode/decoding.ts'
+import { type DecodingOptions, withPartDecoders } from '../../formats/decode/decoding.ts'
 
 /** How keys and values are decoded; spread them into `flags`. */
 export const decoderFlags = {
@@ -10,9 +11,17 @@ export const decoderFlags = {
     helpGroup: 'FORMAT',
   }),
   'key-decoder': Flags.string({
-    summary: 'Decode keys likewise.',
+    summary:
+      'Decode keys likewise; those of Kafka Streams with window:NAME, window-store:NAME or session:NAME.',
     helpValue: 'NAME',
     helpGroup: 'FORMAT',
+  }),
+  'header-decoder': Flags.string({
+    summary: 'Decode the values of this header likewise; repeatable.',
+    helpValue: 'NAME=DECODER',
+    helpGroup: 'FORMAT',
+    multiple: true,
+    multipleNonGreedy: true,
   }),
   'value-schema': Flags.string({
     summary: 'Schema of values: a file, a directory with a file for each id, or _schemas-0.',
@@ -33,7 +42,9 @@ export const decoderFlags = {
   }),
 }
 
-interface DecoderFlags {
+export interface DecoderFlags {
+  readonly decoder?: string | undefined
+  readonly 'header-decoder'?: readonly string[] | undefined
   readonly 'value-decoder'?: string | undefined
   readonly 'key-decoder'?: string | undefined
   readonly 'value-schema'?: string | undefined
@@ -42,11 +53,22 @@ interface DecoderFlags {
 }
 
 export function decodersOf(flags: DecoderFlags): DecodingOptions {
-  return {
+  const headers = flags['header-decoder']?.map(parseHeaderDecoder)
+  return withPartDecoders({
+    decoder: flags.decoder,
     valueDecoder: flags['value-decoder'],
     keyDecoder: flags['key-decoder'],
+    headerDecoders: headers && Object.fromEntries(headers),
     valueSchema: flags['value-schema'],
     keySchema: flags['key-schema'],
     schemaRegistry: flags['schema-registry'],
-  }
+  })
+}
+
+function parseHeaderDecoder(text: string): [name: string, decoder: string] {
+  const at = text.indexOf('=')
+  if (at > 0) return [text.slice(0, at), text.slice(at + 1)]
+  throw new InvalidArgumentError(`--header-decoder takes NAME=DECODER, not "${text}"`, {
+    hint: 'write kafka_dlt-original-offset=long, for example',
+  })
 }

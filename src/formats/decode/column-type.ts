@@ -20,6 +20,8 @@ export interface RecordType {
 export class TypedValue {
   readonly #value: unknown
   readonly type: ColumnType
+  /** The text of the key inside a windowed key. */
+  declare readonly innerKey?: Buffer
   /** The value as JSON, if it is no string and its decoder has written that already. */
   readonly json: Buffer | undefined
   /** The JSON of `valueType` or `keyType`: the names of types that the value does not tell. */
@@ -48,6 +50,8 @@ const DOUBLE_TYPE: ColumnType = { kind: 'double' }
 export const MAX_COLUMNS = 10_000
 /** An object with more fields is a table of its own: its names are data. */
 export const MAX_FIELDS = 300
+/** The most digits that readers of Parquet take for a decimal. */
+export const MAX_PRECISION = 38
 const MAX_INT64 = 2n ** 63n - 1n
 /** What a value of the one kind may become without loss. */
 const WIDER: Readonly<Partial<Record<ColumnType['kind'], readonly ColumnType['kind'][]>>> = {

@@ -11,7 +11,11 @@ export const MAX_SCALE = 16_384
 export function decimalText(unscaled: Uint8Array, scale: number): string {
   if (Math.abs(scale) > MAX_SCALE) throw new InvalidInputError(`a decimal has the scale ${scale}`)
   const hex = `0x0${Buffer.from(unscaled).toString('hex')}`
-  const value = BigInt.asIntN(8 * unscaled.length, BigInt(hex))
+  return scaledText(BigInt.asIntN(8 * unscaled.length, BigInt(hex)), scale)
+}
+
+/** {@link decimalText} of an integer, with a scale that is checked already. */
+export function scaledText(value: bigint, scale: number): string {
   if (scale <= 0) return String(value * 10n ** BigInt(-scale))
   const digits = String(value < 0n ? -value : value).padStart(scale + 1, '0')
   return `${value < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`

@@ -48,6 +48,10 @@ export class DecodedRecord implements ViewedRecord {
     return this.decoded.value instanceof JsonValue ? this.decoded.value.bytes : this.#valueJson
   }
 
+  get innerKey(): Buffer | undefined {
+    return this.decoded.key instanceof TypedValue ? this.decoded.key.innerKey : undefined
+  }
+
   get offset(): bigint {
     return BigInt(this.view.offset)
   }

@@ -5,9 +5,12 @@ import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { TypedValue } from './column-type.ts'
 import { unframe } from './framing.ts'
+import { hasGlueHeader, unframeGlue } from './glue.ts'
 import { decodeJson } from './json-text.ts'
+import { MIRROR_MAKER_DECODERS, readMirrorMaker } from './mirror-maker.ts'
+import { WINDOW_KINDS, windowedDecoder } from './windowed-key.ts'
 import type { DecoderOptions } from './schema-decoders.ts'
-import type { Decoder, DecoderFactory } from './source.ts'
+import type { Decoder, DecoderContext, DecoderFactory } from './source.ts'
 import { nameLike } from '../../base/text/name-like.ts'
 
 /**
@@ -25,7 +28,13 @@ export const DECODERS = [
   'avro',
   'protobuf',
   'json-schema',
+  'connect',
+  ...MIRROR_MAKER_DECODERS,
 ] as const
+
+interface DecoderModule {
+  readonly default?: (bytes: Buffer, context: DecoderContext) => unknown
+}
 
 type DecoderName = (typeof DECODERS)[number]
 
@@ -35,23 +44,34 @@ type DecoderName = (typeof DECODERS)[number]
  * Throws InvalidArgumentError for another name, a missing schema, and a module that cannot be loaded.
  */
 export async function decoderOf(name: string, options: DecoderOptions): Promise<DecoderFactory> {
+  const [prefix = '', ...rest] = name.split(':')
+  const kind = nameLike(prefix, WINDOW_KINDS)
+  if (kind !== undefined) {
+    if (!rest[0]) {
+      throw new InvalidArgumentError(`the decoder ${kind} needs that of the key inside it`, {
+        hint: `write ${kind}:string, for example`,
+      })
+    }
+    const inner = await decoderOf(rest.join(':'), options)
+    return (source) => windowedDecoder(kind, inner(source))
+  }
   const known = nameLike(name, DECODERS)
   if (known === 'avro' || known === 'protobuf') {
     return (await import('./schema-decoders.ts')).schemaDecoders(known, options)
   }
-  const decoder = known === undefined ? await ofModule(name) : builtIn(known)
+  const decoder = known === undefined ? await ofModule(name) : await builtIn(known)
   return () => decoder
 }
 
 async function ofModule(name: string): Promise<Decoder> {
   if (!/[./\\]/.test(name)) {
     throw new InvalidArgumentError(`"${name}" is not a decoder`, {
-      hint: `choose one of ${DECODERS.join(', ')}, or give the path of a module`,
+      hint: `choose one of ${DECODERS.join(', ')}, window:NAME, window-store:NAME, session:NAME, or give the path of a module`,
     })
   }
   try {
-    const module = (await import(pathToFileURL(resolve(name)).href)) as { default?: unknown }
-    if (typeof module.default === 'function') return module.default as Decoder
+    const { default: decode } = (await import(pathToFileURL(resolve(name)).href)) as DecoderModule
+    if (typeof decode === 'function') return (bytes, context) => decode(bytes, context)
   } catch (error) {
     throwIfMachineFailure(error)
     throw new InvalidArgumentError(`${name} cannot be loaded: ${messageOf(error)}`, {
@@ -65,7 +85,7 @@ async function ofModule(name: string): Promise<Decoder> {
   })
 }
 
-function builtIn(name: Exclude<DecoderName, 'avro' | 'protobuf'>): Decoder {
+async function builtIn(name: Exclude<DecoderName, 'avro' | 'protobuf'>): Promise<Decoder> {
   switch (name) {
     case 'json':
       return decodeJson
@@ -82,7 +102,14 @@ function builtIn(name: Exclude<DecoderName, 'avro' | 'protobuf'>): Decoder {
     case 'uuid':
       return uuidOf
     case 'json-schema':
-      return (bytes, { headers, part }) => decodeJson(unframe(bytes, headers, part).bytes)
+      return (bytes, { headers, part }, limit) =>
+        decodeJson(
+          (hasGlueHeader(bytes) ? unframeGlue(bytes, limit) : unframe(bytes, headers, part)).bytes,
+        )
+    case 'connect':
+      return (await import('./connect.ts')).connectDecoder()
+    default:
+      return (bytes, { part }) => readMirrorMaker(name, part, bytes)
   }
 }
 

@@ -1,18 +1,36 @@
 import type { Decoding } from '../../sources/read/record-search.ts'
 import { decoderOf } from './decoder.ts'
+import { decoderHint } from './decoder-hint.ts'
+import { isOfMirrorMaker } from './mirror-maker.ts'
 import { decodedSource, type DecoderFactory } from './source.ts'
 import type { Decoders } from './record-decoder.ts'
 
 /** How keys and values are decoded. The names are those of the flags of `kafkats read`. */
 export interface DecodingOptions {
-  /** `json`, `string`, `int`, `long`, `double`, `uuid`, `hex`, `avro`, `protobuf`, `json-schema`, or the path of a module. */
+  /**
+   * `json`, `string`, `int`, `long`, `double`, `uuid`, `hex`, `avro`, `protobuf`, `json-schema`,
+   * `connect`, `checkpoints`, `offset-syncs`, `heartbeats`, or the path of a module.
+   */
   readonly valueDecoder?: string | undefined
+  /** The same, and for Kafka Streams with `window:`, `window-store:` or `session:` in front. */
   readonly keyDecoder?: string | undefined
+  /** `checkpoints`, `offset-syncs` or `heartbeats`, for the keys and values of MirrorMaker. */
+  readonly decoder?: string | undefined
+  /** Decoders by the names of headers, whose values then come as text. */
+  readonly headerDecoders?: Readonly<Record<string, string>> | undefined
   /** A file, a directory with a file for each id, or `_schemas-0`; by default the topic `_schemas` beside the partition. */
   readonly valueSchema?: string | undefined
   readonly keySchema?: string | undefined
   /** The URL of a registry to ask for schemas, or those of its servers with commas between them. */
   readonly schemaRegistry?: string | undefined
+}
+
+/** Replaces a `decoder` of MirrorMaker by the decoders of keys and values that it stands for. */
+export function withPartDecoders<O extends DecodingOptions>(options: O): O {
+  const { decoder, keyDecoder = decoder, valueDecoder = decoder } = options
+  return isOfMirrorMaker(decoder)
+    ? { ...options, decoder: undefined, keyDecoder, valueDecoder }
+    : options
 }
 
 /** Gives the decoders of a partition, whose schemas may lie beside it. */
@@ -32,8 +50,18 @@ export async function loadDecoders(
       : decoderOf(name, { schema, registry: options.schemaRegistry, onNote })
   const key = await create(options.keyDecoder, options.keySchema)
   const value = await create(options.valueDecoder, options.valueSchema)
-  if (key === undefined && value === undefined) return undefined
-  return (source) => ({ key: key?.(source), value: value?.(source) })
+  const headers: [string, DecoderFactory][] = []
+  for (const [name, decoder] of Object.entries(options.headerDecoders ?? {})) {
+    const factory = await create(decoder, undefined)
+    if (factory !== undefined) headers.push([name, factory])
+  }
+  if (key === undefined && value === undefined && headers.length === 0) return undefined
+  return (source) => ({
+    key: key?.(source),
+    value: value?.(source),
+    headers:
+      headers.length === 0 ? undefined : new Map(headers.map(([name, of]) => [name, of(source)])),
+  })
 }
 
 /** {@link loadDecoders} for sources of records. */
@@ -42,6 +70,9 @@ export async function decodingOf(
   onNote: (text: string) => void,
 ): Promise<Decoding> {
   const decodersOf = await loadDecoders(options, onNote)
-  if (decodersOf === undefined) return (sources) => sources
-  return (sources) => sources.map((source) => decodedSource(source, decodersOf(source)))
+  return {
+    decoded: (sources) =>
+      decodersOf ? sources.map((source) => decodedSource(source, decodersOf(source))) : sources,
+    hintFor: (record, filter) => decoderHint(record, filter, options),
+  }
 }

@@ -30,6 +30,8 @@ export interface FramedBytes {
   readonly bytes: Buffer
   /** What follows the id: in a header, the indexes of a Protobuf message; else the same as `bytes`. */
   readonly indexes: Buffer
+  /** The header was that of AWS Glue, and not Confluent's. */
+  readonly isGlue?: true
 }
 
 /** The bytes that name an id in front of a key or value. */

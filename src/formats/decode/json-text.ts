@@ -1,9 +1,10 @@
 import { isAscii, isUtf8 } from 'node:buffer'
 import { asBuffer } from '../../base/bytes/views.ts'
 import { compactJson } from '../../base/text/compact-json.ts'
+import { parseJsonExact } from '../../base/text/exact-json.ts'
 import type { ByteWindow } from '../../base/text/json-loop.ts'
 import { LARGE_BYTES } from '../../base/text/text-pieces.ts'
-import { TypedValue } from './column-type.ts'
+import { TypedValue, typeOfValue } from './column-type.ts'
 
 /**
  * A decoded value as JSON on one line: integers with all their digits, bytes as text or `{"base64":"…"}`, a map as an object, a date
@@ -55,6 +56,14 @@ export function decodeJson(bytes: Buffer): JsonValue | string {
   if (json !== undefined && json[0] !== QUOTE) return new JsonValue(json)
   // It says what is wrong, too.
   return JSON.parse(bytes.toString()) as string
+}
+
+/** What any decoder has returned, with its type. */
+export function typedValueOf(decoded: unknown): TypedValue {
+  if (decoded instanceof TypedValue) return decoded
+  const json = decoded instanceof JsonValue ? decoded.bytes : undefined
+  const value = json === undefined ? decoded : parseJsonExact(json.toString())
+  return new TypedValue(value, typeOfValue(value), json)
 }
 
 /** Half of a pair alone: UTF-8 has no bytes for it, and JSON an escape. */

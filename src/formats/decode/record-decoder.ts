@@ -1,11 +1,13 @@
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
+import { DEFAULT_MAX_DECOMPRESSED_BYTES } from '../../records/compression.ts'
 import type { RecordTable } from '../../records/record-table.ts'
 import type { RecordHeader } from '../../records/record.ts'
 import type { PartitionName } from '../../sources/read/record-pass.ts'
 import type { DecodedRecord } from './decoded-record.ts'
+import type { DecompressionLimit } from './glue.ts'
 import { findJsonValue } from './json-in-place.ts'
-import { decodeJson } from './json-text.ts'
+import { decodedBytesOf, decodeJson } from './json-text.ts'
 import { SchemaRegistryError } from './registry-error.ts'
 
 /** What the function of a decoder module gets beside the bytes. */
@@ -16,19 +18,21 @@ export interface DecoderContext {
 }
 
 /** Returns anything that JSON can show; a bigint, a Date, a Map and bytes too. Throws for bytes that it cannot read. */
-export type Decoder = (bytes: Buffer, context: DecoderContext) => unknown
+export type Decoder = (bytes: Buffer, context: DecoderContext, limit: DecompressionLimit) => unknown
 
 /** How keys and values are decoded; what has no decoder stays as it is. */
 export interface Decoders {
   readonly key?: Decoder | undefined
   readonly value?: Decoder | undefined
+  /** By the names of the headers. */
+  readonly headers?: ReadonlyMap<string, Decoder> | undefined
 }
 
 type Part = DecoderContext['part']
 /** Undefined if the work is done already. */
 export type Pending = Promise<void> | undefined
 
-function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
+export function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
   return typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
 }
 
@@ -36,20 +40,31 @@ function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
 export class RecordDecoder {
   readonly #source: PartitionName
   readonly #decoders: Decoders
+  readonly #limit: DecompressionLimit
   #problem: string | undefined
   #isReported = false
 
-  constructor(source: PartitionName, decoders: Decoders) {
+  constructor(
+    source: PartitionName,
+    decoders: Decoders,
+    maxBytes = DEFAULT_MAX_DECOMPRESSED_BYTES,
+  ) {
     this.#source = source
     this.#decoders = decoders
+    this.#limit = { maxBytes, usedBytes: 0 }
+  }
+
+  beginBatch(): void {
+    this.#limit.usedBytes = 0
   }
 
   /** @param table has the record, unless that is an object */
   decode(record: DecodedRecord, table?: RecordTable): Pending {
-    return (
+    const pending =
       this.#decode(record, 'key', table)?.then(() => this.#decode(record, 'value', table)) ??
       this.#decode(record, 'value', table)
-    )
+    // Headers come last, because they can name the schemas of the key and the value.
+    return this.#decoders.headers === undefined ? pending : this.#decodeHeaders(record, pending)
   }
 
   /** The note on the first record that could not be decoded. It is given only once. */
@@ -73,7 +88,11 @@ export class RecordDecoder {
     const bytes = part === 'key' ? record.key : record.value
     if (bytes === null) return undefined
     try {
-      const decoded = decode(bytes, { topic: this.#source.topic, part, headers: record.headers })
+      const decoded = decode(
+        bytes,
+        { topic: this.#source.topic, part, headers: record.headers },
+        this.#limit,
+      )
       if (isPromiseLike(decoded)) {
         return Promise.resolve(decoded)
           .then((value) => record.replace(part, bytes, value))
@@ -86,7 +105,24 @@ export class RecordDecoder {
     return undefined
   }
 
-  #failed({ offset }: DecodedRecord, part: Part, error: unknown): void {
+  async #decodeHeaders(record: DecodedRecord, before: Pending): Promise<void> {
+    await before
+    const context = { topic: this.#source.topic, part: 'value', headers: [] } as const
+    const headers = [...record.headers]
+    for (const [index, { key, value }] of headers.entries()) {
+      const decode = this.#decoders.headers?.get(key.toString())
+      if (decode === undefined || value === null) continue
+      try {
+        const { text } = decodedBytesOf(await decode(value, context, this.#limit), value)
+        headers[index] = { key, value: text, isDecoded: true }
+      } catch (error) {
+        this.#failed(record, `header ${key.toString()}`, error)
+      }
+    }
+    record.view.headers = headers
+  }
+
+  #failed({ offset }: DecodedRecord, part: string, error: unknown): void {
     // The record is not at fault, and a search without it would give a wrong result.
     if (error instanceof SchemaRegistryError) throw error
     throwIfMachineFailure(error)

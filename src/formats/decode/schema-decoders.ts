@@ -8,8 +8,8 @@ import { shownOn } from '../../sources/locate/resolve-path.ts'
 import { refuseStore } from '../../sources/mount/store-paths.ts'
 import { avroDecoder } from './avro.ts'
 import { type FramedBytes, isGuid, unframe } from './framing.ts'
-import { protobufDecoder } from './protobuf.ts'
-import { readIndexes } from './protobuf-indexes.ts'
+import { hasGlueHeader, unframeGlue } from './glue.ts'
+import { framedProtobufDecoder } from './protobuf-framing.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 import { schemasIn, type SchemaSource } from './schemas.ts'
 import { findSchemasPartition, schemasBeside, schemasInTopic } from './schemas-topic.ts'
@@ -39,7 +39,7 @@ export async function schemaDecoders(
     if (found.type !== undefined && found.type !== format.toUpperCase()) {
       throw new InvalidInputError(`its schema is ${found.type}, and the decoder is ${format}`)
     }
-    return format === 'avro' ? avro(found) : protobuf(found, message, onNote)
+    return format === 'avro' ? avro(found) : framedProtobufDecoder(found, message, onNote)
   }
   const ofTopic = new Map<string, Decoder>()
   const inTopic = (fs: FileSystem, dir: string): Decoder => {
@@ -51,12 +51,14 @@ export async function schemaDecoders(
   let decoder: Decoder | undefined
   if (path !== undefined) {
     refuseStore(path)
-    const source = schemasIn(path, onNote)
-    if (!statSync(path).isDirectory()) decoder = await decoderOfFile(path, source, compile)
+    const source = schemasIn(path, onNote, message)
+    if (!statSync(path).isDirectory()) decoder = await decoderOfFile(path, source, compile, onNote)
     else {
       const partition = findSchemasPartition(path)
       decoder =
-        partition === undefined ? decoderWith(source, compile) : inTopic(diskFileSystem, partition)
+        partition === undefined
+          ? decoderWith(source, compile, { readsGlue: true })
+          : inTopic(diskFileSystem, partition)
     }
   } else if (registry !== undefined) {
     decoder = decoderWith((await import('./registry.ts')).schemasAt(registry, { onNote }), compile)
@@ -78,27 +80,11 @@ async function avro(schema: Schema): Promise<Decode> {
     const { avroSchema } = await import('../../schema-types/avro/schema.ts')
     return avroDecoder({ ...schema, text: avroSchema(schema, schema.references).text() })
   })
-  return ({ bytes, schema: id }) => decode(bytes, id !== undefined)
-}
-
-async function protobuf(
-  schema: Schema,
-  message: string | undefined,
-  onNote: DecoderOptions['onNote'],
-): Promise<Decode> {
-  const decode = await protobufDecoder(schema, message, onNote)
-  return ({ bytes, schema: id, indexes }, whole) => {
-    if (id === undefined) return decode(bytes, [0])
-    const isInHeader = bytes === whole
-    // A header may end after the id.
-    const { path, length } =
-      isInHeader && indexes.length === 0 ? { path: [0], length: 0 } : readIndexes(indexes)
-    return decode(isInHeader ? bytes : bytes.subarray(length), path)
-  }
+  return ({ bytes, schema: id, isGlue }) => decode(bytes, id !== undefined && !isGlue)
 }
 
 /** Compiles the schema of each id once. Failures are kept too, so that a registry is not asked again for each record. */
-function decoderWith(source: SchemaSource, compile: Compile): Decoder {
+function decoderWith(source: SchemaSource, compile: Compile, { readsGlue = false } = {}): Decoder {
   const compiled = new Map<string, Decode | Promise<Decode>>()
   const load = async (key: string, id: string | undefined, subject: string): Promise<Decode> => {
     const decode = await compile(await source(id, subject))
@@ -108,8 +94,15 @@ function decoderWith(source: SchemaSource, compile: Compile): Decoder {
   }
   // Most records have the schema of the one before, and need no key for the map.
   let last: { id: string | undefined; topic: string; part: string; decode: Decode } | undefined
-  return (bytes, { headers, part, topic }) => {
-    const framed = unframe(bytes, headers, part)
+  return (bytes, { headers, part, topic }, limit) => {
+    let framed = unframe(bytes, headers, part)
+    if (framed.schema === undefined && hasGlueHeader(bytes)) {
+      if (!readsGlue)
+        throw new InvalidInputError(
+          `it has the header of AWS Glue, so give its schema with --${part}-schema`,
+        )
+      framed = unframeGlue(bytes, limit)
+    }
     const id = framed.schema
     if (last?.topic === topic && last.id === id && last.part === part)
       return last.decode(framed, bytes)
@@ -129,6 +122,7 @@ async function decoderOfFile(
   file: string,
   source: SchemaSource,
   compile: Compile,
+  onNote: DecoderOptions['onNote'],
 ): Promise<Decoder> {
   let decode: Decode
   try {
@@ -140,8 +134,22 @@ async function decoderOfFile(
       cause,
     })
   }
-  return (bytes, { headers, part }) => {
+  let isDoubtNoted = false
+  return (bytes, { headers, part }, limit) => {
     const framed = unframe(bytes, headers, part)
+    if (framed.schema === undefined && hasGlueHeader(bytes)) {
+      const asGlue = (): unknown => decode(unframeGlue(bytes, limit), bytes)
+      // Avro without any header can begin with the same two bytes.
+      const asBare = tried(() => decode(framed, bytes))
+      if (asBare === undefined) return asGlue()
+      if (!isDoubtNoted && tried(asGlue) !== undefined) {
+        isDoubtNoted = true
+        onNote?.(
+          `a ${part} fits ${file} both with and without the header of AWS Glue, and is read without it; for Glue, give --${part}-schema a directory of files that are named by UUID`,
+        )
+      }
+      return asBare
+    }
     if (framed.schema === undefined || framed.bytes === bytes) return decode(framed, bytes)
     // Bytes without an id may begin like one. Many begin with the 1 that announces a GUID, and few records have a GUID there.
     const bare = { schema: undefined, bytes, indexes: bytes }
@@ -156,5 +164,15 @@ async function decoderOfFile(
         throw error
       }
     }
+  }
+}
+
+/** Undefined if the bytes do not fit. */
+function tried(decode: () => unknown): unknown {
+  try {
+    return decode()
+  } catch (error) {
+    throwIfMachineFailure(error)
+    return undefined
   }
 }

@@ -1,7 +1,9 @@
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { readTextFile } from '../../base/text/text-file.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
+import { decodeText, readSmallFile } from '../../base/text/text-file.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 
 /**
@@ -15,13 +17,30 @@ export type SchemaSource = (id: string | undefined, subject: string) => Promise<
 /**
  * A file for all records, or a directory with a file for each id, such as `7.avsc`. What a `.proto` file imports is looked for in its directory
  * and in those above, because a file does not say where the paths of its imports begin.
+ *
+ * @param message chooses among the files of a descriptor set
  */
-export function schemasIn(path: string, onNote?: (text: string) => void): SchemaSource {
-  const read = (file: string): Promise<Schema> => Promise.resolve(readSchema(file, onNote))
+export function schemasIn(
+  path: string,
+  onNote?: (text: string) => void,
+  message?: string,
+): SchemaSource {
+  const read = async (file: string): Promise<Schema> => {
+    const bytes = readSmallFile(resolve(file))
+    if (!isDescriptorSet(bytes)) return readSchema(file, bytes, onNote)
+    const { schemaOfDescriptorSet } = await import('./descriptor-set.ts')
+    return schemaOfDescriptorSet(bytes, message, onNote).catch((cause: unknown) => {
+      throwIfMachineFailure(cause)
+      throw new InvalidArgumentError(`the descriptor set is invalid: ${messageOf(cause)}`, {
+        file,
+        cause,
+      })
+    })
+  }
   if (!existsSync(path)) throw new InvalidArgumentError(`${path}: no such schema`, { file: path })
   if (!statSync(path).isDirectory()) return () => read(path)
   return (id) => {
-    const name = readdirSync(path).find((each) => each.replace(/\.[^.]*$/, '') === id)
+    const name = readdirSync(path).find((each) => each.replace(/\.[^.]*$/, '').toLowerCase() === id)
     if (name !== undefined) return read(join(path, name))
     throw new InvalidArgumentError(
       id === undefined ? 'it names no schema' : `${path} has no schema with the id ${id}`,
@@ -30,16 +49,24 @@ export function schemasIn(path: string, onNote?: (text: string) => void): Schema
   }
 }
 
+/** A set begins with two tags, each with a length, and then the name of its first file. */
+function isDescriptorSet(bytes: Buffer): boolean {
+  const start = bytes.toString('latin1', 0, 1024)
+  // The tags are line feeds, so a text can begin alike, but it has no bytes below a tab.
+  return /^\n.{1,4}\n.{1,2}[^\n]*\.proto/s.test(start) && bytes.some((byte) => byte < 9)
+}
+
 const IMPORT = /(?:^|;)\s*import\s+(?:public\s+|weak\s+)?["']([^"']+)["']/gm
 
 /** @param importedBy files that wait for this one, which it does not read again */
 function readSchema(
   path: string,
+  bytes: Buffer,
   onNote: ((text: string) => void) | undefined,
   importedBy: readonly string[] = [],
 ): Schema {
   const file = resolve(path)
-  const text = readTextFile(file, onNote)
+  const text = decodeText(bytes, file, onNote)
   const waiting = [...importedBy, file]
   const names = file.endsWith('.proto')
     ? [...text.matchAll(IMPORT)].map(([, name = '']) => name)
@@ -47,7 +74,7 @@ function readSchema(
   const references = names.flatMap((name) => {
     const found = findImport(dirname(file), name)
     const isNew = found !== undefined && !waiting.includes(found)
-    return isNew ? [{ name, schema: readSchema(found, onNote, waiting) }] : []
+    return isNew ? [{ name, schema: readSchema(found, readSmallFile(found), onNote, waiting) }] : []
   })
   return { text, references }
 }

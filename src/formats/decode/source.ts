@@ -22,11 +22,16 @@ export type DecoderFactory = (source: Pick<RecordSource, 'folder'>) => Decoder
 export function decodedSource(source: RecordSource, decoders: Decoders): RecordSource {
   return derivedSource(source, {
     open: async ({ filter, ...selection }) => {
-      const { key, value } = decoders
+      const { key, value, headers } = decoders
       // The rest of the filter needs nothing to be decoded.
-      const first = filter?.without({ key: key !== undefined, value: value !== undefined })
+      const first = filter?.without({
+        key: key !== undefined,
+        value: value !== undefined,
+        headers: headers !== undefined,
+      })
       const pass = await source.open({ ...selection, filter: first })
-      return new DecodedPass(pass, source, decoders, filter)
+      const decoder = new RecordDecoder(source, decoders, selection.maxDecompressedBytes)
+      return new DecodedPass(pass, decoder, decoders, filter)
     },
   })
 }
@@ -42,14 +47,15 @@ class DecodedPass implements SourcePass {
 
   constructor(
     pass: SourcePass,
-    source: RecordSource,
+    decoder: RecordDecoder,
     decoders: Decoders,
     filter: RecordFilter | undefined,
   ) {
     this.#pass = pass
-    this.#decoder = new RecordDecoder(source, decoders)
+    this.#decoder = decoder
     this.#filter = filter
-    this.#onlyDecodesJson = decoders.value === decodeJson && (decoders.key ?? filter) === undefined
+    this.#onlyDecodesJson =
+      decoders.value === decodeJson && (decoders.key ?? decoders.headers ?? filter) === undefined
   }
 
   get isDone(): boolean {
@@ -72,6 +78,7 @@ class DecodedPass implements SourcePass {
     if (this.#filter?.acceptsHeader(event.batch) === false)
       return { ...event, count: 0, records: () => [] }
     const records: DecodedRecord[] = []
+    this.#decoder.beginBatch()
     try {
       const stored = event.records()
       const window = windowOf(stored)

@@ -4,14 +4,11 @@ import { InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { parseJsonExact } from '../../base/text/exact-json.ts'
 import { hasEscapes, LETTER_T, numberAt, stringAt } from '../../base/text/json-scan.ts'
-import type { ColumnType } from '../decode/column-type.ts'
+import { type ColumnType, MAX_PRECISION } from '../decode/column-type.ts'
 import { jsonTextOf } from '../decode/json-text.ts'
 import { exactNumberAt } from '../decode/json-type.ts'
 import { ByteRange } from '../../sources/read/record-view.ts'
 import type { LeafColumn } from './parquet-column.ts'
-
-/** The most digits that readers take for a number. */
-const MAX_PRECISION = 38
 
 /** What a type is in Parquet, and how a value that is not null gets into its column. */
 export interface LeafType {
@@ -182,7 +179,9 @@ function decimalType({ precision, scale }: Extract<ColumnType, { kind: 'decimal'
     },
     add: (to, value, repetition) => {
       const [whole = '', fraction = ''] = String(value).split('.')
-      const unscaled = BigInt(whole + fraction.padEnd(scale, '0'))
+      if (/[1-9]/.test(fraction.slice(scale)))
+        throw doesNotFit(String(value), `a decimal with the scale ${scale}`)
+      const unscaled = BigInt(whole + fraction.slice(0, scale).padEnd(scale, '0'))
       if (BigInt.asIntN(8 * type_length, unscaled) !== unscaled) {
         throw doesNotFit(String(value), `a decimal of ${precision} digits`)
       }

@@ -16,8 +16,10 @@ const TEXT_DECODERS = /^(?:string|hex|uuid)$/i
 export function importCommandNote(
   path: string | undefined,
   { format, encodings }: { readonly format: ExportFormat; readonly encodings: Encodings },
-  { keyDecoder, valueDecoder }: DecodingOptions,
+  { keyDecoder, valueDecoder, headerDecoders }: DecodingOptions,
 ): string | undefined {
+  if (headerDecoders !== undefined)
+    return 'an import cannot restore the bytes of decoded headers; for that, export without --header-decoder'
   if (format === 'parquet') return undefined
   const isJson = (name = 'json'): boolean => name.endsWith('json')
   const named = path === undefined ? format : formatOfName(path)

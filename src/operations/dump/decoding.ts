@@ -17,6 +17,7 @@ export function* withDecoded(
   const { batch, valid } = item
   if (!valid || batch.isControl) return item
   const decoded: DecodedRecord[] = []
+  decoder.beginBatch()
   const next = viewsOfRecords(batch, batch.records())
   for (let view = next(); view !== undefined; view = next()) {
     const record = new DecodedRecord(view)

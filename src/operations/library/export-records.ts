@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { withPartDecoders } from '../../formats/decode/decoding.ts'
 import { columnKindsOf } from '../../formats/export/column-kinds.ts'
 import {
   EXPORT_FORMATS,
@@ -37,6 +38,7 @@ export async function exportRecords(
     throw new InvalidArgumentError('the option output must name the file to write')
   }
 
+  options = withPartDecoders(options)
   const { output, force = false, resume = false, signal, onProgress } = options
   const { format = formatOfOutput(output) } = options
   checkChoice('format', format, EXPORT_FORMATS)

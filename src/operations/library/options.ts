@@ -4,7 +4,7 @@ import type { TopicChoice } from '../../sources/locate/source.ts'
 
 const COMMON = 'signal onProgress onNote topic partition'
 const SOURCE = `${COMMON} remote remoteKeys s3Endpoint noSignRequest`
-const RECORDS = `${SOURCE} allReplicas offset untilOffset timestamp untilTimestamp key where ignoreCase latestPerKey isolation skipDamaged encoding valueDecoder keyDecoder valueSchema keySchema schemaRegistry`
+const RECORDS = `${SOURCE} allReplicas offset untilOffset timestamp untilTimestamp key where ignoreCase latestPerKey isolation skipDamaged encoding valueDecoder keyDecoder headerDecoders valueSchema keySchema schemaRegistry`
 const RECORD_FLAGS =
   'bootstrap-server last max-records max-messages merge control max-decompressed-bytes key-encoding value-encoding key-regex value-regex header tombstones producer-id transactional'
 

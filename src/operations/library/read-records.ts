@@ -1,4 +1,5 @@
 import { KafkatsError } from '../../base/errors.ts'
+import { withPartDecoders } from '../../formats/decode/decoding.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { parseJsonExact } from '../../base/text/exact-json.ts'
 import type { Source } from '../../sources/locate/source.ts'
@@ -51,7 +52,7 @@ export interface DecodedRecordJson extends Omit<RecordJson, 'key' | 'value'> {
 
 /** What `readRecords` yields with these options. */
 export type RecordOf<O> = O extends
-  { readonly valueDecoder: string } | { readonly keyDecoder: string }
+  { readonly valueDecoder: string } | { readonly keyDecoder: string } | { readonly decoder: string }
   ? DecodedRecordJson
   : RecordJson
 
@@ -65,7 +66,7 @@ export async function* readRecords<O extends RecordsOptions = RecordsOptions>(
   path: string | readonly string[],
   given?: O,
 ): AsyncGenerator<RecordOf<O>, void, void> {
-  const options: RecordsOptions = given ?? {}
+  const options: RecordsOptions = withPartDecoders(given ?? {})
   const call = recordCallOf('readRecords', path, options)
   const source = await sourceOfCall(call)
   try {
@@ -133,9 +134,9 @@ function jsonOf(
     timestampType,
     key: partOf(record.key, record.keyJson, encodings.key),
     value: partOf(record.value, record.valueJson, encodings.value),
-    headers: record.headers.map(({ key, value }) => [
+    headers: record.headers.map(({ key, value, isDecoded }) => [
       encodeBytes(key, 'utf8'),
-      encodeBytes(value, encodings.value),
+      encodeBytes(value, isDecoded ? 'utf8' : encodings.value),
     ]),
     partitionLeaderEpoch,
     ...(producerId >= 0n && { producerId, producerEpoch, sequence, isTransactional }),

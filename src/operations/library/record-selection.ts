@@ -73,6 +73,11 @@ export async function recordRequestOf(
     if (options[`${part}Schema`] === undefined || options[`${part}Decoder`] !== undefined) continue
     throw new InvalidArgumentError(`the option ${part}Schema needs the option ${part}Decoder`)
   }
+  const { headerDecoders = {} } = options
+  if (typeof headerDecoders !== 'object' || Symbol.iterator in Object(headerDecoders))
+    throw new InvalidArgumentError(
+      "the option headerDecoders must be an object, such as { attempts: 'int' }",
+    )
   checkChoice('isolation', options.isolation, ['read_uncommitted', 'read_committed'])
   checkChoice('encoding', encoding, ['utf8', 'base64', 'hex'])
   const selection = {

@@ -9,7 +9,7 @@ import { type RepairOptions, type RepairOutcome, runRepair } from './run.ts'
 import { refuseTiered } from './tiered.ts'
 import { lowerCleanerCheckpoint, withWriter } from './writer-pass.ts'
 import { folderSource, type RecordSource } from '../../sources/read/record-source.ts'
-import { RecordSearch } from '../../sources/read/record-search.ts'
+import { type Decoding, RecordSearch } from '../../sources/read/record-search.ts'
 import { targetCompaction } from './compacted.ts'
 import { checkSelectingAll } from './erase-all.ts'
 import {
@@ -73,7 +73,7 @@ export interface PartitionErasure extends PartitionPath {
 
 interface Reading {
   /** Gives the sources the decoders that the filter needs. */
-  readonly decoded: (sources: readonly RecordSource[]) => readonly RecordSource[]
+  readonly decoding: Decoding
   readonly onNote: (text: string) => void
 }
 
@@ -91,9 +91,9 @@ export async function prepareErasures(
   requireSelection(selection)
   const settingsOf = topicSettings(given.fs)
   const { filter } = selection
-  const { decoded, onNote } = reading
+  const { decoding, onNote } = reading
   const search = new RecordSearch({
-    decoding: decoded,
+    decoding,
     selection: { filter, includesDeleted: true },
     skipDamaged: false,
     onNote,
@@ -118,7 +118,8 @@ export async function prepareErasures(
     })
   }
   // The results themselves say that no value is JSON.
-  if (!isAllUnparsed) search.noteFindings()
+  if (isAllUnparsed) filter?.noteHint(onNote)
+  else search.noteFindings()
   const hasMatches = [...selected.values()].some(({ runCount }) => runCount > 0)
   await refuseSlips(sources, selection, hasMatches)
   const note = hasMatches ? await checkSelectingAll(selected, selection) : undefined

@@ -40,6 +40,10 @@ export function isOnlyText(operand: Operand): boolean {
   return word === undefined && decimal === undefined
 }
 
+export function isNumber(operand: Operand): boolean {
+  return valueOf(operand, String).decimal !== undefined
+}
+
 /** Returns a test of what the field holds at the time of each call. */
 export function comparisonTest(
   comparison: Comparison,

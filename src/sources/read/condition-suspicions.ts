@@ -1,5 +1,5 @@
 import { JsonField } from '../../base/text/json-fields.ts'
-import { comparisonTest } from './comparison.ts'
+import { comparisonTest, isNumber } from './comparison.ts'
 import {
   bareWordsOf,
   bareWordText,
@@ -49,6 +49,15 @@ export function suspicionsOf(
       text: slashesText(comparison.inSlashes),
       isRaised: () => true,
       isCleared: hasValue(),
+    })
+  }
+  if ('operand' in comparison && /[<>]/.test(comparison.kind) && isNumber(comparison.operand)) {
+    const isLess = comparisonTest({ ...comparison, kind: '<' }, field, ignoreCase)
+    const isNotLess = comparisonTest({ ...comparison, kind: '>=' }, field, ignoreCase)
+    all.push({
+      text: `${path} is compared with a number, but it is a number in no searched record`,
+      isRaised: () => field.kind === 'string',
+      isCleared: () => isLess() || isNotLess(),
     })
   }
   for (const word of bareWordsOf(comparison)) {

@@ -62,6 +62,14 @@ export interface FilteredPartition {
   readonly printed?: ((record: LogRecord) => PrintedRecord | undefined) | undefined
 }
 
+/** What the filters of all partitions of one search have found. */
+interface Outcome {
+  hasSelected: boolean
+  /** The note for a search that selects nothing, which names a decoder. */
+  hint?: string | undefined
+  isNoted?: true
+}
+
 /** Each literal takes a pass over the batch, so with more of them it costs less to ask the records. */
 const MAX_LITERALS = 8
 
@@ -71,6 +79,7 @@ const MAX_LITERALS = 8
  */
 export class RecordFilter {
   readonly options: FilterOptions
+  readonly outcome: Outcome
   readonly #test: ConditionTest | undefined
   readonly #partition: FilteredPartition | undefined
   /** The part of the options that the stored bytes decide. */
@@ -79,7 +88,13 @@ export class RecordFilter {
   readonly #literals: readonly (readonly Buffer[])[]
 
   /** @param test of the same conditions, whose findings the filter then shares */
-  constructor(options: FilterOptions, test?: ConditionTest, partition?: FilteredPartition) {
+  constructor(
+    options: FilterOptions,
+    test?: ConditionTest,
+    partition?: FilteredPartition,
+    outcome: Outcome = { hasSelected: false },
+  ) {
+    this.outcome = outcome
     const { conditions } = (this.options = options)
     this.#test = conditions.length === 0 ? undefined : (test ?? new ConditionTest(conditions))
     this.#partition = partition
@@ -104,18 +119,25 @@ export class RecordFilter {
   }
 
   inPartition(partition: FilteredPartition): RecordFilter {
-    return new RecordFilter(this.options, this.#test, partition)
+    return new RecordFilter(this.options, this.#test, partition, this.outcome)
   }
 
-  /** What is left of the filter if keys, or values, are decoded later; undefined if nothing is. */
+  /** What is left of the filter if keys, values or headers are decoded later; undefined if nothing is. */
   without({
     key,
     value,
+    headers,
   }: {
     readonly key: boolean
     readonly value: boolean
+    readonly headers?: boolean
   }): RecordFilter | undefined {
-    return this.#part({ ...this.options, ...(key && ANY_KEY), ...(value && ANY_VALUE) })
+    return this.#part({
+      ...this.options,
+      ...(key && ANY_KEY),
+      ...(value && ANY_VALUE),
+      ...(headers && { headers: [] }),
+    })
   }
 
   /** The part of the filter that takes all records of a key or none; undefined if it has no such part. */
@@ -136,6 +158,15 @@ export class RecordFilter {
   /** Tells of values that were not JSON, and of fields that no record had. Call it after the search; it repeats nothing. */
   noteFindings(onNote: (text: string) => void): void {
     this.#test?.findings.note(onNote)
+    this.noteHint(onNote)
+  }
+
+  /** Names a decoder to try if nothing was selected. It is part of {@link noteFindings}. */
+  noteHint(onNote: (text: string) => void): void {
+    const { hasSelected, hint, isNoted } = this.outcome
+    if (hasSelected || isNoted || hint === undefined) return
+    this.outcome.isNoted = true
+    onNote(hint)
   }
 
   /** Whether a batch can hold such records, by its header. */
@@ -173,10 +204,10 @@ export class RecordFilter {
   /** Whether a row that {@link mayAccept} has just let through is selected, if its batch is. */
   confirms(table: RecordTable, row: number): boolean {
     if (this.#partition?.printed !== undefined) return this.accepts(table.record(row))
-    if (this.#test === undefined || this.#test.isPlainMatch) return true
+    if (this.#test === undefined || this.#test.isPlainMatch) return this.#select()
     const json = table.value(row)
     const place = { offset: BigInt(table.offset(row)), partition: this.#partition?.name }
-    return json !== null && this.#test.holds(json, place)
+    return json !== null && this.#test.holds(json, place) && this.#select()
   }
 
   /** Whether a record is selected, if its batch is. */
@@ -184,18 +215,29 @@ export class RecordFilter {
     const { headers, tombstones } = this.options
     if ((tombstones && record.value !== null) || !hasHeaders(record.headers, headers)) return false
     const printed = this.#partition?.printed?.(record)
-    if (!this.#takesKey(record.key) && !printed?.keys.some((it) => this.#takesKey(it))) return false
+    if (
+      !this.#takesKey(record.key, record.innerKey) &&
+      !printed?.keys.some((it) => this.#takesKey(it))
+    )
+      return false
     if (!this.#takesValue(record.value) && !printed?.values.some((it) => this.#takesValue(it)))
       return false
-    if (this.#test === undefined) return true
+    if (this.#test === undefined) return this.#select()
     const json = printed?.json ?? record.value
     const place = { offset: record.offset, partition: this.#partition?.name }
-    return json !== null && this.#test.holds(json, place)
+    return json !== null && this.#test.holds(json, place) && this.#select()
   }
 
-  #takesKey(key: Buffer | null): boolean {
+  #select(): true {
+    return (this.outcome.hasSelected = true)
+  }
+
+  /** A pattern sees only the inner key, or else `a` would match the `start` of every window. */
+  #takesKey(key: Buffer | null, inner = key): boolean {
     const { keys, keyPattern } = this.options
-    return keys?.some((wanted) => isWanted(key, wanted)) !== false && matches(key, keyPattern)
+    const isKey = (wanted: Wanted): boolean =>
+      isWanted(inner, wanted) || (inner !== key && isWanted(key, wanted))
+    return keys?.some(isKey) !== false && matches(inner, keyPattern)
   }
 
   #takesValue(value: Buffer | null): boolean {
@@ -213,7 +255,7 @@ function selectsAll(options: FilterOptions): boolean {
   )
 }
 
-function isWanted(bytes: Buffer | null, wanted: Wanted): boolean {
+export function isWanted(bytes: Buffer | null, wanted: Wanted): boolean {
   if (bytes === null) return false
   if (typeof wanted !== 'string') return bytes.equals(wanted)
   return bytes.toString().toLowerCase() === wanted && isUtf8(bytes)

@@ -123,11 +123,11 @@ export function writeRecordJson(out: TextBuffer, view: RecordView, encodings: En
 /** Headers as a list of pairs. @param encoding of their values */
 export function writeHeadersJson(out: TextBuffer, view: RecordView, encoding: Encoding): void {
   out.ascii('[')
-  view.visitHeaders((key, value, index) => {
+  view.visitHeaders((key, value, index, isDecoded) => {
     out.ascii(index === 0 ? '[' : ',[')
     writeJsonBytes(out, key, 'utf8')
     out.ascii(',')
-    writeJsonBytes(out, value, encoding)
+    writeJsonBytes(out, value, isDecoded ? 'utf8' : encoding)
     out.ascii(']')
   })
   out.ascii(']')

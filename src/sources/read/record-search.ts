@@ -3,6 +3,7 @@ import type { Source } from '../locate/source.ts'
 import { yieldToEventLoop } from '../operation.ts'
 import { countRecords } from './count.ts'
 import { type FilteredPartition, NO_FILTER, RecordFilter } from './filter.ts'
+import { hintedSource, type HintFor } from './hinted-source.ts'
 import { type LatestOptions, latestSource } from './latest-source.ts'
 import {
   derivedSource,
@@ -12,13 +13,18 @@ import {
   type OpenedRecords,
 } from './record-source.ts'
 
-/** Makes the records of partitions come decoded. */
-export type Decoding = (sources: readonly RecordSource[]) => readonly RecordSource[]
+export type SourcesWrapper = (sources: readonly RecordSource[]) => readonly RecordSource[]
+
+export interface Decoding {
+  /** Makes the records of partitions come decoded. */
+  readonly decoded: SourcesWrapper
+  readonly hintFor: HintFor
+}
 
 export interface SearchOptions extends LatestOptions {
   readonly decoding: Decoding
   /** Wraps the stored partitions, so it sees every pass over them. */
-  readonly watched?: Decoding | undefined
+  readonly watched?: SourcesWrapper | undefined
   readonly latestPerKey?: boolean | undefined
   /** The decoder with which the records of a topic are printed. Only `read` has one. */
   readonly printedWith?: ((topic: string) => InternalDecoder | undefined) | undefined
@@ -69,14 +75,16 @@ export class RecordSearch {
     const options = this.#options
     const { decoding, latestPerKey } = options
     const { filter } = options.selection
-    const stored = options.watched?.(partitions) ?? partitions
-    const sources = decoding(
+    const stored = (options.watched?.(partitions) ?? partitions).map((it) =>
+      hintedSource(it, options.selection, decoding.hintFor),
+    )
+    const sources = decoding.decoded(
       latestPerKey === true ? stored.map((it) => latestSource(it, options)) : stored,
     )
     if (filter === undefined) return sources
     noteStoredBytes(stored, filter, options)
     const settle = (): Promise<void> =>
-      (this.#settled ??= settleDoubts(() => decoding(stored), filter, options))
+      (this.#settled ??= settleDoubts(() => decoding.decoded(stored), filter, options))
     return sources.map((source) => filteredSource(source, options, settle))
   }
 

@@ -99,11 +99,13 @@ export class RecordView {
   }
 
   /** Shows the headers in order, without making buffers. The ranges are valid during the call. */
-  visitHeaders(visit: (key: ByteRange, value: ByteRange, index: number) => void): void {
+  visitHeaders(
+    visit: (key: ByteRange, value: ByteRange, index: number, isDecoded?: true) => void,
+  ): void {
     let index = 0
     if (this.#table === undefined) {
-      for (const { key, value } of this.#headers)
-        visit(ByteRange.of(key), ByteRange.of(value), index++)
+      for (const { key, value, isDecoded } of this.#headers)
+        visit(ByteRange.of(key), ByteRange.of(value), index++, isDecoded)
       return
     }
     this.#table.visitHeaders(this.#row, (bytes, keyStart, keyLength, valueStart, valueLength) => {

@@ -63,7 +63,9 @@ export function searchTask(criteria: SearchCriteria): ChunkTask {
         const batch = scanner.nextLazy()
         if (batch === undefined || batch.sizeInBytes > MAX_CHUNK_BATCH_BYTES) break
         if (scanner.computeCrc(batch) !== batch.crc) break
-        const isQuiet = isWithoutSelected(batch, () => scanner.whole(batch), search, window)
+        // The pass needs a first batch, from which it guesses a missing decoder.
+        const isQuiet =
+          position > 0 && isWithoutSelected(batch, () => scanner.whole(batch), search, window)
         ranges.add(batch, position, isQuiet)
       }
     } catch (error) {

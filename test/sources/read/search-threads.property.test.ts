@@ -8,6 +8,7 @@ import { afterAll, expect, test } from 'vitest'
 import { parseCondition } from '../../../src/sources/read/condition-syntax.ts'
 import { NO_FILTER, RecordFilter, type FilterOptions } from '../../../src/sources/read/filter.ts'
 import { sourcesOf, type SourceSelection } from '../../../src/sources/read/record-source.ts'
+import { hintedSource } from '../../../src/sources/read/hinted-source.ts'
 import type { SearchCriteria } from '../../../src/sources/read/search-chunk.ts'
 import { SearchThreads } from '../../../src/sources/read/search-threads.ts'
 import { ChunkBoard, planChunks } from '../../../src/sources/parallel/chunks.ts'
@@ -85,6 +86,28 @@ test('a search ahead finds the same records, damage and notes as a walk', async 
     ),
     { numRuns: 30 },
   )
+})
+
+test('a search ahead leaves the first batch to the hint at a decoder', async () => {
+  const threads = new SearchThreads({
+    totalBytes: () => 1,
+    fromBytes: 0,
+    threads: 2,
+    workerEntry: idle,
+  })
+  searches.push(threads)
+  const filter = new RecordFilter({ ...NO_FILTER, keys: [Buffer.from('nobody')] })
+  for (const source of sourcesOf(
+    sourceAt([join(FIXTURES, 'broker-4.1.0/orders-none-0')]),
+    threads,
+  )) {
+    const pass = await hintedSource(source, { filter }, ({ offset }) => `has ${offset}`).open({
+      filter,
+    })
+    while ((await pass.next()) !== undefined);
+    pass.close()
+  }
+  expect(filter.outcome.hint).toBe('no record matches, but orders-none has 0')
 })
 
 test('a thread finds the ranges that hold no selected record', async () => {

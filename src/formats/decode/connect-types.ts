@@ -1,0 +1,211 @@
+import { InvalidInputError } from '../../base/errors.ts'
+import { parseDecimal } from '../../base/text/decimal-order.ts'
+import {
+  afterString,
+  afterValue,
+  LETTER_F,
+  LETTER_N,
+  LETTER_T,
+  OPEN_LIST,
+  OPEN_OBJECT,
+  QUOTE,
+  stringAt,
+} from '../../base/text/json-scan.ts'
+import { type ColumnType, JSON_TYPE, MAX_PRECISION, recordType } from './column-type.ts'
+import { decimalText, MAX_SCALE, scaledText } from './decimal-text.ts'
+
+/**
+ * A schema of Kafka Connect as its JsonConverter writes it.
+ *
+ * Kafka: connect/json/JsonConverter.java
+ */
+interface ConnectSchema {
+  readonly type?: string
+  /** The logical type. */
+  readonly name?: string
+  readonly parameters?: Readonly<Record<string, string>>
+  readonly fields?: readonly { readonly field: string }[]
+  readonly items?: unknown
+  readonly keys?: ConnectSchema
+  readonly values?: unknown
+}
+
+export interface ConnectType {
+  readonly column: ColumnType
+  /** Takes checked JSON without blanks, because `JSON.parse` would round longs and decimals. */
+  readonly read: (json: Buffer) => unknown
+}
+
+const MAX_DEPTH = 100
+const BASE64 = /^[A-Za-z\d+/]*={0,2}$/
+const DECIMAL = 'org.apache.kafka.connect.data.Decimal'
+const VARIABLE_DECIMAL = 'io.debezium.data.VariableScaleDecimal'
+const DATES = ['org.apache.kafka.connect.data.Date', 'io.debezium.time.Date']
+const TIMESTAMPS = new Map<string, ColumnType>([
+  ['org.apache.kafka.connect.data.Timestamp', { kind: 'timestamp', unit: 'MILLIS', isUtc: true }],
+  ['io.debezium.time.Timestamp', { kind: 'timestamp', unit: 'MILLIS', isUtc: false }],
+  ['io.debezium.time.MicroTimestamp', { kind: 'timestamp', unit: 'MICROS', isUtc: false }],
+])
+
+/** Throws InvalidInputError for an invalid schema, and so does `read` for a value that does not fit. */
+export function connectType(schema: unknown, path: readonly string[]): ConnectType {
+  if (path.length > MAX_DEPTH)
+    throw new InvalidInputError(`its schema has more than ${MAX_DEPTH} levels`)
+  const { column, read } = typeWithoutNull(schema ?? {}, path)
+  return {
+    column,
+    read: (json) => {
+      const value = json[0] === LETTER_N ? null : read(json)
+      if (value !== undefined) return value
+      throw new InvalidInputError(`${path.join('')} does not have the type that its schema says`)
+    },
+  }
+}
+
+/** Here and below, `read` returns undefined for a value of another type. */
+function typeWithoutNull(schema: ConnectSchema, path: readonly string[]): ConnectType {
+  const { type, name = '' } = schema
+  switch (type) {
+    case 'boolean':
+      return { column: { kind: type }, read: booleanOf }
+    case 'string':
+      return { column: { kind: type }, read: stringOf }
+    case 'float':
+    case 'double':
+      return { column: { kind: type }, read: floatOf }
+    case 'int8':
+    case 'int16':
+    case 'int32':
+      return { column: { kind: DATES.includes(name) ? 'date' : 'int' }, read: intOf }
+    case 'int64':
+      return { column: TIMESTAMPS.get(name) ?? { kind: 'long' }, read: longOf }
+    case 'bytes':
+      return name === DECIMAL ? decimal(schema, path) : { column: { kind: type }, read: bytesOf }
+    case 'array': {
+      const { column: item, read } = connectType(schema.items, [...path, '[]'])
+      return { column: { kind: 'list', item }, read: (json) => itemsOf(json)?.map(read) }
+    }
+    case 'map':
+      return map(schema, [...path, '[]'])
+    case 'struct':
+      return name === VARIABLE_DECIMAL
+        ? variableDecimal(struct(schema, path))
+        : struct(schema, path)
+    default:
+      throw new InvalidInputError(`the schema of ${path.join('')} has no type of Kafka Connect`)
+  }
+}
+
+function struct({ fields = [] }: ConnectSchema, path: readonly string[]): ConnectType {
+  const types = new Map(
+    fields.map((it) => [String(it.field), connectType(it, [...path, `.${it.field}`])]),
+  )
+  const readField = (json: Buffer, name: string): unknown => {
+    const type = types.get(name)
+    if (type !== undefined) return type.read(json)
+    throw new InvalidInputError(`its schema lacks the field ${path.join('')}.${name}`)
+  }
+  return {
+    column: recordType(new Map(Array.from(types, ([name, { column }]) => [name, column]))),
+    read: (json) => objectOf(json, readField),
+  }
+}
+
+/** A map is an object if its keys are strings, and otherwise a list of pairs. */
+function map({ keys, values }: ConnectSchema, path: readonly string[]): ConnectType {
+  const [key, value] = [connectType(keys, path), connectType(values, path)]
+  const pairsOf = (json: Buffer): unknown => {
+    const pairs = itemsOf(json)?.map((pair) => itemsOf(pair) ?? [])
+    if (pairs?.every(({ length }) => length === 2) !== true) return undefined
+    return pairs.map((pair) => pair.map((each, i) => (i === 0 ? key : value).read(each)))
+  }
+  return { column: JSON_TYPE, read: (json) => objectOf(json, value.read) ?? pairsOf(json) }
+}
+
+/** A decimal is base64, or a number with `decimal.format=NUMERIC`. */
+function decimal({ parameters }: ConnectSchema, path: readonly string[]): ConnectType {
+  const scale = Number(parameters?.['scale'])
+  if (!Number.isInteger(scale))
+    throw new InvalidInputError(`the decimal ${path.join('')} has no scale`)
+  const precision = Number(parameters?.['connect.decimal.precision']) | 0 || MAX_PRECISION
+  const fits = scale >= 0 && scale <= precision
+  return {
+    column: fits ? { kind: 'decimal', precision, scale } : { kind: 'string' },
+    read: (json) => {
+      const bytes = bytesOf(json)
+      return bytes === undefined ? numericText(json, scale) : decimalText(bytes, scale)
+    },
+  }
+}
+
+/** The converter does not check the scale of a number, so further digits are kept. */
+function numericText(json: Buffer, minScale: number): string | undefined {
+  const number = parseDecimal(json.toString())
+  if (number === undefined) return undefined
+  const { sign, digits, exponent } = number
+  const scale = Math.max(minScale, digits.length - exponent, 0)
+  if (Math.max(scale, exponent) > MAX_SCALE) return undefined
+  return scaledText(BigInt(sign) * BigInt(digits.padEnd(exponent + scale, '0')), scale)
+}
+
+function variableDecimal({ read }: ConnectType): ConnectType {
+  return {
+    column: { kind: 'string' },
+    read: (json) => {
+      const { value, scale } = (read(json) ?? {}) as Record<string, unknown>
+      const fits = value instanceof Buffer && typeof scale === 'number'
+      return fits ? decimalText(value, scale) : undefined
+    },
+  }
+}
+
+function booleanOf(json: Buffer): boolean | undefined {
+  return json[0] === LETTER_T || json[0] === LETTER_F ? json[0] === LETTER_T : undefined
+}
+
+function stringOf(json: Buffer): string | undefined {
+  return json[0] === QUOTE ? stringAt(json, 0, json.length) : undefined
+}
+
+function bytesOf(json: Buffer): Buffer | undefined {
+  const text = stringOf(json)
+  const fits = text !== undefined && text.length % 4 === 0 && BASE64.test(text)
+  return fits ? Buffer.from(text, 'base64') : undefined
+}
+
+function floatOf(json: Buffer): number | undefined {
+  const text = json.toString()
+  return /^(?:-?\d|"(?:NaN|-?Infinity)")/.test(text) ? Number(stringOf(json) ?? text) : undefined
+}
+
+function intOf(json: Buffer): number | undefined {
+  const number = Number(json.toString())
+  return number === (number | 0) ? number : undefined
+}
+
+function longOf(json: Buffer): bigint | undefined {
+  const text = json.toString()
+  if (!/^-?\d{1,19}$/.test(text)) return undefined
+  const long = BigInt(text)
+  return long === BigInt.asIntN(64, long) ? long : undefined
+}
+
+function itemsOf(json: Buffer): Buffer[] | undefined {
+  if (json[0] !== OPEN_LIST) return undefined
+  const items: Buffer[] = []
+  for (let at = 1; at < json.length - 1; at++)
+    items.push(json.subarray(at, (at = afterValue(json, at, json.length))))
+  return items
+}
+
+function objectOf(json: Buffer, read: (json: Buffer, name: string) => unknown): object | undefined {
+  if (json[0] !== OPEN_OBJECT) return undefined
+  const members: [string, unknown][] = []
+  for (let at = 1; at < json.length - 1; at++) {
+    const colon = afterString(json, at, json.length)
+    const name = stringAt(json, at, colon)
+    at = afterValue(json, colon + 1, json.length)
+    members.push([name, read(json.subarray(colon + 1, at), name)])
+  }
+  return Object.fromEntries(members)
+}

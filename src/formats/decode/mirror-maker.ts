@@ -1,0 +1,60 @@
+import { Reader } from '../../base/bytes/reader.ts'
+import { InvalidInputError } from '../../base/errors.ts'
+import { type ColumnType, TypedValue } from './column-type.ts'
+
+export const MIRROR_MAKER_DECODERS = ['checkpoints', 'offset-syncs', 'heartbeats'] as const
+
+export type MirrorMakerDecoder = (typeof MIRROR_MAKER_DECODERS)[number]
+
+type Part = 'key' | 'value'
+type Field = readonly [read: (reader: Reader) => unknown, column: ColumnType]
+type Layout = Readonly<Record<Part, Record<string, Field>> & { hasVersion: boolean }>
+
+const STRING: Field = [(it) => it.bytes(it.int16()).toString(), { kind: 'string' }]
+const INT32: Field = [(it) => it.int32(), { kind: 'int' }]
+const INT64: Field = [(it) => it.int64(), { kind: 'long' }]
+const TIME: Field = [(it) => it.int64(), { kind: 'timestamp', unit: 'MILLIS', isUtc: true }]
+
+/**
+ * The records of MirrorMaker 2's own topics. A version is the int16 0 in front of the value.
+ *
+ * Kafka: connect/mirror/Checkpoint.java, OffsetSync.java, Heartbeat.java
+ */
+const LAYOUTS: Readonly<Record<MirrorMakerDecoder, Layout>> = {
+  checkpoints: {
+    key: { group: STRING, topic: STRING, partition: INT32 },
+    hasVersion: true,
+    value: { upstreamOffset: INT64, downstreamOffset: INT64, metadata: STRING },
+  },
+  'offset-syncs': {
+    key: { topic: STRING, partition: INT32 },
+    hasVersion: false,
+    value: { upstreamOffset: INT64, downstreamOffset: INT64 },
+  },
+  heartbeats: {
+    key: { sourceClusterAlias: STRING, targetClusterAlias: STRING },
+    hasVersion: true,
+    value: { timestamp: TIME },
+  },
+}
+
+export function isOfMirrorMaker(name: string | undefined): name is MirrorMakerDecoder {
+  return name !== undefined && Object.hasOwn(LAYOUTS, name)
+}
+
+/** Throws InvalidInputError for bytes with another layout. */
+export function readMirrorMaker(name: MirrorMakerDecoder, part: Part, bytes: Buffer): TypedValue {
+  const fail = (reason: string): InvalidInputError =>
+    new InvalidInputError(`it is not a ${part} of MirrorMaker's ${name}: ${reason}`)
+  const reader = new Reader(bytes, {}, { fail })
+  const version = part === 'value' && LAYOUTS[name].hasVersion ? reader.int16() : 0
+  if (version !== 0) throw fail(`its version is ${version}, not 0`)
+  const value: Record<string, unknown> = {}
+  const fields = new Map<string, ColumnType>()
+  for (const [field, [read, column]] of Object.entries(LAYOUTS[name][part])) {
+    value[field] = read(reader)
+    fields.set(field, column)
+  }
+  if (reader.remaining > 0) throw fail(`it has ${bytes.length} bytes, not ${reader.consumed}`)
+  return new TypedValue(value, { kind: 'record', fields })
+}

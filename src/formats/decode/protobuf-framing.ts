@@ -1,0 +1,78 @@
+import { Reader } from '../../base/bytes/reader.ts'
+import { InvalidInputError } from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { entryName } from '../../schema-types/protobuf/model.ts'
+import type { Schema } from '../../schema-types/schema.ts'
+import type { FramedBytes } from './framing.ts'
+import { protobufDecoder } from './protobuf.ts'
+import { readIndexes } from './protobuf-indexes.ts'
+import { nameOf, type ProtobufMessages } from './protobuf-messages.ts'
+
+type Path = readonly number[]
+
+const FIRST: Path = [0]
+/** No message begins with a lower byte, and nearly all indexes do. */
+const LOWEST_TAG = 8
+
+/**
+ * Decodes Protobuf whose message is named in any of three ways. Confluent's serializers write its
+ * indexes after the schema id, Glue's write one index, and kafkajs's write nothing.
+ */
+export async function framedProtobufDecoder(
+  schema: Schema,
+  message: string | undefined,
+  onNote: ((text: string) => void) | undefined,
+): Promise<(framed: FramedBytes, whole: Buffer) => unknown> {
+  const decode = await protobufDecoder(schema, message, onNote)
+  const { messages, isWholeMessage } = decode
+  const readGlueIndex = glueIndexReader(messages, message !== undefined)
+  const mayLackIndexes = (bytes: Buffer): boolean =>
+    (bytes[0] ?? LOWEST_TAG) >= LOWEST_TAG && isWholeMessage(bytes, FIRST)
+  let guessed = message === undefined && messages.at([1])[0] ? messages.at(FIRST)[0] : undefined
+
+  return ({ bytes, schema: id, indexes, isGlue }, whole) => {
+    if (id === undefined) return decode(bytes, FIRST)
+    // The id is in a header, which may end after it.
+    if (bytes === whole)
+      return decode(bytes, indexes.length === 0 ? FIRST : readIndexes(indexes).path)
+    try {
+      const { path, length } = isGlue ? readGlueIndex(bytes) : readIndexes(bytes)
+      // A message that the user has named takes any indexes, even if they are its first field.
+      if (!mayLackIndexes(bytes) || messages.at(path).length > 0)
+        return decode(bytes.subarray(length), path)
+    } catch (error) {
+      throwIfMachineFailure(error)
+      if (!mayLackIndexes(bytes)) throw error
+    }
+    if (guessed !== undefined) {
+      onNote?.(
+        `records without message indexes are read as ${nameOf(guessed)}; to choose another message, give the schema as FILE#MESSAGE`,
+      )
+    }
+    guessed = undefined
+    return decode(bytes, FIRST)
+  }
+}
+
+/**
+ * Glue numbers all messages of a file in the order of their full names, with the entries of maps.
+ *
+ * aws-glue-schema-registry: MessageIndexFinder.java
+ */
+function glueIndexReader({ own }: ProtobufMessages, isNamed: boolean): typeof readIndexes {
+  const paths = new Map<string, Path | undefined>()
+  for (const [{ fullName, fieldsArray }, path] of own) {
+    paths.set(fullName, path)
+    for (const { map, name } of fieldsArray)
+      if (map) paths.set(`${fullName}.${entryName(name)}`, undefined)
+  }
+  const sorted = [...paths.keys()].sort().map((name) => paths.get(name))
+  return (bytes) => {
+    const reader = new Reader(bytes, {}, { fail: (text) => new InvalidInputError(text) })
+    const index = reader.unsignedVarint()
+    const path = sorted[index]
+    if (path === undefined && !isNamed)
+      throw new InvalidInputError(`the schema has no message with Glue's index ${index}`)
+    return { path: path ?? [-1], length: reader.consumed }
+  }
+}
