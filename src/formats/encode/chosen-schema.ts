@@ -107,7 +107,7 @@ async function ofFile(
   options: SchemaOptions,
 ): Promise<ChosenSchema> {
   const { path, subject, message } = file
-  const schema = await readSchemaFile(path, options.onNote)
+  const schema = await readSchemaFile(path, options.onNote, message)
   const serializer = await compile(schema, message, path, options)
   const subjects = await findSubjects(options)
   const found =

@@ -10,8 +10,9 @@ const WELL_KNOWN = /^(?:google\/(?:protobuf|type)|confluent)\//
 export async function readSchemaFile(
   path: string,
   onNote: (text: string) => void,
+  message?: string,
 ): Promise<Schema> {
-  const schema = await schemasIn(path, onNote)(undefined, '')
+  const schema = await schemasIn(path, onNote, message)(undefined, '')
   return asRegistered(schema, typeOf(path, schema.text))
 }
 
