@@ -9,7 +9,7 @@
 // A value may begin only before the end of its column's room. SLACK_BYTES of column-loop.ts follow, for a length and a vector.
 enum { MEMORY_BYTES = 4 << 20, EXACT_DIGITS = 15, INT64_DIGITS = 19 };
 enum { WAS_ABSENT = 1, WAS_NULL = 2 };
-typedef enum { RECORD, LIST, STRING, INTEGER, LONG, DOUBLE, BOOLEAN, JSON, EMPTY_OBJECT, ONLY_NULL } Kind;
+typedef enum { RECORD, LIST, STRING, INTEGER, LONG, DOUBLE, BOOLEAN, JSON, EMPTY_OBJECT, ONLY_NULL, DECIMAL, TIMESTAMP } Kind;
 static const uint64_t MAX_SAFE_INTEGER = (1ull << 53) - 1;
 
 typedef struct {
@@ -32,6 +32,7 @@ typedef struct {
   int32_t field_count, leaf_count;
   // The definition level of a null, and the repetition level of a list's later items.
   uint32_t depth, continued;
+  int32_t precision, scale;
   uint32_t is_seen;
 } Field;
 
@@ -96,6 +97,34 @@ INLINE const uint8_t *add_number(Field *leaf, const uint8_t *start) {
   return is_exact ? at : add_written(leaf, start);
 }
 
+INLINE const uint8_t *add_int64(Field *leaf, int64_t number, const uint8_t *after) {
+  STORE(int64_t, leaf->now.values, number);
+  leaf->now.values += 8;
+  return after;
+}
+
+// Adds the unscaled value of a string that decode.c has written. The column may have a larger scale.
+static const uint8_t *add_decimal(Field *leaf, const uint8_t *at) {
+  bool is_negative = *++at == '-';
+  uint64_t digits = 0;
+  int32_t count = 0;
+  for (at += is_negative; is_digit(*at); at++) count += (digits = 10 * digits + (*at - '0')) != 0;
+  at += *at == '.';
+  for (int32_t left = leaf->scale; left > 0; left--) count += (digits = 10 * digits + (is_digit(*at) ? *at++ - '0' : 0)) != 0;
+  return *at == '"' && count <= leaf->precision && count < INT64_DIGITS ? add_int64(leaf, is_negative ? -digits : digits, at + 1) : NULL;
+}
+
+// Adds the microseconds of Protobuf's {"seconds":1,"nanos":2}.
+static const uint8_t *add_timestamp(Field *leaf, const uint8_t *at) {
+  static const char *const HEADS[] = {"{\"seconds\":", ",\"nanos\":"};
+  int64_t parts[2] = {0};
+  for (int i = 0; i < 2; i++) {
+    for (const char *head = HEADS[i]; *head != 0;) if (*at++ != *head++) return NULL;
+    for (int left = 12; left > 0 && is_digit(*at); left--) parts[i] = 10 * parts[i] + (*at++ - '0');
+  }
+  return *at == '}' ? add_int64(leaf, parts[0] * 1000000 + parts[1] / 1000, at + 1) : NULL;
+}
+
 static const uint8_t *add_record(Field *record, const uint8_t *at, uint32_t repetition);
 static const uint8_t *add_list(Field *list, const uint8_t *at, uint32_t repetition);
 
@@ -110,6 +139,8 @@ INLINE const uint8_t *add_value(Field *field, const uint8_t *at, uint32_t repeti
   if (field->now.values >= field->values_end || !add_levels(field, field->depth + 1, repetition)) return NULL;
   if (kind == STRING) return add_string(field, at);
   if (kind <= DOUBLE) return add_number(field, at);
+  if (kind == DECIMAL) return add_decimal(field, at);
+  if (kind == TIMESTAMP) return *at == '{' ? add_timestamp(field, at) : add_number(field, at);
   if (kind == JSON || (kind == EMPTY_OBJECT && at[0] == '{' && at[1] == '}')) return add_written(field, at);
   if (kind != BOOLEAN || (*at != 't' && *at != 'f')) return NULL;
   *field->now.values++ = *at == 't';

@@ -183,7 +183,7 @@ EXPORT("jsonRead") bool json_read(const uint8_t *start, uint8_t *end, Field *roo
 const uint8_t *after_json(const uint8_t *at) { return after_value(at, NULL, 0); }
 
 // Returns 1 for JSON in UTF-8 without blanks between its parts, and 2 for such JSON with blanks. 0 proves nothing.
-EXPORT("jsonForm") int json_form(const uint8_t *start, uint8_t *end) {
+int json_form(const uint8_t *start, uint8_t *end) {
   has_blanks = false;
   if (!json_read(start, end, NULL) || !is_utf8(start, end)) return 0;
   return has_blanks ? 2 : 1;

@@ -132,7 +132,7 @@ INLINE uint8_t *write_visible(uint8_t *to, const uint8_t *at, const uint8_t *end
   return to - (at - end);
 }
 
-static uint8_t *write_text_field(uint8_t *to, const uint8_t *at, int32_t length, Encoding encoding) {
+static inline uint8_t *write_text_field(uint8_t *to, const uint8_t *at, int32_t length, Encoding encoding) {
   if (length < 0) return WRITE(to, "∅");
   if (encoding != UTF8) return write_encoded(to, at, length, encoding);
   return write_visible(to, at, at + length, true) ?: write_visible(to, at, at + length, false);

@@ -16,6 +16,9 @@ typedef struct { int64_t producer_id; int32_t leader_epoch; int16_t producer_epo
 // Some text, and the letter of the token that follows it, if any.
 typedef struct { uint8_t text[VECTOR_BYTES], text_bytes, token, key_encoding, value_encoding; } Part;
 typedef struct { const uint8_t *key, *value; int32_t key_length, value_length; } Header;
+// What the key and the value have become, and further members of the record's JSON.
+typedef enum { STORED, DECODED_TEXT, DECODED_JSON } Form;
+typedef struct { uint8_t key_form : 4, value_form : 4, members_bytes, members[]; } Mark;
 
 static struct {
   Row rows[MAX_ROWS];
@@ -28,6 +31,8 @@ static struct {
   uint8_t output[OUTPUT_BYTES + MAX_PART_BYTES];
 } memory;
 static int32_t input_start, output_bytes;
+// The value of each row is followed by a Mark, which src/formats/decode/decoded-rows.ts has written.
+static bool is_decoded;
 
 EXPORT("printMemory") void *print_memory(void) { return &memory; }
 EXPORT("printCharacters") void *print_characters(void) { return &characters; }
@@ -82,28 +87,38 @@ INLINE uint8_t *write_text(uint8_t *to, const Row *row, const Numbers *numbers, 
   return write_headers(to, row, part);
 }
 
+INLINE uint8_t *write_in_form(uint8_t *to, int32_t start, int32_t length, Form form, Encoding encoding) {
+  if (form == DECODED_JSON) return copy(to, input_at(start), length);
+  return write_json_field(to, input_at(start), length, form == STORED ? encoding : UTF8);
+}
+
 // The text before the token has the opening brace.
 INLINE uint8_t *write_json(uint8_t *to, const Row *row, const Numbers *numbers, const Part *part) {
   const Context *context = &memory.contexts[row->context - memory.rows[0].context];
+  static const Mark NO_MARK;
+  const Mark *mark = is_decoded ? (const Mark *)input_at(row->value_start + (row->value_length < 0 ? 0 : row->value_length)) : &NO_MARK;
   to = write_number(WRITE(to, "\"offset\":"), numbers->offset);
   to = write_number(WRITE(to, ",\"timestamp\":"), numbers->timestamp);
   if (context->attributes & IS_APPEND_TIME) to = WRITE(to, ",\"timestampType\":\"LogAppendTime\"");
   else to = WRITE(to, ",\"timestampType\":\"CreateTime\"");
-  to = write_json_field(WRITE(to, ",\"key\":"), input_at(row->key_start), row->key_length, part->key_encoding);
-  to = write_json_field(WRITE(to, ",\"value\":"), input_at(row->value_start), row->value_length, part->value_encoding);
+  to = write_in_form(WRITE(to, ",\"key\":"), row->key_start, row->key_length, mark->key_form, part->key_encoding);
+  to = write_in_form(WRITE(to, ",\"value\":"), row->value_start, row->value_length, mark->value_form, part->value_encoding);
   to = write_headers(WRITE(to, ",\"headers\":["), row, part);
   to = write_number(WRITE(to, "],\"partitionLeaderEpoch\":"), context->leader_epoch);
-  if (context->producer_id < 0) return WRITE(to, "}");
-  to = write_number(WRITE(to, ",\"producerId\":"), context->producer_id);
-  to = write_number(WRITE(to, ",\"producerEpoch\":"), context->producer_epoch);
-  to = write_number(WRITE(to, ",\"sequence\":"), row->sequence);
-  return context->attributes & IS_TRANSACTIONAL ? WRITE(to, ",\"isTransactional\":true}") : WRITE(to, ",\"isTransactional\":false}");
+  if (context->producer_id >= 0) {
+    to = write_number(WRITE(to, ",\"producerId\":"), context->producer_id);
+    to = write_number(WRITE(to, ",\"producerEpoch\":"), context->producer_epoch);
+    to = write_number(WRITE(to, ",\"sequence\":"), row->sequence);
+    to = context->attributes & IS_TRANSACTIONAL ? WRITE(to, ",\"isTransactional\":true") : WRITE(to, ",\"isTransactional\":false");
+  }
+  to = copy(to, mark->members, mark->members_bytes);
+  return WRITE(to, "}");
 }
 
 // Returns how many rows had room in the output. `start` is the position at which the input begins.
-EXPORT("printRows") int32_t print_rows(int32_t row_count, int32_t part_count, int32_t start) {
+EXPORT("printRows") int32_t print_rows(int32_t row_count, int32_t part_count, int32_t start, bool has_marks) {
   uint8_t *to = memory.output;
-  input_start = start, output_bytes = 0;
+  input_start = start, output_bytes = 0, is_decoded = has_marks;
   for (int32_t index = 0; index < row_count; index++) {
     const Row *row = &memory.rows[index];
     const Numbers *numbers = &memory.numbers[index];

@@ -62,7 +62,7 @@ export class RecordTable {
   /** The offset and the timestamp of each row. */
   numbers = new Float64Array(0)
   #batchCount = 0
-  readonly #contexts: RecordContext[] = []
+  #contexts: RecordContext[] = []
   /** The bits of the header that each context was made of. */
   #contextFields = new Int32Array(16 * CONTEXT_FIELDS)
   /** What the records of the last batch take from its header. */
@@ -103,6 +103,39 @@ export class RecordTable {
     this.end = end
     this.rowCount = rowCount
     return true
+  }
+
+  /** Removes all rows, for {@link addCopy}. The table keeps its bytes, and is valid as long as the other. */
+  clearFor(other: RecordTable): void {
+    this.end = this.rowCount = 0
+    this.generation++
+    this.#contexts = other.#contexts
+    this.#contextFields = other.#contextFields
+    if (other.rowCount * ROW_FIELDS > this.fields.length) this.#grow(other.rowCount)
+  }
+
+  /** Adds a row of that other table, whose key, value and headers the caller has put into {@link bytes}. */
+  addCopy(
+    other: RecordTable,
+    row: number,
+    keyStart: number,
+    valueStart: number,
+    valueEnd: number,
+    headers: number,
+  ): void {
+    const { fields, numbers } = this
+    const own = this.rowCount++
+    const field = own * ROW_FIELDS
+    fields[field + KEY_START] = keyStart
+    fields[field + KEY_LENGTH] = other.keyLength(row) < 0 ? -1 : valueStart - keyStart
+    fields[field + VALUE_START] = valueStart
+    fields[field + VALUE_LENGTH] = other.valueLength(row) < 0 ? -1 : valueEnd - valueStart
+    fields[field + HEADERS] = headers
+    fields[field + SEQUENCE] = other.sequence(row)
+    fields[field + BATCH] = other.batchIndex(row)
+    fields[field + CONTEXT] = other.contextIndex(row)
+    numbers[2 * own] = other.offset(row)
+    numbers[2 * own + 1] = other.timestamp(row)
   }
 
   /** Removes the rows of later batches. */
@@ -309,11 +342,22 @@ export class RecordTable {
     return this.fields[row * ROW_FIELDS + HEADERS] !== -1
   }
 
+  /** Where the count of a row's headers lies, if it has any. */
+  headersStart(row: number): number {
+    return this.fields[row * ROW_FIELDS + HEADERS] ?? 0
+  }
+
+  headersEnd(row: number): number {
+    this.#at = this.headersStart(row)
+    this.#skipHeaders(this.bytes, this.end)
+    return this.#at
+  }
+
   /** Shows the headers of a row in order, without making buffers. `visit` must not ask the table for headers. */
   visitHeaders(row: number, visit: HeaderVisitor): void {
     if (!this.hasHeaders(row)) return
     const { bytes } = this
-    this.#at = this.fields[row * ROW_FIELDS + HEADERS] ?? 0
+    this.#at = this.headersStart(row)
     for (let left = this.#varint(bytes); left > 0; left--) {
       const keyLength = this.#varint(bytes)
       const keyStart = this.#at

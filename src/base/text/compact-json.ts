@@ -23,7 +23,7 @@ export function compactJson(json: Buffer): Buffer | undefined {
 }
 
 /** Writes a range of checked JSON, and returns the position after it. */
-export function writeWithoutBlanks(
+function writeWithoutBlanks(
   json: Buffer,
   start: number,
   end: number,

@@ -21,7 +21,6 @@ interface Calls {
   readonly jsonInput: () => number
   readonly jsonFields: () => number
   readonly jsonRead: (start: number, end: number, root: number) => number
-  readonly jsonForm: (start: number, end: number) => number
 }
 
 /** These sizes and positions are those of `packages/loops/json.c`. */
@@ -32,7 +31,6 @@ const END_POSITION = 4
 const ITEM_COUNT_POSITION = 8
 const NAME_POSITION = 12
 const NUMBER_POSITION = 32
-const FORMS = ['unknown', 'compact', 'with blanks'] as const
 
 /** One copy serves many small values. It is no whole window, because a merge of partitions changes the window at every record. */
 const COPY_BYTES = 16 * 1024
@@ -68,12 +66,6 @@ export class JsonLoop {
     this.#view = new DataView(memory)
     this.#inputAddress = this.#calls.jsonInput()
     this.#fieldsAddress = this.#calls.jsonFields()
-  }
-
-  /** Any answer but `unknown` means that the range is JSON in UTF-8. */
-  formOf(window: ByteWindow, start: number, end: number): (typeof FORMS)[number] {
-    if (!this.#holds(window, start, end)) return 'unknown'
-    return FORMS[this.#calls.jsonForm(start + this.#shift, end + this.#shift)] ?? 'unknown'
   }
 
   /** Returns true if the range is JSON, and has then found the fields. False proves nothing. */

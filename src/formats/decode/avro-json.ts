@@ -6,6 +6,9 @@ import type { TextBuffer } from '../../base/text/text-buffer.ts'
 import { JSON_ESCAPES } from '../../sources/read/record-json.ts'
 import { jsonTextOf } from './json-text.ts'
 
+/** A null or an empty record takes no bytes, so the size of a value does not bound a damaged count. */
+const MAX_EMPTY_ITEMS = 10_000_000
+
 /** The library's cursor in the bytes of a value. */
 export interface Tap {
   readonly buf: Buffer
@@ -112,9 +115,14 @@ function arrayWriter(writeItem: AvroJsonWriter): AvroJsonWriter {
     const start = out.length
     for (let count = tap.readLong(); count !== 0; count = tap.readLong()) {
       if (count < 0) tap.readLong()
+      const first = tap.pos
       for (let left = Math.abs(count); left > 0 && tap.pos <= tap.buf.length; left--) {
         if (out.length > start) out.byte(COMMA)
         writeItem(tap, out)
+        if (tap.pos === first && left > MAX_EMPTY_ITEMS)
+          throw new InvalidInputError(
+            `a list has more than ${MAX_EMPTY_ITEMS} empty items, which is the limit`,
+          )
       }
     }
     out.byte(CLOSE_LIST)

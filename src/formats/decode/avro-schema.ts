@@ -3,6 +3,7 @@ import { decodeVarint } from '../../base/bytes/varint.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import { type ColumnType, JSON_TYPE, unifiedType } from './column-type.ts'
 import { decimalText } from './decimal-text.ts'
+import { OTHER, type PlanNode, symbolNode } from './plan.ts'
 import { shortestFloat } from './shortest-float.ts'
 
 const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string'] as const
@@ -10,6 +11,15 @@ const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes'
 const VALID_NAME = /^(?!__proto__$)[A-Za-z_]\w*$/
 const CONNECT_DECIMAL = 'org.apache.kafka.connect.data.Decimal'
 export const DURATION_PARTS = ['months', 'days', 'milliseconds']
+const PLAN_KINDS = {
+  null: 'null',
+  boolean: 'bool',
+  int: 'sint32',
+  long: 'sint64',
+  double: 'double',
+  bytes: 'bytes',
+  string: 'string',
+} as const
 const STRING: ColumnType = { kind: 'string' }
 
 /** The parts of an Avro schema that decide how it is read and written. */
@@ -32,9 +42,10 @@ export interface AvroObject {
 /** The logical type of a plain schema whose values go through its function `convert`. */
 export const CONVERTED = 'converted'
 
-/** A schema as the library gets it, and the type of a column for its values. */
+/** A schema as the library and the loop get it, and the type of a column for its values. */
 export interface PlainSchema {
   readonly schema: string | object
+  readonly node: PlanNode
   readonly column: ColumnType
 }
 
@@ -56,7 +67,8 @@ export class PlainSchemas {
       if (schema.length === 0) return withoutValues(`Type${this.#namedCount++}`)
       const branches = schema.map((each) => this.of(each, namespace))
       const column = branches.map((each) => each.column).reduce(unifiedType, { kind: 'null' })
-      return { schema: branches.map((each) => each.schema), column }
+      const node: PlanNode = { kind: 'union', inner: branches.map((each) => each.node) }
+      return { schema: branches.map((each) => each.schema), node, column }
     }
     if (typeof schema !== 'object' || schema === null) {
       throw new InvalidInputError(`${JSON.stringify(schema)} is not a type of Avro`)
@@ -69,14 +81,21 @@ export class PlainSchemas {
       case 'fixed':
         return this.#define(object, namespace)
       case 'array': {
-        const { schema: items, column: item } = this.of(object.items, namespace)
-        return { schema: { type: 'array', items }, column: { kind: 'list', item } }
-      }
-      case 'map':
+        const { schema: items, node, column: item } = this.of(object.items, namespace)
         return {
-          schema: { type: 'map', values: this.of(object.values, namespace).schema },
+          schema: { type: 'array', items },
+          node: { kind: 'array', inner: [node] },
+          column: { kind: 'list', item },
+        }
+      }
+      case 'map': {
+        const { schema: values, node } = this.of(object.values, namespace)
+        return {
+          schema: { type: 'map', values },
+          node: { kind: 'map', inner: [node] },
           column: JSON_TYPE,
         }
+      }
       case 'bytes':
         return ofBytes({ type: 'bytes' }, object)
       default: {
@@ -89,8 +108,9 @@ export class PlainSchemas {
   #byName(name: string, namespace: string): PlainSchema {
     const kind = PRIMITIVES.find((each) => each === name)
     if (kind === 'float')
-      return { schema: converted({ type: kind }, shortestFloat), column: { kind } }
-    if (kind !== undefined) return { schema: kind, column: { kind } }
+      return { schema: converted({ type: kind }, shortestFloat), node: { kind }, column: { kind } }
+    if (kind !== undefined)
+      return { schema: kind, node: { kind: PLAN_KINDS[kind] }, column: { kind } }
     const found = this.#named.get(fullName(name, namespace)) ?? this.#named.get(name)
     if (found === undefined) throw new InvalidInputError(`the type ${name} is not defined`)
     return found
@@ -100,19 +120,21 @@ export class PlainSchemas {
     const full = fullName(object.name ?? '', object.namespace ?? outer)
     const name = `Type${this.#namedCount++}`
     this.originals.set(name, { ...object, name: full })
+    const inner: PlanNode[] = []
     // A type inside itself is JSON.
-    this.#named.set(full, { schema: name, column: JSON_TYPE })
+    this.#named.set(full, { schema: name, node: { kind: 'record', inner }, column: JSON_TYPE })
     const plain =
       object.type === 'fixed'
         ? ofBytes({ type: 'fixed', name, size: object.size }, object)
         : object.type === 'enum'
           ? ofEnum(name, object.symbols ?? [])
-          : this.#ofRecord(name, object, full.slice(0, Math.max(full.lastIndexOf('.'), 0)))
-    this.#named.set(full, { schema: name, column: plain.column })
+          : this.#ofRecord(name, object, full.slice(0, Math.max(full.lastIndexOf('.'), 0)), inner)
+    this.#named.set(full, { ...plain, schema: name })
     return plain
   }
 
-  #ofRecord(name: string, object: AvroObject, namespace: string): PlainSchema {
+  /** @param inner gets the plans of the fields */
+  #ofRecord(name: string, object: AvroObject, namespace: string, inner: PlanNode[]): PlainSchema {
     if (object.fields === undefined)
       throw new InvalidInputError(`the record ${object.name} has no fields`)
     const own = object.fields.map((field) => ({
@@ -127,7 +149,16 @@ export class PlainSchemas {
     const renamed = (value: Record<string, unknown>): object =>
       Object.fromEntries(own.map((field, i) => [field.name, value[`f${i}`]]))
     const schema = { type: 'record', name, fields }
+    // An object puts names that are integers first, and has a repeated one only once.
+    const printed = Object.keys(renamed({}))
+    for (const [i, field] of own.entries())
+      inner.push(
+        printed[i] === field.name
+          ? { ...field.node, name: `${JSON.stringify(field.name)}:` }
+          : OTHER,
+      )
     return {
+      node: { kind: 'record', inner },
       schema: isValid ? schema : converted(schema, renamed),
       column: { kind: 'record', fields: new Map(own.map((field) => [field.name, field.column])) },
     }
@@ -148,7 +179,11 @@ function withoutValues(name: string): PlainSchema {
   const refuse = (): never => {
     throw new InvalidInputError('an empty union or enum has a value')
   }
-  return { schema: converted({ type: 'fixed', name, size: 1 }, refuse), column: STRING }
+  return {
+    schema: converted({ type: 'fixed', name, size: 1 }, refuse),
+    node: OTHER,
+    column: STRING,
+  }
 }
 
 function ofEnum(name: string, symbols: readonly string[]): PlainSchema {
@@ -156,6 +191,7 @@ function ofEnum(name: string, symbols: readonly string[]): PlainSchema {
   const schema = { type: 'enum', name, symbols: symbols.map((_, i) => `s${i}`) }
   return {
     schema: converted(schema, (symbol: string) => symbols[Number(symbol.slice(1))]),
+    node: { kind: 'enum', inner: symbols.map(symbolNode) },
     column: STRING,
   }
 }
@@ -176,23 +212,28 @@ export function scaleOf(decimal: AvroObject): number {
 
 function ofBytes(schema: object, object: AvroObject): PlainSchema {
   const meaning = meaningOfBytes(object)
+  const size = object.type === 'fixed' ? object.size : undefined
   if (meaning === 'decimal') {
     const { precision } = object
     const scale = scaleOf(object)
     const fits = precision !== undefined && scale >= 0 && scale <= precision
     return {
       schema: converted(schema, (bytes: Buffer) => decimalText(bytes, scale)),
+      node: size !== 0 && scale === (scale | 0) ? { kind: 'decimal', size, scale } : OTHER,
       column: fits ? { kind: 'decimal', precision, scale } : STRING,
     }
   }
   if (meaning === 'big-decimal')
-    return { schema: converted(schema, bigDecimalText), column: STRING }
-  if (meaning === 'uuid') return { schema: converted(schema, uuidText), column: STRING }
-  if (meaning === undefined) return { schema, column: { kind: 'bytes' } }
+    return { schema: converted(schema, bigDecimalText), node: OTHER, column: STRING }
+  if (meaning === 'uuid')
+    return { schema: converted(schema, uuidText), node: OTHER, column: STRING }
+  if (meaning === undefined)
+    return { schema, node: size === 0 ? OTHER : { kind: 'bytes', size }, column: { kind: 'bytes' } }
   const duration = (bytes: Buffer): object =>
     Object.fromEntries(DURATION_PARTS.map((part, i) => [part, bytes.readUInt32LE(4 * i)]))
   return {
     schema: converted(schema, duration),
+    node: OTHER,
     column: {
       kind: 'record',
       fields: new Map(DURATION_PARTS.map((part) => [part, { kind: 'integer' }])),

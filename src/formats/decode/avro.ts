@@ -4,9 +4,10 @@ import { InvalidInputError } from '../../base/errors.ts'
 import { QUOTE } from '../../base/text/json-scan.ts'
 import { TextBuffer } from '../../base/text/text-buffer.ts'
 import { avroJsonWriter, readAvro, readBranch, readSmallLong, type Tap } from './avro-json.ts'
-import { CONVERTED, PlainSchemas } from './avro-schema.ts'
+import { CONVERTED, type PlainSchema, PlainSchemas } from './avro-schema.ts'
 import { AvroTypeNames } from './avro-type-names.ts'
-import { type ColumnType, TypedValue } from './column-type.ts'
+import { TypedValue } from './column-type.ts'
+import { PlannedValue, type PlanNode } from './plan.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 
 /** The JSON of several values shares a buffer until it has this size. */
@@ -48,19 +49,18 @@ export async function avroDecoder(schema: Schema): Promise<AvroDecoder> {
   }
   const plain = new PlainSchemas()
   const isAdded = new Set<Schema>()
-  const typeOf = ({ text, references }: Schema): { type: avsc.Type; column: ColumnType } => {
+  const typeOf = ({ text, references }: Schema): PlainSchema & { type: avsc.Type } => {
     for (const { schema: each } of references) {
       // Two schemas may refer to the same one.
       if (!isAdded.has(each)) typeOf(each)
       isAdded.add(each)
     }
-    const { schema: reduced, column } = plain.of(
-      /^\s*[{["/]/.test(text) ? JSON.parse(text) : text.trim(),
-    )
+    const reduced = plain.of(/^\s*[{["/]/.test(text) ? JSON.parse(text) : text.trim())
     const options = { registry, logicalTypes, typeHook, assertLogicalTypes: true }
-    return { type: avro.Type.forSchema(reduced as avsc.Schema, options), column }
+    return { ...reduced, type: avro.Type.forSchema(reduced.schema as avsc.Schema, options) }
   }
-  const { type, column } = typeOf(schema)
+  const { type, column, node } = typeOf(schema)
+  const plan = { root: withBareTexts(node), type: column }
   // Confluent's serializers write a value that is nothing but bytes without its length.
   const isBytes = type.branchName === 'bytes'
   const writeJson = avroJsonWriter(type)
@@ -76,11 +76,18 @@ export async function avroDecoder(schema: Schema): Promise<AvroDecoder> {
     writeJson(tap, out)
     if (tap.pos > bytes.length) throw new InvalidInputError(TRUNCATED)
     if (tap.pos < bytes.length) throw new InvalidInputError('trailing data')
-    const json = out.since(start)
+    const written = out.since(start)
+    const json = written[0] === QUOTE ? undefined : written
     const read = (): unknown => readAvro(type, new Tap(bytes))
-    const names = typeNames.areNeeded ? typeNames.read(type, new Tap(bytes)) : undefined
-    return new TypedValue(read, column, json[0] === QUOTE ? undefined : json, names)
+    if (!typeNames.areNeeded && !isBytes) return new PlannedValue(read, plan, bytes.length, json)
+    return new TypedValue(read, column, json, typeNames.read(type, new Tap(bytes)))
   }
+}
+
+/** A string that is the whole value is printed without quotes. */
+function withBareTexts(node: PlanNode): PlanNode {
+  if (node.kind === 'union') return { ...node, inner: (node.inner ?? []).map(withBareTexts) }
+  return node.kind === 'string' ? { kind: 'text' } : node
 }
 
 /** The library's own cursor reads zeros after the end, for as many items as a damaged map says that it has. */

@@ -1,7 +1,9 @@
 import type { LogRecord, RecordHeader } from '../../records/record.ts'
 import { RecordView, type ViewedRecord } from '../../sources/read/record-view.ts'
 import { TypedValue } from './column-type.ts'
-import { decodedBytesOf, JsonValue } from './json-text.ts'
+import { decodedBytesOf, findJsonRange, type JsonValue } from './json-text.ts'
+
+type LoopPart = JsonValue | TypedValue | undefined
 
 /** A record with decoded parts. The formats take its view, so bigints and buffers are made only for a caller that asks. */
 export class DecodedRecord implements ViewedRecord {
@@ -34,18 +36,21 @@ export class DecodedRecord implements ViewedRecord {
       this.typesJson = `${this.typesJson ?? ''},"${part}Type":${decoded.typeNames}`
   }
 
-  /** {@link replace} for JSON, which is its own text. A null stays as it is. */
-  replaceByJson(part: 'key' | 'value', json: JsonValue | undefined): void {
-    if (json !== undefined) this.view[part].set(json.source, json.start, json.end - json.start)
-    this.decoded[part] = json
+  /** Takes the parts of a row that the loop has decoded. The view has their texts already. */
+  setParts(key: LoopPart, value: LoopPart, typesJson: string): void {
+    this.decoded.key = key
+    this.decoded.value = value
+    this.#keyJson = key && 'text'
+    this.#valueJson = value && 'text'
+    this.typesJson = typesJson || undefined
   }
 
   get keyJson(): LogRecord['keyJson'] {
-    return this.decoded.key instanceof JsonValue ? this.decoded.key.bytes : this.#keyJson
+    return findJsonRange(this.decoded.key)?.bytes ?? this.#keyJson
   }
 
   get valueJson(): LogRecord['valueJson'] {
-    return this.decoded.value instanceof JsonValue ? this.decoded.value.bytes : this.#valueJson
+    return findJsonRange(this.decoded.value)?.bytes ?? this.#valueJson
   }
 
   get innerKey(): Buffer | undefined {

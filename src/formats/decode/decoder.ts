@@ -8,6 +8,8 @@ import { unframe } from './framing.ts'
 import { hasGlueHeader, unframeGlue } from './glue.ts'
 import { decodeJson } from './json-text.ts'
 import { MIRROR_MAKER_DECODERS, readMirrorMaker } from './mirror-maker.ts'
+import { alwaysPlan, findFramedUse } from './plan-choice.ts'
+import type { FindPlanUse, Plan } from './plan.ts'
 import { WINDOW_KINDS, windowedDecoder } from './windowed-key.ts'
 import type { DecoderOptions } from './schema-decoders.ts'
 import type { Decoder, DecoderContext, DecoderFactory } from './source.ts'
@@ -38,6 +40,18 @@ interface DecoderModule {
 
 type DecoderName = (typeof DECODERS)[number]
 
+const JSON_PLAN: Plan = { root: { kind: 'whole json' } }
+
+/** The decoders without a schema whose work the loop can do. */
+const PLANS: Readonly<Partial<Record<DecoderName, FindPlanUse>>> = {
+  json: alwaysPlan(JSON_PLAN),
+  string: alwaysPlan({ root: { kind: 'whole text' }, type: { kind: 'string' } }),
+  int: alwaysPlan({ root: { kind: 'whole int' }, type: { kind: 'int' } }),
+  long: alwaysPlan({ root: { kind: 'whole long' }, type: { kind: 'long' } }),
+  'json-schema': (_, bytes, ...rest) =>
+    findFramedUse(JSON_PLAN, bytes.length - unframe(bytes, ...rest).bytes.length, bytes, ...rest),
+}
+
 /**
  * The decoder of a name, or of a module: a path with a slash or a dot, whose default export is a {@link Decoder}.
  *
@@ -59,7 +73,10 @@ export async function decoderOf(name: string, options: DecoderOptions): Promise<
   if (known === 'avro' || known === 'protobuf') {
     return (await import('./schema-decoders.ts')).schemaDecoders(known, options)
   }
-  const decoder = known === undefined ? await ofModule(name) : await builtIn(known)
+  const decoder =
+    known === undefined
+      ? await ofModule(name)
+      : Object.assign(await builtIn(known), { findPlanUse: PLANS[known] })
   return () => decoder
 }
 
@@ -88,7 +105,7 @@ async function ofModule(name: string): Promise<Decoder> {
 async function builtIn(name: Exclude<DecoderName, 'avro' | 'protobuf'>): Promise<Decoder> {
   switch (name) {
     case 'json':
-      return decodeJson
+      return (bytes) => decodeJson(bytes)
     case 'string':
       return (bytes) => bytes.toString()
     case 'hex':

@@ -4,7 +4,7 @@ import { compactJson } from '../../base/text/compact-json.ts'
 import { parseJsonExact } from '../../base/text/exact-json.ts'
 import type { ByteWindow } from '../../base/text/json-loop.ts'
 import { LARGE_BYTES } from '../../base/text/text-pieces.ts'
-import { TypedValue, typeOfValue } from './column-type.ts'
+import { type ColumnType, TypedValue, typeOfValue } from './column-type.ts'
 
 /**
  * A decoded value as JSON on one line: integers with all their digits, bytes as text or `{"base64":"…"}`, a map as an object, a date
@@ -46,6 +46,25 @@ export class JsonValue {
     const { source, start, end } = this
     return end - start === source.length ? source : source.subarray(start, end)
   }
+}
+
+/** A value that the loop has decoded, with its JSON where that lies. */
+export class TypedJson extends TypedValue {
+  readonly range: JsonValue
+
+  constructor(read: () => unknown, type: ColumnType, range: JsonValue) {
+    super(read, type)
+    this.range = range
+  }
+}
+
+/** The JSON of what a decoder has returned, if that is in a range already. */
+export function findJsonRange(decoded: unknown): JsonValue | undefined {
+  return decoded instanceof JsonValue
+    ? decoded
+    : decoded instanceof TypedJson
+      ? decoded.range
+      : undefined
 }
 
 const QUOTE = 0x22

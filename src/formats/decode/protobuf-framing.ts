@@ -5,14 +5,12 @@ import { entryName } from '../../schema-types/protobuf/model.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 import type { FramedBytes } from './framing.ts'
 import { protobufDecoder } from './protobuf.ts'
-import { readIndexes } from './protobuf-indexes.ts'
+import { LOWEST_TAG, readIndexes } from './protobuf-indexes.ts'
 import { nameOf, type ProtobufMessages } from './protobuf-messages.ts'
 
 type Path = readonly number[]
 
 const FIRST: Path = [0]
-/** No message begins with a lower byte, and nearly all indexes do. */
-const LOWEST_TAG = 8
 
 /**
  * Decodes Protobuf whose message is named in any of three ways. Confluent's serializers write its

@@ -2,6 +2,8 @@ import { decodeVarint, encodeVarint, sizeOfVarint } from '../../base/bytes/varin
 import { InvalidInputError } from '../../base/errors.ts'
 
 const MAX_DEPTH = 100
+/** No message begins with a lower byte, and nearly all indexes do. */
+export const LOWEST_TAG = 8
 
 /** A message of a file with those inside it, in the order of the file. */
 export interface MessageNode {

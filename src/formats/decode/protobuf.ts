@@ -2,10 +2,12 @@ import type protobuf from 'protobufjs'
 import { memoized } from '../../base/collections/memoized.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
-import { type ColumnType, TypedValue } from './column-type.ts'
+import type { ColumnType, TypedValue } from './column-type.ts'
 import { decimalText } from './decimal-text.ts'
 import { CONFLUENT_DECIMAL } from '../../schema-types/protobuf/imports.ts'
 import { nameOf, ProtobufMessages } from './protobuf-messages.ts'
+import { PlannedValue, type PlanNode } from './plan.ts'
+import { protobufPlan } from './protobuf-plan.ts'
 import { protobufColumnType } from './protobuf-type.ts'
 import { findUnknownField, protobufValue } from './protobuf-value.ts'
 import type { Schema } from '../../schema-types/schema.ts'
@@ -51,7 +53,12 @@ export async function protobufDecoder(
     return type
   }
   const columns = new Map<protobuf.Type, ColumnType>()
-  const typeNameOf = memoized((type: protobuf.Type) => findTypeName(type, [...messages.own.keys()]))
+  const nodes = new Map<protobuf.Type, PlanNode>()
+  const planOf = memoized((type: protobuf.Type) => ({
+    root: protobufPlan(type, library, nodes),
+    type: protobufColumnType(type, columns),
+    typeNames: findTypeName(type, [...messages.own.keys()]),
+  }))
   let isUnknownNoted = false
   const decode = (bytes: Buffer, path: readonly number[]): TypedValue => {
     const type = named ?? typeAt(path)
@@ -63,12 +70,7 @@ export async function protobufDecoder(
       isUnknownNoted = true
       onNote?.(unknownFieldNote(unknown.type, library.Reader.create(unknown.bytes).uint32() >>> 3))
     }
-    return new TypedValue(
-      protobufValue(type, parsed),
-      protobufColumnType(type, columns),
-      undefined,
-      typeNameOf(type),
-    )
+    return new PlannedValue(protobufValue(type, parsed), planOf(type), bytes.length)
   }
   const isWholeMessage = (bytes: Buffer, path: readonly number[]): boolean => {
     const reader = Object.assign(library.Reader.create(bytes), { discardUnknown: false })

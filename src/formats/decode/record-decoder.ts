@@ -4,10 +4,11 @@ import { DEFAULT_MAX_DECOMPRESSED_BYTES } from '../../records/compression.ts'
 import type { RecordTable } from '../../records/record-table.ts'
 import type { RecordHeader } from '../../records/record.ts'
 import type { PartitionName } from '../../sources/read/record-pass.ts'
+import type { TypedValue } from './column-type.ts'
 import type { DecodedRecord } from './decoded-record.ts'
 import type { DecompressionLimit } from './glue.ts'
-import { findJsonValue } from './json-in-place.ts'
-import { decodedBytesOf, decodeJson } from './json-text.ts'
+import { decodedBytesOf } from './json-text.ts'
+import type { FindPlanUse } from './plan.ts'
 import { SchemaRegistryError } from './registry-error.ts'
 
 /** What the function of a decoder module gets beside the bytes. */
@@ -18,7 +19,11 @@ export interface DecoderContext {
 }
 
 /** Returns anything that JSON can show; a bigint, a Date, a Map and bytes too. Throws for bytes that it cannot read. */
-export type Decoder = (bytes: Buffer, context: DecoderContext, limit: DecompressionLimit) => unknown
+export interface Decoder {
+  (bytes: Buffer, context: DecoderContext, limit: DecompressionLimit): unknown
+  /** Present if the loop can do its work. */
+  readonly findPlanUse?: FindPlanUse | undefined
+}
 
 /** How keys and values are decoded; what has no decoder stays as it is. */
 export interface Decoders {
@@ -32,6 +37,14 @@ type Part = DecoderContext['part']
 /** Undefined if the work is done already. */
 export type Pending = Promise<void> | undefined
 
+/** Repeats work that stops whenever it has to wait. It makes no promise for work that never does. */
+export function untilDone(doSome: () => Pending): Pending {
+  const first = doSome()
+  return first?.then(async () => {
+    for (let pending = doSome(); pending !== undefined; pending = doSome()) await pending
+  })
+}
+
 export function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
   return typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
 }
@@ -39,7 +52,7 @@ export function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
 /** Decodes the keys and values of one partition. What cannot be decoded stays as it is. */
 export class RecordDecoder {
   readonly #source: PartitionName
-  readonly #decoders: Decoders
+  readonly decoders: Decoders
   readonly #limit: DecompressionLimit
   #problem: string | undefined
   #isReported = false
@@ -50,7 +63,7 @@ export class RecordDecoder {
     maxBytes = DEFAULT_MAX_DECOMPRESSED_BYTES,
   ) {
     this.#source = source
-    this.#decoders = decoders
+    this.decoders = decoders
     this.#limit = { maxBytes, usedBytes: 0 }
   }
 
@@ -58,13 +71,12 @@ export class RecordDecoder {
     this.#limit.usedBytes = 0
   }
 
-  /** @param table has the record, unless that is an object */
-  decode(record: DecodedRecord, table?: RecordTable): Pending {
+  decode(record: DecodedRecord): Pending {
     const pending =
-      this.#decode(record, 'key', table)?.then(() => this.#decode(record, 'value', table)) ??
-      this.#decode(record, 'value', table)
+      this.#decode(record, 'key')?.then(() => this.#decode(record, 'value')) ??
+      this.#decode(record, 'value')
     // Headers come last, because they can name the schemas of the key and the value.
-    return this.#decoders.headers === undefined ? pending : this.#decodeHeaders(record, pending)
+    return this.decoders.headers === undefined ? pending : this.#decodeHeaders(record, pending)
   }
 
   /** The note on the first record that could not be decoded. It is given only once. */
@@ -74,17 +86,16 @@ export class RecordDecoder {
     return this.#problem
   }
 
-  #decode(record: DecodedRecord, part: Part, table: RecordTable | undefined): Pending {
-    const decode = this.#decoders[part]
-    if (decode === undefined) return undefined
-    const { start, end } = record.view[part]
-    const json = decode === decodeJson ? table && findJsonValue(table, start, end) : undefined
-    if (json === undefined) return this.#callDecoder(record, part, decode)
-    record.replaceByJson(part, json)
-    return undefined
+  /** The value of a key or value that the loop has read by a typed plan, whose schema is therefore loaded. */
+  valueAt(table: RecordTable, row: number, part: Part): unknown {
+    const bytes = table[part](row)
+    const context = { topic: this.#source.topic, part, headers: table.headers(row) }
+    return bytes && (this.decoders[part]?.(bytes, context, this.#limit) as TypedValue).value
   }
 
-  #callDecoder(record: DecodedRecord, part: Part, decode: Decoder): Pending {
+  #decode(record: DecodedRecord, part: Part): Pending {
+    const decode = this.decoders[part]
+    if (decode === undefined) return undefined
     const bytes = part === 'key' ? record.key : record.value
     if (bytes === null) return undefined
     try {
@@ -110,7 +121,7 @@ export class RecordDecoder {
     const context = { topic: this.#source.topic, part: 'value', headers: [] } as const
     const headers = [...record.headers]
     for (const [index, { key, value }] of headers.entries()) {
-      const decode = this.#decoders.headers?.get(key.toString())
+      const decode = this.decoders.headers?.get(key.toString())
       if (decode === undefined || value === null) continue
       try {
         const { text } = decodedBytesOf(await decode(value, context, this.#limit), value)

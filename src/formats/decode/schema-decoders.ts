@@ -9,6 +9,7 @@ import { refuseStore } from '../../sources/mount/store-paths.ts'
 import { avroDecoder } from './avro.ts'
 import { type FramedBytes, isGuid, unframe } from './framing.ts'
 import { hasGlueHeader, unframeGlue } from './glue.ts'
+import { planOfSchema } from './plan-choice.ts'
 import { framedProtobufDecoder } from './protobuf-framing.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 import { schemasIn, type SchemaSource } from './schemas.ts'
@@ -63,7 +64,7 @@ export async function schemaDecoders(
   } else if (registry !== undefined) {
     decoder = decoderWith((await import('./registry.ts')).schemasAt(registry, { onNote }), compile)
   }
-  return ({ folder }) => {
+  const decoderFor: DecoderFactory = ({ folder }) => {
     if (decoder !== undefined) return decoder
     const partition = folder && schemasBeside(folder)
     if (folder !== undefined && partition !== undefined) return inTopic(folder.fs, partition)
@@ -71,6 +72,7 @@ export async function schemaDecoders(
       hint: `give --value-schema or --key-schema with a file or a directory, or --schema-registry URL; a log directory that holds ${SCHEMAS_PARTITION} needs neither`,
     })
   }
+  return (source) => Object.assign(decoderFor(source), { findPlanUse: planOfSchema })
 }
 
 async function avro(schema: Schema): Promise<Decode> {

@@ -4,11 +4,17 @@ import type { ReadEvent, SelectedBatch, SourcePass } from '../../sources/read/re
 import { derivedSource, type RecordSource } from '../../sources/read/record-source.ts'
 import { type NextView, viewsOfRecords } from '../../sources/read/record-view.ts'
 import { windowOf } from '../../sources/read/selected-records.ts'
-import type { RecordTable } from '../../records/record-table.ts'
+import type { RecordWindow } from '../../sources/read/record-window.ts'
+import type { LogRecord } from '../../records/record.ts'
 import { DecodedRecord } from './decoded-record.ts'
-import { findJsonRecords } from './json-in-place.ts'
-import { decodeJson } from './json-text.ts'
-import { type Decoder, type Decoders, type Pending, RecordDecoder } from './record-decoder.ts'
+import { DecodedWindow } from './decoded-window.ts'
+import {
+  type Decoder,
+  type Decoders,
+  type Pending,
+  RecordDecoder,
+  untilDone,
+} from './record-decoder.ts'
 
 export type { Decoder, DecoderContext } from './record-decoder.ts'
 
@@ -31,7 +37,7 @@ export function decodedSource(source: RecordSource, decoders: Decoders): RecordS
       })
       const pass = await source.open({ ...selection, filter: first })
       const decoder = new RecordDecoder(source, decoders, selection.maxDecompressedBytes)
-      return new DecodedPass(pass, decoder, decoders, filter)
+      return new DecodedPass(pass, decoder, filter)
     },
   })
 }
@@ -40,26 +46,19 @@ class DecodedPass implements SourcePass {
   readonly #pass: SourcePass
   readonly #decoder: RecordDecoder
   readonly #filter: RecordFilter | undefined
-  readonly #onlyDecodesJson: boolean
-  /** Has the records of the batch at hand, unless they are objects. */
-  #table: RecordTable | undefined
+  #window: DecodedWindow | undefined
+  /** The window has rows of the pass that no event has had yet. */
+  #hasRest = false
   #waiting: ReadEvent | undefined
 
-  constructor(
-    pass: SourcePass,
-    decoder: RecordDecoder,
-    decoders: Decoders,
-    filter: RecordFilter | undefined,
-  ) {
+  constructor(pass: SourcePass, decoder: RecordDecoder, filter: RecordFilter | undefined) {
     this.#pass = pass
     this.#decoder = decoder
     this.#filter = filter
-    this.#onlyDecodesJson =
-      decoders.value === decodeJson && (decoders.key ?? decoders.headers ?? filter) === undefined
   }
 
   get isDone(): boolean {
-    return this.#waiting === undefined && this.#pass.isDone
+    return this.#waiting === undefined && !this.#hasRest && this.#pass.isDone
   }
 
   /** Most decoders return at once, and waiting for each record or batch would take longer than they do. */
@@ -67,29 +66,39 @@ class DecodedPass implements SourcePass {
     const waiting = this.#waiting
     this.#waiting = undefined
     if (waiting !== undefined) return waiting
+    const window = this.#hasRest ? this.#window : undefined
+    if (window !== undefined) return this.#after(window.fill(), { kind: 'window', window })
     const event = this.#pass.next()
     return event instanceof Promise
       ? event.then((each) => this.#decoded(each))
       : this.#decoded(event)
   }
 
+  /** Decoding may have to wait or to give a note, so the stored window comes as the next events. */
+  nextWindow(): undefined {
+    const stored = this.#hasRest ? undefined : this.#pass.nextWindow?.()
+    if (stored === undefined) return
+    this.#windowOver(stored)
+    this.#hasRest = true
+  }
+
+  #windowOver(stored: RecordWindow): DecodedWindow {
+    if (this.#window?.stored !== stored)
+      this.#window = new DecodedWindow(stored, this.#decoder, this.#filter)
+    return this.#window
+  }
+
   #decoded(event: ReadEvent | undefined): ReadEvent | undefined | Promise<ReadEvent> {
     if (event?.kind !== 'batch' || event.batch.isControl) return event
     if (this.#filter?.acceptsHeader(event.batch) === false)
       return { ...event, count: 0, records: () => [] }
-    const records: DecodedRecord[] = []
-    this.#decoder.beginBatch()
     try {
       const stored = event.records()
-      const window = windowOf(stored)
-      const json = window && this.#onlyDecodesJson ? findJsonRecords(window) : undefined
-      if (json !== undefined) return { ...event, count: undefined, records: json }
-      const next = window?.next ?? viewsOfRecords(event.batch, stored)
-      this.#table = window?.table
-      const pending = this.#decodeSome(next, records)
-      return pending === undefined
-        ? this.#selected(event, records)
-        : this.#decodedLater(event, next, records, pending)
+      const inWindow = windowOf(stored)
+      if (inWindow === undefined) return this.#asObjects(event, stored)
+      const window = this.#windowOver(inWindow)
+      const records = (): DecodedWindow => Object.assign(window, { row: 0 })
+      return this.#after(window.fill(), { ...event, count: undefined, records })
     } catch (error) {
       // Reported where the records are asked for.
       if (isDamage(error)) return event
@@ -97,22 +106,19 @@ class DecodedPass implements SourcePass {
     }
   }
 
-  async #decodedLater(
-    event: SelectedBatch,
-    next: NextView,
-    records: DecodedRecord[],
-    first: Pending,
-  ): Promise<ReadEvent> {
-    for (let pending = first; pending !== undefined; pending = this.#decodeSome(next, records))
-      await pending
-    return this.#selected(event, records)
+  #asObjects(event: SelectedBatch, stored: Iterable<LogRecord>): ReadEvent | Promise<ReadEvent> {
+    const records: DecodedRecord[] = []
+    const next = viewsOfRecords(event.batch, stored)
+    this.#decoder.beginBatch()
+    const pending = untilDone(() => this.#decodeSome(next, records))
+    return this.#after(pending, { ...event, count: undefined, records: () => records })
   }
 
   /** Adds the records that the filter accepts, up to the end or to the first one for which a decoder has to be awaited. */
   #decodeSome(next: NextView, records: DecodedRecord[]): Pending {
     for (let view = next(); view !== undefined; view = next()) {
       const record = new DecodedRecord(view)
-      const pending = this.#decoder.decode(record, this.#table)
+      const pending = this.#decoder.decode(record)
       if (pending !== undefined) return pending.then(() => this.#keep(record, records))
       this.#keep(record, records)
     }
@@ -123,12 +129,13 @@ class DecodedPass implements SourcePass {
     if (this.#filter?.accepts(record) !== false) records.push(record)
   }
 
-  /** The batch with these records, or the note that has to come before it. */
-  #selected(event: SelectedBatch, records: readonly DecodedRecord[]): ReadEvent {
-    const selected = { ...event, count: undefined, records: () => records }
+  /** An event whose records are decoded, or the note that has to come before it. */
+  #after(pending: Pending, event: ReadEvent): ReadEvent | Promise<ReadEvent> {
+    if (pending !== undefined) return pending.then(() => this.#after(undefined, event))
+    this.#hasRest &&= this.#window?.hasRest === true
     const text = this.#decoder.takeNote()
-    if (text === undefined) return selected
-    this.#waiting = selected
+    if (text === undefined) return event
+    this.#waiting = event
     return { kind: 'note', text }
   }
 

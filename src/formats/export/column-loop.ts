@@ -1,9 +1,8 @@
-import { asDataView } from '../../base/bytes/views.ts'
 import { type Loops, newLoops } from '../../base/platform/loops.ts'
 import { JsonLoop } from '../../base/text/json-loop.ts'
-import type { ColumnType } from '../decode/column-type.ts'
+import { type ColumnType, MAX_PRECISION } from '../decode/column-type.ts'
 import type { JsonValue } from '../decode/json-text.ts'
-import { normalJson } from './leaf-types.ts'
+import { plainOf } from './loop-values.ts'
 import type { LeafColumn } from './parquet-column.ts'
 
 /** A field of the schema. In a list of them, the fields inside it follow it. */
@@ -28,7 +27,7 @@ interface Calls {
 
 /** These sizes, positions and numbers are those of `packages/loops/json-columns.c`. */
 const MEMORY_BYTES = 4 * 1024 * 1024
-const FIELD_BYTES = 64
+const FIELD_BYTES = 72
 const LEVELS_POSITION = 4
 const FLAGS_POSITION = 8
 const VALUES_END_POSITION = 24
@@ -46,7 +45,17 @@ const KINDS = [
   'json',
   'empty object',
   'null',
+  'decimal',
+  'timestamp',
 ]
+/** The loop reads these types of schemas as others, and {@link plainOf} converts them. */
+const READ_AS: Readonly<Partial<Record<ColumnType['kind'], string>>> = {
+  int: 'integer',
+  date: 'integer',
+  ulong: 'long',
+  float: 'double',
+  bytes: 'json',
+}
 
 /** Each row takes time for each field here, but in TypeScript none for those of an absent object. */
 const MAX_FIELDS = 512
@@ -60,25 +69,34 @@ const spares: Loops[] = []
 const MAX_SPARES = 2
 
 function kindOf({ type, leaf }: LoopField): number {
-  return KINDS.indexOf(type.kind === 'record' && leaf !== undefined ? 'empty object' : type.kind)
+  if (type.kind === 'record' && leaf !== undefined) return KINDS.indexOf('empty object')
+  if (type.kind === 'decimal' && type.precision > MAX_PRECISION) return KINDS.indexOf('string')
+  return KINDS.indexOf(READ_AS[type.kind] ?? type.kind)
 }
 
 function nameOf({ name }: LoopField): Buffer {
   return Buffer.from(`${JSON.stringify(name)}:`)
 }
 
-/** Undefined where WebAssembly cannot run, and for a schema that is too large or is not one of JSON. */
-export function findColumnLoop(fields: readonly LoopField[]): ColumnLoop | undefined {
+/**
+ * Undefined where WebAssembly cannot run, and for a schema that is too large.
+ * @param isTyped the JSON was decoded by a schema, and is therefore in its normal form
+ */
+export function findColumnLoop(
+  fields: readonly LoopField[],
+  isTyped: boolean,
+): ColumnLoop | undefined {
   if (fields.length > MAX_FIELDS || fields.some((field) => kindOf(field) === -1)) return undefined
   const size = fields.reduce((sum, field) => sum + FIELD_BYTES + nameOf(field).length, 0)
   const loops = size <= SCHEMA_BYTES ? (spares.pop() ?? newLoops()) : undefined
-  return loops && new ColumnLoop(loops, fields)
+  return loops && new ColumnLoop(loops, fields, isTyped)
 }
 
 /** Takes JSON apart in WebAssembly, where the rows stay until {@link flush} passes them to the leaves. */
 export class ColumnLoop {
   hasRows = false
   readonly #fields: readonly LoopField[]
+  readonly #isTyped: boolean
   readonly #loops: Loops
   readonly #add: Calls['columnsAdd']
   readonly #input: JsonLoop
@@ -87,7 +105,8 @@ export class ColumnLoop {
   readonly #address: number
   readonly #roomBytes: number
 
-  constructor(loops: Loops, fields: readonly LoopField[]) {
+  constructor(loops: Loops, fields: readonly LoopField[], isTyped: boolean) {
+    this.#isTyped = isTyped
     const calls = loops.calls as Calls
     this.#fields = fields
     this.#loops = loops
@@ -104,11 +123,12 @@ export class ColumnLoop {
     this.#memory.fill(0, this.#address, name)
     for (const [index, field] of fields.entries()) {
       const { at, levels } = this.#clear(index)
-      const { fieldCount, leafCount, depth, listDepth } = field
+      const { type, fieldCount, leafCount, depth, listDepth } = field
       const nameBytes = nameOf(field).copy(this.#memory, name)
       const numbers = [
         ...[levels - SLACK_BYTES, levels + this.#roomBytes, kindOf(field), name, nameBytes],
         ...[fieldCount, leafCount, depth, listDepth + 1],
+        ...(type.kind === 'decimal' ? [type.precision, type.scale] : []),
       ]
       numbers.forEach((number, i) =>
         this.#view.setInt32(at + VALUES_END_POSITION + 4 * i, number, true),
@@ -139,7 +159,7 @@ export class ColumnLoop {
       const flags = view.getInt32(at + FLAGS_POSITION, true)
       nulls.wasAbsent ||= (flags & WAS_ABSENT) !== 0
       nulls.wasNull ||= (flags & WAS_NULL) !== 0
-      const plain = plainOf(type, this.#memory.subarray(values, valuesEnd))
+      const plain = plainOf(type, this.#memory.subarray(values, valuesEnd), this.#isTyped)
       leaf?.addRows(new DataView(view.buffer, levels, levelsEnd - levels), plain)
     }
   }
@@ -161,39 +181,4 @@ export class ColumnLoop {
     view.setInt32(at + LEVELS_POSITION, levels, true)
     return { at, values, valuesEnd, levels, levelsEnd }
   }
-}
-
-/** Converts the values that the loop has only copied. */
-function plainOf({ kind }: ColumnType, values: Buffer): Buffer {
-  if (kind === 'double') return withParsedDoubles(values)
-  return kind === 'json' ? withNormalJson(values) : values
-}
-
-/** A NaN stands for the number whose length and text follow it. */
-function withParsedDoubles(values: Buffer): Buffer {
-  const view = asDataView(values)
-  let size = 0
-  for (let at = 0; at < values.length; size += 8) {
-    let number = view.getFloat64(at, true)
-    at += 8
-    if (Number.isNaN(number))
-      number = Number(values.toString('latin1', at + 4, (at += 4 + view.getInt32(at, true))))
-    view.setFloat64(size, number, true)
-  }
-  return values.subarray(0, size)
-}
-
-function withNormalJson(values: Buffer): Buffer {
-  const texts: string[] = []
-  for (let at = 0; at < values.length;)
-    texts.push(normalJson(values.toString('utf8', at + 4, (at += 4 + values.readInt32LE(at)))))
-  const plain = Buffer.allocUnsafe(
-    texts.reduce((sum, text) => sum + 4 + Buffer.byteLength(text), 0),
-  )
-  let size = 0
-  for (const text of texts) {
-    const length = plain.write(text, size + 4)
-    size = plain.writeInt32LE(length, size) + length
-  }
-  return plain
 }

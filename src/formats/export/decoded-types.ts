@@ -1,6 +1,6 @@
 import { LETTER_N } from '../../base/text/json-scan.ts'
 import { type ColumnType, TypedValue, typeOfValue, unifiedType } from '../decode/column-type.ts'
-import { JsonValue } from '../decode/json-text.ts'
+import { findJsonRange, JsonValue } from '../decode/json-text.ts'
 import { typeWithJson } from '../decode/json-type.ts'
 import type { RecordView } from '../../sources/read/record-view.ts'
 
@@ -29,7 +29,8 @@ const MAX_NULL_BYTES = 24
 export function isUndecoded(view: RecordView, part: Part): boolean {
   const { length } = view[part]
   const decoded = view.record?.decoded?.[part] ?? null
-  if (decoded instanceof JsonValue) return decoded.source[decoded.start] === LETTER_N
+  const json = findJsonRange(decoded)
+  if (json !== undefined) return json.source[json.start] === LETTER_N
   if (decoded instanceof TypedValue) return length <= MAX_NULL_BYTES && decoded.value === null
   return length >= 0 && decoded === null
 }

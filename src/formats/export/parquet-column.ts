@@ -159,7 +159,7 @@ export class LeafColumn {
   /**
    * Adds whole rows of decoded JSON.
    * @param levels an int32 for each value or null, with the definition level in its upper half and the repetition level below
-   * @param plain the values; a boolean takes a byte
+   * @param plain the values; a boolean takes a byte, and a decimal is an int64
    */
   addRows(levels: DataView, plain: Buffer): void {
     for (let at = 0, end = levels.byteLength; at < end;) {
@@ -171,9 +171,21 @@ export class LeafColumn {
     }
     this.#statistics.addNumbers(this.#type, plain)
     if (this.#type === 'BOOLEAN') for (const value of plain) this.#booleans.add(value, 1)
+    else if (this.#type === 'FIXED_LEN_BYTE_ARRAY') this.#addDecimals(plain)
     else {
       const at = this.#reserve(plain.length)
       this.#values.set(plain, at)
+    }
+  }
+
+  #addDecimals(int64s: Buffer): void {
+    const size = this.#valueBytes ?? 0
+    const view = asDataView(int64s)
+    let to = this.#reserve((int64s.length / 8) * size)
+    for (let at = 0; at < int64s.length; at += 8) {
+      this.#statistics.addBigint(view.getBigInt64(at, true))
+      for (let i = size - 1; i >= 0; i--)
+        this.#values[to++] = i < 8 ? view.getInt8(at + i) : view.getInt8(at + 7) >> 7
     }
   }
 

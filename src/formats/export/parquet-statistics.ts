@@ -27,12 +27,16 @@ export class Statistics {
     if (value > bounds.most) bounds.most = value
   }
 
-  /** Takes the doubles, signed int64s or booleans of a byte each in `plain`, and no other type. */
+  /** Takes the signed numbers in `plain`, or its booleans of a byte each. */
   addNumbers(type: ParquetType, plain: Buffer): void {
     if (type === 'BOOLEAN')
       for (const value of [0, 1]) if (plain.includes(value)) this.addNumber(value)
-    if (type !== 'DOUBLE' && type !== 'INT64') return
     const view = asDataView(plain)
+    if (type === 'INT32' || type === 'FLOAT') {
+      for (let at = 0; at < plain.length; at += 4)
+        this.addNumber(type === 'FLOAT' ? view.getFloat32(at, true) : view.getInt32(at, true))
+    }
+    if (type !== 'DOUBLE' && type !== 'INT64') return
     for (let at = 0; at < plain.length; at += 8) {
       const value =
         type === 'DOUBLE'

@@ -3,7 +3,7 @@ import assert from 'node:assert'
 import { afterValue, LETTER_N, OPEN_LIST } from '../../base/text/json-scan.ts'
 import { type ColumnType, type RecordType, TypedValue } from '../decode/column-type.ts'
 import { ABSENT, JsonMembers } from '../decode/json-members.ts'
-import { JsonValue } from '../decode/json-text.ts'
+import { JsonValue, TypedJson } from '../decode/json-text.ts'
 import { type ColumnLoop, findColumnLoop, type LoopField } from './column-loop.ts'
 import { typeWith } from './decoded-types.ts'
 import { type LeafType, leafType } from './leaf-types.ts'
@@ -33,6 +33,8 @@ export class TypedColumn {
   readonly #root: Field
   /** The type, if it is that of the first values only. */
   readonly #guess: ColumnType | undefined
+  /** The types of the schemas that are known to fit it. */
+  readonly #fitting = new Set<ColumnType>()
   readonly #loopFields: LoopField[] = []
   #loop: ColumnLoop | undefined
   #hasJson = false
@@ -52,20 +54,29 @@ export class TypedColumn {
   add(decoded: unknown): boolean {
     const isJson = decoded instanceof JsonValue
     if ((isJson || decoded === undefined) && this.#addInLoop(decoded)) return true
-    if (this.#guess !== undefined && typeWith(this.#guess, decoded) !== this.#guess) {
+    if (!this.#fits(decoded)) {
       this.#closeLoop()
       return false
     }
+    if (decoded instanceof TypedJson && this.#addInLoop(decoded.range, true)) return true
     this.#flushLoop()
     if (isJson) this.#root.addJson(decoded.source, decoded.start, decoded.end, 0)
     else this.#root.add(decoded instanceof TypedValue ? decoded.value : decoded, 0)
     return true
   }
 
-  #addInLoop(json: JsonValue | undefined): boolean {
+  #fits(decoded: unknown): boolean {
+    const type = decoded instanceof TypedJson ? decoded.type : undefined
+    if (this.#guess === undefined || (type !== undefined && this.#fitting.has(type))) return true
+    if (typeWith(this.#guess, decoded) !== this.#guess) return false
+    if (type !== undefined) this.#fitting.add(type)
+    return true
+  }
+
+  #addInLoop(json: JsonValue | undefined, isTyped = false): boolean {
     if (!this.#hasJson && json !== undefined) {
       this.#hasJson = true
-      this.#loop = findColumnLoop(this.#loopFields)
+      this.#loop = findColumnLoop(this.#loopFields, isTyped)
     }
     const levels = this.#loop?.add(json) ?? -1
     // The loop may only have been full.

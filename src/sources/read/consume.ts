@@ -2,7 +2,7 @@ import { unlessAborted } from '../../base/concurrency/unless-aborted.ts'
 import { whileWaiting } from '../../base/concurrency/while-waiting.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import { isDamage } from './damage.ts'
-import type { SelectedBatch, SourcePass } from './record-pass.ts'
+import type { ReadEvent, SelectedBatch, SourcePass } from './record-pass.ts'
 import type { RecordSource } from './record-source.ts'
 import type { RecordWindow } from './record-window.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
@@ -49,19 +49,19 @@ export async function consume(
   let unyieldedBytes = 0
   let isAfterBatch = false
   for (;;) {
-    const window = isAfterBatch && takeWindow !== undefined ? pass.nextWindow?.() : undefined
-    if (window !== undefined) {
-      if (signal?.aborted === true || (await takeWindow?.(window)) !== true) return 'stopped'
-      await yieldToEventLoop()
-      continue
-    }
-    const found = pass.next()
+    const window: RecordWindow | undefined =
+      isAfterBatch && takeWindow !== undefined ? pass.nextWindow?.() : undefined
+    const found: ReturnType<SourcePass['next']> = window ? { kind: 'window', window } : pass.next()
     // A directory is read without waiting.
-    const event = found instanceof Promise ? await waitFor(unlessAborted(found, signal)) : found
+    const event: ReadEvent | undefined =
+      found instanceof Promise ? await waitFor(unlessAborted(found, signal)) : found
     if (signal?.aborted === true) return 'stopped'
     if (event === undefined) return pass.isDone ? 'done' : 'end'
-    isAfterBatch = event.kind === 'batch'
+    isAfterBatch = event.kind === 'batch' || event.kind === 'window'
     switch (event.kind) {
+      case 'window':
+        if ((await takeWindow?.(event.window)) !== true) return 'stopped'
+        break
       case 'batch':
         try {
           const taken = take(event)

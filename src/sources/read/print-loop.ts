@@ -11,7 +11,12 @@ interface Calls {
   readonly printMemory: () => number
   readonly printCharacters: () => number
   readonly printOutputBytes: () => number
-  readonly printRows: (rowCount: number, partCount: number, start: number) => number
+  readonly printRows: (
+    rowCount: number,
+    partCount: number,
+    start: number,
+    hasMarks: boolean,
+  ) => number
 }
 
 /** These sizes and codes are those of `packages/loops/print.c`. */
@@ -43,7 +48,7 @@ export function templateInLoop(items: readonly (number | string)[]): LoopFormat 
   return { parts: partsOf(items, [0, 0]), maxRecordBytes: MAX_UNESCAPED_BYTES }
 }
 
-/** What `writeRecordText` or `writeRecordJson` writes, between two texts. Undefined for records that are decoded. */
+/** What `writeRecordText` or `writeRecordJson` writes, between two texts. Undefined for the decoded records of internal topics. */
 export function recordsInLoop(
   notation: keyof typeof RECORD_TOKENS,
   { key, value, decoder }: Encodings,
@@ -87,7 +92,7 @@ export function printRows(
   most: number,
 ): number {
   const { table, row: from, isWhole } = window
-  const wanted = Math.min(most, table.rowCount - from, MAX_ROWS)
+  const wanted = Math.min(most, window.rowsInTable, MAX_ROWS)
   if (!isWhole || wanted < MIN_ROWS || format.parts.length > MAX_PARTS * PART_BYTES) return 0
   const sizeOf = (rows: number): number =>
     (from + rows < table.rowCount ? table.keyStart(from + rows) : table.end) - table.keyStart(from)
@@ -104,7 +109,7 @@ export function printRows(
   if (loops === undefined) return 0
   loop ??= new PrintLoop(loops)
   loop.load(table, from, count, sizeOf(count))
-  return loop.print(out, format, count, table.keyStart(from))
+  return loop.print(out, format, count, table.keyStart(from), window.hasMarks)
 }
 
 class PrintLoop {
@@ -139,10 +144,16 @@ class PrintLoop {
     table.bytes.copy(this.#input, 0, table.keyStart(from), table.keyStart(from) + size)
   }
 
-  print(out: TextBuffer, { parts }: LoopFormat, count: number, start: number): number {
+  print(
+    out: TextBuffer,
+    { parts }: LoopFormat,
+    count: number,
+    start: number,
+    hasMarks: boolean,
+  ): number {
     this.#parts.set(parts)
     let written: number
-    do written = this.#calls.printRows(count, parts.length / PART_BYTES, start)
+    do written = this.#calls.printRows(count, parts.length / PART_BYTES, start, hasMarks)
     while (this.#describeCharacters())
     out.bytes(this.#output, 0, this.#calls.printOutputBytes())
     return written

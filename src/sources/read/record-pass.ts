@@ -79,6 +79,8 @@ export interface SelectedBatch {
 
 export type ReadEvent =
   | SelectedBatch
+  /** It comes only after a call of `nextWindow`, from a pass that could not return it at once. */
+  | { readonly kind: 'window'; readonly window: RecordWindow }
   | Exclude<WalkEvent, { kind: 'batch' | 'damage' }>
   | { readonly kind: 'damage'; readonly error: KafkatsError }
   /** Offsets of the selection are proven to be lost. Reading continues. */

@@ -35,6 +35,8 @@ export class RecordWindow {
   readonly range: RecordRange
   /** Absent where the source does not know. */
   readonly isCommitted: IsCommitted | undefined
+  /** The rows are decoded, and a mark after each value tells `print.c` how. */
+  readonly hasMarks: boolean = false
   /** Of the batches that were added, as they are stored. */
   sizeInBytes = 0
   /** All rows are selected, so a caller may take many at once and move {@link row} past them. */
@@ -124,6 +126,11 @@ export class RecordWindow {
     if (!isPassed && !table.add(batch, start, end)) return false
     this.sizeInBytes += batch.sizeInBytes
     return true
+  }
+
+  /** How many rows from {@link row} on have their bytes in the table. */
+  get rowsInTable(): number {
+    return this.table.rowCount - this.row
   }
 
   /** The next selected row of the table, or -1 after the last one. */

@@ -4,7 +4,7 @@ import { RecordBatch } from '../../records/record-batch.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { RecordFilter } from './filter.ts'
 import { type NextView, viewsOfRecords } from './record-view.ts'
-import type { RecordRange, RecordWindow } from './record-window.ts'
+import { type RecordRange, RecordWindow } from './record-window.ts'
 import { isInTime, isWhollyInTime, mayBeInTime, type TimeRange } from './time-range.ts'
 
 /** Whether records of a batch can be selected, by its header. */
@@ -76,6 +76,7 @@ export class SelectedRecords implements Iterable<LogRecord> {
 
 /** The window of a batch's `records()`; undefined if they have to be taken as objects. Throws what decompressing throws. */
 export function windowOf(records: Iterable<LogRecord>): RecordWindow | undefined {
+  if (records instanceof RecordWindow) return records
   return records instanceof SelectedRecords ? records.inWindow() : undefined
 }
 

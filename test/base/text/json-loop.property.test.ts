@@ -3,7 +3,8 @@ import { isUtf8 } from 'node:buffer'
 import { expect, test } from 'vitest'
 import { compactJson } from '../../../src/base/text/compact-json.ts'
 import { JsonField } from '../../../src/base/text/json-fields.ts'
-import { findJsonLoop } from '../../../src/base/text/json-loop.ts'
+import type { ByteWindow } from '../../../src/base/text/json-loop.ts'
+import { DECLINED, findDecodeLoop } from '../../../src/formats/decode/decode-loop.ts'
 import { fuzz } from '../../support/fuzz.ts'
 
 const NAMES = ['a', 'ab', '', 'é', '/', '0', '1', 'length', 'a name of more than a vector']
@@ -29,10 +30,17 @@ function windowOf(bytes: Buffer) {
   return { bytes, end: bytes.length, generation: 0 }
 }
 
-function formOf(bytes: Buffer): string {
-  const compact = isUtf8(bytes) ? compactJson(bytes) : undefined
-  if (compact === undefined) return 'unknown'
-  return compact.length === bytes.length ? 'compact' : 'with blanks'
+/** The JSON without blanks. The loop leaves a string to TypeScript. */
+function compacted(bytes: Buffer): string | undefined {
+  const compact = isUtf8(bytes) ? compactJson(bytes)?.toString() : undefined
+  return compact?.startsWith('"') ? undefined : compact
+}
+
+const PLAN = { kind: 'whole json' } as const
+
+function compactedInLoop(window: ByteWindow, start: number, end: number): string | undefined {
+  const loop = findDecodeLoop() ?? expect.fail('WebAssembly is missing')
+  return loop.add(PLAN, window, start, end) === DECLINED ? undefined : loop.take().toString()
 }
 
 /** Compares a value, each of its beginnings and ends, and the value with a byte put at each place. */
@@ -50,8 +58,8 @@ function compare(paths: string[][], text: string, changed: number): void {
   const window = windowOf(Buffer.from(text))
   const { bytes } = window
   const check = (start: number, end: number): void => {
-    const own = `${root.readIn(window, start, end) && found()} ${findJsonLoop()?.formOf(window, start, end)}`
-    const expected = `${root.read(bytes, start, end) && found()} ${formOf(bytes.subarray(start, end))}`
+    const own = `${root.readIn(window, start, end) && found()} ${compactedInLoop(window, start, end)}`
+    const expected = `${root.read(bytes, start, end) && found()} ${compacted(bytes.subarray(start, end))}`
     if (own !== expected) expect(own, bytes.toString('latin1', start, end)).toBe(expected)
   }
   for (const [at, original] of bytes.entries()) {
@@ -74,8 +82,8 @@ test('UTF-8 has the limits that Node gives it', () => {
   for (let first = 0x80; first < 0x100; first++) {
     for (const second of [0x7f, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc0]) {
       for (const rest of [[], [0x80], [0xbf, 0x80]]) {
-        const bytes = Buffer.of(0x22, first, second, ...rest, 0x22)
-        expect(findJsonLoop()?.formOf(windowOf(bytes), 0, bytes.length)).toBe(formOf(bytes))
+        const bytes = Buffer.of(0x5b, 0x22, first, second, ...rest, 0x22, 0x5d)
+        expect(compactedInLoop(windowOf(bytes), 0, bytes.length)).toBe(compacted(bytes))
       }
     }
   }

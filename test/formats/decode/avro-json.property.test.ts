@@ -61,6 +61,7 @@ test.each([
   ['int', '0202', 'trailing data'],
   [['null', 'int'], '04', 'a union has no branch 2'],
   [{ type: 'array', items: 'double' }, 'feffffffff7f', 'truncated buffer'],
+  [{ type: 'array', items: 'null' }, 'feffffffff7f00', 'which is the limit'],
   [{ type: 'map', values: 'int' }, 'feffffffff7f', 'truncated buffer'],
 ])('%j of the bytes %s is refused', async (type, hex, message) => {
   const decode = await decoderOf(recordOf({ a: type }))

@@ -1,0 +1,124 @@
+import { grownBuffer } from '../../base/bytes/grown-buffer.ts'
+import type { RecordTable } from '../../records/record-table.ts'
+import { DECLINED, type DecodeLoop, STORED } from './decode-loop.ts'
+import type { PlanChoice } from './plan-choice.ts'
+import type { Plan } from './plan.ts'
+
+/** The loop's output is moved to the table at this size, while it is in the processor's cache. */
+const FLUSH_BYTES = 256 * 1024
+/** A table has its positions as int32. */
+const MAX_BYTES = 256 * 1024 * 1024
+const MAX_MEMBERS_LENGTH = 255
+
+/** The members `keyType` and `valueType` of a record's JSON. */
+export function typesJsonOf(key: Plan | undefined, value: Plan | undefined): string {
+  const ofKey = key?.typeNames === undefined ? '' : `,"keyType":${key.typeNames}`
+  return value?.typeNames === undefined ? ofKey : `${ofKey},"valueType":${value.typeNames}`
+}
+
+/**
+ * Fills a table with rows of another, whose keys and values the loop decodes. Each row has its key,
+ * its value, a mark for `print.c`, and its headers. The mark has the forms of the key and the value
+ * in one byte, and then {@link typesJsonOf}.
+ */
+export class DecodedRows {
+  /** By row; undefined for a null, and for a part without a decoder. */
+  readonly plans: Record<'key' | 'value', (Plan | undefined)[]> = { key: [], value: [] }
+  readonly #table: RecordTable
+  readonly #loop: DecodeLoop
+  readonly #keys: PlanChoice | undefined
+  readonly #values: PlanChoice | undefined
+
+  constructor(
+    table: RecordTable,
+    loop: DecodeLoop,
+    keys: PlanChoice | undefined,
+    values: PlanChoice | undefined,
+  ) {
+    this.#table = table
+    this.#loop = loop
+    this.#keys = keys
+    this.#values = values
+  }
+
+  /** The size of the rows so far. */
+  get length(): number {
+    return this.#table.end + this.#loop.length
+  }
+
+  /** Returns false, and adds nothing, for a row that the loop declines. */
+  add(stored: RecordTable, row: number): boolean {
+    if (this.#loop.length >= FLUSH_BYTES) this.flush()
+    const before = this.#loop.length
+    if (this.#table.end < MAX_BYTES && this.#add(stored, row)) return true
+    this.#loop.length = before
+    return false
+  }
+
+  #add(stored: RecordTable, row: number): boolean {
+    const { key: keyPlans, value: valuePlans } = this.plans
+    const keyStart = this.length
+    const keyForm = this.#addPart(
+      this.#keys,
+      keyPlans,
+      stored,
+      row,
+      stored.keyStart(row),
+      stored.keyLength(row),
+    )
+    if (keyForm === DECLINED) return false
+    const valueStart = this.length
+    const valueForm = this.#addPart(
+      this.#values,
+      valuePlans,
+      stored,
+      row,
+      stored.valueStart(row),
+      stored.valueLength(row),
+    )
+    const valueEnd = this.length
+    const members = typesJsonOf(keyPlans[this.#table.rowCount], valuePlans[this.#table.rowCount])
+    if (valueForm === DECLINED || members.length > MAX_MEMBERS_LENGTH) return false
+    this.#loop.addMark(keyForm | (valueForm << 4), members)
+    const headers = stored.hasHeaders(row) ? this.length : -1
+    if (
+      headers !== -1 &&
+      this.#loop.add(undefined, stored, stored.headersStart(row), stored.headersEnd(row)) ===
+        DECLINED
+    )
+      return false
+    this.#table.addCopy(stored, row, keyStart, valueStart, valueEnd, headers)
+    return true
+  }
+
+  #addPart(
+    choice: PlanChoice | undefined,
+    plans: (Plan | undefined)[],
+    stored: RecordTable,
+    row: number,
+    start: number,
+    length: number,
+  ): number {
+    const use = length < 0 ? undefined : choice?.find(stored, row, start, length)
+    plans[this.#table.rowCount] = use?.plan
+    if (length < 0) return STORED
+    if (choice !== undefined && use === undefined) return DECLINED
+    return this.#loop.add(use?.plan.root, stored, start + (use?.prefix.length ?? 0), start + length)
+  }
+
+  /** What the loop has made of a key or value. */
+  formOf(row: number, part: 'key' | 'value'): number {
+    const table = this.#table
+    const forms = table.bytes[table.valueStart(row) + Math.max(table.valueLength(row), 0)] ?? 0
+    return part === 'key' ? forms & 15 : forms >> 4
+  }
+
+  /** Moves the loop's output to the table. */
+  flush(): void {
+    if (this.#loop.length === 0) return
+    const table = this.#table
+    if (this.length > table.bytes.length)
+      table.bytes = grownBuffer(table.bytes, table.end, this.length)
+    table.end += this.#loop.take().copy(table.bytes, table.end)
+  }
+}

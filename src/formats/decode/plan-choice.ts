@@ -1,0 +1,117 @@
+import type { RecordTable } from '../../records/record-table.ts'
+import type { RecordHeader } from '../../records/record.ts'
+import { ID_BYTES, SCHEMA_HEADERS, unframe } from './framing.ts'
+import { LOWEST_TAG } from './protobuf-indexes.ts'
+import { type FindPlanUse, type Plan, PlannedValue, type PlanUse } from './plan.ts'
+
+type Part = 'key' | 'value'
+
+/** Each row searches the uses, so only the newest are kept. */
+const MAX_USES = 256
+/** Confluent's id and Glue's header begin with these bytes. */
+const MAGIC_BYTES: readonly unknown[] = [0, 3]
+const NO_BYTES = Buffer.alloc(0)
+
+/** For a decoder that reads all keys or values alike. */
+export function alwaysPlan(plan: Plan): FindPlanUse {
+  const use = { plan, prefix: NO_BYTES }
+  return () => use
+}
+
+/** For Avro and Protobuf, whose values know their plan. */
+export const planOfSchema: FindPlanUse = (decoded, bytes, headers, part) =>
+  decoded instanceof PlannedValue
+    ? findFramedUse(decoded.plan, bytes.length - decoded.size, bytes, headers, part)
+    : undefined
+
+/**
+ * Undefined where a decoder finds the framing by trial, as for Glue, for a GUID before the bytes,
+ * and for Protobuf without indexes.
+ *
+ * @param size of what the decoder has passed over at the start
+ */
+export function findFramedUse(
+  plan: Plan,
+  size: number,
+  bytes: Buffer,
+  headers: readonly RecordHeader[],
+  part: Part,
+): PlanUse | undefined {
+  const header = headers.findLast(({ key }) => key.equals(SCHEMA_HEADERS[part]))?.value ?? null
+  if (header !== null) {
+    const isValid = unframe(header, [], part).schema !== undefined
+    return isValid ? { plan, prefix: NO_BYTES, header: Buffer.from(header) } : undefined
+  }
+  if (size === 0)
+    return MAGIC_BYTES.includes(bytes[0]) ? undefined : { plan, prefix: NO_BYTES, header }
+  const hasIndexes = size > ID_BYTES && (bytes[ID_BYTES] ?? 0) < LOWEST_TAG
+  const isCertain =
+    bytes[0] === 0 && (plan.root.kind === 'message' ? hasIndexes : size === ID_BYTES)
+  return isCertain ? { plan, prefix: Buffer.from(bytes.subarray(0, size)), header } : undefined
+}
+
+/**
+ * Chooses the plan for the key or value of a row. It learns from what the decoder has read, so
+ * that only the decoder finds schemas, and the first record of each gives its notes and errors.
+ */
+export class PlanChoice {
+  readonly #part: Part
+  readonly #findUse: FindPlanUse
+  readonly #name: Buffer
+  readonly #uses: PlanUse[] = []
+  #headerStart = 0
+  #headerLength = -1
+
+  constructor(part: Part, findUse: FindPlanUse) {
+    this.#part = part
+    this.#findUse = findUse
+    this.#name = SCHEMA_HEADERS[part]
+  }
+
+  /** Takes what the decoder has made of a row. */
+  learn(table: RecordTable, row: number, decoded: unknown): void {
+    const part = this.#part
+    const bytes = decoded === undefined ? null : table[part](row)
+    const start = part === 'key' ? table.keyStart(row) : table.valueStart(row)
+    if (bytes === null || this.find(table, row, start, bytes.length) !== undefined) return
+    const use = this.#findUse(decoded, bytes, table.headers(row), part)
+    if (use !== undefined && this.#uses.unshift(use) > MAX_USES) this.#uses.pop()
+  }
+
+  find(table: RecordTable, row: number, start: number, length: number): PlanUse | undefined {
+    const { bytes } = table
+    const [first] = this.#uses
+    if (first?.header === undefined) return first
+    this.#headerLength = -1
+    table.visitHeaders(row, this.#visitHeader)
+    for (const use of this.#uses) {
+      const { header, prefix } = use
+      if (this.#headerLength !== (header?.length ?? -1)) continue
+      const fits = header
+        ? isAt(bytes, this.#headerStart, header)
+        : prefix.length > 0
+          ? prefix.length <= length && isAt(bytes, start, prefix)
+          : length === 0 || !MAGIC_BYTES.includes(bytes[start])
+      if (fits) return use
+    }
+    return undefined
+  }
+
+  readonly #visitHeader = (
+    bytes: Buffer,
+    keyStart: number,
+    keyLength: number,
+    start: number,
+    length: number,
+  ): void => {
+    if (keyLength !== this.#name.length || !isAt(bytes, keyStart, this.#name)) return
+    this.#headerStart = start
+    this.#headerLength = length
+  }
+}
+
+/** The comparison begins at the end, because ids begin alike. */
+function isAt(bytes: Buffer, start: number, wanted: Buffer): boolean {
+  for (let at = wanted.length - 1; at >= 0; at--) if (bytes[start + at] !== wanted[at]) return false
+  return true
+}

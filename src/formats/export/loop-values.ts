@@ -1,0 +1,71 @@
+import { asDataView } from '../../base/bytes/views.ts'
+import { QUOTE, stringAt } from '../../base/text/json-scan.ts'
+import type { ColumnType } from '../decode/column-type.ts'
+import { normalJson } from './leaf-types.ts'
+
+/** Converts the values that `json-columns.c` has only copied, or has read as a wider type. */
+export function plainOf({ kind }: ColumnType, values: Buffer, isNormal: boolean): Buffer {
+  if (kind === 'double') return withParsedDoubles(values)
+  if (kind === 'float') return narrowed(withParsedDoubles(values), true)
+  if (kind === 'int' || kind === 'date') return narrowed(values, false)
+  if (kind === 'bytes') return withDecodedBytes(values)
+  return kind === 'json' && !isNormal ? withNormalJson(values) : values
+}
+
+/** Numbers of eight bytes as those of four. */
+function narrowed(values: Buffer, areFloats: boolean): Buffer {
+  const view = asDataView(values)
+  for (let at = 0; at < values.length; at += 8) {
+    if (areFloats) view.setFloat32(at / 2, view.getFloat64(at, true), true)
+    else view.setInt32(at / 2, view.getInt32(at, true), true)
+  }
+  return values.subarray(0, values.length / 2)
+}
+
+/** Bytes are a string or `{"base64":"…"}`, and both are longer than what they stand for. */
+function withDecodedBytes(values: Buffer): Buffer {
+  let size = 0
+  for (let end = 0; end < values.length;) {
+    const start = end + 4
+    end = start + values.readInt32LE(end)
+    const length =
+      values[start] === QUOTE
+        ? values.write(stringAt(values, start, end), size + 4)
+        : values.write(
+            values.toString('latin1', start + '{"base64":"'.length, end - 2),
+            size + 4,
+            'base64',
+          )
+    size = values.writeInt32LE(length, size) + length
+  }
+  return values.subarray(0, size)
+}
+
+/** A NaN stands for the number whose length and text follow it. */
+function withParsedDoubles(values: Buffer): Buffer {
+  const view = asDataView(values)
+  let size = 0
+  for (let at = 0; at < values.length; size += 8) {
+    let number = view.getFloat64(at, true)
+    at += 8
+    if (Number.isNaN(number))
+      number = Number(values.toString('latin1', at + 4, (at += 4 + view.getInt32(at, true))))
+    view.setFloat64(size, number, true)
+  }
+  return values.subarray(0, size)
+}
+
+function withNormalJson(values: Buffer): Buffer {
+  const texts: string[] = []
+  for (let at = 0; at < values.length;)
+    texts.push(normalJson(values.toString('utf8', at + 4, (at += 4 + values.readInt32LE(at)))))
+  const plain = Buffer.allocUnsafe(
+    texts.reduce((sum, text) => sum + 4 + Buffer.byteLength(text), 0),
+  )
+  let size = 0
+  for (const text of texts) {
+    const length = plain.write(text, size + 4)
+    size = plain.writeInt32LE(length, size) + length
+  }
+  return plain
+}
