@@ -1,4 +1,3 @@
-import avro from 'avsc'
 import { execFileSync } from 'node:child_process'
 import { appendFileSync, cpSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -9,19 +8,25 @@ import type { RecordInput } from '../../src/records/record.ts'
 import { diskFileSystem } from '../../src/storage/files/disk.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { logFiles, makePartition } from '../peers/data.ts'
+import { FIRST_TIME_MS, type Order, orderOf } from './orders.ts'
+import {
+  type Depth,
+  encoderOf,
+  FRAMES,
+  type SchemaFormat,
+  schemaTextOf,
+  typedOrderOf,
+  type ValueFormat,
+} from './typed-orders.ts'
 
 const DUCKDB = 'duckdb==2.0.1'
-const STATUSES = ['created', 'paid', 'shipped', 'cancelled']
-const NOTES = ['leave at the door', 'ring twice, then wait', 'gift', 'für Müller abgeben', 'none']
 const ROWS_PER_WRITE = 10_000
-const FIRST_TIME_MS = 1_767_225_600_000
-/** So many orders in Avro make a batch of about 16 KB. */
-const AVRO_RECORDS_PER_BATCH = 180
-/** So many orders in JSON do. */
+const BATCH_BYTES = 16_000
+/** So many orders in JSON make a batch of about that size. */
 const JSON_RECORDS_PER_BATCH = 100
-/** Confluent's serializers put a zero and the id of the schema before a value. */
-const SCHEMA_ID = Buffer.of(0, 0, 0, 0, 1)
-const ORDER_SCHEMA: avro.Schema = {
+/** A record has about so many bytes beside its value. */
+const RECORD_BYTES = 25
+const ORDER_SCHEMA = {
   type: 'record',
   name: 'Order',
   fields: [
@@ -33,21 +38,6 @@ const ORDER_SCHEMA: avro.Schema = {
     { name: 'note', type: 'string' },
   ],
 }
-
-/** An order of six columns. The same index always gives the same order. */
-function orderOf(index: number) {
-  const mixed = Math.imul(index + 1, 0x9e3779b1) >>> 0
-  return {
-    id: index,
-    customer: `customer-${mixed % 100_000}`,
-    status: STATUSES[(mixed >>> 8) % STATUSES.length] ?? '',
-    amount: ((mixed >>> 4) % 100_000) / 100,
-    created: new Date(FIRST_TIME_MS + index * 37).toISOString(),
-    note: NOTES[(mixed >>> 16) % NOTES.length] ?? '',
-  }
-}
-
-type Order = ReturnType<typeof orderOf>
 
 /** Each two Latin letters become one Cyrillic letter, so the text keeps its size in bytes. */
 function inCyrillic(order: Order): Order {
@@ -127,6 +117,14 @@ export class Inputs {
     )
   }
 
+  /** What `read --format ndjson` prints for {@link partition}. */
+  get printedNdjson(): string {
+    return this.#made('printed.ndjson', (path) => {
+      const read = this.kafkats(['read', this.partition, '--format', 'ndjson'])
+      run(['bash', '-c', '"${@:2}" > "$1"', 'bash', path, ...read])
+    })
+  }
+
   /** The orders alone, as JSON lines. */
   get values(): string {
     return this.#text('values.ndjson', '', (order) => JSON.stringify(order))
@@ -175,17 +173,40 @@ export class Inputs {
     return this.#made('1.avsc', (path) => appendFileSync(path, JSON.stringify(ORDER_SCHEMA)))
   }
 
-  /** The records of {@link partition} with their values in Avro. */
-  get avroPartition(): string {
-    const type = avro.Type.forSchema(ORDER_SCHEMA)
-    const root = this.#made('avro', (path) => {
-      this.#writeLog(join(path, 'orders-0'), AVRO_RECORDS_PER_BATCH, (index) => {
+  typedSchema(format: SchemaFormat, depth: Depth): string {
+    return this.#made(join(depth, format === 'avro' ? '1.avsc' : '1.proto'), (path) =>
+      appendFileSync(path, schemaTextOf(format, depth)),
+    )
+  }
+
+  typedPartition(format: ValueFormat, depth: Depth): string {
+    const root = this.#made(join(depth, format), (path) => {
+      const encode = encoderOf(format, depth)
+      const recordsPerBatch = Math.floor(BATCH_BYTES / (RECORD_BYTES + encode(orderOf(1)).length))
+      this.#writeLog(join(path, 'orders-0'), recordsPerBatch, (index) => {
         const order = orderOf(index)
-        const value = Buffer.concat([SCHEMA_ID, type.toBuffer(order)])
+        const value = Buffer.concat([FRAMES[format], encode(order)])
         return { key: Buffer.from(order.customer), value }
       })
     })
     return join(root, 'orders-0')
+  }
+
+  /** The values of the nested {@link typedPartition}, as `library-peer.js` reads them. */
+  typedValues(format: SchemaFormat): string {
+    const encode = encoderOf(format, 'nested')
+    return this.#file(join('nested', `${format}.bin`), '', (order) => {
+      const value = encode(order)
+      return Buffer.concat([Buffer.of(value.length >> 8, value.length), value])
+    })
+  }
+
+  /** The flat typed orders, with their times in ISO 8601. */
+  get typedCsv(): string {
+    return this.#csv(join('flat', 'orders.csv'), (order) => ({
+      ...typedOrderOf(order, 'flat'),
+      created: order.created,
+    }))
   }
 
   /** A log directory with an offset commit for each row, each in a batch of its own. */
@@ -266,19 +287,23 @@ export class Inputs {
     log.close()
   }
 
-  #csv(name: string, rowOf: (order: Order) => Order): string {
+  #csv(name: string, rowOf: (order: Order) => object): string {
     const cell = (value: unknown) => (String(value).includes(',') ? JSON.stringify(value) : value)
-    const header = `${Object.keys(orderOf(0)).join(',')}\n`
+    const header = `${Object.keys(rowOf(orderOf(0))).join(',')}\n`
     return this.#text(name, header, (order) => Object.values(rowOf(order)).map(cell).join(','))
   }
 
   #text(name: string, header: string, lineOf: (order: Order) => string): string {
+    return this.#file(name, header, (order) => Buffer.from(`${lineOf(order)}\n`))
+  }
+
+  #file(name: string, header: string, bytesOf: (order: Order) => Buffer): string {
     return this.#made(name, (path) => {
       appendFileSync(path, header)
       for (let first = 0; first < this.rows; first += ROWS_PER_WRITE) {
         const length = Math.min(ROWS_PER_WRITE, this.rows - first)
-        const lines = Array.from({ length }, (_, index) => `${lineOf(orderOf(first + index))}\n`)
-        appendFileSync(path, lines.join(''))
+        const rows = Array.from({ length }, (_, index) => bytesOf(orderOf(first + index)))
+        appendFileSync(path, Buffer.concat(rows))
       }
     })
   }

@@ -29,21 +29,21 @@ export interface CommandResults {
 
 /** The table of medians. The targets are for whoever runs the benchmark, so the page leaves them out. */
 export function cellsOf({ results }: CommandResults, { withTargets = false } = {}): Cells {
-  const rows = COMMAND_ROWS.flatMap(({ id, work, peer }) => {
+  const rows = COMMAND_ROWS.flatMap(({ id, work, peer, belowMegabytes = Infinity }) => {
     const result = results[id]
     if (result === undefined) return []
     const figure = (runs: readonly Run[], name: keyof Run) => median(runs.map((run) => run[name]))
     const by = peer?.by ?? 'CPU'
     const [own, other] = [figure(result.kafkats, by), figure(result.peer, by)]
     const allowed = peer && other * peer.atMost + (peer.plusSeconds ?? 0)
+    const megabytes = figure(result.kafkats, 'megabytes')
+    const isReached = peer && own <= (allowed ?? 0) && megabytes < belowMegabytes
     return [
       [
         ...[work, peer?.name ?? '–', by],
         ...[own, other, other / own].map(threeDigits),
-        ...(withTargets
-          ? [threeDigits(other / (allowed ?? NaN)), reached(peer && own <= (allowed ?? 0))]
-          : []),
-        threeDigits(figure(result.kafkats, 'megabytes')),
+        ...(withTargets ? [threeDigits(other / (allowed ?? NaN)), reached(isReached)] : []),
+        threeDigits(megabytes),
       ],
     ]
   })

@@ -1,4 +1,5 @@
 import { dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { logFiles } from '../peers/data.ts'
 import { dumpLogArguments, kafkaClassPath } from '../peers/machine.ts'
@@ -6,6 +7,7 @@ import { followDelay, followedTopic } from './follow-delay.ts'
 import type { Inputs, Shape } from './inputs.ts'
 import { type Batching, type Kafka, producing, type Topic } from './kafka.ts'
 import type { Run } from './results.ts'
+import type { Depth, SchemaFormat } from './typed-orders.ts'
 
 /** What a run of a command works with. */
 export interface Workplace {
@@ -32,6 +34,8 @@ export interface CommandRow {
   readonly warmUps?: number
   /** Measures something else than the time until a command ends. */
   readonly measure?: (command: readonly string[], place: Workplace) => Promise<Run>
+  /** The target also limits the peak memory of kafkats. */
+  readonly belowMegabytes?: number
   readonly peer?: {
     readonly name: string
     /** A peer whose broker works beside it is compared by the clock, the others by CPU time. */
@@ -44,6 +48,7 @@ export interface CommandRow {
   }
 }
 
+const LIBRARY_PEER = fileURLToPath(new URL('library-peer.js', import.meta.url))
 const CONDITION = 'amount > 999'
 const TEMPLATE = '%o %k %s\\n'
 /** By default kcat stops fetching for a second whenever its queue is full, and that wait would count against it. */
@@ -169,6 +174,60 @@ function importOf(
   }
 }
 
+/** Commands on values with a schema, beside the same values in JSON and beside a library. */
+function decodingRows(
+  format: SchemaFormat,
+  { name, library }: { readonly name: string; readonly library: string },
+): CommandRow[] {
+  const besideJson = (
+    depth: Depth,
+    atMost: number,
+    args: (partition: string, output: string) => string[],
+  ): Omit<CommandRow, 'id' | 'work'> => ({
+    args: ({ inputs, output }) => [
+      ...args(inputs.typedPartition(format, depth), output),
+      ...['--value-decoder', format, '--value-schema', inputs.typedSchema(format, depth)],
+    ],
+    belowMegabytes: 200,
+    peer: ownCommand('the same records in JSON', atMost, ({ inputs, output }) =>
+      args(inputs.typedPartition('json', depth), output),
+    ),
+  })
+  const reading = {
+    work: `\`read\` of ${name} as NDJSON`,
+    isPiped: true,
+    ...besideJson('nested', 2, readNdjson),
+  }
+  return [
+    { id: `read-${format}`, ...reading },
+    {
+      id: `read-${library}`,
+      ...reading,
+      peer: {
+        name: `${library} with \`JSON.stringify\``,
+        by: 'CPU',
+        atMost: 0.6,
+        command: ({ inputs }) => [
+          ...[process.execPath, LIBRARY_PEER, format],
+          ...[inputs.typedSchema(format, 'nested'), inputs.typedValues(format)],
+        ],
+      },
+    },
+    {
+      id: `where-${format}`,
+      work: `\`read --where --count\` of ${name}`,
+      ...besideJson('nested', 2.2, (dir) => ['read', dir, '--where', 'quantity > 96', '--count']),
+    },
+    {
+      id: `export-${format}`,
+      work: `decoded \`export\` of ${name}`,
+      ...besideJson('flat', 1.5, exportDecoded),
+    },
+  ]
+}
+
+const importTypedCsv = importing((inputs) => inputs.typedCsv)
+
 export const COMMAND_ROWS: readonly CommandRow[] = [
   {
     id: 'append-lines',
@@ -189,6 +248,15 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
     peer: ownCommand('`append -K` of lines', 2.2, appendLines),
   },
   {
+    id: 'append-printed',
+    work: '`append` of the NDJSON that `read` prints',
+    args: ({ inputs, output }) => [
+      ...['append', join(output, 'orders-0'), inputs.printedNdjson],
+      ...['--input', 'ndjson'],
+    ],
+    peer: ownCommand('`append -K` of lines', 2.2, appendLines),
+  },
+  {
     id: 'append-avro',
     work: '`append --input ndjson` as Avro',
     args: ({ inputs, output }) => [
@@ -198,6 +266,16 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
     peer: ownCommand('the same records in JSON', 2, appendNdjson),
   },
   importOf({ id: 'import-csv', what: 'CSV', atMost: 1.2 }, (inputs) => inputs.csv),
+  {
+    id: 'import-avro',
+    work: '`import` of CSV as Avro',
+    args: (place) => [
+      ...importTypedCsv(place),
+      '--value-schema',
+      place.inputs.typedSchema('avro', 'flat'),
+    ],
+    peer: ownCommand('the same without a schema', 3, importTypedCsv),
+  },
   importOf({ id: 'import-parquet', what: 'Parquet', atMost: 4 }, (inputs) => inputs.parquet()),
   importOf({ id: 'import-one-group', what: 'Parquet in one row group', atMost: 4 }, (inputs) =>
     inputs.parquet(inputs.rows),
@@ -236,16 +314,8 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
     isPiped: true,
     peer: ownCommand('four fields by `--template`', 1.8, readTemplate),
   },
-  {
-    id: 'read-avro',
-    work: '`read` of Avro as NDJSON',
-    args: ({ inputs }) => [
-      ...['read', inputs.avroPartition, '--format', 'ndjson'],
-      ...['--value-decoder', 'avro', '--value-schema', inputs.avroSchema],
-    ],
-    isPiped: true,
-    peer: ownCommand('the same records in JSON', 1.5, ({ inputs }) => readNdjson(inputs.partition)),
-  },
+  ...decodingRows('avro', { name: 'Avro', library: 'avsc' }),
+  ...decodingRows('protobuf', { name: 'Protobuf', library: 'protobufjs' }),
   {
     id: 'read-regex',
     work: '`read --value-regex --count`, a rare word',
