@@ -48,7 +48,7 @@ describe('with _schemas', () => {
     [{ type: 'ENCRYPT_PAYLOAD' }, ['--already-encrypted'], 'encrypts all its bytes'],
     [{}, ['--already-encrypted']],
     [{ disabled: true }, []],
-    [{ tags: ['UNUSED'] }, []],
+    [{ tags: ['PI'] }, []],
   ])('an encryption rule with %j and the flags %j', async (more, flags, refusal) => {
     const ruleSet = { domainRules: [{ name: 'hide', type: 'ENCRYPT', tags: ['PII'], ...more }] }
     const schema = { ...ORDER, fields: [{ name: 'a', type: 'string', 'confluent:tags': ['PII'] }] }

@@ -153,17 +153,19 @@ describe('what other tools print', () => {
     'e:Boom\n\tline two\tk\tv',
     'e:a\tb,next:1\tk\tv',
     'offset:\0\0\0\t\tk\tv',
-    'e:a\tb\tk\t{"id":1}',
+    'error:a\tb\tk\t{"id":1}',
   ])('kafka-console-consumer: the header in %j refuses the whole file', async (record) => {
     const dir = join(temporaryFolder(), 't-0')
     const stdin = `CreateTime:5\ta:1\tk\tv\nCreateTime:6\t${record}\n`
     const { exitStatus, stderr } = await runCommand(Import, [dir], { stdin })
-    expect(stderr).toContain('line 2: a header seems to hold')
+    expect(stderr).toContain('line 2: a header or the key seems to hold')
     expect([exitStatus === 0, existsSync(dir)]).toEqual([false, false])
   })
 
   test.each([
-    ['a\nb\n', 'v', false],
+    ['a\nb', 'v', false],
+    ['a\n', 'v', true],
+    ['a', 'INFO\t{}', true],
     ['a', '{\n\t"id": 1\n}', false],
     ['a', 'Boom\n\tat a.B.c(B.java:1)', true],
   ])(
@@ -175,7 +177,7 @@ describe('what other tools print', () => {
         `CreateTime:5\te:${header}\tk\t${value}\n`,
       )
       expect(records).toEqual([[5, 'k', value, [['e', header]]]])
-      expect(stderr.includes('further tabs')).toBe(isNoted)
+      expect(stderr.includes('its first tabs')).toBe(isNoted)
     },
   )
 })

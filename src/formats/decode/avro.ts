@@ -7,6 +7,7 @@ import { avroJsonWriter, readAvro, readBranch, readSmallLong, type Tap } from '.
 import { CONVERTED, type PlainSchema, PlainSchemas } from './avro-schema.ts'
 import { AvroTypeNames } from './avro-type-names.ts'
 import { TypedValue } from './column-type.ts'
+import { ID_BYTES } from './framing.ts'
 import { PlannedValue, type PlanNode } from './plan.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 
@@ -63,6 +64,9 @@ export async function avroDecoder(schema: Schema): Promise<AvroDecoder> {
   const plan = { root: withBareTexts(node), type: column }
   // Confluent's serializers write a value that is nothing but bytes without its length.
   const isBytes = type.branchName === 'bytes'
+  const mayBeBytes = (node.kind === 'union' ? node.inner : [node])?.some(
+    ({ kind, size }) => kind === 'bytes' && size === undefined,
+  )
   const writeJson = avroJsonWriter(type)
   const typeNames = new AvroTypeNames(unions, plain.originals)
   const Tap = boundedTap(avro)
@@ -79,8 +83,15 @@ export async function avroDecoder(schema: Schema): Promise<AvroDecoder> {
     const written = out.since(start)
     const json = written[0] === QUOTE ? undefined : written
     const read = (): unknown => readAvro(type, new Tap(bytes))
-    if (!typeNames.areNeeded && !isBytes) return new PlannedValue(read, plan, bytes.length, json)
-    return new TypedValue(read, column, json, typeNames.read(type, new Tap(bytes)))
+    if (!typeNames.areNeeded && !isBytes && !mayBeBytes)
+      return new PlannedValue(read, plan, bytes.length, json)
+    // Without their type, bytes that begin like an id would pass for a value that was not decoded.
+    const value = mayBeBytes && read()
+    const ofBytes =
+      value instanceof Uint8Array && value[0] === 0 && value.length >= ID_BYTES
+        ? '"bytes"'
+        : undefined
+    return new TypedValue(read, column, json, typeNames.read(type, new Tap(bytes)) ?? ofBytes)
   }
 }
 

@@ -8,6 +8,11 @@ export function nameOf(type: protobuf.Type): string {
   return type.fullName.slice(1)
 }
 
+/** A nested message is mostly a part of another, so a value that names no type is not taken for one. */
+export function isOutermost({ parent }: protobuf.Type): boolean {
+  return parent === null || !('fieldsArray' in parent)
+}
+
 /** The message with exactly this full name. The library would also take the end of a name. */
 export function findMessage(root: protobuf.Root, name: string): protobuf.Type | undefined {
   const found = root.lookup(`.${name}`)

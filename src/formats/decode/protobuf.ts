@@ -5,7 +5,7 @@ import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { ColumnType, TypedValue } from './column-type.ts'
 import { decimalText } from './decimal-text.ts'
 import { CONFLUENT_DECIMAL } from '../../schema-types/protobuf/imports.ts'
-import { nameOf, ProtobufMessages } from './protobuf-messages.ts'
+import { isOutermost, nameOf, ProtobufMessages } from './protobuf-messages.ts'
 import { PlannedValue, type PlanNode } from './plan.ts'
 import { protobufPlan } from './protobuf-plan.ts'
 import { protobufColumnType } from './protobuf-type.ts'
@@ -57,7 +57,7 @@ export async function protobufDecoder(
   const planOf = memoized((type: protobuf.Type) => ({
     root: protobufPlan(type, library, nodes),
     type: protobufColumnType(type, columns),
-    typeNames: findTypeName(type, [...messages.own.keys()]),
+    typeNames: findTypeName(type, [...messages.own.keys()].filter(isOutermost)),
   }))
   let isUnknownNoted = false
   const decode = (bytes: Buffer, path: readonly number[]): TypedValue => {

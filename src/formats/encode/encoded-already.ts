@@ -38,13 +38,13 @@ export function checkNotEncoded(
 ): void {
   const wrapped = findWrapped(given.json)
   const bytes = wrapped ?? findInText(given.json, frame)
-  if (bytes === undefined) return
+  if (bytes === undefined || given.typeAt(ROOT) !== undefined) return
   const hasSameId = bytes.subarray(0, frame.length).equals(frame)
   // Other bytes can begin like an id too, so a schema that is meant for bytes needs more evidence.
   const isUnexpected =
     wrapped !== undefined && !isUtf8(wrapped) && !kinds.includes('bytes') && !fields.has('base64')
   if ((hasSameId && isPrinted) || (isUnexpected && looksEncoded(bytes))) throw encodedAlready(part)
-  if (hasSameId || (isUnexpected && isPrinted))
+  if (hasSameId || (isPrinted && (isUnexpected || (bytes[1] === 0 && looksEncoded(bytes)))))
     given.guess(`encoded ${part}`, ROOT, () => `may be encoded already; if so, ${adviceFor(part)}`)
 }
 

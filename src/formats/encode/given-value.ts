@@ -91,7 +91,7 @@ export class GivenValue {
   /** Records that a node is written as the type with this full name. */
   writesAs(node: number, fullName: string): void {
     const type = this.#types?.get(node)
-    if (type !== undefined) type.isFollowed = shortNameOf(fullName) === shortNameOf(type.name)
+    if (type !== undefined) type.isFollowed = `.${fullName}`.endsWith(`.${type.name}`)
   }
 
   /** The first node that was written as another type than the record names. */

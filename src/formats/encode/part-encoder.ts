@@ -11,6 +11,9 @@ import { ROOT } from './json-nodes.ts'
 import { fieldAt, Mismatch } from './mismatch.ts'
 import { type PartOptions, PartReader } from './part-reader.ts'
 
+/** Any short text is a decimal in Avro's JSON, so a typing mistake alone must not suggest that. */
+const SIGNS_OF_BYTES = /\\(?:u00|[bfnrt])|[\x7f-\xff]|"bytes"\s*:/
+
 /** Replaces the keys or the values of rows by their bytes in Confluent's wire format. */
 export class PartEncoder {
   readonly #part: 'key' | 'value'
@@ -46,9 +49,9 @@ export class PartEncoder {
     try {
       if (refusal !== undefined) throw refusal
       const given = this.#reader.read(table, row, origin)
-      checkNotEncoded(given, this.#part, serializer, this.#frame, origin?.table?.layout.isPrinted)
       const names = this.#field === KEY ? origin?.keyType : origin?.valueType
       const hasPlaces = names === undefined || given.nameTypes(ROOT, names)
+      checkNotEncoded(given, this.#part, serializer, this.#frame, origin?.table?.layout.isPrinted)
       out.bytes(this.#frame)
       this.#serialize(given, origin, out)
       if (names !== undefined) this.#checkTypes(given, hasPlaces)
@@ -85,7 +88,7 @@ export class PartEncoder {
     }
     if (author === 'kafkats') return undefined
     if (fitsIn({ isBytea: true })) return "if bytes are in PostgreSQL's hex format, add --bytea"
-    if (author === 'user' && fitsIn({ isNative: true }))
+    if (author === 'user' && SIGNS_OF_BYTES.test(json.jsonOf(ROOT)) && fitsIn({ isNative: true }))
       return "if the input is in the format's own JSON, as a console producer takes it, add --native-json"
     const isCell =
       this.#field === VALUE &&

@@ -160,8 +160,15 @@ function findPrintedStruct(
   const count = guesses.length
   try {
     const message = messageOf(type, given, node, depth)
-    if (fullNameOf(type) === VALUE && json.after(node) === node + 1)
-      given.guessNotation(node, 'a Value without a kind', "an empty object, as in Protobuf's JSON")
+    // `read` prints a null only for an unset field, and seldom a `Value` without a kind.
+    const odd =
+      fullNameOf(type) === VALUE ? /^\{\s*\}$|:\s*null\b/ : /(?<!"fields"):\s*\{\s*\}|:\s*null\b/
+    if (given.mayBeNative && odd.test(json.jsonOf(node)))
+      given.guessNotation(
+        node,
+        `the fields of a ${type.name}`,
+        "any JSON, as in Protobuf's mapping",
+      )
     return message
   } catch (error) {
     if (!(error instanceof Mismatch) || fullNameOf(type) === LIST_VALUE) throw error

@@ -3,7 +3,7 @@ import { memoized } from '../../base/collections/memoized.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 import { writeIndexes } from '../decode/protobuf-indexes.ts'
-import { nameOf, ProtobufMessages } from '../decode/protobuf-messages.ts'
+import { isOutermost, nameOf, ProtobufMessages } from '../decode/protobuf-messages.ts'
 import { listed, quoted } from '../input/record.ts'
 import { GivenValue, typesMeant } from './given-value.ts'
 import { ROOT } from './json-nodes.ts'
@@ -70,7 +70,8 @@ function chooseMessage(
   const type = named[0] ?? usual
   try {
     const value = messageOf(type, given, ROOT)
-    if (given.notes(type)) noteRival(type, named.length > 0 ? named : all, given)
+    if (given.notes(type))
+      noteRival(type, named.length > 0 ? named : all.filter(isOutermost), given)
     return { type, value }
   } catch (error) {
     // A program may have made another message of the value, and have left its type as it was.

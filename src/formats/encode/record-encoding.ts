@@ -38,6 +38,8 @@ export async function recordEncodingOf(
     schemas: {
       key: key !== undefined,
       value: value !== undefined,
+      areValuesNested:
+        value?.serializer.kinds.every((kind) => kind === 'nested' || kind === 'null') === true,
       findField: fields.length === 0 ? undefined : nameFinder(fields),
     },
     registers: (key?.register ?? value?.register) !== undefined,

@@ -55,5 +55,7 @@ function selectsFields({ tags }: Rule, { schema, metadata }: SchemaWithId): bool
   const schemas = new Set<Schema>([schema])
   for (const { references } of schemas) for (const each of references) schemas.add(each.schema)
   const texts = [...[...schemas].map(({ text }) => text), JSON.stringify(metadata ?? null)]
-  return tags.some((tag) => texts.some((text) => text.includes(String(tag))))
+  return tags.some((tag) =>
+    texts.some((text) => text.includes(JSON.stringify(tag)) || text.includes(`'${String(tag)}'`)),
+  )
 }

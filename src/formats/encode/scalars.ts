@@ -33,9 +33,11 @@ export interface NativeBytes {
 function bytesOfText(given: GivenValue, node: number, native: NativeBytes): Uint8Array {
   const { json, notation, author } = given
   const text = stringOf(json, node)
-  if (text.startsWith('\\x')) {
-    const isHex = text.length % 2 === 0 && /^\\x[\da-fA-F]*$/.test(text)
-    if (notation.isBytea && isHex) return Buffer.from(text.slice(2), 'hex')
+  // The text format of COPY doubles the backslash.
+  const digits = /^\\\\?x(.*)/s.exec(text)?.[1]
+  if (digits !== undefined) {
+    const isHex = digits.length % 2 === 0 && /^[\da-f]*$/i.test(digits)
+    if (notation.isBytea && isHex) return Buffer.from(digits, 'hex')
     if (notation.isBytea) throw json.mismatch(node, 'does not have pairs of hex digits')
     if (isHex && author !== 'kafkats')
       given.guess(

@@ -6,7 +6,7 @@ import { inside, Mismatch } from './mismatch.ts'
 import type { FieldType, Serializer } from './serializer.ts'
 
 /** The names that pandas gives to an index that has none. */
-const PANDAS_INDEX = /^(?:Unnamed: 0|__index_level_0__)$/
+const PANDAS_INDEX = /^(?:Unnamed: 0(?:\.\d+)?|__index_level_0__)$/
 
 interface Column {
   readonly quotedName: string
@@ -45,6 +45,10 @@ export class TableRows {
           header === '' ? 'the first column has no name, so it' : `the column "${header}"`
         onNote(`${which} is taken for the index that pandas writes, and is left out`)
       }
+      if (isOpen && isIndex && field === undefined && !isElsewhere)
+        onNote(
+          `the column "${header}" stays in the values; if it is the index of pandas, save the table with index=False`,
+        )
       if (hasNoPlace && (isElsewhere || isIndex)) this.changesRows = true
       else this.#columns.set(header, { quotedName: JSON.stringify(name), field })
       for (const row of text?.sample ?? []) cells?.learn(row[column] ?? '', field?.kinds ?? [])

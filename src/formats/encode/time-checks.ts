@@ -19,8 +19,8 @@ const EXAMPLES = { date: '2026-01-31', time: '13:05:00Z', 'date-time': '2026-01-
 const PER_SECOND = { s: 1, millis: 1e3, micros: 1e6, nanos: 1e9 }
 /** These are the years 1980 to 2100. The usual "never", 9999-12-31, is 1978 in the next unit. */
 const USUAL_SECONDS = { least: 3.2e8, most: 4.1e9 }
-/** Spreadsheets have these day numbers from 2000 to 2036. From 1970 on they are 2070 to 2106. */
-const SPREADSHEET_DAYS = { least: 36_526, most: 50_000 }
+/** Spreadsheets have these day numbers from 2000 to 2028. From 1970 on they end before 2099-12-31. */
+const SPREADSHEET_DAYS = { least: 36_526, most: 47_119 }
 /** This is 9999-12-31. */
 const MAX_DAYS = 2_932_896
 const DAY_SECONDS = 86_400

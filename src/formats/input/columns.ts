@@ -35,6 +35,8 @@ export interface ColumnChoice {
 export interface InputSchemas {
   readonly key: boolean
   readonly value: boolean
+  /** No value is a number or a text. */
+  readonly areValuesNested: boolean
   /** The field of the values that a column's name means; undefined unless they are objects. */
   readonly findField: ((name: string) => string | undefined) | undefined
 }

@@ -2,7 +2,7 @@ import type { Views } from '../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Headers, InputRecord, InputTable } from '../../records/input-table.ts'
 import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
-import { checkHeaders, type ConsoleFields } from './console-headers.ts'
+import { checkHeaders, type ConsoleFields, isNested } from './console-headers.ts'
 import { decodeBytes } from './encoding.ts'
 import { noteOrigin, type OriginOptions, withoutSchemaIds } from './origin.ts'
 import { atLine, NO_HEADERS } from './record.ts'
@@ -101,7 +101,7 @@ export class ConsoleReader implements TextReader {
     if (checkHeaders(line.replace(LABELS, ''), this.#fields) === 'unclear' && !this.#isTabNoted) {
       this.#isTabNoted = true
       this.#onNote(
-        `line ${this.line} has further tabs, which are taken as part of its value; if a header or the key has one, the record is wrong`,
+        `line ${this.line} is divided at its first tabs; if a header or the key has one, the record is wrong`,
       )
     }
     const time = TIME.exec(line)?.[1]
@@ -168,8 +168,9 @@ function fieldsIn(sample: readonly string[]): ConsoleFields {
     (count > 1 && firsts.includes('NO_HEADERS')) ||
     (count > 2 && firsts.every((first) => first.includes(':')))
   const hasKey = count > (hasHeaders ? 2 : 1)
-  const hasTabsInValues = records.some(
-    (fields) => fields[0] === 'NO_HEADERS' && fields.length > (hasKey ? 3 : 2),
+  const last = Number(hasHeaders) + Number(hasKey)
+  const hasJsonValues = records.some(
+    (fields) => fields.length === last + 1 && isNested(fields[last] ?? ''),
   )
-  return { hasHeaders, hasKey, hasTabsInValues }
+  return { hasHeaders, hasKey, hasJsonValues }
 }

@@ -1,8 +1,8 @@
 import type { TableOptions } from './table.ts'
 
-/** Whether a cell is a number, a text or a list, and neither an object nor an encoded value. */
+/** Whether a cell is a number or a text, and neither nested JSON nor an encoded value. */
 export function isPlainCell(text: string): boolean {
-  return /^\s*[^\s{]/.test(text) && text.charCodeAt(0) > 1 && text !== 'null'
+  return /^\s*[^\s{[]/.test(text) && text.charCodeAt(0) > 1 && text !== 'null'
 }
 
 /**
@@ -20,7 +20,7 @@ export function withValueColumn<Options extends TableOptions>(
   const { columns, schemas, encodings } = options
   if (columns === undefined || columns.value !== undefined || encodings.value !== 'utf8')
     return options
-  if (schemas?.findField?.('value') === undefined) return options
+  if (schemas?.findField?.('value') === undefined || !schemas.areValuesNested) return options
   const lowerNames = names.map((name) => name?.toLowerCase())
   const column = lowerNames.indexOf('value')
   const isExport = lowerNames.includes('timestamptype') || lowerNames.includes('valueencoding')

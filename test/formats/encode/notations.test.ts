@@ -115,6 +115,7 @@ test.each<[SchemaFormat, unknown, string, string]>([
 test.each<[SchemaFormat, unknown, string, string]>([
   ['avro', logical('long', 'timestamp-micros'), '1769862605000', 'looks like milliseconds'],
   ['avro', debezium('long', 'Timestamp'), '1769862605', 'looks like seconds'],
+  ['avro', [logical('long', 'timestamp-millis'), logical('int', 'date')], '20458', 'fits int too'],
   ['avro', logical('int', 'date'), '46053', 'day number of a spreadsheet'],
   ['avro', logical('long', 'time-micros'), '46800000000000', 'more than a day'],
   ['avro', debezium('string', 'ZonedTimestamp'), '"2026-01-31 12:00:00+00"', 'lacks the format'],
@@ -126,7 +127,25 @@ test.each<[SchemaFormat, unknown, string, string]>([
   expect(await log.values()).toEqual([value, value])
 })
 
+test('a decimal that is mistyped, or is given as digits, is not taken for bytes in silence', async () => {
+  expect((await logOf('avro', PRICE).append('{"a":"N/A"}')).stderr).toMatch(/is not a number\n$/)
+  const { stderr } = await logOf('avro', ['null', PRICE]).append(
+    '{"a":{"bytes":"9.99"}}',
+    '--native-json',
+  )
+  expect(stderr).toContain('the bytes of 9593306.17')
+})
+
 describe('a table', () => {
+  test('has whole values in its column value if the schema takes a text', async () => {
+    const log = new SchemaLog('json-schema', {
+      type: ['object', 'string'],
+      properties: { value: {} },
+    })
+    await log.import(log.file('a.ndjson', '{"key":"a","value":"b"}'))
+    expect(await log.values()).toEqual(['"b"'])
+  })
+
   test.each([
     ['a.csv', 'id,value\n1,1.5\n'],
     ['a.csv', 'id,value\n1,"{""id"":1,""value"":1.5}"\n'],

@@ -32,6 +32,7 @@ test.each<[SchemaFormat, unknown, unknown, string]>([
     '020202',
   ],
   ['avro', 'Paid', [PAID, avroRecord({ id: 'int' }, 'Paid')], '0202'],
+  ['avro', 'bytes', 'bytes', '0000000007ff'],
   ['avro', 'map', [PAID, { type: 'map', values: 'int' }], '02020469640200'],
   ['avro', 'B', [enumOf('A'), enumOf('B')], '0200'],
   ['avro', undefined, [avroRecord({ id: 'int', to: 'int' }), PAID], '0202'],
@@ -78,7 +79,8 @@ describe.each<[SchemaFormat, unknown, string, string]>([
     ['shop.Lost', paid, 'as another type than "shop.Lost"'],
     ['shop.Sent', paid, 'as another type than "shop.Sent"'],
     [{ gone: 'shop.Paid' }, paid, 'lacks a part that valueType names'],
-    ['old.Refunded', refunded],
+    ['old.Refunded', refunded, 'as another type than "old.Refunded"'],
+    ['Refunded', refunded],
   ])('the valueType %j gives %s', async (valueType, hex, note) => {
     const log = new SchemaLog(format, schema)
     const line = `${JSON.stringify({ value: { id: 1 }, valueType })}\n`

@@ -40,6 +40,7 @@ export function binaryType(name: string, object: AvroObject): AvroEncoder {
       const bytes = to.isDefault
         ? Buffer.from(stringOf(to.json, node), 'latin1')
         : bytesOf(node, to)
+      to.given.writesAs(node, name)
       if (size === undefined) to.withLength(bytes)
       else if (bytes.length === size) to.out.bytes(bytes)
       else throw new Mismatch(`its size in bytes is ${bytes.length}, and must be ${size}`)
@@ -129,7 +130,7 @@ function checkedDecimal(bytes: Buffer, object: AvroObject, node: number, to: Avr
   if (bytes.length === 0) throw json.mismatch(node, 'is not a decimal')
   if (bytes.length > MAX_SCALE || decimalText(bytes, 0).replace('-', '').length > precision)
     throw json.mismatch(node, `is too large for a precision of ${precision} as bytes`, hint)
-  if (to.wrapped !== node && bytes.length > 2 && isPrinted(json, node))
+  if (/^-?[\d.,]{3,}$/.test(json.textOf(node)))
     given.guess(
       'native',
       node,

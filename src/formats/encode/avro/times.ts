@@ -79,6 +79,7 @@ function findCountType(
   const kind = what === 'time' || what === 'date' ? what : unit
   const type: AvroEncoder = {
     ...integer,
+    family: 'time',
     kinds: isInteger ? ['integer', kind] : [kind],
     write(node, to) {
       const { json } = to

@@ -16,7 +16,7 @@ export interface AvroEncoder {
   readonly kinds: readonly TextKind[]
   readonly fields?: ReadonlyMap<string, FieldType> | undefined
   /** A union may have several branches of one family, which mean different things to consumers. */
-  readonly family?: 'object' | 'enum' | 'fixed' | undefined
+  readonly family?: 'object' | 'enum' | 'fixed' | 'time' | undefined
   /** Throws Mismatch. */
   readonly write: (node: number, to: AvroWriter) => void
 }
