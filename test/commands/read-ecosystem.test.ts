@@ -131,7 +131,7 @@ describe('Kafka Streams', () => {
   test('a cluster gives the same as a directory', async () => {
     const broker = await startBroker({ topics: { t: { partitions: 1 } } })
     atEndOfTest(() => broker.close())
-    const cluster = `--bootstrap-server=${broker.bootstrapServers}`
+    const cluster = `--bootstrap-server=${broker.bootstrapServers.join()}`
     await run(
       Append,
       cluster,

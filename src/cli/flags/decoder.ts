@@ -8,8 +8,7 @@ import { DECODER_CHOICES, type DecoderChoice } from '../../sources/read/decoder-
 
 /** `--decoder`, for records of internal topics. */
 export const decoderFlag = Flags.option({
-  summary:
-    "Decode the records of an internal topic; auto knows Kafka's own by their names, but not MirrorMaker's.",
+  summary: "Decode an internal topic; auto knows only Kafka's own, by name.",
   options: [...DECODER_CHOICES, ...MIRROR_MAKER_DECODERS],
   helpGroup: 'FORMAT',
   default: 'auto' as const,
