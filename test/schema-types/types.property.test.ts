@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { InvalidInputError } from '../../src/base/errors.ts'
 import { messagesOf } from '../../src/formats/decode/protobuf-indexes.ts'
 import { Comparison } from '../../src/schema-types/comparison.ts'
+import { validatorOf } from '../../src/schema-types/json/drafts.ts'
 import { parseSchema } from '../../src/schema-types/parsed-schema.ts'
 import type { ParsedSchema } from '../../src/schema-types/schema-type.ts'
 import { fuzz } from '../support/fuzz.ts'
@@ -244,3 +245,69 @@ it('a reader that is called compatible decodes random records', async () => {
     { numRuns: 300 },
   )
 })
+
+/** These schemas lack `default` and `oneOf`, with which Confluent's rules let records break. */
+function nestedJsonOf(list: number[], isNewer: boolean) {
+  const pick = chooser(list)
+  const [tuple, rest] = isNewer ? ['prefixItems', 'items'] : ['items', 'additionalItems']
+  const leaf = () =>
+    pick(
+      true,
+      false,
+      { type: 'integer' },
+      { type: 'number' },
+      { type: ['string', 'number'] },
+      { enum: ['a'] },
+      { required: ['a'] },
+    )
+  const nested = (inner: () => unknown) => {
+    const [a, b] = [inner(), inner()]
+    const properties = pick({}, { a: b }, { b })
+    return {
+      ...pick(
+        {
+          allOf: pick([a], [a, b], [b, a], [{ properties }, a], [{ anyOf: [a, b] }], [{ not: a }]),
+        },
+        { [tuple]: pick([a], [a, b]), [rest]: pick(undefined, false, b) },
+        {
+          patternProperties: pick({ '^a': a }, { '^a': a, b$: b }),
+          properties,
+          additionalProperties: pick(undefined, false, b),
+          propertyNames: pick(undefined, undefined, b),
+        },
+      ),
+      ...(isNewer && pick({}, {}, { unevaluatedProperties: false }, { unevaluatedItems: false })),
+    }
+  }
+  return nested(() => pick(leaf(), nested(leaf)))
+}
+
+it.each(['draft-07', '2020-12'] as const)(
+  'records stay valid after an accepted change below allOf, a tuple or a pattern in %s',
+  { timeout: 0 },
+  async (draft) => {
+    const around = (values: unknown[]) =>
+      values.flatMap((a) => [a, [a], [1, a], [a, a, a], { a }, { b: a }, { ab: a }, { a: 1, c: a }])
+    const records = around(around([1, 1.5, 'a', 'b', null, [], {}]))
+    const validator = await validatorOf(draft, { allErrors: true })
+    const $schema = `https://json-schema.org/${draft}/schema`
+    const parsed = (schema: object) => parse('JSON', JSON.stringify({ $schema, ...schema }))
+    const changes = fc.array(fc.noBias(fc.tuple(fc.nat(34), fc.nat(2519))), {
+      minLength: 2,
+      maxLength: 6,
+    })
+    await fuzz(
+      fc.asyncProperty(choices, changes, async (list, changed) => {
+        const [old, next] = [list, { ...list, ...Object.fromEntries(changed) }].map((each) =>
+          nestedJsonOf(each, draft === '2020-12'),
+        )
+        const [writer, reader] = [await parsed(old), await parsed(next)]
+        fc.pre(reader.text() !== writer.text() && reads(reader, writer))
+        const [wasValid, isValid] = [old, next].map((each) => validator.compile(each))
+        const broken = records.filter((each) => wasValid(each) && !isValid(each))
+        expect(broken, JSON.stringify([old, next])).toEqual([])
+      }),
+      300,
+    )
+  },
+)

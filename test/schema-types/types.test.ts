@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { Comparison } from '../../src/schema-types/comparison.ts'
 import { parseSchema } from '../../src/schema-types/parsed-schema.ts'
@@ -31,6 +32,44 @@ const compares = (type: string) => async (level: string, old: unknown, next: unk
   expect(levelOf(await parsed(type, old), await parsed(type, next))).toBe(level)
 const refuses = (type: string) => (message: string, schema: unknown) =>
   expect(parsed(type, schema)).rejects.toThrow(message)
+
+describe('recorded verdicts', () => {
+  interface Side {
+    schema: string
+    references?: { name: string; schema: string }[]
+  }
+  interface Pair extends Record<'old' | 'new', Side>, Record<'backward' | 'forward', boolean> {
+    name: string
+    type: string
+    rare?: unknown
+    breaks?: object
+  }
+  const file = new URL('../../fixtures/registry/compatibility.ndjson', import.meta.url)
+  const lines = readFileSync(file, 'utf8').trimEnd().split('\n')
+
+  it.each(lines.map((line) => JSON.parse(line) as Pair))('$name', async (pair) => {
+    const parsedSide = ({ schema, references = [] }: Side) =>
+      parsed(
+        pair.type,
+        schema,
+        Object.fromEntries(references.map((each) => [each.name, each.schema])),
+      )
+    const [old, next] = [await parsedSide(pair.old), await parsedSide(pair.new)]
+    for (const [direction, reader, writer] of [
+      ['backward', next, old],
+      ['forward', old, next],
+    ] as const) {
+      const problems = reader.problemsReading(writer.model, new Comparison())
+      if (!pair[direction] || direction in (pair.breaks ?? {}))
+        expect(problems, direction).not.toEqual([])
+      else
+        expect(
+          problems.filter(({ text }) => !(pair.rare && text.includes('cannot judge'))),
+          direction,
+        ).toEqual([])
+    }
+  })
+})
 
 describe('Avro', () => {
   const record = (field: object, name = 'R', more = {}) => ({
@@ -208,7 +247,38 @@ describe('JSON Schema', () => {
       closed({ a: text }, { anyOf: [{ minProperties: 1 }, text] }),
     ],
     ['NONE', { $ref: '#' }, text],
+    ['FULL', closed({}), { description: 'A', allOf: [closed({})] }],
+    ['FULL', { allOf: [text, { minLength: 1 }] }, { allOf: [{ minLength: 1 }, text] }],
+    ['BACKWARD', { propertyNames: { enum: ['a'] } }, { propertyNames: { enum: ['a', 'b'] } }],
+    ['NONE', { items: [text] }, { items: [text, text] }],
+    ['NONE', { items: [text] }, { items: text }],
+    ['NONE', patterns, { patternProperties: { '^y-': text } }],
+    ['NONE', { prefixItems: [text] }, { $schema: unevaluated.$schema, prefixItems: [text] }],
+    ['NONE', { ...unevaluated, allOf: [open({ a: text })] }, { ...unevaluated, allOf: [open({})] }],
   ])('%s: %j becomes %j', compares('JSON'))
+
+  it.each<[string, (a: object) => object]>([
+    ['.a', (a) => ({ allOf: [{ $ref: '#/definitions/a' }], definitions: { a } })],
+    ['.c.a', (c) => ({ type: 'object', allOf: [open({ b: text }), open({ c })] })],
+    ['.items.1.a', (a) => ({ items: [text, a], additionalItems: false })],
+    ['.additionalItems.a', (a) => ({ items: [text], additionalItems: a })],
+    ['.prefixItems.0.a', (a) => ({ prefixItems: [a] })],
+    ['.patternProperties.^x.a', (a) => ({ patternProperties: { '^x': a } })],
+  ])('judges a nested change at %s', async (path, wrap) => {
+    const having = (properties: object) => parsed('JSON', wrap(closed(properties)))
+    const old = await having({ a: text })
+    expect(levelOf(old, await having({ a: text, b: text }))).toBe('BACKWARD')
+    expect((await having({ a: integer })).problemsReading(old.model, new Comparison())).toEqual([
+      { path, text: 'the type "string" cannot be read as "integer"' },
+    ])
+  })
+
+  it('compares a wide allOf in few steps', async () => {
+    const wide = await parsed('JSON', {
+      allOf: Array.from({ length: 1100 }, (_, i) => open({ [i]: text })),
+    })
+    expect(levelOf(wide, wide)).toBe('FULL')
+  })
 
   it.each([
     ['#/type must be', { type: 'text' }],

@@ -9,6 +9,8 @@ import { compareValues, valueKey } from './values.ts'
 /** What a comparison of two sets of keywords counts for, since it looks for each kind of keyword. */
 const STEPS_OF_RULES = 8
 const NONE: ReadonlyMap<string, JsonNode> = new Map()
+/** These keywords accept more values if a schema inside them does. `items` is a tuple here. */
+const PAIRWISE = ['additionalItems', 'items', 'patternProperties', 'prefixItems', 'propertyNames']
 
 /** Confluent's rules for JSON Schema. A keyword that they do not cover must be equal on both sides. */
 export function compareJson(reader: JsonNode, writer: JsonNode, comparison: Comparison): Problem[] {
@@ -33,7 +35,7 @@ class JsonComparer {
     return comparison.once(reader, writer, () => {
       if (reader === EVERYTHING) return []
       if (reader.kind === 'rules' && writer.kind === 'rules') return this.#rules(reader, writer)
-      if (reader.kind === 'all') return reader.parts.flatMap((part) => this.#shapes(part, writer))
+      if (reader.kind === 'all') return this.#all(reader.parts, writer)
       if (writer.kind === 'anyOf' || writer.kind === 'oneOf') {
         if (reader.kind === 'oneOf' && writer.kind === 'anyOf' && writer.parts.length > 0) {
           const isBranch = reader.parts.some((part) => this.#shapes(part, writer).length === 0)
@@ -63,6 +65,16 @@ class JsonComparer {
     })
   }
 
+  /** Each part must read the writer. Most read its part in the same place, and need no search. */
+  #all(parts: readonly Shape[], writer: Shape): Problem[] {
+    const written =
+      writer.kind === 'all' && writer.parts.length === parts.length ? writer.parts : []
+    return parts.flatMap((part, i) => {
+      const candidates = written[i] === undefined ? [writer] : [written[i], writer]
+      return this.#comparison.anyOf(candidates, (each) => this.#shapes(part, each)) ?? []
+    })
+  }
+
   #rules(reader: Rules, writer: Rules): Problem[] {
     const isWidened = reader.type === 'number' && writer.type === 'integer'
     if (reader.type !== undefined && reader.type !== writer.type && !isWidened) {
@@ -73,10 +85,10 @@ class JsonComparer {
       return problem(`${written} cannot be read as ${printJson(reader.type)}`)
     }
     this.#comparison.spend(STEPS_OF_RULES)
-    const changed = [...reader.unjudged, ...writer.unjudged].find(
-      (keyword) => !this.#isSameKeyword(keyword, reader.node, writer.node),
-    )
-    if (changed !== undefined) return cannotJudge(`the keyword ${changed}`)
+    const problems = [...new Set([...reader.unjudged, ...writer.unjudged])]
+      .filter((keyword) => !this.#isSameKeyword(keyword, reader.node, writer.node))
+      .flatMap((keyword) => this.#pairwise(keyword, reader, writer))
+    if (problems.length > 0) return problems
     return [
       ...compareValues(reader.keywords, writer.keywords, this.#comparison),
       ...this.#properties(reader, writer),
@@ -86,6 +98,21 @@ class JsonComparer {
       ),
       ...inField('items', this.#rest(reader, writer, 'items', 'unevaluatedItems')),
     ]
+  }
+
+  /** Compares the schemas inside a keyword, if both sides have the same positions or patterns. */
+  #pairwise(keyword: string, reader: Rules, writer: Rules): Problem[] {
+    const [own, written] = [inner(reader, keyword), inner(writer, keyword)]
+    const isPaired =
+      PAIRWISE.includes(keyword) &&
+      reader.node.draft === writer.node.draft &&
+      own.size > 0 &&
+      own.size === written.size &&
+      [...own.keys()].every((name) => written.has(name))
+    if (!isPaired) return cannotJudge(`the keyword ${keyword}`)
+    return [...own].flatMap(([name, node]) =>
+      inField(name === '' ? keyword : `${keyword}.${name}`, this.nodes(node, written.get(name))),
+    )
   }
 
   /** The values that `keyword` covers for the writer fall to `unevaluated` for a reader without it. */

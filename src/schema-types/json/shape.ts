@@ -18,11 +18,11 @@ export const NEWER =
   )
 const UNJUDGED = new Set([
   ...NEWER,
-  ...'additionalItems allOf contains dependencies else if not patternProperties propertyNames then'.split(
+  ...'additionalItems contains dependencies else if not patternProperties propertyNames then'.split(
     ' ',
   ),
 ])
-const COMBINING = ['$ref', 'anyOf', 'oneOf']
+const COMBINING = ['$ref', 'allOf', 'anyOf', 'oneOf']
 /** All other keywords are annotations. */
 export const VALIDATING = new Set(['type', 'enum', 'const', ...COMBINING, ...TYPED, ...UNJUDGED])
 
@@ -32,7 +32,7 @@ export interface Rules {
   readonly node: JsonNode
   readonly type: Json | undefined
   readonly keywords: ReadonlyMap<string, Json>
-  /** The keywords that are only compared for equality. */
+  /** The keywords that both sides must have, with the same structure. */
   readonly unjudged: readonly string[]
 }
 
@@ -64,6 +64,7 @@ function newShape(node: JsonNode): Shape {
   const own = (Array.isArray(type) ? type : [type]).map((each) => rulesOf(node, each))
   const isEmpty = type === undefined && own[0]?.keywords.size === 0
   const parts = [isEmpty ? EVERYTHING : combined('anyOf', own), shapeOf(node.target)]
+  for (const part of node.inner.get('allOf')?.values() ?? []) parts.push(shapeOf(part))
   for (const kind of ['anyOf', 'oneOf'] as const) {
     const branches = node.inner.get(kind)
     if (branches !== undefined) parts.push(combined(kind, Array.from(branches.values(), shapeOf)))
