@@ -7,6 +7,7 @@ import type { Decision, Store } from './store.ts'
 
 const SETTINGS = ['CONFIG', 'MODE'] as const
 const SOFTLY_FIRST = 'must first be deleted without permanent=true'
+const NOT_DELETED = 'was not deleted first before being permanently deleted'
 const ALREADY = 'is deleted already; permanent=true removes it for good'
 
 export function deleteVersion(
@@ -17,11 +18,12 @@ export function deleteVersion(
 ): Decision {
   const found = versionOf(store, subject, version, isPermanent || version !== LATEST)
   const name = `version ${found.version} of ${subject}`
+  const named = `Subject '${subject}' Version ${found.version}`
   if (!isPermanent && found.deleted)
-    throw new RegistryError('versionIsDeleted', `${name} ${ALREADY}`)
+    throw new RegistryError('versionIsDeleted', `${name} ${ALREADY}`, `${named} was soft deleted.`)
   ensureDeletable(store, subject, [found], isPermanent)
   if (isPermanent && !found.deleted)
-    throw new RegistryError('versionIsLive', `${name} ${SOFTLY_FIRST}`)
+    throw new RegistryError('versionIsLive', `${name} ${SOFTLY_FIRST}`, `${named} ${NOT_DELETED}`)
   return {
     result: found.version,
     changes: isPermanent
@@ -33,10 +35,18 @@ export function deleteVersion(
 export function deleteSubject(store: Store, subject: string, isPermanent: boolean): Decision {
   const versions = versionsOf(store, subject, true).filter(({ deleted }) => isPermanent || !deleted)
   if (versions.length === 0)
-    throw new RegistryError('subjectIsDeleted', `the subject ${subject} ${ALREADY}`)
+    throw new RegistryError(
+      'subjectIsDeleted',
+      `the subject ${subject} ${ALREADY}`,
+      `Subject '${subject}' was soft deleted.`,
+    )
   ensureDeletable(store, subject, versions, isPermanent)
   if (isPermanent && versions.some(({ deleted }) => !deleted))
-    throw new RegistryError('subjectIsLive', `the subject ${subject} ${SOFTLY_FIRST}`)
+    throw new RegistryError(
+      'subjectIsLive',
+      `the subject ${subject} ${SOFTLY_FIRST}`,
+      `Subject '${subject}' ${NOT_DELETED}`,
+    )
   return {
     result: versions.map(({ version }) => version),
     changes: isPermanent ? removal(store, subject, versions) : softDeletion(versions),

@@ -29,6 +29,20 @@ export const CODES = {
   store: 50001,
 } as const
 
+/** Clients match Confluent's phrases. One that names a subject or a version is given with the error. */
+const PHRASES: Partial<Record<keyof typeof CODES, string>> = {
+  unauthenticated: 'Unauthorized',
+  noRoute: 'HTTP 404 Not Found',
+  noSchema: 'Schema not found',
+  noMethod: 'HTTP 405 Method Not Allowed',
+  mediaType: 'HTTP 415 Unsupported Media Type',
+  invalidSchema: 'Invalid schema',
+  invalidLevel: 'Invalid compatibility level',
+  invalidMode: 'Invalid mode',
+  invalidSubject: 'The specified subject is not valid',
+  referenced: 'One or more references exist to the schema',
+}
+
 /** A message may quote a part of a schema, which can be large. */
 const MAX_MESSAGE_CHARS = 2000
 
@@ -36,8 +50,9 @@ const MAX_MESSAGE_CHARS = 2000
 export class RegistryError extends Error {
   readonly code: number
 
-  constructor(name: keyof typeof CODES, message: string) {
-    super(shortened(message))
+  constructor(name: keyof typeof CODES, reason: string, phrase = PHRASES[name]) {
+    const start = phrase === undefined ? '' : phrase + (phrase.endsWith('.') ? ' ' : ': ')
+    super(shortened(start + reason))
     this.code = CODES[name]
   }
 

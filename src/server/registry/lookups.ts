@@ -19,8 +19,9 @@ export function notFound(
   { damage }: Store,
   code: 'noSchema' | 'noSubject' | 'noVersion',
   what: string,
+  phrase?: string,
 ): RegistryError {
-  if (damage === undefined) return new RegistryError(code, `${what} was not found`)
+  if (damage === undefined) return new RegistryError(code, `${what} was not found`, phrase)
   return new RegistryError('store', `${what} is unknown, because ${damage}`)
 }
 
@@ -30,12 +31,14 @@ export function versionNumber(text: string): number {
   throw new RegistryError(
     'invalidVersion',
     `a version is "latest" or a number from 1 to ${MAX_INT32}, not ${text}`,
+    `The specified version '${text}' is not a valid version id`,
   )
 }
 
 export function versionsOf(store: Store, subject: string, withDeleted: boolean): StoredSchema[] {
   const versions = store.state.versionsOf(subject, withDeleted)
-  if (versions.length === 0) throw notFound(store, 'noSubject', `the subject ${subject}`)
+  if (versions.length === 0)
+    throw notFound(store, 'noSubject', `the subject ${subject}`, `Subject '${subject}' not found.`)
   return versions
 }
 
@@ -61,7 +64,13 @@ export function among(
   version: number,
 ): StoredSchema {
   const found = versions.findLast((each) => version === LATEST || each.version === version)
-  if (found === undefined) throw notFound(store, 'noVersion', `version ${version} of ${subject}`)
+  if (found === undefined)
+    throw notFound(
+      store,
+      'noVersion',
+      `version ${version} of ${subject}`,
+      `Version ${version} not found.`,
+    )
   return found
 }
 
@@ -80,12 +89,13 @@ export function versionWithId(store: Store, id: string, subject: string): Stored
       ? new RegistryError('noSchema', error.message)
       : error
   }
-  throw notFound(store, 'noSchema', `the schema ${id}`)
+  throw notFound(store, 'noSchema', `the schema ${id}`, `Schema ${id} not found`)
 }
 
 export function versionWithGuid(store: Store, guid: string): StoredSchema {
   const found = served(store, store.state.withGuid(guid.toLowerCase())).findLast(hasKnownGuid)
-  if (found === undefined) throw notFound(store, 'noSchema', `the schema ${guid}`)
+  if (found === undefined)
+    throw notFound(store, 'noSchema', `the schema ${guid}`, `Schema ${guid} not found`)
   return found
 }
 

@@ -53,6 +53,7 @@ async function addVersion(
     throw new RegistryError(
       'notPermitted',
       `a body needs an id in the mode IMPORT, and may have none otherwise; ${subject} is ${isImport ? '' : 'not '}in that mode`,
+      `Subject ${subject} is not in ${isImport ? 'read-write' : 'import'} mode`,
     )
   await validateCandidate(store, candidate, isImport)
   const versions = state.versionsOf(subject, true)
@@ -62,6 +63,7 @@ async function addVersion(
     throw new RegistryError(
       'invalidSchema',
       `the next version of ${subject} is ${next}, not ${version}`,
+      'Version is not one more than previous version',
     )
   if (
     versions.some(
@@ -81,7 +83,11 @@ async function addVersion(
   )
   const same = await findSame(store, candidate, holders)
   if (isImport && same === undefined && holders.length > 0)
-    throw new RegistryError('notPermitted', `the id ${wanted.id} names another schema`)
+    throw new RegistryError(
+      'notPermitted',
+      `the id ${wanted.id} names another schema`,
+      `Overwrite new schema with id ${wanted.id} is not permitted`,
+    )
   const id = wanted.id ?? same?.id ?? (state.highestIds.get(context) ?? 0) + 1
   if (Math.max(id, version) > MAX_INT32)
     throw new RegistryError('notPermitted', `ids and versions end at ${MAX_INT32}`)
@@ -125,6 +131,7 @@ async function ensureCompatible(store: Store, candidate: Candidate): Promise<voi
     throw new RegistryError(
       'incompatible',
       `the schema is incompatible with ${subject} at the level ${level}: ${messages.join('; ')}`,
+      `Schema being registered is incompatible with an earlier schema for subject "${subject}"`,
     )
   if (warnings.size > 0)
     store.warn(

@@ -41,7 +41,11 @@ export function getSetting(
   defaultsToGlobal: boolean,
 ): Setting {
   if (defaultsToGlobal || hasSetting(store, type, subject)) return settingOf(store, type, subject)
-  throw new RegistryError(type === 'MODE' ? 'noMode' : 'noConfig', lackText(type, subject))
+  throw new RegistryError(
+    type === 'MODE' ? 'noMode' : 'noConfig',
+    lackText(type, subject),
+    `Subject '${subject}' does not have subject-level ${type === 'MODE' ? 'mode' : 'compatibility'} configured`,
+  )
 }
 
 /** Returns the subject's mode, unless it forbids changes. */
@@ -51,6 +55,7 @@ export function writableMode(store: Store, subject: string): 'IMPORT' | 'READWRI
   throw new RegistryError(
     'notPermitted',
     `the mode of ${subject || 'the registry'} is ${String(mode)}`,
+    `${subject ? `Subject ${subject}` : 'The registry'} is in read-only mode`,
   )
 }
 
@@ -83,6 +88,7 @@ export function putMode(store: Store, subject: string, body: Setting, isForced: 
       throw new RegistryError(
         'notPermitted',
         `IMPORT needs force=true, because ${used} has versions`,
+        'Cannot import since found existing subjects',
       )
   }
   return { result: { mode }, changes: [{ type: 'MODE', subject, setting: { mode } }] }
@@ -90,7 +96,7 @@ export function putMode(store: Store, subject: string, body: Setting, isForced: 
 
 export function deleteSetting(store: Store, type: SettingType, subject: string): Decision {
   if (!hasSetting(store, type, subject))
-    throw new RegistryError('noSubject', lackText(type, subject))
+    throw new RegistryError('noSubject', lackText(type, subject), `Subject '${subject}' not found.`)
   if (type === 'CONFIG') writableMode(store, subject)
   return {
     result: settingOf(store, type, subject),

@@ -48,7 +48,11 @@ export class Store {
   /** Writes take turns. Each decides on all records before it, and resolves when its own are committed. */
   write<Result>(decide: () => Decision<Result> | Promise<Decision<Result>>): Promise<Result> {
     if (this.setup.readOnly)
-      throw new RegistryError('notPermitted', 'the broker is read-only, so the mode is READONLY')
+      throw new RegistryError(
+        'notPermitted',
+        'the broker is read-only, so the mode is READONLY',
+        'The registry is in read-only mode',
+      )
     return this.#writes.enqueue(async () => {
       const failure = await this.#broker.prepareWrite().then(() => this.#read(), messageOf)
       // Damage may hide an id, or a version that a new one must be compatible with.

@@ -230,3 +230,23 @@ it('a schema at the limit of levels is taken and compared', async () => {
     await add('deep', { schema: nested(256, '{"type":"array","items":', type) })
   expect(await ask('GET /subjects/deep/versions')).toEqual([1, 2])
 })
+
+it("an error begins with Confluent's phrase", async () => {
+  await add('w', avro('W'))
+  await add('frozen', avro('W'))
+  await ask('PUT /mode/frozen', { mode: 'READONLY' })
+  for (const [line, start, body] of [
+    ['GET /subjects/no/versions', "Subject 'no' not found. the subject no was not found"],
+    ['GET /subjects/w/versions/9', 'Version 9 not found.'],
+    ['GET /subjects/w/versions/x', "The specified version 'x' is not a valid version id: "],
+    ['GET /schemas/ids/99999', 'Schema 99999 not found: '],
+    ['GET /config/w', "Subject 'w' does not have subject-level compatibility configured: "],
+    ['PUT /config/w', 'Invalid compatibility level: ', { compatibility: 'SOME' }],
+    ['POST /subjects/w', 'Schema not found: ', avro('X')],
+    ['POST /subjects/w/versions', 'Schema being registered is incompatible with an', avro('X')],
+    ['POST /subjects/w/versions', 'Invalid schema: ', { schema: '{' }],
+    ['DELETE /subjects/w?permanent=true', "Subject 'w' was not deleted first"],
+    ['DELETE /subjects/frozen', 'Subject frozen is in read-only mode: '],
+  ] as const)
+    expect((await ask(line, body)).message.slice(0, start.length)).toBe(start)
+})
