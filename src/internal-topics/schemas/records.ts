@@ -68,7 +68,8 @@ export type SchemasChange =
 /** Undefined for a record that changes nothing here. Karapace's tombstones are empty, and its global keys have a null subject. */
 export function readChange(record: SchemasRecord): SchemasChange | undefined {
   const [key = {}, value] = [objectIn(record.key), objectIn(record.value)]
-  if (value === undefined && record.value) return undefined
+  // A restore with the console tools turns a tombstone into the text `null`.
+  if (value === undefined && record.value && record.value.trim() !== 'null') return undefined
   if (isStoredSchema(value))
     return { type: 'SCHEMA', schema: { ...value, subject: qualified(value.subject) } }
   const { keytype: type, context } = key

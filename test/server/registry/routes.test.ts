@@ -250,3 +250,10 @@ it("an error begins with Confluent's phrase", async () => {
   ] as const)
     expect((await ask(line, body)).message.slice(0, start.length)).toBe(start)
 })
+
+it('the text null is a tombstone', async () => {
+  await ask('PUT /config/restored', { compatibility: 'NONE' })
+  const key = '{"keytype":"CONFIG","subject":"restored","magic":0}'
+  await broker.seed('_schemas', [{ key, value: 'null' }])
+  expect(await ask('GET /config/restored')).toMatchObject(refusal(40408))
+})
