@@ -5,10 +5,15 @@ export interface ParsedSchema<Model = unknown> {
   readonly model: Model
   /** Throws InvalidInputError for what a new schema may not have, although older registries have stored it. */
   validate?(): Promise<void> | void
-  /** The canonical text. Two schemas are the same if it and their references are equal. */
+  /** The canonical text, which is stored. */
   text(normalize?: boolean): string
+  /**
+   * A key that all spellings share which Confluent's registry takes for the same schema.
+   * @param isResolved Avro's referenced types count as written out
+   */
+  identity(normalize: boolean, isResolved?: boolean): string
   /** Avro: the canonical text with the referenced types written out. */
-  resolved?(normalize?: boolean): string
+  resolved?(): string
   /** Protobuf: the descriptor in base64. */
   serialized?(): Promise<string>
   /** Why this schema cannot read what another of its type has written. */

@@ -298,3 +298,29 @@ describe('JSON Schema', () => {
     expect(levelOf(await using(integer), await using({ type: 'number' }))).toBe('BACKWARD')
   })
 })
+
+it.each([
+  [true, 'AVRO', '{"type":"int","a":0.00,"b":1e7}', '{"type":"int","b":1.0E7,"a":0.0}'],
+  [false, 'AVRO', '{"type":"int","a":1}', '{"type":"int","a":1.0}'],
+  [false, 'AVRO', '{"type":"int","a":9007199254740992}', '{"type":"int","a":9007199254740993}'],
+  [true, 'JSON', '{"enum":[1e-07,1e3,1e-2]}', '{"enum":[1E-7,1E+3,0.01]}'],
+  [false, 'JSON', '{"const":1.5}', '{"const":1.50}'],
+  [false, 'JSON', '{"a":1,"b":2}', '{"b":2,"a":1}'],
+  [
+    true,
+    'PROTOBUF',
+    'message A { message B {} map<bool, B> m = 1 [json_name="n", deprecated=true]; }',
+    'message A { map<bool, B> m = 1 [deprecated=true, json_name="n"]; message B {} }',
+  ],
+  [
+    true,
+    'PROTOBUF',
+    'import public "google/protobuf/any.proto"; import "google/protobuf/empty.proto";',
+    'import "google/protobuf/empty.proto"; import public "google/protobuf/any.proto";',
+  ],
+  [false, 'PROTOBUF', 'message A {} message B {}', 'message B {} message A {}'],
+])('it is %s that the %s schemas %s and %s are the same', async (isSame, type, ...texts) => {
+  const [a, b] = await Promise.all(texts.map((text) => parsed(type, text)))
+  expect(a.text()).not.toBe(b.text())
+  expect(a.identity(false) === b.identity(false)).toBe(isSame)
+})

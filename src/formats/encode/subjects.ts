@@ -38,6 +38,5 @@ export async function isSameSchema(file: Schema, stored: Schema): Promise<boolea
 }
 
 async function normalText(schema: Schema): Promise<string> {
-  const parsed = await parseSchema(schema)
-  return parsed.resolved?.(true) ?? parsed.text(true)
+  return (await parseSchema(schema)).identity(true, true)
 }

@@ -1,4 +1,4 @@
-import { type Json, type JsonObject, printJson, sortedJson } from '../json-tree.ts'
+import { type Json, type JsonObject, sortedJson } from '../json-tree.ts'
 import {
   type AvroField,
   type AvroType,
@@ -26,15 +26,15 @@ const OF_FIELDS = ['name', 'type', 'doc', 'default', 'order', 'aliases']
 type Member = readonly [name: string, value: Json | undefined]
 
 /**
- * The text that Java's Avro prints, since a GUID is made from it.
+ * The JSON that Java's Avro prints, since a GUID is made from it.
  * @param referenced these types appear only by their names
  * @param normalize sorts properties and aliases
  */
-export function printAvro(
+export function avroJson(
   root: AvroType,
   referenced: ReadonlySet<NamedType>,
   normalize: boolean,
-): string {
+): Json {
   const printed = new Set<string>()
   const properties = (json: JsonObject, reserved: readonly string[]): JsonObject => {
     const own = new Map([...json].filter(([name]) => !reserved.includes(name)))
@@ -98,7 +98,7 @@ export function printAvro(
     ])
     return object.size === 1 ? type.kind : object
   }
-  return printJson(tree(root, ''))
+  return tree(root, '')
 }
 
 function nameWithin(name: string, namespace: string): string {

@@ -1,5 +1,6 @@
 import { memoized } from '../../base/collections/memoized.ts'
 import { InvalidInputError } from '../../base/errors.ts'
+import { parseDecimal } from '../../base/text/decimal-order.ts'
 import { type JsonDraft, validatorOf } from './drafts.ts'
 import { isRecord } from '../is-record.ts'
 import type { Schema } from '../schema.ts'
@@ -22,8 +23,15 @@ export function jsonSchema(
     model,
     validate: () => validate(JSON.parse(text), model.draft),
     text: (normalize) => printJson(normalize ? sortedJson(model.json) : model.json),
+    identity: (normalize) => printJson(normalize ? sortedJson(model.json) : model.json, numberKey),
     problemsReading: (writer, comparison) => compareJson(model, writer, comparison),
   }
+}
+
+/** Java keeps the digits of a decimal but not its notation, so 1e-07 is 1E-7, and 1.0 is not 1. */
+function numberKey(text: string): string {
+  const decimal = parseDecimal(text)
+  return decimal?.sign === 0 ? text.replace(/^-/, '') : JSON.stringify(decimal)
 }
 
 async function validate(schema: unknown, draft: JsonDraft): Promise<void> {

@@ -29,17 +29,30 @@ export function printProto(file: ProtoFile, normalize = false): string {
   return new ProtoPrinter(file, normalize).text()
 }
 
+/**
+ * A text for comparisons, without the orders that Confluent's printer loses: it puts public imports
+ * last, nested messages after maps, and `default` and `json_name` after the other options.
+ */
+export function protoIdentity(file: ProtoFile, normalize: boolean): string {
+  const imports = file.imports.toSorted((a, b) =>
+    (a.modifier ?? '').localeCompare(b.modifier ?? ''),
+  )
+  return new ProtoPrinter({ ...file, imports }, normalize, true).text()
+}
+
 class ProtoPrinter {
   readonly #file: ProtoFile
   readonly #normalize: boolean
+  readonly #isIdentity: boolean
   readonly #lines: string[] = []
   #indent = ''
   /** An empty line is due before the next one. */
   #isNewSection = false
 
-  constructor(file: ProtoFile, normalize: boolean) {
+  constructor(file: ProtoFile, normalize: boolean, isIdentity = false) {
     this.#file = file
     this.#normalize = normalize
+    this.#isIdentity = isIdentity
   }
 
   text(): string {
@@ -82,6 +95,7 @@ class ProtoPrinter {
     const waiting = scope.messages.toReversed()
     // A map or a group takes a position too, so the messages before that position come before its field.
     const messagesBefore = (next?: readonly Field[]): void => {
+      if (this.#isIdentity && next !== undefined) return
       for (let count = next?.filter(({ declares }) => declares).length ?? Infinity; count > 0;) {
         const message = waiting.pop()
         if (message === undefined) return
@@ -159,7 +173,10 @@ class ProtoPrinter {
   }
 
   #inline(options: readonly Option[]): string {
-    const texts = this.#optionTexts(options)
+    const rank = ({ name }: Option): number => ['default', 'json_name'].indexOf(name)
+    const texts = this.#optionTexts(
+      this.#isIdentity ? options.toSorted((a, b) => rank(a) - rank(b)) : options,
+    )
     return texts.length === 0 ? '' : ` [${texts.join(', ')}]`
   }
 

@@ -10,7 +10,7 @@ import { compareProtobuf, type LinkedFile } from './compare.ts'
 import { Linker } from './link.ts'
 import type { Definition, ProtoFile } from './model.ts'
 import { parseProto } from './parse.ts'
-import { printProto } from './print.ts'
+import { printProto, protoIdentity } from './print.ts'
 import { readDescriptor } from './read-descriptor.ts'
 import { writeDescriptor } from './write-descriptor.ts'
 
@@ -49,6 +49,7 @@ export async function protobufSchema(
   return {
     model,
     text: (normalize) => printProto(model.file, normalize),
+    identity: (normalize) => protoIdentity(model.file, normalize),
     serialized: () =>
       byLibrary('it cannot be made a descriptor', async () => {
         const root = await optionsRoot({ ...schema, text: printProto(model.file) }, referenced)

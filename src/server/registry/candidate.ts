@@ -122,12 +122,13 @@ export async function findSame(
   const ofType = versions.filter((each) => typeOf(each) === candidate.schemaType).reverse()
   const equal = ofType.find((each) => each.schema === candidate.schema && hasSameReferences(each))
   if (equal !== undefined) return equal
-  const digest = digestOf(candidate.schema)
+  const digest = digestOf(candidate.parsed.identity(candidate.isNormalized))
   for (const each of ofType) {
     // Java's generated classes have their Avro schema with the referenced types written out.
-    const form = hasSameReferences(each) ? 'text' : 'resolved'
-    if (form === 'resolved' && candidate.references.length > 0) continue
-    if ((await storedDigest(store, each, form, candidate.isNormalized)) === digest) return each
+    const isResolved = !hasSameReferences(each)
+    if (isResolved && candidate.references.length > 0) continue
+    if ((await storedDigest(store, each, isResolved, candidate.isNormalized)) === digest)
+      return each
   }
   return undefined
 }
@@ -138,13 +139,19 @@ const digests = new WeakMap<StoredSchema, Map<string, string>>()
 async function storedDigest(
   store: Store,
   stored: StoredSchema,
-  form: 'resolved' | 'text',
+  isResolved: boolean,
   normalize: boolean,
 ): Promise<string | undefined> {
-  const [known, key] = [digests.get(stored) ?? new Map<string, string>(), `${form} ${normalize}`]
+  const [known, key] = [
+    digests.get(stored) ?? new Map<string, string>(),
+    `${isResolved} ${normalize}`,
+  ]
   try {
     if (!known.has(key))
-      known.set(key, digestOf((await parseRegistered(store, stored))[form]?.(normalize) ?? ''))
+      known.set(
+        key,
+        digestOf((await parseRegistered(store, stored)).identity(normalize, isResolved)),
+      )
     digests.set(stored, known)
   } catch (error) {
     // A text that cannot be parsed is not the same as one that can.

@@ -257,3 +257,10 @@ it('the text null is a tombstone', async () => {
   await broker.seed('_schemas', [{ key, value: 'null' }])
   expect(await ask('GET /config/restored')).toMatchObject(refusal(40408))
 })
+
+it("a version is found in Java's spelling, and keeps its own", async () => {
+  const [saved, printed] = ['0.00', '0.0'].map((zero) => ({ schema: `{"type":"int","a":${zero}}` }))
+  const { id, guid } = await add('spelled', saved)
+  expect(await ask('POST /subjects/spelled', printed)).toMatchObject({ id, guid, ...saved })
+  expect(await add('spelled', printed)).toMatchObject({ id, version: 1 })
+})
