@@ -1,6 +1,6 @@
 /** Finds versions by their subject, id or GUID, and says why there is none. */
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
-import { InvalidArgumentError } from '../../base/errors.ts'
+import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import type { StoredSchema } from '../../internal-topics/schemas/records.ts'
 import {
   contextName,
@@ -55,6 +55,27 @@ export function versionOf(
     ((stored.reset && store.state.isPresent(stored)) || (store.setup.readOnly && withDeleted))
   if (isKept && store.state.referringTo(stored).length > 0) return stored
   return among(store, versionsOf(store, subject, withDeleted), subject, version)
+}
+
+/** What the default context lacks is looked for in the others, as in Confluent's registry. */
+export async function searchContexts(
+  { state, damage }: Store,
+  subject: string,
+  lookUp: (subject: string) => Promise<StoredSchema> | StoredSchema,
+): Promise<StoredSchema> {
+  // Another context's schema must not stand in for one that is lost.
+  if (contextOf(subject) !== '' || damage !== undefined) return lookUp(subject)
+  let failure: unknown
+  for (const context of new Set(['', ...[...state.contexts].sort()])) {
+    try {
+      return await lookUp(context + subject)
+    } catch (error) {
+      // A schema is invalid in a context that lacks its references.
+      if (!(error instanceof RegistryError || error instanceof InvalidInputError)) throw error
+      failure ??= error
+    }
+  }
+  throw failure
 }
 
 export function among(

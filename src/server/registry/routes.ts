@@ -19,6 +19,7 @@ import {
   LATEST,
   notFound,
   referrersOf,
+  searchContexts,
   versionOf,
   versionsOf,
   versionWithGuid,
@@ -83,10 +84,10 @@ const READS: Readonly<Record<string, Run>> = {
         .map(({ version }) => version),
     )
   },
-  'GET /subjects/SUBJECT/versions/VERSION': (store, request) =>
-    formatted(store, request, ofPath(store, request)),
+  'GET /subjects/SUBJECT/versions/VERSION': async (store, request) =>
+    formatted(store, request, await ofPath(store, request)),
   'GET /subjects/SUBJECT/versions/VERSION/schema': async (store, request) =>
-    (await formatted(store, request, ofPath(store, request))).schema,
+    (await formatted(store, request, await ofPath(store, request))).schema,
   'GET /subjects/SUBJECT/versions/VERSION/referencedby': (store, request) => {
     const users = referrersOf(
       store,
@@ -95,18 +96,8 @@ const READS: Readonly<Record<string, Run>> = {
     )
     return request.page([...new Set(users.map(({ id }) => id))].sort((a, b) => a - b))
   },
-  'POST /subjects/SUBJECT': async (store, request) => {
-    const { subject, body } = request
-    const versions = versionsOf(store, subject, withDeleted(request))
-    const found = await findSame(
-      store,
-      await candidateOf(store, subject, body, request.flag('normalize')),
-      versions,
-    )
-    if (found === undefined)
-      throw notFound(store, 'noSchema', `a version of ${subject} with this schema`)
-    return formatted(store, request, found)
-  },
+  'POST /subjects/SUBJECT': async (store, request) =>
+    formatted(store, request, await ofBody(store, request)),
 
   'POST /compatibility/subjects/SUBJECT/versions': (store, request) =>
     compatibility(store, request, store.state.versionsOf(request.subject)),
@@ -169,8 +160,20 @@ function withDeleted(request: RegistryRequest): boolean {
   return request.flag('deleted') || request.flag('deletedOnly')
 }
 
-function ofPath(store: Store, request: RegistryRequest): StoredSchema {
-  return versionOf(store, request.subject, request.version, withDeleted(request))
+function ofPath(store: Store, request: RegistryRequest): Promise<StoredSchema> {
+  return searchContexts(store, request.subject, (subject) =>
+    versionOf(store, subject, request.version, withDeleted(request)),
+  )
+}
+
+function ofBody(store: Store, request: RegistryRequest): Promise<StoredSchema> {
+  return searchContexts(store, request.subject, async (subject) => {
+    const versions = versionsOf(store, subject, withDeleted(request))
+    const candidate = await candidateOf(store, subject, request.body, request.flag('normalize'))
+    const found = await findSame(store, candidate, versions)
+    if (found !== undefined) return found
+    throw notFound(store, 'noSchema', `a version of ${subject} with this schema`)
+  })
 }
 
 function ofId(store: Store, request: RegistryRequest): StoredSchema {

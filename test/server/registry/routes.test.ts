@@ -264,3 +264,15 @@ it("a version is found in Java's spelling, and keeps its own", async () => {
   expect(await ask('POST /subjects/spelled', printed)).toMatchObject({ id, guid, ...saved })
   expect(await add('spelled', printed)).toMatchObject({ id, version: 1 })
 })
+
+it('a version is searched for in other contexts, but only to read it', async () => {
+  await add(':.eu:far', avro('Far'))
+  const subject = ':.eu:far'
+  expect(await ask('GET /subjects/far/versions/1')).toMatchObject({ subject })
+  expect(await ask('GET /subjects/:.us:far/versions/1')).toMatchObject(refusal(40401))
+  expect(await ask('GET /subjects/far/versions/2')).toMatchObject(refusal(40401))
+  expect(await ask('DELETE /subjects/far/versions/1')).toMatchObject(refusal(40401))
+  await add('far', avro('Near'))
+  expect(await ask('GET /subjects/far/versions/1')).toMatchObject({ subject: 'far' })
+  expect(await ask('POST /subjects/far', avro('Far'))).toMatchObject({ subject })
+})
