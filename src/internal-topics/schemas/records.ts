@@ -2,7 +2,7 @@
  * The records of `_schemas`. Keys and values are JSON, and a tombstone removes its entry.
  *
  *   keytype         rest of the key            value
- *   SCHEMA          subject, version, magic 1  subject, version, id, schemaType, references, schema, deleted
+ *   SCHEMA          subject, version, magic 1  subject, version, id, schemaType, references, metadata, schema, deleted
  *   DELETE_SUBJECT  subject, magic 0           subject, version: the versions up to this one are deleted softly
  *   CONFIG          subject, magic 0           subject, compatibilityLevel, normalize
  *   MODE            subject, magic 0           subject, mode
@@ -14,6 +14,7 @@
 import { createHash } from 'node:crypto'
 import { uuidText } from '../../base/bytes/uuid.ts'
 import { isRecord } from '../../schema-types/is-record.ts'
+import { hashedText, metadataOf } from './metadata.ts'
 import {
   contextName,
   qualified,
@@ -119,12 +120,13 @@ export function writeChange(change: SchemasChange): SchemasRecord {
   }
 }
 
-/** A GUID is the MD5 of a schema and its references. That of a schema with metadata or rules is right only if it is stored. */
+/** A GUID is the MD5 of a schema, its references and its metadata. With rules it is right only if it is stored. */
 export function guidOf({
   md5,
   schema,
   references,
-}: Pick<StoredSchema, 'md5' | 'references' | 'schema'>): string {
+  metadata,
+}: Pick<StoredSchema, 'md5' | 'metadata' | 'references' | 'schema'>): string {
   if (typeof md5 === 'string') return uuidText(Buffer.from(md5, 'base64'))
   const hash = createHash('md5').update(schema)
   for (const { name, subject, version } of references ?? []) {
@@ -132,6 +134,8 @@ export function guidOf({
     int32.writeInt32BE(version | 0)
     hash.update(name).update(subject).update(int32)
   }
+  const plain = metadataOf(metadata)
+  if (plain !== undefined) hash.update(hashedText(plain))
   return uuidText(hash.digest())
 }
 

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { nextTurn } from '../../base/platform/timers.ts'
+import type { Metadata } from '../../internal-topics/schemas/metadata.ts'
 import {
   isReference,
   type Setting,
@@ -19,6 +20,7 @@ import { parseSchema } from '../../schema-types/parsed-schema.ts'
 import type { ParsedSchema } from '../../schema-types/schema-type.ts'
 import { RegistryError } from './errors.ts'
 import { LATEST } from './lookups.ts'
+import { hasMetadata, metadataIn } from './metadata.ts'
 import { refuseUnsupported, settingOf } from './settings.ts'
 import type { Store } from './store.ts'
 
@@ -29,6 +31,7 @@ export interface Candidate extends RegisteredSchema {
   readonly references: readonly SchemaReference[]
   /** The canonical text. */
   readonly schema: string
+  readonly metadata: Metadata | undefined
   readonly isNormalized: boolean
   readonly parsed: ParsedSchema
 }
@@ -41,7 +44,7 @@ export async function candidateOf(
   normalize: boolean,
 ): Promise<Candidate> {
   const { schema, schemaType: type = '', references: given = [] } = body
-  refuseUnsupported(body, ['metadata', 'ruleSet', 'schemaTagsToAdd', 'schemaTagsToRemove'])
+  refuseUnsupported(body, ['ruleSet', 'schemaTagsToAdd', 'schemaTagsToRemove'])
   if (typeof schema !== 'string' || schema.trim() === '' || typeof type !== 'string')
     throw new RegistryError(
       'invalidSchema',
@@ -64,7 +67,13 @@ export async function candidateOf(
   // A byte order mark comes along when a file is sent as it was saved.
   const registered = { subject, schemaType: type || 'AVRO', references, schema: schema.trim() }
   const parsed = await parseRegistered(store, registered)
-  return { ...registered, schema: parsed.text(isNormalized), isNormalized, parsed }
+  return {
+    ...registered,
+    schema: parsed.text(isNormalized),
+    metadata: metadataIn(body),
+    isNormalized,
+    parsed,
+  }
 }
 
 /** Throws InvalidInputError for what a new version may not have. An imported one may be old, and may refer to deleted versions. */
@@ -110,7 +119,21 @@ export function typeOf({ schemaType }: RegisteredSchema): string {
   return schemaType ?? 'AVRO'
 }
 
-/** The newest of the versions that is the same schema. Another registry may have printed it differently. */
+/** The version that a request means. Serializers send no metadata, and then any will do. */
+export async function findRequested(
+  store: Store,
+  candidate: Candidate,
+  versions: readonly StoredSchema[],
+): Promise<StoredSchema | undefined> {
+  const { metadata } = candidate
+  const fitting = versions.filter((each) => hasMetadata(each, metadata))
+  const found = await findSame(store, candidate, fitting)
+  if (found !== undefined || metadata !== undefined || fitting.length === versions.length)
+    return found
+  return findSame(store, candidate, versions)
+}
+
+/** The newest version with the same schema and references. Another registry may have printed it differently. */
 export async function findSame(
   store: Store,
   candidate: Candidate,

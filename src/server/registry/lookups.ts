@@ -141,8 +141,8 @@ export function referrersOf(
     .filter((each) => state.isPresent(each) && (withDeleted || !each.deleted))
 }
 
-export function hasKnownGuid({ md5, metadata, ruleSet }: StoredSchema): boolean {
-  return typeof md5 === 'string' || !hasContent([metadata, ruleSet])
+export function hasKnownGuid({ md5, ruleSet }: StoredSchema): boolean {
+  return typeof md5 === 'string' || !hasContent(ruleSet)
 }
 
 /** A backup's records may have been written with a schema that was deleted permanently. */

@@ -1,11 +1,20 @@
+import { isDeepStrictEqual } from 'node:util'
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
+import { metadataOf } from '../../internal-topics/schemas/metadata.ts'
 import { guidOf, type Setting, type StoredSchema } from '../../internal-topics/schemas/records.ts'
 import { contextOf, withoutContext } from '../../internal-topics/schemas/registered-schemas.ts'
-import { type Candidate, candidateOf, findSame, validateCandidate } from './candidate.ts'
+import {
+  type Candidate,
+  candidateOf,
+  findRequested,
+  findSame,
+  validateCandidate,
+} from './candidate.ts'
 import { judge } from './compatibility.ts'
 import { tombstoneOf } from './deletion.ts'
 import { RegistryError, shortened } from './errors.ts'
 import { hasKnownGuid, inContextOf, referrersOf } from './lookups.ts'
+import { numbered } from './metadata.ts'
 import { writableMode } from './settings.ts'
 import type { Decision, Store } from './store.ts'
 
@@ -28,17 +37,26 @@ export async function register(
   const findLive = (candidate: Candidate): Promise<StoredSchema | undefined> => {
     const isWanted = ({ id, version }: StoredSchema): boolean =>
       (wanted.id ?? id) === id && (wanted.version ?? version) === version
-    return findSame(store, candidate, store.state.versionsOf(subject).filter(isWanted))
+    return findRequested(store, candidate, store.state.versionsOf(subject).filter(isWanted))
   }
+  const parse = (): Promise<Candidate> =>
+    candidateOf(store, subject, completed(store, subject, body), normalize)
   // A producer whose schema is known waits for no write, and needs no mode that allows one.
-  const known = await findLive(await candidateOf(store, subject, body, normalize))
+  const known = await findLive(await parse())
   if (known !== undefined) return known
   return store.write(async () => {
     // The writes before this one may have changed what the schema refers to.
-    const candidate = await candidateOf(store, subject, body, normalize)
+    const candidate = await parse()
     const result = await findLive(candidate)
     return result === undefined ? addVersion(store, candidate, wanted) : { result }
   })
+}
+
+/** A body with metadata and no schema means the schema of the latest version. */
+function completed({ state }: Store, subject: string, body: Setting): Setting {
+  if (body['schema'] || body['metadata'] === undefined) return body
+  const { schema, schemaType, references } = state.versionsOf(subject).at(-1) ?? {}
+  return { ...body, schema, schemaType: schemaType ?? '', references: references ?? [] }
 }
 
 async function addVersion(
@@ -74,14 +92,21 @@ async function addVersion(
     throw new RegistryError('notPermitted', `${subject} has another version ${version} already`)
   if (!isImport) await ensureCompatible(store, candidate)
 
+  const metadata = isImport
+    ? metadataOf(candidate.metadata)
+    : numbered(candidate.metadata ?? state.versionsOf(subject).at(-1)?.metadata, version)
   const holders = inContextOf(
     store,
     subject,
     wanted.id === undefined
-      ? [...state.withGuid(guidOf(candidate)), ...versions].filter(hasKnownGuid)
+      ? [...state.withGuid(guidOf({ ...candidate, metadata })), ...versions].filter(hasKnownGuid)
       : state.withId(wanted.id),
   )
-  const same = await findSame(store, candidate, holders)
+  const same = await findSame(
+    store,
+    candidate,
+    holders.filter((each) => isDeepStrictEqual(metadataOf(each.metadata), metadata)),
+  )
   if (isImport && same === undefined && holders.length > 0)
     throw new RegistryError(
       'notPermitted',
@@ -99,6 +124,7 @@ async function addVersion(
     id,
     schemaType,
     references: references?.length ? references : undefined,
+    metadata,
     schema,
     deleted: false,
   }

@@ -59,6 +59,10 @@ export class RegistryRequest {
     return this.#query.get(name) ?? undefined
   }
 
+  texts(name: string): string[] {
+    return this.#query.getAll(name)
+  }
+
   /** Python's client writes `True`. */
   flag(name: string): boolean {
     return this.text(name)?.toLowerCase() === 'true'

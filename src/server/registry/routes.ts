@@ -1,5 +1,6 @@
 /** Confluent's REST API. A route returns what is sent as JSON, or a string that is sent as it is. */
 import { InvalidInputError } from '../../base/errors.ts'
+import { metadataOf } from '../../internal-topics/schemas/metadata.ts'
 import { guidOf, type StoredSchema } from '../../internal-topics/schemas/records.ts'
 import {
   contextName,
@@ -8,7 +9,13 @@ import {
 } from '../../internal-topics/schemas/registered-schemas.ts'
 import { SchemaLimitError } from '../../schema-types/limits.ts'
 import { SCHEMA_TYPES } from '../../schema-types/parsed-schema.ts'
-import { candidateOf, findSame, parseRegistered, typeOf, validateCandidate } from './candidate.ts'
+import {
+  candidateOf,
+  findRequested,
+  parseRegistered,
+  typeOf,
+  validateCandidate,
+} from './candidate.ts'
 import { judge } from './compatibility.ts'
 import { deleteSubject, deleteVersion } from './deletion.ts'
 import { RegistryError, shortened } from './errors.ts'
@@ -96,6 +103,17 @@ const READS: Readonly<Record<string, Run>> = {
     )
     return request.page([...new Set(users.map(({ id }) => id))].sort((a, b) => a - b))
   },
+  'GET /subjects/SUBJECT/metadata': (store, request) => {
+    const [keys, values] = [request.texts('key'), request.texts('value')]
+    const found = versionsOf(store, request.subject, withDeleted(request)).findLast((each) => {
+      const { properties } = metadataOf(each.metadata) ?? {}
+      return (
+        properties && keys.slice(0, values.length).every((key, i) => properties[key] === values[i])
+      )
+    })
+    if (found !== undefined) return formatted(store, request, found)
+    throw notFound(store, 'noSchema', `a version of ${request.subject} with this metadata`)
+  },
   'POST /subjects/SUBJECT': async (store, request) =>
     formatted(store, request, await ofBody(store, request)),
 
@@ -170,7 +188,7 @@ function ofBody(store: Store, request: RegistryRequest): Promise<StoredSchema> {
   return searchContexts(store, request.subject, async (subject) => {
     const versions = versionsOf(store, subject, withDeleted(request))
     const candidate = await candidateOf(store, subject, request.body, request.flag('normalize'))
-    const found = await findSame(store, candidate, versions)
+    const found = await findRequested(store, candidate, versions)
     if (found !== undefined) return found
     throw notFound(store, 'noSchema', `a version of ${subject} with this schema`)
   })

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 import { startBroker } from '../../../src/server/index.ts'
 import { atEndOfFile } from '../../support/cleanup.ts'
@@ -209,6 +210,7 @@ it.each([
   [400, NEW, '{"schema":'],
   [42201, NEW, { schema: { type: 'string' } }],
   [42201, NEW, { schemaType: 'JSON', schema: `{"$ref":"${broker.schemaRegistryUrl}/"}` }],
+  [42201, NEW, { ...avro('R'), metadata: { properties: { a: ['b'] } } }],
   [42205, NEW, { ...avro('R'), ruleSet: { domainRules: [{ name: 'encrypt' }] } }],
   [42209, NEW, { schema: ' '.repeat(1024 * 1024) }],
   [42209, NEW, { schema: `{"type":"int","a":"${'x'.repeat(1024 * 1024 - 50)}"}` }],
@@ -275,4 +277,34 @@ it('a version is searched for in other contexts, but only to read it', async () 
   await add('far', avro('Near'))
   expect(await ask('GET /subjects/far/versions/1')).toMatchObject({ subject: 'far' })
   expect(await ask('POST /subjects/far', avro('Far'))).toMatchObject({ subject })
+})
+
+describe('metadata', () => {
+  const metadata = { properties: { team: 'sales', major: '1' }, tags: { id: ['PII'] } }
+
+  it('is a part of the identity and the GUID', async () => {
+    const plain = await add('meta', avro('Meta'))
+    const { id, guid, schema } = await add('meta', { metadata })
+    expect([id, schema]).toEqual([plain.id + 1, plain.schema])
+    const hash = createHash('md5').update(`${schema}\x01idPIImajor1teamsales`)
+    expect(guid.replaceAll('-', '')).toBe(hash.digest('hex'))
+    expect(await ask(`GET /schemas/guids/${guid}`)).toMatchObject({ id, metadata })
+    const respelled = { ...metadata, properties: { major: 1, team: 'sales' }, sensitive: null }
+    expect(await add('meta-copy', { schema, metadata: respelled })).toMatchObject({ id })
+    expect(await ask('POST /subjects/meta', { schema, metadata })).toMatchObject({ id })
+    expect(await ask('POST /subjects/meta', { schema })).toMatchObject({ id: plain.id })
+    expect(await ask('POST /subjects/meta-copy', { schema })).toMatchObject({ id })
+  })
+
+  it('is inherited, numbered and searched', async () => {
+    const at = (version: string) => ({
+      metadata: { properties: { a: 'b', 'confluent:version': version } },
+    })
+    expect(await add('heir', { ...avro('H'), ...at('0') })).toMatchObject(at('1'))
+    expect(await add('heir', avro('H', optional('a')))).toMatchObject(at('2'))
+    expect(await add('heir', { metadata: { properties: { a: 'b' } } })).toMatchObject(at('2'))
+    expect(await add('heir', { metadata: {} })).not.toHaveProperty('metadata')
+    expect(await ask('GET /subjects/heir/metadata?key=a&value=b')).toMatchObject({ version: 2 })
+    expect(await ask('GET /subjects/heir/metadata?key=a&value=c')).toMatchObject(refusal(40403))
+  })
 })
