@@ -4,7 +4,7 @@
  *   keytype         rest of the key            value
  *   SCHEMA          subject, version, magic 1  subject, version, id, schemaType, references, metadata, schema, deleted
  *   DELETE_SUBJECT  subject, magic 0           subject, version: the versions up to this one are deleted softly
- *   CONFIG          subject, magic 0           subject, compatibilityLevel, normalize
+ *   CONFIG          subject, magic 0           subject, compatibilityLevel, normalize, validateNewSchemas
  *   MODE            subject, magic 0           subject, mode
  *   CONTEXT         tenant, context, magic 0   tenant, context
  *   NOOP            magic 0                    highestIds by context; other registries ignore the value

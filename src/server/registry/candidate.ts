@@ -78,23 +78,25 @@ export async function candidateOf(
 
 /** Throws InvalidInputError for what a new version may not have. An imported one may be old, and may refer to deleted versions. */
 export async function validateCandidate(
-  { state }: Store,
-  { subject, references, parsed }: Candidate,
+  store: Store,
+  { subject, schemaType, references, parsed }: Candidate,
   isImported = false,
 ): Promise<void> {
+  const { state } = store
+  const isLenient = settingOf(store, 'CONFIG', subject)['validateNewSchemas'] === false
   for (const each of references) {
     const found = state.findVersion(qualified(each.subject, contextOf(subject)), each.version)
     if (
       found !== undefined &&
       state.isPresent(found) &&
-      (isImported || !found.deleted || found.reset)
+      (isImported || isLenient || !found.deleted || found.reset)
     )
       continue
     throw new InvalidInputError(
       `it refers to version ${each.version} of ${each.subject}, which is deleted`,
     )
   }
-  if (!isImported) await parsed.validate?.()
+  if (!isImported && !(isLenient && schemaType === 'AVRO')) await parsed.validate?.()
 }
 
 export async function parseRegistered(

@@ -147,8 +147,8 @@ const WRITES: Readonly<Record<string, Run>> = {
     store.write(() => deleteSetting(store, 'CONFIG', subject)),
   'PUT /mode[/SUBJECT]': (store, request) =>
     store.write(() => putMode(store, request.subject, request.body, request.flag('force'))),
-  'DELETE /mode[/SUBJECT]': (store, { subject }) =>
-    store.write(() => deleteSetting(store, 'MODE', subject)),
+  'DELETE /mode[/SUBJECT]': (store, request) =>
+    store.write(() => deleteSetting(store, 'MODE', request.subject, request.flag('recursive'))),
 }
 
 const ROUTES = Object.entries({ ...READS, ...WRITES }).flatMap(([name, run]) =>

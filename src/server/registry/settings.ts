@@ -60,20 +60,27 @@ export function writableMode(store: Store, subject: string): 'IMPORT' | 'READWRI
 }
 
 export function putConfig(store: Store, subject: string, body: Setting): Decision {
-  const { compatibility: given, normalize } = body
+  const { compatibility: given, normalize, validateNewSchemas: validates } = body
   const compatibility =
     given === undefined ? given : choice(given, COMPATIBILITY_LEVELS, 'invalidLevel')
   if (normalize !== undefined && typeof normalize !== 'boolean')
     throw new RegistryError('badRequest', 'normalize must be true or false')
   refuseUnsupported(body, UNSUPPORTED_CONFIGS)
   writableMode(store, subject)
+  const validateNewSchemas = [true, false].find(
+    (each) => validates === each || validates === String(each),
+  )
   const old = store.state.settings.CONFIG.get(subject)
   const setting = {
     ...old,
     compatibilityLevel: compatibility ?? old?.['compatibilityLevel'],
     normalize: normalize ?? old?.['normalize'],
+    validateNewSchemas: validateNewSchemas ?? old?.['validateNewSchemas'],
   }
-  return { result: { compatibility, normalize }, changes: [{ type: 'CONFIG', subject, setting }] }
+  return {
+    result: { compatibility, normalize, validateNewSchemas },
+    changes: [{ type: 'CONFIG', subject, setting }],
+  }
 }
 
 export function putMode(store: Store, subject: string, body: Setting, isForced: boolean): Decision {
@@ -94,13 +101,24 @@ export function putMode(store: Store, subject: string, body: Setting, isForced: 
   return { result: { mode }, changes: [{ type: 'MODE', subject, setting: { mode } }] }
 }
 
-export function deleteSetting(store: Store, type: SettingType, subject: string): Decision {
-  if (!hasSetting(store, type, subject))
+/** @param isRecursive the settings of a context's subjects are deleted with its own */
+export function deleteSetting(
+  store: Store,
+  type: SettingType,
+  subject: string,
+  isRecursive = false,
+): Decision {
+  if (!isRecursive && !hasSetting(store, type, subject))
     throw new RegistryError('noSubject', lackText(type, subject), `Subject '${subject}' not found.`)
   if (type === 'CONFIG') writableMode(store, subject)
+  const inner = isRecursive
+    ? [...store.state.settings[type].keys()].filter(
+        (each) => each !== subject && contextOf(each) === subject,
+      )
+    : []
   return {
     result: settingOf(store, type, subject),
-    changes: [{ type, subject, setting: undefined }],
+    changes: [subject, ...inner].map((each) => ({ type, subject: each, setting: undefined })),
   }
 }
 

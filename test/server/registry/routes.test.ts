@@ -308,3 +308,23 @@ describe('metadata', () => {
     expect(await ask('GET /subjects/heir/metadata?key=a&value=c')).toMatchObject(refusal(40403))
   })
 })
+
+it('validateNewSchemas admits an old Avro schema', async () => {
+  const old = avro('Legacy', { name: 'a-b', type: 'string', default: null })
+  const config = { validateNewSchemas: false }
+  expect(await add('legacy', old)).toMatchObject(refusal(42201))
+  expect(await ask('PUT /config/legacy', config)).toEqual(config)
+  await ask('PUT /config/legacy', { compatibility: 'NONE' })
+  expect(await ask('GET /config/legacy')).toMatchObject(config)
+  expect(await add('legacy', old)).toMatchObject({ version: 1 })
+  expect(await add('legacy', { schemaType: 'JSON', schema: '[]' })).toMatchObject(refusal(42201))
+})
+
+it('a recursive deletion removes the modes of one context', async () => {
+  const mode = { mode: 'READONLY' }
+  for (const subject of [':.ice:a', ':.iced:a']) await ask(`PUT /mode/${subject}`, mode)
+  await ask('DELETE /mode/:.ice:?recursive=true')
+  expect(await ask('GET /mode/:.ice:a')).toMatchObject(refusal(40409))
+  await ask('DELETE /mode?recursive=true')
+  expect(await ask('GET /mode/:.iced:a')).toEqual(mode)
+})
