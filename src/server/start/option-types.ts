@@ -2,6 +2,8 @@ import { inspect } from 'node:util'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { checkOptionNames } from '../../base/text/option-names.ts'
 import type { BrokerOptions } from '../broker-options.ts'
+import { asksForRegistry } from '../registry/options.ts'
+import { isObject } from './is-object.ts'
 
 /** What the value of an option has to be. */
 export type OptionType =
@@ -119,10 +121,13 @@ export function checkedOptions<Options>(
     })
   }
   const given = Object.entries(options).filter(([, value]) => value !== undefined && value !== null)
-  checkOptionNames(Object.fromEntries(given), owner, {
-    known: Object.keys(types),
-    refused: new Map(Object.entries(refused)),
-  })
+  for (const [name, value] of given) {
+    // A client's setting under a name such as SCHEMA_REGISTRY is no misspelling.
+    const known = Object.keys(types).filter(
+      (each) => each === name || types[each] !== 'registry' || asksForRegistry(value),
+    )
+    checkOptionNames({ [name]: value }, owner, { known, refused: new Map(Object.entries(refused)) })
+  }
   const entries = given.flatMap(([name, value]) => {
     const type = Object.hasOwn(types, name) ? types[name] : undefined
     // A program may leave an option out by writing `isSecure && { cert, key }`.
@@ -154,12 +159,7 @@ function checkedValue(value: unknown, type: OptionType, name: string, owner: str
       )
     case 'registry':
       if (value === true) return value
-      if (
-        isObject(value) &&
-        Object.keys(value).every((key) => Object.hasOwn(REGISTRY_OPTION_TYPES, key))
-      )
-        return checkedOptions(value, name, REGISTRY_OPTION_TYPES)
-      // Programs pass objects that also hold their clients' settings, such as the URL of another registry.
+      if (asksForRegistry(value)) return checkedOptions(value, name, REGISTRY_OPTION_TYPES)
       process.emitWarning(`${owner} ignores ${name}, because it is not ${EXPECTED[type]}`, {
         code: 'KAFKATS_UNKNOWN_OPTION',
       })
@@ -184,11 +184,6 @@ function configValue(value: unknown, name: string, owner: string): string {
   throw new InvalidArgumentError(
     `the config ${name} of ${owner} must be a string, not ${shown(value)}`,
   )
-}
-
-/** Also true of objects from another realm, such as Jest's sandbox. Arrays and maps are not meant. */
-export function isObject(value: unknown): value is Record<string, unknown> {
-  return Object.prototype.toString.call(value) === '[object Object]'
 }
 
 function mapValues(

@@ -7,7 +7,8 @@ import { partitionForKey } from '../../records/murmur2.ts'
 import type { RecordInput } from '../../records/record.ts'
 import { whenReplicated } from '../replicas/delayed-produce.ts'
 import { isInternalTopic, type Partition } from '../replicas/partition.ts'
-import { isObject, shown } from '../start/option-types.ts'
+import { isObject } from '../start/is-object.ts'
+import { shown } from '../start/option-types.ts'
 import type { SeedRecord } from './test-records.ts'
 import {
   ensureWritable,

@@ -30,6 +30,12 @@ export abstract class TestFunctions {
     return this.#registry?.url
   }
 
+  /** A test setup may keep the URL of its own registry here, as an ordinary property. */
+  set schemaRegistryUrl(value: string | undefined) {
+    const property = { value, writable: true, enumerable: true, configurable: true }
+    Object.defineProperty(this, 'schemaRegistryUrl', property)
+  }
+
   /**
    * Loads and starts the registry if the options ask for one.
    * @internal

@@ -4,7 +4,7 @@ import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { startBroker, startCluster } from '../../../src/server/index.ts'
+import { Broker, startBroker, startCluster } from '../../../src/server/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { folderState } from '../../support/folders/state.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -145,8 +145,20 @@ it.each(['http://127.0.0.1:8081', { host: 'localhost', port: 8081 }])(
     const broker = await served({ schemaRegistry })
     expect([broker.schemaRegistryUrl, broker.logs.logs.size]).toEqual([undefined, 0])
     expect(warnings).toEqual([expect.stringContaining('ignores schemaRegistry')])
+    const options = { dir: temporaryFolder(), port: 0, schemaRegistry }
+    await using plain = await Broker.start(options)
+    expect(plain.schemaRegistryUrl).toBeUndefined()
   },
 )
+
+it('a setup may have a registry of its own', async () => {
+  const [warnings, url] = [processWarnings(), 'http://registry.example']
+  const broker = await served({ SCHEMA_REGISTRY: url })
+  broker.schemaRegistryUrl = url
+  expect(broker.schemaRegistryUrl).toBe(url)
+  expect(warnings).toEqual([expect.stringContaining('SCHEMA_REGISTRY, and ignores it')])
+  await expect(served({ schemaRegistery: true })).rejects.toThrow('no option schemaRegistery')
+})
 
 describe('read-only', () => {
   const original = temporaryFolder()
