@@ -311,6 +311,22 @@ describe('the identity', () => {
     },
   )
 
+  it('is that of the default profile beside a web identity, with one note', async () => {
+    const file = saved(keysOf('default', 'OWN'))
+    setEnv({ AWS_ACCESS_KEY_ID: undefined, AWS_SHARED_CREDENTIALS_FILE: file })
+    expect((await topics()).stderr).not.toContain('web identity')
+    setEnv(webIdentity())
+    const { exitStatus, stderr } = await topics()
+    expect([exitStatus, keysSeen(), sts.requests]).toEqual([0, ['OWN'], []])
+    expect(stderr.match(/Java would use the web identity/g)).toHaveLength(1)
+  })
+
+  it('does not change with awsShouldUseFips=false', async () => {
+    const { exitStatus, stderr } = await topics(fileOf('awsShouldUseFips=false'))
+    expect([exitStatus, keysSeen()]).toEqual([0, ['ENV']])
+    expect(stderr).not.toContain('Fips')
+  })
+
   it('stays that of the default profile while another program rewrites its file', async () => {
     const file = saved(keysOf('default', 'OLD'))
     setEnv({ AWS_ACCESS_KEY_ID: undefined, AWS_SHARED_CREDENTIALS_FILE: file, ...container() })
@@ -336,6 +352,7 @@ describe('the identity', () => {
   it.each([
     ['does not support awsProfilename', 'awsProfilename="work"', ''],
     ['does not support awsSecretKey', 'awsSecretKey="s3cret"', ''],
+    ['does not support awsShouldUseFips', 'awsShouldUseFips=true', ''],
     ['awsProfileName is empty', 'awsProfileName=""', ''],
     ['awsRoleArn is empty', 'awsRoleArn=""', ''],
     ['awsRoleAccessKeyId is missing', `${ROLE} awsRoleSecretAccessKey="s3cret"`, ''],

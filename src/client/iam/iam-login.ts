@@ -33,7 +33,7 @@ export async function iamLoginOf(
   }
   const identity = identityOf(options, onNote)
   const settings = await awsSettings(onNote, identity.profile)
-  const source = new KeySource(identity, settings)
+  const source = new KeySource(identity, settings, onNote)
   const regionOf = regionFinder(identity.profile, settings)
   const signed = mechanism === 'OAUTHBEARER' ? signedToken : signedPayload
   return {

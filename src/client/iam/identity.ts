@@ -5,7 +5,7 @@ import type { ConfigValues } from '../config-values.ts'
 const SESSION_NAME = 'aws-msk-iam-auth'
 /** What these options mean for the identity is known. `awsRegion` means nothing to AWS's library. */
 const KNOWN =
-  /^aws(ProfileName|Role(Arn|SessionName|ExternalId|AccessKeyId|SecretAccessKey|SessionToken)|(Sts)?Region|AddDefaultProviders|DebugCreds|MaxRetries|MaxBackOffTimeMs)$/
+  /^aws(ProfileName|Role(Arn|SessionName|ExternalId|AccessKeyId|SecretAccessKey|SessionToken)|(Sts)?Region|AddDefaultProviders|DebugCreds|MaxRetries|MaxBackOffTimeMs|ShouldUseFips)$/
 
 export interface AwsKeys {
   readonly accessKeyId: string
@@ -41,6 +41,9 @@ export function identityOf(options: ConfigValues, onNote: (text: string) => void
       `kafkats does not support ${unknown}`,
       'correct or remove it; awsProfileName or awsRoleArn chooses who logs in',
     )
+  }
+  if ((options.get('awsShouldUseFips') ?? 'false').toLowerCase() !== 'false') {
+    throw invalid('kafkats does not support awsShouldUseFips, unless it is false')
   }
   const profile = nameIn(options, 'awsProfileName')
   if (profile !== undefined) return { profile }

@@ -22,15 +22,21 @@ const UNDATED_MS = 10_000
 export class KeySource {
   readonly #identity: AwsIdentity
   readonly #requestHandler: AwsSettings['requestHandler']
+  readonly #onNote: (text: string) => void
   #profile: string | undefined
   #keys: AwsKeys | undefined
   #renewAtMs = 0
   #renewal: Promise<AwsKeys> | undefined
 
-  constructor(identity: AwsIdentity, { requestHandler }: AwsSettings) {
+  constructor(
+    identity: AwsIdentity,
+    { requestHandler }: AwsSettings,
+    onNote: (text: string) => void,
+  ) {
     this.#identity = identity
     this.#profile = identity.profile
     this.#requestHandler = requestHandler
+    this.#onNote = onNote
   }
 
   /**
@@ -71,7 +77,16 @@ export class KeySource {
 
   async #find(region: string): Promise<AwsKeys> {
     const profiles = await parseKnownFiles({ ignoreCache: true })
-    const profile = (this.#profile ??= usesDefaultProfile(profiles) ? 'default' : undefined)
+    const { AWS_WEB_IDENTITY_TOKEN_FILE, AWS_ROLE_ARN } = process.env
+    const webRole = AWS_WEB_IDENTITY_TOKEN_FILE && AWS_ROLE_ARN
+    if (this.#profile === undefined && usesDefaultProfile(profiles)) {
+      this.#profile = 'default'
+      if (webRole)
+        this.#onNote(
+          `kafkats uses the AWS profile default, where Java would use the web identity ${webRole}`,
+        )
+    }
+    const profile = this.#profile
     const init = {
       ignoreCache: true,
       clientConfig: { requestHandler: this.#requestHandler },
@@ -83,11 +98,7 @@ export class KeySource {
       checkRoles(profiles, profile)
       return await fromIni({ ...init, profile })()
     } catch (error) {
-      const { AWS_WEB_IDENTITY_TOKEN_FILE, AWS_ROLE_ARN } = process.env
-      const arn =
-        profile === undefined
-          ? AWS_WEB_IDENTITY_TOKEN_FILE && AWS_ROLE_ARN
-          : profiles[profile]?.['role_arn']
+      const arn = profile === undefined ? webRole : profiles[profile]?.['role_arn']
       if (arn) throw this.#roleFailure(error, `the role ${arn} of ${identityName({ profile })}`)
       throw this.#failure(
         error,
