@@ -7,6 +7,7 @@ export const LINUX_TESTS = [
   'cli/completion/bash.test.ts',
   'cli/completion/cache.test.ts',
   'client/connecting.test.ts',
+  'client/trust.test.ts',
   'server/cluster-broker/security.test.ts',
   'commands/examples.test.ts',
   'docs/blocks.test.ts',

@@ -1,5 +1,6 @@
 import { createSecureContext, type SecureContext } from 'node:tls'
 import type { KafkatsError } from '../base/errors.ts'
+import { trustOptions } from '../base/platform/trust.ts'
 
 export const PASSWORD_MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
 
@@ -71,7 +72,8 @@ const CONTEXTS = new WeakMap<object, SecureContext>()
 export function secureContextOf(ca: Buffer, certificate?: ClientCertificate): SecureContext {
   let context = CONTEXTS.get(certificate ?? ca)
   if (context === undefined) {
-    CONTEXTS.set(certificate ?? ca, (context = createSecureContext({ ca, ...certificate })))
+    context = createSecureContext({ ...trustOptions(ca), ...certificate })
+    CONTEXTS.set(certificate ?? ca, context)
   }
   return context
 }

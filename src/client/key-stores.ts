@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { InvalidConfigError } from '../base/errors.ts'
 import { throwIfMachineFailure } from '../base/machine-failure.ts'
 import { isSystemError, messageOf, systemErrorReason } from '../base/platform/system-errors.ts'
+import { rootsOnly } from '../base/platform/trust.ts'
 import { type PemBlock, pemBlock, pemBlocks } from '../base/text/pem.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { decodeText, readSmallFile } from '../base/text/text-file.ts'
@@ -14,13 +15,20 @@ import type { ClientCertificate } from './credentials.ts'
 interface Store {
   /** The prefix of the settings, such as `ssl.keystore`. */
   readonly name: string
-  readonly blocks: readonly PemBlock[]
+  readonly blocks: readonly StoreBlock[]
+}
+
+interface StoreBlock extends PemBlock {
+  /** In PKCS#12, Java trusts only a key's own certificate and those that are marked as trusted. */
+  readonly isUntrusted?: boolean
 }
 
 /** The first bytes of Java's own formats. */
 const [JKS, JCEKS] = ['feedfeed', 'cececece']
 /** PKCS#12 and a certificate in DER begin with a long SEQUENCE of ASN.1. */
 const ASN1 = /^308[0-4]/
+/** The attribute with which keytool marks a certificate in PKCS#12 as trusted. */
+const TRUSTED_KEY_USAGE = '2.16.840.1.113894.746875.1.1'
 
 /**
  * The authorities of the `ssl.truststore.` settings, or else of librdkafka's, as PEM; undefined without them.
@@ -38,7 +46,18 @@ export async function authoritiesOf(
     (get(`${ofLibrdkafka}.location`) === 'probe'
       ? undefined
       : await storeOf(get, ofLibrdkafka, ['pem']))
-  return store && Buffer.from(certificatesIn(store).join(''))
+  return store && trustedIn(store)
+}
+
+/** Every root is trusted. Another certificate that Java would not trust may only lead to a root. */
+function trustedIn(store: Store): Buffer {
+  const all = certificatesIn(store)
+  const isRoot = (each: X509Certificate): boolean =>
+    each.subject === each.issuer && each.verify(each.publicKey)
+  const texts = new Set(store.blocks.filter((each) => !each.isUntrusted).map(({ text }) => text))
+  const trusted = all.filter((each) => texts.has(String(each)) || isRoot(each))
+  const needsRest = trusted.length === 0 || (trusted.length < all.length && all.some(isRoot))
+  return needsRest ? rootsOnly(all.join('')) : Buffer.from(trusted.join(''))
 }
 
 /**
@@ -89,7 +108,7 @@ async function storeOf(
   return texts.length === 0 ? undefined : { name, blocks: texts.flatMap(pemBlocks) }
 }
 
-async function blocksAt(location: string, get: Setting, store: string): Promise<PemBlock[]> {
+async function blocksAt(location: string, get: Setting, store: string): Promise<StoreBlock[]> {
   const place = `${store}.location: ${location}`
   let bytes: Buffer
   try {
@@ -143,21 +162,34 @@ function blocksOfDirectory(dir: string): PemBlock[] {
 }
 
 /** Node's own reader refuses a store without a key, as every truststore is, and the ciphers of Java 8. */
-async function blocksOfPkcs12(bytes: Buffer, password: string): Promise<PemBlock[]> {
+async function blocksOfPkcs12(bytes: Buffer, password: string): Promise<StoreBlock[]> {
   const { asn1, pkcs12, pki } = (await import('node-forge')).default
+  // The library drops the attributes that it has no name for.
+  pki.oids[TRUSTED_KEY_USAGE] = 'trustedKeyUsage'
   const store = pkcs12.pkcs12FromAsn1(asn1.fromDer(bytes.toString('latin1')), password)
-  return store.safeContents
+  const bags = store.safeContents
     .flatMap(({ safeBags }) => safeBags)
-    .map(({ type, cert, key, asn1: unparsed }) => {
-      // The library parses RSA, and leaves the other algorithms as they are.
-      const value = cert
-        ? pki.certificateToAsn1(cert)
-        : key
-          ? pki.wrapRsaPrivateKey(pki.privateKeyToAsn1(key))
-          : unparsed
-      const base64 = Buffer.from(asn1.toDer(value).getBytes(), 'latin1').toString('base64')
-      return pemBlock(type === pki.oids['certBag'] ? 'CERTIFICATE' : 'PRIVATE KEY', base64)
+    .map((bag) => {
+      const { localKeyId, trustedKeyUsage } = bag.attributes as Record<string, string[] | undefined>
+      return {
+        ...bag,
+        isKey: bag.type !== pki.oids['certBag'],
+        keyId: localKeyId?.[0],
+        trustedKeyUsage,
+      }
     })
+  return bags.map(({ isKey, keyId, trustedKeyUsage, cert, key, asn1: unparsed }) => {
+    // The library parses RSA, and leaves the other algorithms as they are.
+    const value = cert
+      ? pki.certificateToAsn1(cert)
+      : key
+        ? pki.wrapRsaPrivateKey(pki.privateKeyToAsn1(key))
+        : unparsed
+    const base64 = Buffer.from(asn1.toDer(value).getBytes(), 'latin1').toString('base64')
+    if (isKey) return pemBlock('PRIVATE KEY', base64)
+    const hasKey = keyId !== undefined && bags.some((each) => each.isKey && each.keyId === keyId)
+    return { ...pemBlock('CERTIFICATE', base64), isUntrusted: !hasKey && !trustedKeyUsage }
+  })
 }
 
 function certificatesIn({ name, blocks }: Store): X509Certificate[] {

@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { trustOptions } from '../../src/base/platform/trust.ts'
 import { pemBlocks } from '../../src/base/text/pem.ts'
 import type { Setting } from '../../src/client/config-values.ts'
 import { readJks } from '../../src/client/jks.ts'
@@ -89,4 +90,9 @@ it('finds every changed byte with the password', () => {
       expect.stringContaining('damaged'),
     )
   }
+})
+
+it('a chain may end at an intermediate that keytool has imported into PKCS#12', async () => {
+  const ca = await authoritiesOf(store('intermediate.p12', 'changeit'))
+  expect(ca && trustOptions(ca).allowPartialTrustChain).toBe(true)
 })

@@ -4,6 +4,7 @@ import { createSecureContext, type SecureContext } from 'node:tls'
 import { findProxy, proxyAgent } from './proxy-agents.ts'
 import { systemAuthorities } from './system-authorities.ts'
 import { errorCodeOf, systemErrorReason } from './system-errors.ts'
+import { trustOptions } from './trust.ts'
 
 export interface RouteOptions {
   /** Returns the PEM of the authorities to trust; those of the system by default. */
@@ -123,7 +124,7 @@ export class HttpRoutes {
     const { authorities = systemAuthorities } = this.#options
     const pool = { keepAlive: true, maxSockets: MAX_SOCKETS, timeout: IDLE_MS }
     if (urls.every(({ protocol }) => protocol === 'http:')) return pool
-    this.#secureContext ??= createSecureContext({ ca: authorities() })
+    this.#secureContext ??= createSecureContext(trustOptions(authorities()))
     return { ...pool, secureContext: this.#secureContext }
   }
 }

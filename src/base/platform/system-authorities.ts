@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import tls from 'node:tls'
+import { rootsOnly } from './trust.ts'
 
 /** Where Debian, Red Hat, SUSE, and Alpine or macOS keep the authorities that they trust. */
 const BUNDLES = [
@@ -18,12 +19,13 @@ export function systemAuthorities(): Buffer {
   const { getCACertificates } = tls as { getCACertificates?: (type: 'system') => string[] }
   const bundle = [own, ...BUNDLES].map(textOf).find((text) => text !== '') ?? ''
   const stored = getCACertificates?.('system') ?? []
-  return Buffer.from([...tls.rootCertificates, ...stored, bundle, textOf(extra)].join('\n'))
+  // Windows also lists intermediates that it does not trust by themselves.
+  return rootsOnly([...tls.rootCertificates, ...stored, bundle, textOf(extra)].join('\n'))
 }
 
 /** Whether the code of an error says that no trusted authority has signed a certificate. */
 export function isUntrusted(code: string): boolean {
-  return /SELF_SIGNED_CERT|^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|^CERT_(SIGNATURE|UNTRUSTED)/.test(
+  return /SELF_SIGNED_CERT|^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|^CERT_(SIGNATURE|UNTRUSTED)|^INVALID_(CA|PURPOSE)/.test(
     code,
   )
 }
