@@ -166,7 +166,8 @@ describe('Protobuf', () => {
     ['number 1 twice', three('bool a = 1; bool b = 1;')],
     ['has reserved', three('reserved 1 to 3; bool a = 2;')],
     ['neither defined nor imported', three('google.protobuf.Timestamp a = 1;')],
-    ['not among the references', 'import "gone.proto";'],
+    ['not among the references', `import "gone.proto"; ${two('optional Gone a = 1;')}`],
+    ['needs "="', three('bool a-b = 1;')],
     ['nor a descriptor', 'nonsense'],
   ])('refuses with: %s', refuses('PROTOBUF'))
 
@@ -176,6 +177,14 @@ describe('Protobuf', () => {
         'm.proto': three(`${type} a = 1;`),
       })
     expect(levelOf(await using('bool'), await using('string'))).toBe('NONE')
+  })
+
+  it('keeps a missing import in the text, and leaves it out of the descriptor', async () => {
+    const schema = await parsed('PROTOBUF', `package a-1; import "gone.proto"; ${two('')}`)
+    expect(schema.text()).toContain('import "gone.proto";')
+    expect((await parsed('PROTOBUF', await schema.serialized())).text()).toBe(
+      'syntax = "proto2";\npackage a-1;\n\nmessage M {}\n',
+    )
   })
 
   it('knows the well-known imports', async () => {

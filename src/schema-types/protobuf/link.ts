@@ -28,9 +28,14 @@ export class Linker {
   /**
    * Adds a file after those that it imports.
    * @param visible the files whose types it may use
+   * @param missing the imports that were not found, for the error about an unknown type
    * @returns its messages by their names within the package
    */
-  link(file: ProtoFile, visible: ReadonlySet<ProtoFile>): Map<string, Definition> {
+  link(
+    file: ProtoFile,
+    visible: ReadonlySet<ProtoFile>,
+    missing: ReadonlySet<string>,
+  ): Map<string, Definition> {
     const prefix = file.name === '' ? '' : `.${file.name}`
     const messages = new Map<string, Definition>()
     const defineAll = (scope: Scope, outer: string): void => {
@@ -60,8 +65,15 @@ export class Linker {
         .map(({ type }) => type)
       for (const use of [...uses, ...extending].filter(({ name }) => !SCALARS.has(name))) {
         const found = namespace.find(use.name, (each) => visible.has(each.file ?? file))
-        if (found === undefined)
-          throw new InvalidInputError(`the type ${use.name} is neither defined nor imported`)
+        if (found === undefined) {
+          const causes = Array.from(
+            missing,
+            (path) => `; the import ${path} is not among the references`,
+          )
+          throw new InvalidInputError(
+            `the type ${use.name} is neither defined nor imported${causes.join('')}`,
+          )
+        }
         use.definition = found
       }
     }

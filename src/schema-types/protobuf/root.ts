@@ -12,6 +12,7 @@ export async function protobufRoot(
   schema: Schema,
   library: typeof protobuf,
 ): Promise<protobuf.IParserResult> {
+  allowHyphens(library)
   try {
     return await rootOf(schema, library, (text) => text)
   } catch (error) {
@@ -19,6 +20,12 @@ export async function protobufRoot(
     // Only the first error has the line numbers of the user's file.
     return rootOf(schema, library, plainProto).catch(() => Promise.reject(error as Error))
   }
+}
+
+/** A registered package may have hyphens, and the library has no option for its pattern of names. */
+function allowHyphens({ util }: typeof protobuf): void {
+  const { typeRefRe } = (util as unknown as { patterns: { typeRefRe: RegExp } }).patterns
+  typeRefRe.test = (name) => typeRefRe.exec(String(name).replace(/(?<=\w)-+/g, '_')) !== null
 }
 
 async function rootOf(

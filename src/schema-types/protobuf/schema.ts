@@ -25,6 +25,8 @@ export async function protobufSchema(
 ): Promise<ParsedSchema<LinkedFile>> {
   const linker = new Linker()
   const files = new Map<string, ProtoFile>()
+  /** An import needs no reference if it supplies only options, or nothing. */
+  const missing = new Set<string>()
   const link = async (each: Schema): Promise<LinkedFile> => {
     const file = parseProto(
       BASE64.test(each.text) ? await textOfDescriptor(each, referenced) : each.text,
@@ -32,15 +34,14 @@ export async function protobufSchema(
     const visible = new Set([file])
     for (const path of new Set(file.imports.map((one) => one.path))) {
       if (files.has(path)) continue
-      if ((await builtInImport(path, protobuf)) === undefined)
-        throw new InvalidInputError(`the import ${path} is not among the references`)
-      for (const definition of definitionsIn(await builtInRoot(path))) linker.define(definition)
+      if ((await builtInImport(path, protobuf)) === undefined) missing.add(path)
+      else for (const each of definitionsIn(await builtInRoot(path))) linker.define(each)
     }
     for (const importer of visible) {
       for (const { path, modifier } of importer.imports)
         if (importer === file || modifier === 'public') visible.add(files.get(path) ?? file)
     }
-    return { file, messages: linker.link(file, visible) }
+    return { file, messages: linker.link(file, visible, missing) }
   }
   // A path has one file. Where references have several versions of it, the one that is named last counts.
   for (const [name, each] of new Map(referenced.map((one) => [one.name, one.schema])))
@@ -53,7 +54,11 @@ export async function protobufSchema(
     serialized: () =>
       byLibrary('it cannot be made a descriptor', async () => {
         const root = await optionsRoot({ ...schema, text: printProto(model.file) }, referenced)
-        return writeDescriptor(model.file, root).toString('base64')
+        // A client cannot load a descriptor without all of its imports.
+        const imports = model.file.imports.filter(
+          ({ path }) => files.has(path) || !missing.has(path),
+        )
+        return writeDescriptor({ ...model.file, imports }, root).toString('base64')
       }),
     problemsReading: (writer, comparison) => compareProtobuf(model, writer, comparison),
   }

@@ -4,6 +4,7 @@ import { InvalidInputError } from '../../base/errors.ts'
 const SPACE = /\s+|\/\/.*|\/\*[^]*?\*\//y
 const TOKEN =
   /[A-Za-z_]\w*|\.?\d(?:[eE][+-]|[\w.])*|"[^"\\\n]*(?:\\.[^"\\\n]*)*"|'[^'\\\n]*(?:\\.[^'\\\n]*)*'|[^]/y
+const FROM_HYPHEN = /-[\w-]*/y
 const ESCAPE =
   /\\(?:[0-7]{1,3}|[xX][\da-fA-F]{1,2}|u[\da-fA-F]{4}|U00(?:0[\da-fA-F]|10)[\da-fA-F]{4}|[^])/g
 const LETTERS = 'abtnvfr'
@@ -51,9 +52,17 @@ export class Tokens {
   }
 
   dottedName(): string {
-    let name = (this.take('.') ?? '') + this.name()
-    while (this.take('.')) name += `.${this.name()}`
+    let name = (this.take('.') ?? '') + this.#hyphenated()
+    while (this.take('.')) name += `.${this.#hyphenated()}`
     return name
+  }
+
+  /** protoc allows no hyphen in a package, but Confluent's converter and registry do. */
+  #hyphenated(): string {
+    FROM_HYPHEN.lastIndex = this.#end
+    const [rest = ''] = FROM_HYPHEN.exec(this.#text) ?? []
+    this.#end += rest.length
+    return this.name() + rest
   }
 
   integer(min: number, max: number): number {
