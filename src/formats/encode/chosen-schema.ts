@@ -109,7 +109,7 @@ async function ofFile(
   const { path, subject, message } = file
   const schema = await readSchemaFile(path, options.onNote, message)
   const serializer = await compile(schema, message, path, options)
-  const subjects = await findSubjects(options)
+  const subjects = await findSubjects(options, options.registers)
   const found =
     subjects === undefined
       ? { id: idInName(path), schema }
@@ -151,9 +151,12 @@ function idInName(path: string): number {
   })
 }
 
-async function findSubjects(options: SchemaOptions): Promise<Subjects | undefined> {
+async function findSubjects(
+  options: SchemaOptions,
+  registers = false,
+): Promise<Subjects | undefined> {
   const { registry, beside: dir, onNote } = options
-  if (registry !== undefined) return new RegistrySubjects(registry, onNote)
+  if (registry !== undefined) return new RegistrySubjects(registry, onNote, registers)
   const fs = diskFileSystem
   const partition = dir && schemasBeside({ fs, dir, node: nodeAround(fs, dir) })
   return partition === undefined ? undefined : subjectsInTopic(partition, onNote)

@@ -24,8 +24,11 @@ function pathOf(subject: string): string {
 export class RegistrySubjects implements Subjects {
   readonly place = 'the schema registry'
   readonly #registry: Registry
+  readonly #skipsOtherContexts: boolean
 
-  constructor(urls: string, onNote: (text: string) => void) {
+  /** @param registers a schema that only another context has then counts as missing */
+  constructor(urls: string, onNote: (text: string) => void, registers = false) {
+    this.#skipsOtherContexts = registers && !urls.includes('/contexts/')
     this.#registry = new Registry(urls, { onNote })
   }
 
@@ -39,6 +42,9 @@ export class RegistrySubjects implements Subjects {
 
   async findSchema(subject: string, schema: Schema): Promise<SchemaWithId | undefined> {
     const found = await this.#find(subject, schema)
+    // The registered text may have its nested messages at other indexes than the file.
+    if (found !== undefined && schema.type === 'PROTOBUF')
+      return { ...found, schema: { ...schema, text: found.schema } }
     if (found !== undefined) return { ...found, schema }
     const latest = await this.findVersion(subject)
     return latest !== undefined && (await isSameSchema(schema, latest.schema)) ? latest : undefined
@@ -95,7 +101,11 @@ export class RegistrySubjects implements Subjects {
   /** Undefined for what the registry does not have. */
   async #ask<T>(path: string, member: keyof T & string, body?: object): Promise<T | undefined> {
     try {
-      return await this.#registry.ask<T>(path, member, { body })
+      const found = await this.#registry.ask<T & Partial<Version>>(path, member, { body })
+      // A registry searches its other contexts, whose ids and versions mean something else here.
+      const context = contextOf(found.subject ?? '')
+      const isForeign = context !== '' && !path.startsWith(pathOf(context))
+      return isForeign && this.#skipsOtherContexts ? undefined : found
     } catch (cause) {
       if (!(cause instanceof RegistryRefusal)) throw cause
       if (cause.status === 404) return undefined

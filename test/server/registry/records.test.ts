@@ -4,6 +4,7 @@ import Append from '../../../src/commands/append.ts'
 import Read from '../../../src/commands/read.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
+import { SchemaLog } from '../../support/schema-log.ts'
 import { avro, servedRegistry } from '../../support/server/registry.ts'
 
 const proto = (text: string) => ({ schemaType: 'PROTOBUF', schema: `syntax = "proto3"; ${text}` })
@@ -47,3 +48,31 @@ it.each([
     expect(JSON.parse(read.stdout)).toEqual(JSON.parse(value))
   },
 )
+
+it('--register adds a file and its import, although another context has them', async () => {
+  const { broker, ask } = await servedRegistry()
+  const log = new SchemaLog('protobuf', proto('import "n.proto"; message M { N n = 1; }').schema)
+  log.file('n.proto', proto('message N {}').schema)
+  const flags = [`--schema-registry=${broker.schemaRegistryUrl}`, '--register', '--value={}']
+  for (const subject of [':.eu:m', 'm'])
+    await runCommand(Append, [
+      log.dir,
+      ...flags,
+      '--value-schema',
+      log.schema,
+      '--value-subject',
+      subject,
+    ])
+  expect(await ask('GET /subjects')).toEqual([':.eu:m', ':.eu:n.proto', 'm', 'n.proto'])
+})
+
+it('a record has the message indexes of the registered text, and not of the file', async () => {
+  const { broker, ask } = await servedRegistry()
+  const [map, nested] = ['map<bool, bool> m = 1;', 'message A {} message B {}']
+  await ask('POST /subjects/orders-value/versions', proto(`message M { ${nested} ${map} }`))
+  const log = new SchemaLog('protobuf', proto(`message M { ${map} ${nested} }`).schema)
+  const flags = [`--schema-registry=${broker.schemaRegistryUrl}`, `--value-schema=${log.schema}#A`]
+  await runCommand(Append, [log.dir, ...flags, '--value={}'])
+  const { stdout } = await runCommand(Read, [log.dir, '--value-decoder=hex', '--template=%s'])
+  expect(stdout).toBe('0000000001040000')
+})
