@@ -269,6 +269,7 @@ describe('JSON Schema', () => {
   it.each<[string, (a: object) => object]>([
     ['.a', (a) => ({ allOf: [{ $ref: '#/definitions/a' }], definitions: { a } })],
     ['.c.a', (c) => ({ type: 'object', allOf: [open({ b: text }), open({ c })] })],
+    ['.d.a', (d) => ({ ...unevaluated, allOf: [open({ b: text }), open({ d })] })],
     ['.items.1.a', (a) => ({ items: [text, a], additionalItems: false })],
     ['.additionalItems.a', (a) => ({ items: [text], additionalItems: a })],
     ['.prefixItems.0.a', (a) => ({ prefixItems: [a] })],

@@ -103,6 +103,15 @@ class JsonComparer {
   /** Compares the schemas inside a keyword, if both sides have the same positions or patterns. */
   #pairwise(keyword: string, reader: Rules, writer: Rules): Problem[] {
     const [own, written] = [inner(reader, keyword), inner(writer, keyword)]
+    // The values of allOf are compared as parts of the shape, which leaves what they evaluate.
+    const isKept = ([name, node]: [string, JsonNode]): boolean =>
+      this.#evaluatesAllOf(own.get(name), node)
+    if (
+      keyword === 'allOf' &&
+      reader.keywords.has('unevaluatedProperties') &&
+      [...written].every(isKept)
+    )
+      return []
     const isPaired =
       PAIRWISE.includes(keyword) &&
       reader.node.draft === writer.node.draft &&
@@ -112,6 +121,20 @@ class JsonComparer {
     if (!isPaired) return cannotJudge(`the keyword ${keyword}`)
     return [...own].flatMap(([name, node]) =>
       inField(name === '' ? keyword : `${keyword}.${name}`, this.nodes(node, written.get(name))),
+    )
+  }
+
+  /** Whether no property that the writer's part evaluates is left unevaluated by the reader's. */
+  #evaluatesAllOf(reader: JsonNode | undefined, writer: JsonNode): boolean {
+    if (reader === undefined) return false
+    const names = [...(writer.inner.get('properties')?.keys() ?? [])]
+    this.#comparison.spend(STEPS_OF_RULES + names.length)
+    return (
+      names.every((name) => reader.inner.get('properties')?.has(name)) &&
+      [...VALIDATING].every(
+        (each) =>
+          each === 'properties' || each === 'required' || this.#isSameKeyword(each, reader, writer),
+      )
     )
   }
 
