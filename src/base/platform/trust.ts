@@ -11,7 +11,10 @@ export function rootsOnly(pem: string): Buffer {
   return Buffer.from(ROOTS_ONLY + pem)
 }
 
-/** As in Java, a server's chain may end at any certificate of `ca`, unless that is {@link rootsOnly}. */
+/**
+ * As in Java, a server's chain may end at any certificate of `ca`, unless that is
+ * {@link rootsOnly}.
+ */
 export function trustOptions(ca: Buffer): SecureContextOptions {
   const pem = String(ca)
   const needsRoot = pem.includes(ROOTS_ONLY) || pem.split('-----').some(posesAsAuthority)

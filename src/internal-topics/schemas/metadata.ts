@@ -7,7 +7,9 @@ export interface Metadata {
   readonly sensitive?: readonly string[] | undefined
 }
 
-/** The metadata with sorted members and without empty ones; undefined if it is empty or malformed. */
+/**
+ * The metadata with sorted members and without empty ones; undefined if it is empty or malformed.
+ */
 export function metadataOf(value: unknown): Metadata | undefined {
   if (!isRecord(value)) return undefined
   const [tags, properties, sensitive] = [

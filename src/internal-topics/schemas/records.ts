@@ -120,7 +120,10 @@ export function writeChange(change: SchemasChange): SchemasRecord {
   }
 }
 
-/** A GUID is the MD5 of a schema, its references and its metadata. With rules it is right only if it is stored. */
+/**
+ * A GUID is the MD5 of a schema, its references and its metadata. With rules it is right only if it
+ * is stored.
+ */
 export function guidOf({
   md5,
   schema,

@@ -22,7 +22,9 @@ export async function protobufRoot(
   }
 }
 
-/** A registered package may have hyphens, and the library has no option for its pattern of names. */
+/**
+ * A registered package may have hyphens, and the library has no option for its pattern of names.
+ */
 function allowHyphens({ util }: typeof protobuf): void {
   const { typeRefRe } = (util as unknown as { patterns: { typeRefRe: RegExp } }).patterns
   typeRefRe.test = (name) => typeRefRe.exec(String(name).replace(/(?<=\w)-+/g, '_')) !== null

@@ -135,7 +135,10 @@ export async function findRequested(
   return findSame(store, candidate, versions)
 }
 
-/** The newest version with the same schema and references. Another registry may have printed it differently. */
+/**
+ * The newest version with the same schema and references. Another registry may have printed it
+ * differently.
+ */
 export async function findSame(
   store: Store,
   candidate: Candidate,

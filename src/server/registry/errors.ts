@@ -29,7 +29,9 @@ export const CODES = {
   store: 50001,
 } as const
 
-/** Clients match Confluent's phrases. One that names a subject or a version is given with the error. */
+/**
+ * Clients match Confluent's phrases. One that names a subject or a version is given with the error.
+ */
 const PHRASES: Partial<Record<keyof typeof CODES, string>> = {
   unauthenticated: 'Unauthorized',
   noRoute: 'HTTP 404 Not Found',
