@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFailed, onTestFinished, test } from 'vitest'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { adminOf, follow, numbered, put } from '../support/follower.ts'
 import { KafkaBroker } from '../support/kafka/broker.ts'
@@ -15,6 +15,7 @@ test('--follow prints every record once through a restart of Kafka and added par
   const sent = numbered(50)
   await put(at, sent)
   const reader = follow(at, '--retry-timeout', '600')
+  onTestFailed(() => console.error(`${sent.length} records were sent\n${reader.stderr()}`))
 
   const stop = new AbortController()
   const traffic = (async () => {
