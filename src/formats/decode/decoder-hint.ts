@@ -30,12 +30,19 @@ export function decoderHint(
   const isValueRaw = value !== null && keepsText(valueDecoder)
 
   const mirrored = (isKeyRaw || isValueRaw) && MIRROR_MAKER_DECODERS.find((it) => fits(it, record))
-  if (mirrored) return `seems to be a topic of MirrorMaker; try --decoder ${mirrored}`
+  if (mirrored)
+    return `seems to be a topic of MirrorMaker${keys ? ', whose keys are objects that --key-regex searches' : ''}; try --decoder ${mirrored}`
 
   const windowed = key && guessWindowed(key)
   // A module, whose path has a dot or a slash, may read the window itself.
-  if (windowed && !new RegExp(`^${windowed.kind}:|[./]`, 'i').test(keyDecoder ?? ''))
-    return `seems to have windowed keys of Kafka Streams; try --key-decoder ${windowed.kind}:${windowed.inner}`
+  if (windowed && !/[./]/.test(keyDecoder ?? '')) {
+    const given = keyDecoder?.split(':').at(-1)
+    const inner =
+      keepsText(given) && windowed.inner !== 'string' ? windowed.inner : (given ?? 'string')
+    const decoder = `${windowed.kind}:${inner}`
+    if (decoder.toLowerCase() !== keyDecoder?.toLowerCase())
+      return `seems to have windowed keys of Kafka Streams; try --key-decoder ${decoder}`
+  }
 
   const hint = (isKeyRaw && partHint('key', key)) || (isValueRaw && partHint('value', value))
   if (hint) return hint
@@ -64,7 +71,9 @@ function partHint(part: 'key' | 'value', bytes: Buffer): string | undefined {
 function guessWindowed(key: Buffer): { readonly kind: string; readonly inner: string } | undefined {
   const all = WINDOW_KINDS.flatMap((kind) => {
     const inner = findWindow(kind, key)?.inner
-    return inner?.length ? [{ kind, inner: guess(inner) }] : []
+    // The zeros of a schema's id also pass for the start of a time.
+    const isInId = inner !== undefined && inner.length < 4 && inner[0] === 0
+    return inner?.length && !isInId ? [{ kind, inner: guess(inner) }] : []
   })
   return all.find(({ inner }) => inner === 'string') ?? all[0]
 }
