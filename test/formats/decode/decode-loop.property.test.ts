@@ -173,7 +173,7 @@ test.each<[Format, unknown, unknown]>([
     { 'a-b': 1, next: { 'a-b': 2, next: null } },
   ],
   ['avro', { type: 'map', values: 'string' }, { 1: '', 2: '', 10: '\ufeff', a: '', b: '' }],
-  ['avro', ['null', 'string', 'bytes'], 'a"'],
+  ['avro', ['null', 'string', 'int'], 'a"'],
   [
     'protobuf',
     'message M { required int32 a = 2; optional E e = 1 [default = B]; repeated E r = 3; } enum E { A = -1; B = 5; }',
