@@ -19,8 +19,8 @@ export const LETTER_T = 0x74
 export const COLON = 0x3a
 export const BLANK = 0x20
 const PLUS = 0x2b
-const MINUS = 0x2d
-const POINT = 0x2e
+export const MINUS = 0x2d
+export const POINT = 0x2e
 export const ZERO = 0x30
 export const NINE = 0x39
 const LETTER_E = 0x65
@@ -113,7 +113,7 @@ export function afterColon(bytes: Uint8Array, start: number, end: number): numbe
   return at < end && bytes[at] === COLON ? afterBlanks(bytes, at + 1, end) : NOT_JSON
 }
 
-function afterDigits(bytes: Uint8Array, start: number, end: number): number {
+export function afterDigits(bytes: Uint8Array, start: number, end: number): number {
   let at = start
   for (; at < end; at++) {
     const byte = bytes[at] ?? 0

@@ -3,6 +3,14 @@ import { compactJson } from '../../base/text/compact-json.ts'
 import { in24Hours, YearLastDates } from '../input/dates.ts'
 import { quoted } from '../input/record.ts'
 import { Mismatch } from './mismatch.ts'
+import {
+  BOOLEANS,
+  type PlainCells,
+  plainNumbers,
+  TEXTS,
+  WORDS,
+  YEAR_FIRST_DATES,
+} from './plain-cells.ts'
 import type { TextKind } from './serializer.ts'
 import { refuseCompactTime, type TimestampKind, UNIT_DIGITS } from './times.ts'
 import { WrittenNumbers } from './written-numbers.ts'
@@ -42,6 +50,18 @@ export class Cells {
     if (kinds.some((kind) => kind === 'date' || kind in UNIT_DIGITS)) this.#dates.learn(text.trim())
     if (!kinds.includes('string') && kinds.some((kind) => NUMBERS.includes(kind)))
       this.#numbers.learn(text.trim())
+  }
+
+  /** The usual cells of a type that {@link jsonOf} neither changes nor learns from. */
+  findPlain(kinds: readonly TextKind[]): PlainCells | undefined {
+    const [first, ...others] = kinds.filter((kind) => kind !== 'null' && kind !== 'word')
+    if (takesText(kinds)) return first === undefined || first === 'string' ? TEXTS : undefined
+    if (first === undefined) return WORDS
+    if (first === 'boolean') return BOOLEANS
+    if (NUMBERS.includes(first))
+      return plainNumbers(() => first !== 'integer' && this.#numbers.hasPoints)
+    const isDate = first === 'date' || first in UNIT_DIGITS
+    return isDate && others.every((kind) => kind === 'nested') ? YEAR_FIRST_DATES : undefined
   }
 
   /** The JSON of the first kind that the text is, or else a string, which the serializer judges. Throws Mismatch if it is ambiguous. */

@@ -36,11 +36,14 @@ export class JsonNodes {
   source = new Views()
   #nodes = new Int32Array(NODE_NUMBERS * 16)
   #count = 0
+  /** The ranges that {@link assemble} was given; undefined for JSON in one piece. */
+  #parts: readonly number[] | undefined
 
   /** Takes the JSON in a range in place of the last one. Throws Mismatch. */
   scan(source: Views, start = 0, end = source.length): this {
     this.source = source
     this.#count = 0
+    this.#parts = undefined
     const { bytes } = source
     const after = this.#add(afterBlanks(bytes, start, end), end, 0)
     if (after !== NOT_JSON && afterBlanks(bytes, after, end) === end) return this
@@ -51,8 +54,27 @@ export class JsonNodes {
     return this.scan(new Views(Buffer.from(json)))
   }
 
-  #add(start: number, end: number, depth: number): number {
-    if (start === NOT_JSON || start >= end) return NOT_JSON
+  /**
+   * Takes an object whose names and values lie apart, in a source that begins with a brace. Only
+   * {@link jsonOf} gives the text of that object. Throws Mismatch for the limits.
+   * @param parts the start and the end of each name and value, which must be JSON
+   */
+  assemble(source: Views, parts: readonly number[]): void {
+    this.source = source
+    this.#count = 1
+    this.#parts = parts
+    for (let i = 0; i < parts.length; i += 2) {
+      const start = parts[i] ?? 0
+      const end = parts[i + 1] ?? 0
+      const first = source.bytes[start]
+      if (first === OPEN_OBJECT || first === OPEN_LIST) this.#add(start, end, 1)
+      else this.#close(this.#open(), start, end)
+    }
+    this.#close(ROOT, 0, 1)
+  }
+
+  /** Makes room for the next node, and returns the index of its numbers. */
+  #open(): number {
     if (this.#count === MAX_NODES)
       throw new Mismatch(`it has more than ${MAX_NODES} names and values, which is the limit`)
     const at = NODE_NUMBERS * this.#count++
@@ -61,6 +83,19 @@ export class JsonNodes {
       longer.set(this.#nodes)
       this.#nodes = longer
     }
+    return at
+  }
+
+  #close(at: number, start: number, end: number): void {
+    const nodes = this.#nodes
+    nodes[at] = start
+    nodes[at + 1] = end
+    nodes[at + 2] = this.#count
+  }
+
+  #add(start: number, end: number, depth: number): number {
+    if (start === NOT_JSON || start >= end) return NOT_JSON
+    const at = this.#open()
     const { bytes, words } = this.source
     const first = bytes[start]
     const after =
@@ -69,10 +104,7 @@ export class JsonNodes {
         : first === OPEN_OBJECT || first === OPEN_LIST
           ? this.#addItems(start, end, depth + 1)
           : afterValue(bytes, start, end)
-    const nodes = this.#nodes
-    nodes[at] = start
-    nodes[at + 1] = after
-    nodes[at + 2] = this.#count
+    this.#close(at, start, after)
     return after
   }
 
@@ -124,7 +156,15 @@ export class JsonNodes {
   }
 
   jsonOf(node: number): string {
-    return this.source.bytes.toString('utf8', this.startOf(node), this.endOf(node))
+    const { bytes } = this.source
+    const parts = node === ROOT ? this.#parts : undefined
+    if (parts === undefined) return bytes.toString('utf8', this.startOf(node), this.endOf(node))
+    let members = ''
+    for (let i = 0; i < parts.length; i += 2) {
+      if (i > 0) members += i % 4 === 0 ? ',' : ':'
+      members += bytes.toString('utf8', parts[i], parts[i + 1])
+    }
+    return `{${members}}`
   }
 
   /** The text of a string, and the JSON of anything else. */
@@ -161,6 +201,18 @@ export class JsonNodes {
       members.set(name, at + 1)
     }
     return members
+  }
+
+  /** Whether an object has just these names. Most do, and theirs need not become strings. */
+  hasInOrder(node: number, members: readonly { readonly quotedName: Buffer }[]): boolean {
+    const end = this.after(node)
+    let name = node + 1
+    if (this.kindOf(node) !== 'object') return false
+    for (const { quotedName } of members) {
+      if (name === end || !this.is(name, quotedName)) return false
+      name = this.after(name + 1)
+    }
+    return name === end
   }
 
   /** False for an object that has a member of another name. */

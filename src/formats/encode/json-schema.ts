@@ -28,7 +28,8 @@ export async function jsonSchemaSerializer(
       // This refuses a repeated name, of which only the last value would be validated.
       for (let node = ROOT; node < json.after(ROOT); node++)
         if (json.kindOf(node) === 'object') json.membersOf(node)
-      const value: unknown = JSON.parse(json.jsonOf(ROOT))
+      const text = json.jsonOf(ROOT)
+      const value: unknown = JSON.parse(text)
       if (strict?.(value) !== true) {
         if (validate(value) !== true) throw mismatchOf(validate.errors ?? [])
         const error = strict?.errors?.find(({ keyword }) => keyword === 'format')
@@ -37,7 +38,7 @@ export async function jsonSchemaSerializer(
           given.guess(error.schemaPath, pathAt(error.instancePath), () => lacksFormat(format))
         }
       }
-      out.range(json.source, json.startOf(ROOT), json.endOf(ROOT) - json.startOf(ROOT))
+      out.text(text)
     },
   }
 }

@@ -1,4 +1,4 @@
-import { numberAt, ZERO } from '../../base/text/json-scan.ts'
+import { MINUS, numberAt, POINT, ZERO } from '../../base/text/json-scan.ts'
 import { MAX_SCALE } from '../decode/decimal-text.ts'
 import type { JsonNodes } from './json-nodes.ts'
 
@@ -6,7 +6,6 @@ import type { JsonNodes } from './json-nodes.ts'
 
 const NUMBER = /^(-?)(\d+)(?:\.(\d+))?(?:e([+-]?\d+))?$/i
 const NOT_FINITE = /^(?:NaN|-?Infinity)$/
-const MINUS = 0x2d
 /** A double gives back any decimal of so many digits, and a float any of so many. */
 const KEPT_DIGITS = { double: 15, float: 6 }
 /** Below this, floats keep fewer digits. */
@@ -56,6 +55,39 @@ export function twosComplement(
 ): Buffer {
   const hex = BigInt.asUintN(8 * size, integer).toString(16)
   return Buffer.from(hex.padStart(2 * size, '0'), 'hex')
+}
+
+/** The same for a safe integer. */
+export function smallTwosComplement(integer: number, size?: number): Buffer {
+  let needed = 1
+  for (let limit = 128; Math.abs(integer) >= limit; limit *= 256) needed++
+  const bytes = Buffer.allocUnsafe(size ?? needed)
+  for (let at = bytes.length - 1, rest = integer; at >= 0; at--, rest = Math.floor(rest / 256))
+    bytes[at] = rest
+  return bytes
+}
+
+/** The unscaled value of a number without an exponent, if it is a safe integer at this scale. */
+export function findSmallUnscaled(
+  json: JsonNodes,
+  node: number,
+  scale: number,
+): number | undefined {
+  const { bytes } = json.source
+  const start = json.startOf(node)
+  const end = json.endOf(node)
+  const first = bytes[start] === MINUS ? start + 1 : start
+  let unscaled = 0
+  let places = 0
+  for (let at = first; at < end; at++) {
+    const digit = (bytes[at] ?? 0) - ZERO
+    if (digit >= 0 && digit <= 9) unscaled = 10 * unscaled + digit
+    else if (bytes[at] === POINT) places = end - at - 1
+    else return undefined
+  }
+  for (; places < scale; places++) unscaled *= 10
+  if (places > scale || !Number.isSafeInteger(unscaled)) return undefined
+  return first === start ? unscaled : 0 - unscaled
 }
 
 /** The integer of a node that is nothing but a sign and up to 15 digits. Most are, and need no bigint. */

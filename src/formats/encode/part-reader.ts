@@ -5,6 +5,7 @@ import { type Field, type InputTable, KEY, VALUE } from '../../records/input-tab
 import { ID_BYTES } from '../decode/framing.ts'
 import { jsonTextOf } from '../decode/json-text.ts'
 import type { Form, RowOrigin, TableOrigin } from '../input/origin.ts'
+import { RowBuffer } from '../input/row-buffer.ts'
 import { Cells, isJson, takesText } from './cells.ts'
 import { encodedAlready, looksEncoded } from './encoded-already.ts'
 import { AS_PRINTED, type Author, GivenValue, type Notation } from './given-value.ts'
@@ -29,6 +30,7 @@ export class PartReader {
   /** A text that begins like an object can only be JSON. */
   readonly #wantsJson: boolean
   readonly #json = new JsonNodes()
+  readonly #buffer = new RowBuffer()
   readonly #rows = new WeakMap<TableOrigin, TableRows>()
   #last: { readonly table: TableOrigin | undefined; readonly cells: Cells } | undefined
 
@@ -65,7 +67,7 @@ export class PartReader {
       let rows = this.#rows.get(from)
       if (rows === undefined)
         this.#rows.set(from, (rows = new TableRows(from, this.#serializer, this.#options.onNote)))
-      if (rows.changesRows) json.scanText(rows.jsonOf(json))
+      if (rows.changesRows) rows.convert(json, this.#buffer)
     }
     if (from.isTyped) return this.#given('kafkats', AS_PRINTED)
     return this.#given(from.text ? 'cells' : from.layout.isPrinted ? 'kafkats' : 'user')

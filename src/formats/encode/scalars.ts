@@ -62,7 +62,7 @@ export function bytesOf(given: GivenValue, node: number, native: NativeBytes): U
   const { json } = given
   if (json.kindOf(node) === 'string') return bytesOfText(given, node, native)
   try {
-    const bytes = exactBytesOf(json.source.of(json.startOf(node), json.endOf(node)), 'it')
+    const bytes = exactBytesOf(Buffer.from(json.jsonOf(node)), 'it')
     if (bytes !== undefined) return bytes
   } catch (error) {
     throw error instanceof InvalidArgumentError ? new Mismatch(error.message) : error

@@ -1,17 +1,30 @@
 import { nameFinder } from '../../base/text/name-like.ts'
 import type { TableOrigin } from '../input/origin.ts'
+import { RowBuffer } from '../input/row-buffer.ts'
 import { Cells, takesText } from './cells.ts'
 import { type JsonNodes, ROOT } from './json-nodes.ts'
 import { inside, Mismatch } from './mismatch.ts'
+import type { PlainCells } from './plain-cells.ts'
 import type { FieldType, Serializer } from './serializer.ts'
 
 /** The names that pandas gives to an index that has none. */
 const PANDAS_INDEX = /^(?:Unnamed: 0(?:\.\d+)?|__index_level_0__)$/
 
 interface Column {
-  readonly quotedName: string
+  readonly header: string
+  /** Where the buffer has the name of its field. */
+  readonly nameStart: number
+  readonly nameEnd: number
   /** Undefined if the schema has no such field. */
   readonly field: FieldType | undefined
+  readonly takesNull: boolean
+  readonly plain: PlainCells | undefined
+}
+
+interface Member {
+  readonly quotedName: Buffer
+  /** Undefined for a column that is left out. */
+  readonly column: Column | undefined
 }
 
 /** Turns the rows of one table into the objects that a schema expects. */
@@ -21,6 +34,11 @@ export class TableRows {
   readonly #columns = new Map<string, Column>()
   readonly #onNote: (text: string) => void
   readonly #cells: Cells | undefined
+  /** It holds a brace, and then the names of the fields. */
+  readonly #names = new RowBuffer(0)
+  /** The members of the last row. The next one seldom has others. */
+  #members: readonly Member[] = []
+  readonly #parts: number[] = []
 
   constructor(
     { names, layout, dates, text }: TableOrigin,
@@ -32,6 +50,7 @@ export class TableRows {
     const given = new Set(names)
     const findUnnamed = cells && nameFinder([...fields.keys()].filter((name) => !given.has(name)))
     this.changesRows = cells !== undefined
+    this.#names.ascii('{')
     for (const [column, header] of names.entries()) {
       if (header === undefined) continue
       const name = fields.has(header) ? header : (findUnnamed?.(header) ?? header)
@@ -50,30 +69,79 @@ export class TableRows {
           `the column "${header}" stays in the values; if it is the index of pandas, save the table with index=False`,
         )
       if (hasNoPlace && (isElsewhere || isIndex)) this.changesRows = true
-      else this.#columns.set(header, { quotedName: JSON.stringify(name), field })
+      else this.#addColumn(header, name, field)
       for (const row of text?.sample ?? []) cells?.learn(row[column] ?? '', field?.kinds ?? [])
     }
   }
 
-  /** Throws Mismatch. */
-  jsonOf(row: JsonNodes): string {
-    let members = ''
-    for (const [header, node] of row.membersOf(ROOT)) {
-      const column = this.#columns.get(header)
+  #addColumn(header: string, name: string, field: FieldType | undefined): void {
+    const nameStart = this.#names.length
+    this.#names.text(JSON.stringify(name))
+    this.#columns.set(header, {
+      header,
+      nameStart,
+      nameEnd: this.#names.length,
+      field,
+      takesNull: field?.kinds.includes('null') === true,
+      plain: field && this.#cells?.findPlain(field.kinds),
+    })
+  }
+
+  /**
+   * Replaces a row by its object. Throws Mismatch.
+   * @param buffer is overwritten with the names, the row, and the cells that had to be converted
+   */
+  convert(row: JsonNodes, buffer: RowBuffer): void {
+    const parts = this.#parts
+    buffer.length = 0
+    buffer.range(this.#names.views, 0, this.#names.length)
+    const shift = buffer.length - row.startOf(ROOT)
+    buffer.range(row.source, row.startOf(ROOT), row.endOf(ROOT) - row.startOf(ROOT))
+    let count = 0
+    let name = ROOT + 1
+    for (const { column } of this.#membersOf(row)) {
+      const node = name + 1
+      name = row.after(node)
       if (column === undefined) continue
-      try {
-        const json = this.#cellJson(row, node, column.field)
-        if (json !== undefined) members += `${members && ','}${column.quotedName}:${json}`
-      } catch (error) {
-        throw inside(header, error)
+      let start = row.startOf(node) + shift
+      let end = row.endOf(node) + shift
+      if (this.#cells !== undefined && column.field !== undefined) {
+        const margin = findMargin(row, node, column)
+        if (margin === undefined) {
+          start = buffer.length
+          try {
+            buffer.text(this.#cellJson(row, node, column.field, this.#cells) ?? '')
+          } catch (error) {
+            throw inside(column.header, error)
+          }
+          end = buffer.length
+          if (end === start) continue
+        } else {
+          start += margin
+          end -= margin
+        }
       }
+      parts[count++] = column.nameStart
+      parts[count++] = column.nameEnd
+      parts[count++] = start
+      parts[count++] = end
     }
-    return `{${members}}`
+    if (parts.length > count) parts.length = count
+    row.assemble(buffer.views, parts)
+  }
+
+  #membersOf(row: JsonNodes): readonly Member[] {
+    if (!row.hasInOrder(ROOT, this.#members)) {
+      this.#members = [...row.membersOf(ROOT)].map(([header, node]) => ({
+        quotedName: Buffer.from(row.jsonOf(node - 1)),
+        column: this.#columns.get(header),
+      }))
+    }
+    return this.#members
   }
 
   /** Undefined for a field that is left out. */
-  #cellJson(row: JsonNodes, node: number, field: FieldType | undefined): string | undefined {
-    if (this.#cells === undefined || field === undefined) return row.jsonOf(node)
+  #cellJson(row: JsonNodes, node: number, field: FieldType, cells: Cells): string | undefined {
     const { kinds, isOptional } = field
     const text = row.kindOf(node) === 'null' ? undefined : row.textOf(node)
     if (text === '' && takesText(kinds) && kinds.includes('null')) {
@@ -82,10 +150,20 @@ export class TableRows {
       )
     }
     if (text !== undefined && (takesText(kinds) || text.trim() !== ''))
-      return this.#cells.jsonOf(text, kinds)
+      return cells.jsonOf(text, kinds)
     if (kinds.includes('null')) return 'null'
     if (isOptional) return undefined
     if (takesText(kinds)) return '""'
     throw new Mismatch('the cell is empty, but the field needs a value')
   }
+}
+
+/** How many bytes a cell loses on each side to be the JSON of its field; undefined if it needs more. */
+function findMargin(row: JsonNodes, node: number, { takesNull, plain }: Column): 0 | 1 | undefined {
+  const kind = row.kindOf(node)
+  if (kind !== 'string') return kind === 'null' && takesNull ? 0 : undefined
+  const start = row.startOf(node) + 1
+  const end = row.endOf(node) - 1
+  if (start === end || plain?.includes(row.source.bytes, start, end) !== true) return undefined
+  return plain.hasQuotes ? 0 : 1
 }

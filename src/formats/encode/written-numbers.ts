@@ -30,6 +30,11 @@ export class WrittenNumbers {
     this.#expectsCommas = expectsCommas
   }
 
+  /** Whether the table has shown a decimal point, and no decimal comma. */
+  get hasPoints(): boolean {
+    return this.#marks.size === 1 && this.#marks.has('.')
+  }
+
   /** Takes the decimal mark from a text that is a number with only one of them. Returns its JSON with a point and with a comma. */
   learn(text: string): readonly [string | undefined, string | undefined] {
     const withPoint = jsonWith('.', text)

@@ -18,7 +18,11 @@ const IS_ESCAPED = Uint8Array.from(ESCAPES, (escape) => (escape === undefined ? 
 export class RowBuffer {
   /** Bytes written so far. Whoever writes into {@link reserve}'s buffer advances it. */
   length = 0
-  #views = new Views(Buffer.allocUnsafeSlow(CAPACITY))
+  #views: Views
+
+  constructor(capacity = CAPACITY) {
+    this.#views = new Views(Buffer.allocUnsafeSlow(capacity))
+  }
 
   /** The buffer as it is now. Writing may replace it. */
   get views(): Views {
@@ -50,6 +54,10 @@ export class RowBuffer {
 
   byte(value: number): void {
     this.reserve(1)[this.length++] = value
+  }
+
+  text(text: string): void {
+    this.length += this.reserve(Buffer.byteLength(text)).write(text, this.length)
   }
 
   /** A short text of ASCII. */

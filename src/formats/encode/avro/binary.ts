@@ -10,7 +10,15 @@ import {
 import { decimalText, MAX_SCALE } from '../../decode/decimal-text.ts'
 import type { JsonNodes } from '../json-nodes.ts'
 import { inside, Mismatch } from '../mismatch.ts'
-import { decimalOf, digitCountOf, integerOf, rescaled, twosComplement } from '../numbers.ts'
+import {
+  decimalOf,
+  digitCountOf,
+  findSmallUnscaled,
+  integerOf,
+  rescaled,
+  smallTwosComplement,
+  twosComplement,
+} from '../numbers.ts'
 import { bytesOf, type NativeBytes, nativeBytesOf, stringOf } from '../scalars.ts'
 import { unknownField } from '../serializer.ts'
 import type { AvroEncoder, AvroWriter } from './writer.ts'
@@ -95,8 +103,15 @@ function decimalBytes(object: AvroObject, size: number | undefined): Contents['b
   const scale = scaleOf(object)
   if (!Number.isInteger(scale) || Math.abs(scale) > MAX_SCALE)
     throw new InvalidInputError(`a decimal has the scale ${scale}`)
+  // Any unscaled value below this fits the precision and the size.
+  const limit = Math.min(10 ** Math.floor(precision), 2 ** (8 * (size ?? Infinity) - 1)) - 1
   return (node, to) => {
     const { json } = to
+    const small = findSmallUnscaled(json, node, scale)
+    if (small !== undefined && Math.abs(small) < limit) {
+      to.conversions++
+      return smallTwosComplement(small, size)
+    }
     const native = findNativeBytes(node, to)
     if (native !== undefined) return checkedDecimal(native, object, node, to)
     const decimal = decimalOf(json, node)

@@ -40,7 +40,7 @@ export class RecordType implements AvroEncoder {
 
   write(node: number, to: AvroWriter): void {
     const { json } = to
-    const members = this.#isInOrder(json, node) ? undefined : this.#membersOf(json, node)
+    const members = json.hasInOrder(node, this.#inOrder) ? undefined : this.#membersOf(json, node)
     to.given.writesAs(node, this.name)
     let next = node + 2
     for (const field of this.#inOrder) {
@@ -53,18 +53,6 @@ export class RecordType implements AvroEncoder {
       }
       if (members === undefined) next = json.after(next) + 1
     }
-  }
-
-  /** Most objects have all fields in the order of the schema, and their names need not become strings. */
-  #isInOrder(json: JsonNodes, node: number): boolean {
-    const end = json.after(node)
-    let name = node + 1
-    if (json.kindOf(node) !== 'object') return false
-    for (const { quotedName } of this.#inOrder) {
-      if (name === end || !json.is(name, quotedName)) return false
-      name = json.after(name + 1)
-    }
-    return name === end
   }
 
   #membersOf(json: JsonNodes, node: number): Map<string, number> {

@@ -1,5 +1,6 @@
 import type { AvroObject } from '../../decode/avro-schema.ts'
 import { parseDecimal } from '../numbers.ts'
+import { findPlainTime } from '../plain-times.ts'
 import { checkTimeFormat, checkUnit, type TimeFormat } from '../time-checks.ts'
 import {
   dateOf,
@@ -83,6 +84,11 @@ function findCountType(
     kinds: isInteger ? ['integer', kind] : [kind],
     write(node, to) {
       const { json } = to
+      const plain = kind === 'time' ? undefined : findPlainTime(json, node, kind)
+      if (plain !== undefined) {
+        to.conversions++
+        return to.long(plain)
+      }
       if (!isInteger && kind !== 'time' && json.kindOf(node) === 'string')
         refuseCompactTime(json.textOf(node))
       if (json.kindOf(node) === 'number' || parseDecimal(json.textOf(node)) !== undefined) {
