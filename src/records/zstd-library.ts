@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import * as zlib from 'node:zlib'
-import { type KafkatsError, ResourceUnavailableError } from '../base/errors.ts'
+import { KafkatsError, ResourceUnavailableError } from '../base/errors.ts'
 import { errorCodeOf } from '../base/platform/system-errors.ts'
 import { loadingCodec, loadOwnCodecModule, resolveCodecLibrary } from './codec-library.ts'
 
@@ -55,6 +55,18 @@ export function nativeZstd(): ZstdLibrary | undefined {
   }
 }
 
+/** node:zlib sets up a stream for each frame, so WebAssembly is faster for small ones. */
+export function zstdForSmall(usual: ZstdLibrary): ZstdLibrary {
+  if (usual.decompressSmall !== undefined || !('WebAssembly' in globalThis)) return usual
+  try {
+    return wasmZstd()
+  } catch (error) {
+    // A limit of the address space, for example, stops only WebAssembly.
+    if (error instanceof KafkatsError) return usual
+    throw error
+  }
+}
+
 /** The part of `WebAssembly` in use; Node's typings leave it out. */
 interface WebAssemblyGlobal {
   readonly Module: new (bytes: Uint8Array) => object
@@ -103,7 +115,7 @@ const ERROR_NO_ROOM = -70
 const FIRST_GUESS_BYTES = 1024 * 1024
 const GROWTH = 4
 
-/** zstd in WebAssembly: no native part, for platforms whose node:zlib has no zstd. */
+/** zstd in WebAssembly: for small frames, and for platforms whose node:zlib has no zstd. */
 export function wasmZstd(): ZstdLibrary {
   const module = loadingCodec(WASM_PACKAGE, loadWasm)
   let context = 0

@@ -1,5 +1,5 @@
 import { DecompressedOutput } from './decompressed-output.ts'
-import { nativeZstd, wasmZstd, type ZstdLibrary } from './zstd-library.ts'
+import { nativeZstd, wasmZstd, zstdForSmall, type ZstdLibrary } from './zstd-library.ts'
 
 /**
  * Zstandard (RFC 8878), little-endian. Frames follow one another to the end of the stream:
@@ -37,6 +37,7 @@ export const ZSTD_LEVELS = { min: -131072, max: 22, default: 3 } as const
 const LARGE = { aboveBytes: 8 * 1024 * 1024, maxLevel: 19 } as const
 
 let chosen: ZstdLibrary | undefined
+let chosenForSmall: ZstdLibrary | undefined
 
 /** node:zlib's zstd from Node 22.15 on, WebAssembly before. */
 function zstd(): ZstdLibrary {
@@ -85,7 +86,7 @@ const NO_OUTPUT = new DecompressedOutput(Infinity, {})
 export function readSmallZstd(bytes: Buffer): Uint8Array | undefined {
   const { end, maxContentBytes } = walkFrame(bytes, 0, NO_OUTPUT)
   return end === bytes.length && maxContentBytes !== undefined
-    ? zstd().decompressSmall?.(bytes)
+    ? (chosenForSmall ??= zstdForSmall(zstd())).decompressSmall?.(bytes)
     : undefined
 }
 
