@@ -131,6 +131,8 @@ export class TableRows {
   }
 
   #membersOf(row: JsonNodes): readonly Member[] {
+    // The reader of CSV writes the same names into each row.
+    if (this.#cells !== undefined && this.#members.length > 0) return this.#members
     if (!row.hasInOrder(ROOT, this.#members)) {
       this.#members = [...row.membersOf(ROOT)].map(([header, node]) => ({
         quotedName: Buffer.from(row.jsonOf(node - 1)),

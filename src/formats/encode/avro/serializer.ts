@@ -14,6 +14,9 @@ import { RecordType } from './record.ts'
 import { unionType } from './union.ts'
 import { type AvroEncoder, AvroWriter } from './writer.ts'
 
+/** To compare the bytes of a few symbols is faster than to make a string of them. */
+const MAX_COMPARED_SYMBOLS = 16
+
 /**
  * Writes JSON in Avro's binary encoding. The library would need it parsed, which rounds numbers, and it drops unknown fields.
  * Throws for a schema that cannot be used.
@@ -75,12 +78,18 @@ function typeOf(model: AvroType, records: Map<AvroType, AvroEncoder>): AvroEncod
 
 function enumType(name: string, symbols: readonly string[]): AvroEncoder {
   const indexes = new Map(symbols.map((symbol, index) => [symbol, index]))
+  const compared = symbols
+    .slice(0, MAX_COMPARED_SYMBOLS)
+    .map((symbol) => Buffer.from(JSON.stringify(symbol)))
   return {
     name,
     takes: ['string'],
     kinds: ['word'],
     family: 'enum',
-    write: (node, to) => to.long(symbolOf(to.json, node, indexes)),
+    write(node, to) {
+      const index = compared.findIndex((symbol) => to.json.is(node, symbol))
+      to.long(index === -1 ? symbolOf(to.json, node, indexes) : index)
+    },
   }
 }
 
