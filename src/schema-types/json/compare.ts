@@ -104,12 +104,10 @@ class JsonComparer {
   #pairwise(keyword: string, reader: Rules, writer: Rules): Problem[] {
     const [own, written] = [inner(reader, keyword), inner(writer, keyword)]
     // The values of allOf are compared as parts of the shape, which leaves what they evaluate.
-    const isKept = ([name, node]: [string, JsonNode]): boolean =>
-      this.#evaluatesAllOf(own.get(name), node)
     if (
       keyword === 'allOf' &&
       reader.keywords.has('unevaluatedProperties') &&
-      [...written].every(isKept)
+      this.#keepsParts(reader.node, writer.node)
     )
       return []
     const isPaired =
@@ -124,6 +122,13 @@ class JsonComparer {
     )
   }
 
+  /** Whether each part of the writer's allOf has one in its place that evaluates as much. */
+  #keepsParts(reader: JsonNode, writer: JsonNode): boolean {
+    return [...(writer.inner.get('allOf') ?? NONE)].every(([place, part]) =>
+      this.#evaluatesAllOf(reader.inner.get('allOf')?.get(place), part),
+    )
+  }
+
   /** Whether no property that the writer's part evaluates is left unevaluated by the reader's. */
   #evaluatesAllOf(reader: JsonNode | undefined, writer: JsonNode): boolean {
     if (reader === undefined) return false
@@ -131,9 +136,11 @@ class JsonComparer {
     this.#comparison.spend(STEPS_OF_RULES + names.length)
     return (
       names.every((name) => reader.inner.get('properties')?.has(name)) &&
+      this.#keepsParts(reader, writer) &&
       [...VALIDATING].every(
         (each) =>
-          each === 'properties' || each === 'required' || this.#isSameKeyword(each, reader, writer),
+          ['allOf', 'properties', 'required'].includes(each) ||
+          this.#isSameKeyword(each, reader, writer),
       )
     )
   }
