@@ -315,7 +315,14 @@ describe('JSON Schema', () => {
   })
 })
 
+const withDefault = (type: string, value: string) =>
+  `{"type":"record","name":"R","fields":[{"name":"a","type":"${type}","default":${value}}]}`
+
 it.each([
+  [true, 'AVRO', withDefault('double', '"0"'), withDefault('double', '0.0')],
+  [true, 'AVRO', withDefault('float', '"1.50"'), withDefault('float', '1.5')],
+  [false, 'AVRO', withDefault('string', '"1.50"'), withDefault('string', '"1.5"')],
+  [false, 'AVRO', withDefault('double', '-0.0'), withDefault('double', '0.0')],
   [true, 'AVRO', '{"type":"int","a":0.00,"b":1e7}', '{"type":"int","b":1.0E7,"a":0.0}'],
   [false, 'AVRO', '{"type":"int","a":1}', '{"type":"int","a":1.0}'],
   [false, 'AVRO', '{"type":"int","a":9007199254740992}', '{"type":"int","a":9007199254740993}'],

@@ -34,6 +34,7 @@ export function avroJson(
   root: AvroType,
   referenced: ReadonlySet<NamedType>,
   normalize: boolean,
+  defaultOf = ({ json }: AvroField): Json | undefined => json.get('default'),
 ): Json {
   const printed = new Set<string>()
   const properties = (json: JsonObject, reserved: readonly string[]): JsonObject => {
@@ -44,13 +45,14 @@ export function avroJson(
     'aliases',
     names.length === 0 ? undefined : normalize ? names.toSorted() : [...names],
   ]
-  const field = ({ name, type, json, aliases: names }: AvroField, namespace: string): Json => {
+  const field = (given: AvroField, namespace: string): Json => {
+    const { name, type, json, aliases: names } = given
     const order = textIn(json, 'order')?.toLowerCase()
     return objectOf([
       ['name', name],
       ['type', tree(type, namespace)],
       ['doc', textIn(json, 'doc')],
-      ['default', json.get('default')],
+      ['default', defaultOf(given)],
       ['order', order === 'ascending' ? undefined : order],
       aliases(names),
       ...properties(json, OF_FIELDS),
