@@ -43,12 +43,14 @@ export async function candidateOf(
   body: Setting,
   normalize: boolean,
 ): Promise<Candidate> {
-  const { schema, schemaType: type = '', references: given = [] } = body
+  const { schema = '', schemaType: type = '', references: given = [] } = body
   refuseUnsupported(body, ['ruleSet', 'schemaTagsToAdd', 'schemaTagsToRemove'])
-  if (typeof schema !== 'string' || schema.trim() === '' || typeof type !== 'string')
+  const isEmpty = typeof schema === 'string' && schema.trim() === ''
+  if (typeof schema !== 'string' || isEmpty || typeof type !== 'string')
     throw new RegistryError(
       'invalidSchema',
       'the body needs "schema" as a string, and "schemaType" too unless that is AVRO',
+      isEmpty ? 'Empty schema' : undefined,
     )
   if (!Array.isArray(given) || !given.every(isReference))
     throw new RegistryError(

@@ -41,7 +41,6 @@ const PHRASES: Partial<Record<keyof typeof CODES, string>> = {
   invalidSchema: 'Invalid schema',
   invalidLevel: 'Invalid compatibility level',
   invalidMode: 'Invalid mode',
-  invalidSubject: 'The specified subject is not valid',
   referenced: 'One or more references exist to the schema',
 }
 

@@ -32,7 +32,11 @@ export async function register(
   normalize: boolean,
 ): Promise<StoredSchema> {
   if (withoutContext(subject) === '' || /\p{Cc}/u.test(subject))
-    throw new RegistryError('invalidSubject', 'a subject needs a name without control characters')
+    throw new RegistryError(
+      'invalidSubject',
+      'a subject needs a name without control characters',
+      `The specified subject '${subject}' is not a valid.`,
+    )
   const wanted = { id: numberIn(body, 'id', 0), version: numberIn(body, 'version', 1) }
   const findLive = (candidate: Candidate): Promise<StoredSchema | undefined> => {
     const isWanted = ({ id, version }: StoredSchema): boolean =>

@@ -247,6 +247,8 @@ it("an error begins with Confluent's phrase", async () => {
     ['POST /subjects/w', 'Schema not found: ', avro('X')],
     ['POST /subjects/w/versions', 'Schema being registered is incompatible with an', avro('X')],
     ['POST /subjects/w/versions', 'Invalid schema: ', { schema: '{' }],
+    ['POST /subjects/no/versions', 'Empty schema: ', {}],
+    ['POST /subjects/:.a:/versions', "The specified subject ':.a:' is not a valid.", avro('X')],
     ['DELETE /subjects/w?permanent=true', "Subject 'w' was not deleted first"],
     ['DELETE /subjects/frozen', 'Subject frozen is in read-only mode: '],
   ] as const)
