@@ -13,7 +13,7 @@ export interface ParsedSchema<Model = unknown> {
    */
   identity(normalize: boolean, isResolved?: boolean): string
   /** Avro: the canonical text with the referenced types written out. */
-  resolved?(): string
+  resolved?(normalize?: boolean): string
   /** Protobuf: the descriptor in base64. */
   serialized?(): Promise<string>
   /** Why this schema cannot read what another of its type has written. */

@@ -22,7 +22,7 @@ export function avroSchema(
     text: (normalize = false) => printJson(json(normalize)),
     identity: (_normalize, isResolved) =>
       printJson(sortedJson(json(true, isResolved, parsedDefault)), numberKey),
-    resolved: () => printJson(json(false, true)),
+    resolved: (normalize = false) => printJson(json(normalize, true)),
     problemsReading: (writer, comparison) => compareAvro(model, writer, comparison),
   }
 }

@@ -139,7 +139,7 @@ export async function findRequested(
 
 /**
  * The newest version with the same schema and references. Another registry may have printed it
- * differently.
+ * differently. If the versions have several spellings of it, the request's own comes first.
  */
 export async function findSame(
   store: Store,
@@ -152,42 +152,50 @@ export async function findSame(
   const ofType = versions.filter((each) => typeOf(each) === candidate.schemaType).reverse()
   const equal = ofType.find((each) => each.schema === candidate.schema && hasSameReferences(each))
   if (equal !== undefined) return equal
-  const digest = digestOf(candidate.parsed.identity(candidate.isNormalized))
+  const own = digestsOf(candidate.parsed, false, candidate.isNormalized)
+  let respelled: StoredSchema | undefined
   for (const each of ofType) {
     // Java's generated classes have their Avro schema with the referenced types written out.
     const isResolved = !hasSameReferences(each)
     if (isResolved && candidate.references.length > 0) continue
-    if ((await storedDigest(store, each, isResolved, candidate.isNormalized)) === digest)
-      return each
+    const other = await storedDigests(store, each, isResolved, candidate.isNormalized)
+    if (other?.text === own.text) return each
+    if (other?.identity === own.identity) respelled ??= each
   }
-  return undefined
+  return respelled
 }
 
-/** Without these, each registration would parse all versions of its subject. */
-const digests = new WeakMap<StoredSchema, Map<string, string>>()
+type Digests = Readonly<Record<'identity' | 'text', string>>
 
-async function storedDigest(
+/** Without these, each registration would parse all versions of its subject. */
+const digests = new WeakMap<StoredSchema, Map<string, Digests>>()
+
+async function storedDigests(
   store: Store,
   stored: StoredSchema,
   isResolved: boolean,
   normalize: boolean,
-): Promise<string | undefined> {
+): Promise<Digests | undefined> {
   const [known, key] = [
-    digests.get(stored) ?? new Map<string, string>(),
+    digests.get(stored) ?? new Map<string, Digests>(),
     `${isResolved} ${normalize}`,
   ]
   try {
     if (!known.has(key))
-      known.set(
-        key,
-        digestOf((await parseRegistered(store, stored)).identity(normalize, isResolved)),
-      )
+      known.set(key, digestsOf(await parseRegistered(store, stored), isResolved, normalize))
     digests.set(stored, known)
   } catch (error) {
     // A text that cannot be parsed is not the same as one that can.
     if (!(error instanceof InvalidInputError)) throw error
   }
   return known.get(key)
+}
+
+function digestsOf(parsed: ParsedSchema, isResolved: boolean, normalize: boolean): Digests {
+  return {
+    text: digestOf(parsed[isResolved ? 'resolved' : 'text']?.(normalize) ?? ''),
+    identity: digestOf(parsed.identity(normalize, isResolved)),
+  }
 }
 
 function digestOf(text: string): string {

@@ -281,6 +281,18 @@ it('a version is searched for in other contexts, but only to read it', async () 
   expect(await ask('POST /subjects/far', avro('Far'))).toMatchObject({ subject })
 })
 
+it('each of two stored spellings finds its own version', async () => {
+  const subject = ':.spelled:twice'
+  const bodies = ['1e-07', '1E-7'].map((bound) => ({
+    schemaType: 'JSON',
+    schema: `{"type":"number","minimum":${bound}}`,
+  }))
+  await ask(`PUT /mode/${subject}`, { mode: 'IMPORT' })
+  for (const [i, body] of bodies.entries()) await add(subject, { ...body, id: i + 1 })
+  for (const [i, body] of bodies.entries())
+    expect(await ask(`POST /subjects/${subject}?normalize=true`, body)).toMatchObject({ id: i + 1 })
+})
+
 describe('metadata', () => {
   const metadata = { properties: { team: 'sales', major: '1' }, tags: { id: ['PII'] } }
 
