@@ -1,4 +1,3 @@
-import { endianness } from 'node:os'
 import { encodeVarint } from '../base/bytes/varint.ts'
 import { Views } from '../base/bytes/views.ts'
 import { findLoops, type Loops } from '../base/platform/loops.ts'
@@ -60,7 +59,7 @@ let loop: EncodeLoop | undefined
 export function findEncodeLoop(rows: InputRows): EncodeLoop | undefined {
   if (rows.end - rows.start < LEAST_ROWS || rows.end > MAX_ROWS || !rows.table.isUniform)
     return undefined
-  const loops = endianness() === 'LE' ? findLoops() : undefined
+  const loops = findLoops()
   loop ??= loops && new EncodeLoop(loops)
   return loop?.load(rows) === true ? loop : undefined
 }

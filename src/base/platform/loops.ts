@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { endianness } from 'node:os'
 import { packagedFile } from './packaged-files.ts'
 
 /** Writes a number at an address, and returns the address after it. */
@@ -32,6 +33,8 @@ export function findLoops(): Loops | undefined {
 
 /** An instance with a memory of its own, for a loop that keeps something there between its calls. */
 export function newLoops(): Loops | undefined {
+  // The loops share typed arrays with their callers, and WebAssembly is little-endian.
+  if (endianness() !== 'LE') return undefined
   try {
     const { WebAssembly: wasm } = globalThis as unknown as { WebAssembly: WebAssemblyGlobal }
     const bytes = readFileSync(packagedFile('packages/loops/prebuilt/loops.wasm'))

@@ -1,4 +1,3 @@
-import { endianness } from 'node:os'
 import type { Views } from '../../base/bytes/views.ts'
 import { findLoops, type Loops } from '../../base/platform/loops.ts'
 import { type InputTable, ROW_NUMBERS } from '../../records/input-table.ts'
@@ -26,8 +25,7 @@ const RETURNS = ['stop', 'keep', 'drop'] as const
 
 /** Undefined where WebAssembly cannot run, and for a very long separator. */
 export function findLineLoop(separator: Buffer = Buffer.alloc(0)): LineLoop | undefined {
-  const loops =
-    endianness() === 'LE' && separator.length <= SEPARATOR_BYTES ? findLoops() : undefined
+  const loops = separator.length <= SEPARATOR_BYTES ? findLoops() : undefined
   return loops && new LineLoop(loops, separator)
 }
 

@@ -1,4 +1,3 @@
-import { endianness } from 'node:os'
 import { countWhile } from '../../base/collections/count-while.ts'
 import { findLoops, type Loops } from '../../base/platform/loops.ts'
 import { escapeText } from '../../base/text/escape.ts'
@@ -104,8 +103,7 @@ export function printRows(
       table.contextIndex(from + index) - table.contextIndex(from) < MAX_ROWS,
   )
   if (count < MIN_ROWS || sizeOf(count) > count * format.maxRecordBytes) return 0
-  // The rows are copied as they are, and WebAssembly is little-endian.
-  const loops = endianness() === 'LE' ? findLoops() : undefined
+  const loops = findLoops()
   if (loops === undefined) return 0
   loop ??= new PrintLoop(loops)
   loop.load(table, from, count, sizeOf(count))

@@ -1,4 +1,3 @@
-import { endianness } from 'node:os'
 import { Views } from '../../../base/bytes/views.ts'
 import { findLoops, type Loops } from '../../../base/platform/loops.ts'
 import type { JsonMember, RowBuffer } from '../row-buffer.ts'
@@ -37,7 +36,7 @@ export function findCsvLoop(
   members: readonly JsonMember[],
   json: RowBuffer,
 ): CsvLoop | undefined {
-  const loops = endianness() === 'LE' ? findLoops() : undefined
+  const loops = findLoops()
   const size = members.reduce(
     (sum, { prefixBytes }) => sum + MEMBER_BYTES + prefixBytes,
     SYNTAX_BYTES,

@@ -1,4 +1,3 @@
-import { endianness } from 'node:os'
 import { Views } from '../../../base/bytes/views.ts'
 import { findLoops, type Loops } from '../../../base/platform/loops.ts'
 import type { Field, InputTable } from '../../../records/input-table.ts'
@@ -29,7 +28,7 @@ export const DECLINED = -1
 
 /** Undefined where WebAssembly cannot run. @param buffer takes the texts that are placed in a table */
 export function findObjectLoop(buffer: RowBuffer): ObjectLoop | undefined {
-  const loops = endianness() === 'LE' ? findLoops() : undefined
+  const loops = findLoops()
   return loops && new ObjectLoop(loops, buffer)
 }
 
