@@ -1,5 +1,5 @@
 import { basename, dirname, join } from 'node:path'
-import { type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
+import { NotAPartitionError } from '../../base/errors.ts'
 import {
   type FileSuffix,
   type FileSystem,
@@ -12,7 +12,6 @@ import {
   timeIndexFileName,
   txnIndexFileName,
 } from '../../storage/index.ts'
-import { attempt } from '../attempt.ts'
 import { currentPartitions, resolvePath } from './resolve-path.ts'
 
 /** The paths of the files of one segment; each may be absent. */
@@ -56,14 +55,8 @@ export function segmentFiles(
  * base offset (`orders-0/450`), or all of a partition directory, or of those in a log directory that are not being deleted.
  *
  * Throws NotAPartitionError for a path that is none of them, a directory without segments, and a file of no segment.
- *
- * @param errors takes those of partitions in a log directory, and the others are returned; absent to throw them
  */
-export function findSegments(
-  fs: FileSystem,
-  path: string,
-  errors?: KafkatsError[],
-): SegmentFiles[] {
+export function findSegments(fs: FileSystem, path: string): SegmentFiles[] {
   const named = segmentByOffset(fs, path)
   if (named !== undefined) return [named]
   const found = resolvePath(path, fs)
@@ -78,12 +71,8 @@ export function findSegments(
     })
   }
   const folders = found.kind === 'partition' ? [found] : currentPartitions(found)
-  const segments = folders.flatMap(({ shown }) =>
-    errors === undefined || found.kind === 'partition'
-      ? segmentsIn(fs, shown)
-      : (attempt(errors, () => segmentsIn(fs, shown)) ?? []),
-  )
-  if (segments.length > 0 || (errors?.length ?? 0) > 0) return segments
+  const segments = folders.flatMap(({ shown }) => segmentsIn(fs, shown))
+  if (segments.length > 0) return segments
   throw new NotAPartitionError(`${path} has no segments`, { file: path })
 }
 

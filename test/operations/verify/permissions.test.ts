@@ -1,7 +1,5 @@
 import { join, sep } from 'node:path'
 import { expect, it, test } from 'vitest'
-import type { KafkatsError } from '../../../src/base/errors.ts'
-import { findSegments } from '../../../src/sources/locate/segment-files.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
 import { checkedInfoOf } from '../../../src/operations/summary/info.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
@@ -78,12 +76,6 @@ it.each([
 
 test('commands over a log directory show the other partitions', async () => {
   const fs = new DeniedFileSystem('keyed-1')
-  const errors: KafkatsError[] = []
-  const folders = new Set(findSegments(fs, ROOT, errors).map(({ folder }) => folder))
-  expect(folders.size).toBe(16)
-  expect(errors.map(({ message }) => message)).toEqual([
-    `cannot list ${join(ROOT, 'keyed-1')}: permission denied (EACCES)`,
-  ])
   // It may have a log, and opening that says why it has no row.
   expect(new Source(fs, [ROOT]).partitions()).toHaveLength(17)
   expect(await checkedInfoOf(new Source(fs, [ROOT]))).toMatchObject({
