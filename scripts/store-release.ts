@@ -13,6 +13,7 @@ import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
+import type * as Library from '../src/index.ts'
 import type * as Server from '../src/server/index.ts'
 import {
   CODECS,
@@ -21,6 +22,7 @@ import {
   NOW,
   OWN_CONFIGS,
   RECORDS,
+  SCHEMAS,
   USER,
 } from './stored-data.ts'
 
@@ -35,6 +37,9 @@ const bin = join(build, 'bin/run.js')
 const server = (await import(
   pathToFileURL(join(build, 'dist/server/index.js')).href
 )) as typeof Server
+const { openLog } = (await import(pathToFileURL(join(build, 'dist/index.js')).href)) as Partial<
+  typeof Library
+>
 const SMALL = `--config segment.index.bytes=1024 --config index.interval.bytes=256 ${NOW.join(' ')}`
 
 function kafkats(line: string, records: readonly object[] = []): string {
@@ -170,6 +175,47 @@ async function killRestore(source: string, broker: Server.Broker): Promise<void>
   await broker.close()
 }
 
+/** A build without a schema registry ignores the option, and stores nothing. */
+async function storeSchemas(): Promise<void> {
+  const broker = await server.startBroker({ dir: 'registry', schemaRegistry: true })
+  const url = broker.schemaRegistryUrl
+  try {
+    if (url !== undefined) await fillRegistry(url)
+  } finally {
+    await broker.close()
+  }
+  if (url === undefined) fs.rmSync('registry', { recursive: true })
+}
+
+/** `schemas.json` gets each version as the registry has served it, with its id and GUID. */
+async function fillRegistry(url: string): Promise<void> {
+  const call = async (method: string, path: string, body?: object): Promise<unknown> => {
+    const headers = { 'content-type': 'application/json' }
+    const response = await fetch(url + path, { method, headers, body: JSON.stringify(body) })
+    if (!response.ok) throw new Error(`${method} ${path} failed: ${await response.text()}`)
+    return response.json()
+  }
+  const served: Record<string, unknown> = {}
+  for (const [subject, schema] of Object.entries(SCHEMAS)) {
+    await call('POST', `/subjects/${subject}/versions`, schema)
+    served[subject] = await call('GET', `/subjects/${subject}/versions/1`)
+  }
+  await call('POST', '/subjects/deleted/versions', { schema: '"long"' })
+  await call('DELETE', '/subjects/deleted')
+  await call('PUT', '/config/avro', { compatibility: 'FULL' })
+  fs.writeFileSync('schemas.json', JSON.stringify(served))
+}
+
+/** The log `library/events-0` ends up with the values a, b, c and e. */
+async function storeLibraryLog(): Promise<void> {
+  if (openLog === undefined) return
+  const log = await openLog('library/events-0')
+  for (const value of ['a', 'b', 'c', 'd']) await log.append({ value })
+  await log.truncate({ toOffset: 3 })
+  await log.append({ value: 'e' })
+  await log.close()
+}
+
 async function storeUsers(): Promise<void> {
   const verifier = await server.scramVerifier('SCRAM-SHA-256', USER.password)
   fs.writeFileSync(
@@ -192,6 +238,8 @@ try {
     kafkats('bench write --size 256KiB --rounds 1 --fsync never --json'),
   )
   await storeUsers()
+  await storeSchemas()
+  await storeLibraryLog()
   await storeInterruptedRestore()
   await storeHeldMirror()
   await storeLogDirectory('stopped')

@@ -35,3 +35,15 @@ export const OWN_CONFIGS = {
   'retention.ms': '315360000000',
   'message.timestamp.type': 'LogAppendTime',
 }
+
+/** The subjects in `_schemas` of the log directory `registry`. One more was deleted softly. */
+export const SCHEMAS = {
+  avro: { schema: '{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}' },
+  json: { schemaType: 'JSON', schema: '{"type":"object","properties":{"id":{"type":"integer"}}}' },
+  item: { schemaType: 'PROTOBUF', schema: 'syntax = "proto3"; message Item { string name = 1; }' },
+  order: {
+    schemaType: 'PROTOBUF',
+    schema: 'syntax = "proto3"; import "item.proto"; message Order { repeated Item items = 1; }',
+    references: [{ name: 'item.proto', subject: 'item', version: 1 }],
+  },
+}

@@ -4,7 +4,15 @@ import { cpSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync 
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
-import { CODECS, COMMITTED, NOW, OWN_CONFIGS, RECORDS, USER } from '../../scripts/stored-data.ts'
+import {
+  CODECS,
+  COMMITTED,
+  NOW,
+  OWN_CONFIGS,
+  RECORDS,
+  SCHEMAS,
+  USER,
+} from '../../scripts/stored-data.ts'
 import Append from '../../src/commands/append.ts'
 import Bench from '../../src/commands/bench/index.ts'
 import BenchWrite from '../../src/commands/bench/write.ts'
@@ -13,6 +21,7 @@ import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import Restore from '../../src/commands/restore.ts'
 import Verify from '../../src/commands/verify.ts'
+import { openLog } from '../../src/index.ts'
 import { readHolds, writeHold } from '../../src/internal-topics/placement/mirror-holds.ts'
 import { parseUsers, startBroker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
@@ -21,12 +30,15 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 import { once } from '../support/mirrored.ts'
 import { newStateDirectory, newTarget } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
+import { avro, servedRegistry } from '../support/server/registry.ts'
 
 const STORED = join(FIXTURES, 'stored')
 const FIRST_LOG = `${'0'.repeat(20)}.log`
 /** These releases could neither erase records nor reset offsets. */
 const BEFORE_ERASE = ['77d0761.tar.gz', '605c7d6.tar.gz']
 const BEFORE_JOURNAL = [...BEFORE_ERASE, 'b8503c2.tar.gz', '56cfe75.tar.gz']
+const BEFORE_REGISTRY = [...BEFORE_JOURNAL, 'ceb0cac.tar.gz']
+const BEFORE_OPEN_LOG = [...BEFORE_REGISTRY, '924ce6d.tar.gz']
 /** Above the highest process id that Linux gives. */
 const DEAD_PID = 2 ** 22 + 1
 
@@ -146,6 +158,34 @@ describe.each(readdirSync(STORED))('what the release in %s stored', (archive) =>
       { offset: 2, value: 'a' },
       { offset: 3, value: 'b' },
     ])
+  })
+
+  test.skipIf(BEFORE_REGISTRY.includes(archive))('schemas keep their texts and ids', async () => {
+    const { ask } = await servedRegistry({ dir: at('registry') })
+    const text = readFileSync(at('schemas.json'), 'utf8')
+    const served = JSON.parse(text) as Record<string, { id: number }>
+    expect(await ask('GET /subjects')).toEqual(Object.keys(SCHEMAS).sort())
+    for (const [subject, schema] of Object.entries(SCHEMAS)) {
+      const stored = served[subject] ?? expect.unreachable()
+      expect(await ask(`POST /subjects/${subject}/versions`, schema)).toMatchObject({
+        id: stored.id,
+      })
+      expect(await ask(`GET /subjects/${subject}/versions/latest`)).toMatchObject(stored)
+    }
+    expect(await ask('GET /config/avro')).toMatchObject({ compatibilityLevel: 'FULL' })
+    expect(await ask('GET /schemas/ids/5')).toMatchObject({ schema: '"long"' })
+    expect(await ask('POST /subjects/new/versions', avro('New'))).toMatchObject({ id: 6 })
+  })
+
+  test.skipIf(BEFORE_OPEN_LOG.includes(archive))('a log of openLog continues', async () => {
+    const dir = at('library/events-0')
+    const log = await openLog(dir)
+    await log.append({ value: 'f' })
+    const found: string[] = []
+    for await (const { offset, value } of log.read()) found.push(`${offset}${String(value)}`)
+    await log.close()
+    expect(found).toEqual(['0a', '1b', '2c', '3e', '4f'])
+    await stdoutOf(Verify, [dir, '--deep', '--fail-on', 'warning'])
   })
 
   test('results of bench can be compared', async () => {
