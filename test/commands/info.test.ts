@@ -98,3 +98,11 @@ it('calls nothing wrong in an intact log whose writer has not closed it', async 
   expect(output).toMatch(/verdict +Intact\n\nTake care\n {2}Its writer did not close it/)
   expect(output).not.toMatch(/\bwrong\b|Problems/i)
 })
+
+it('does not list an open transaction as a problem of a damaged log', async () => {
+  const { stdout } = await runCommand(Info, [join(FIXTURES, 'damaged/torn-tail/before/ledger-0')])
+  const [before, care] = stdout.split('Take care')
+  expect(before).toContain('Problems')
+  expect(before).not.toContain('transaction is open')
+  expect(care).toContain('A transaction is open since offset 288')
+})

@@ -124,6 +124,13 @@ export async function checkedInfoOf(
   return { ...info, problems, next, found: list.counts }
 }
 
+const OPEN_TRANSACTION = 'a transaction is open since offset'
+
+/** An open transaction is no damage, but scripts expect it in `problems`. */
+export function isOpenTransaction(problem: string): boolean {
+  return problem.startsWith(OPEN_TRANSACTION)
+}
+
 function problemText({ message, file }: Finding, source: Source): string {
   return `${message} (${source.cluster === undefined ? basename(source.shown(file)) : file})`
 }
@@ -283,7 +290,7 @@ function partitionInfo(partition: PartitionPath, words: string, now: bigint): Pa
         })
         problems.push(...log.loadFindings.map(({ message }) => message))
         if (lastStableOffset < highWatermark) {
-          problems.push(`a transaction is open since offset ${lastStableOffset}`)
+          problems.push(`${OPEN_TRANSACTION} ${lastStableOffset}`)
         }
       })
     })

@@ -1,4 +1,9 @@
-import type { CheckedInfo, Fact, PathInfo } from '../../operations/summary/info.ts'
+import {
+  type CheckedInfo,
+  type Fact,
+  isOpenTransaction,
+  type PathInfo,
+} from '../../operations/summary/info.ts'
 import { formatBytes, formatTime, sentence } from '../format.ts'
 import { paint } from '../color.ts'
 import { shortVerdict, verdictOf } from '../findings-text.ts'
@@ -35,10 +40,12 @@ export function infoText(
     const list = items.map((item) => `  ${wrap(item, width - 2).replaceAll('\n', '\n  ')}`)
     if (items.length > 0) parts.push(`${paint('bold', head, color)}\n${list.join('\n')}`)
   }
-  // If verify has found nothing, then the problems are valid states, such as an open transaction.
+  // If verify has found nothing, then all problems are valid states, such as an unclosed log.
   const isIntact = found !== null && verdictOf(found).severity === 'info'
-  if (!isIntact) addList(found === null ? 'Problems found by a quick check' : 'Problems', problems)
-  addList('Take care', [...(isIntact ? problems : []), ...notes].map(sentence))
+  const isValid = (problem: string): boolean => isIntact || isOpenTransaction(problem)
+  const wrong = problems.filter((problem) => !isValid(problem))
+  addList(found === null ? 'Problems found by a quick check' : 'Problems', wrong)
+  addList('Take care', [...problems.filter(isValid), ...notes].map(sentence))
   const commands = next
     .filter(({ command }) => !(isIntact && command.startsWith('verify ')))
     .map(({ command, why }) => `  kafkats ${command}\n      ${why}`)
