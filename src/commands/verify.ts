@@ -62,7 +62,9 @@ matter, such as records that retention is about to delete. The exit status is 3 
       options: ['fatal', 'error', 'warning', 'info'] as const,
       default: 'info' as const,
     })(),
-    verbose: Flags.boolean({ summary: 'Print each note in full, with its file and hint.' }),
+    verbose: Flags.boolean({
+      summary: 'Print each note in full, and the warnings that only follow from other damage.',
+    }),
     quiet: Flags.boolean({
       char: 'q',
       summary: 'Print no findings and no verdict; the exit status tells the result.',
@@ -94,6 +96,8 @@ matter, such as records that retention is about to delete. The exit status is 3 
     })
     const paths = source.paths.map((path) => source.shown(path))
     const findings: Finding[] = []
+    const damagedEnds: string[] = []
+    const onDamagedEnd = (dir: string): void => void damagedEnds.push(source.shown(dir))
     const output = new Output('data')
     const lines = flags.format === 'ndjson'
     const { deep, threads, verbose, quiet, 'fail-on': failOn, 'min-severity': least } = flags
@@ -116,7 +120,7 @@ matter, such as records that retention is about to delete. The exit status is 3 
       const { signal } = readerGone
       result = await verifySource(
         source,
-        { deep, threads, failOn, onProgress, signal },
+        { deep, threads, failOn, onProgress, onDamagedEnd, signal },
         takeFinding,
       )
     } catch (error) {
@@ -145,6 +149,7 @@ matter, such as records that retention is about to delete. The exit status is 3 
             width,
             least,
             verbose,
+            damagedEnds,
             base,
             root,
             knowsTopics: root === undefined && hasGaps && knowsTopics(source),

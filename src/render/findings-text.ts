@@ -1,7 +1,8 @@
 import { formatBytes, formatCount, formatDuration, plural, sentence } from './format.ts'
 import { paint, type Style } from './color.ts'
 import { isAtLeast, type Finding, type Severity } from '../sources/finding.ts'
-import { caveatsText, notesText } from './notes-text.ts'
+import { consequencesAmong } from './consequences.ts'
+import { caveatsText, countOf, notesText } from './notes-text.ts'
 import { wrap, wrapHint } from './wrap.ts'
 import { basename } from 'node:path'
 import { namesText } from '../internal-topics/placement/notes.ts'
@@ -40,8 +41,10 @@ export function findingsText(
     readonly width?: number
     /** The lowest severity to list; verdicts are about all. */
     readonly least?: Severity
-    /** Lists notes like the other findings, each with its file and hint, and counts them in the verdict. */
+    /** Lists every finding with its file and hint, and counts the notes in the verdict. */
     readonly verbose?: boolean
+    /** The partition directories whose logs end with damage. */
+    readonly damagedEnds?: readonly string[]
     /** The path that was checked, if it is only one. */
     readonly base?: string | undefined
     /** A whole log directory was checked: say whether a broker starts on it, which needs the metadata log too. */
@@ -53,9 +56,10 @@ export function findingsText(
   const { color = false, width = 80, least = 'info', verbose = false, base } = options
   const listed = result.findings.filter(({ severity }) => isAtLeast(severity, least))
   const isShort = ({ severity }: Finding): boolean => severity === 'info' && !verbose
+  const hidden = consequencesAmong(verbose ? [] : listed, options.damagedEnds ?? [])
   const byFile = new Map<string, Finding[]>()
   for (const finding of listed) {
-    if (isShort(finding)) continue
+    if (isShort(finding) || hidden.has(finding)) continue
     const group = byFile.get(finding.file)
     if (group === undefined) byFile.set(finding.file, [finding])
     else group.push(finding)
@@ -63,6 +67,14 @@ export function findingsText(
   let text = ''
   for (const [file, findings] of worstFirst(byFile))
     text += `${fileText(file, findings, color, width)}\n`
+  if (hidden.size > 0) {
+    const count = plural(
+      countOf([...hidden]),
+      'warning that only follows',
+      'warnings that only follow',
+    )
+    text += `${paint('dim', wrap(`--verbose also shows ${count} from this damage.`, width), color)}\n\n`
+  }
   const hasMetadata = options.root?.hasMetadata ?? options.knowsTopics ?? false
   text +=
     least === 'info'
@@ -250,9 +262,7 @@ const UNREADABLE = 'N5-unreadable'
 
 function verdict(findings: readonly Finding[], color: boolean): string {
   const of = (severity: Severity): number =>
-    findings
-      .filter((finding) => finding.severity === severity)
-      .reduce((sum, { repeated = 1 }) => sum + repeated, 0)
+    countOf(findings.filter((finding) => finding.severity === severity))
   const { words, severity, counted } = verdictOf({
     fatal: of('fatal'),
     error: of('error'),

@@ -96,8 +96,9 @@ function messageOf({ code, message, hint }: Finding): string {
   return code === 'N11-not-checked' && hint !== undefined ? `${message}; ${hint}` : message
 }
 
-function countOf(notes: readonly Finding[]): number {
-  return notes.reduce((sum, { repeated = 1 }) => sum + repeated, 0)
+/** Includes the findings that were only counted. */
+export function countOf(findings: readonly Finding[]): number {
+  return findings.reduce((sum, { repeated = 1 }) => sum + repeated, 0)
 }
 
 function kindText(notes: readonly Finding[], { base }: Pick<NotesOptions, 'base'>): string {

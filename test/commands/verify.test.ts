@@ -5,6 +5,7 @@ import {
   readdirSync,
   rmSync,
   statSync,
+  truncateSync,
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
@@ -39,10 +40,10 @@ describe('notes', () => {
 
   it('of an intact log directory are told if they may call for action, and otherwise left out', async () => {
     expect(await printed(root)).toMatchInlineSnapshot(`
-      "Note: about 30 seconds after its start, a broker deletes all records of
+      "Note: if a broker were started here, its retention would delete all records of
             appendtime-0, disorder-0, keyed-0, keyed-1, keyed-2, keyed-3,
-            orders-gzip-0, orders-lz4-0 and 5 more: they are older than retention.ms,
-            by the topic's configs or Kafka's default.
+            orders-gzip-0, orders-lz4-0 and 5 more after about 30 seconds: they are
+            older than retention.ms, by the topic's configs or Kafka's default.
       --verbose shows the notes in full.
 
       17 partitions, 87 segments, 2,596 batches, 15,433 records, 1.5 MiB in a moment
@@ -83,7 +84,7 @@ describe('notes', () => {
   it('are all listed with --verbose, with their hints', async () => {
     const text = await printed(root, '--verbose')
     expect(text.match(/^ {2}info /gm)).toHaveLength(19)
-    expect(text.match(/a broker deletes all records/g)).toHaveLength(1)
+    expect(text.match(/would delete all records/g)).toHaveLength(1)
     expect(text).toContain('log.initial.task.delay.ms')
     expect(text).toContain('Intact (19 notes)')
     expect(text).not.toContain('--verbose')
@@ -92,7 +93,58 @@ describe('notes', () => {
   it('are left out with --min-severity, which still tells what a broker would delete', async () => {
     const text = await printed(root, '--min-severity', 'warning')
     expect(text).not.toMatch(/info |Note:|--verbose/)
-    expect(text).toContain('a broker deletes all records of appendtime-0')
+    expect(text).toMatch(/would delete all records of\sappendtime-0/)
+  })
+})
+
+describe('a warning that only follows from other damage', () => {
+  const codesOf = async (...argv: string[]): Promise<string[]> => {
+    const { stdout, exitStatus } = await runCommand(Verify, argv)
+    expect(exitStatus).toBe(3)
+    return [...new Set(stdout.match(/(?<=[ "])[A-Z]\d+(?=-)/g))].sort()
+  }
+
+  it.each(['', '/orders-none-0/'])(
+    'is listed only by --verbose and in JSON: ROOT%s',
+    async (below) => {
+      const root = copyFixture('broker-4.1.0')
+      truncateSync(join(root, 'orders-none-0/00000000000000001800.log'), 9491)
+      const argv = [root + below, '--min-severity=warning']
+      expect(await codesOf(...argv)).toEqual(['L1', 'P3', 'P4'])
+      expect((await runCommand(Verify, argv)).stdout).toMatch(
+        /also shows 11 warnings[^]*\(2 errors, 12 warnings\)/,
+      )
+      for (const flag of ['--verbose', '--json'])
+        expect(await codesOf(...argv, flag)).toEqual([
+          'E2',
+          'I5',
+          'K1',
+          'K9',
+          'L1',
+          'P3',
+          'P4',
+          'S2',
+        ])
+    },
+  )
+
+  it.each(['1', '2'])(
+    'is left out after a damaged last batch, with %s threads',
+    async (threads) => {
+      const dir = copyFixture('broker-4.1.0/orders-none-0')
+      const file = join(dir, '00000000000000001800.log')
+      truncateSync(file, statSync(file).size - 6)
+      appendFileSync(file, 'damage')
+      expect(await codesOf(dir, '--threads', threads)).toEqual(['L4'])
+      expect(await codesOf(dir, '--verbose')).toContain('S2')
+    },
+  )
+
+  it('is listed if the damage lies elsewhere', async () => {
+    const dir = copyFixture('broker-4.1.0/orders-none-0')
+    truncateSync(join(dir, '00000000000000000450.log'), 9491)
+    writeFileSync(join(dir, 'leader-epoch-checkpoint'), '0\n2\n0 0\n4 2500\n')
+    expect(await codesOf(dir)).toContain('E2')
   })
 })
 

@@ -86,6 +86,8 @@ export interface VerifyOptions {
   readonly layouts?: ReadonlyMap<string, NodeLayout> | undefined
   /** Receives each finding as it is found. */
   readonly onFinding: FindingSink
+  /** Receives each partition directory in which damage follows the last intact batch. */
+  readonly onDamagedEnd?: ((dir: string) => void) | undefined
   /** It is asked before each walk over a partition directory, which may be repeated. */
   readonly watch?: ((dir: string) => PartitionWatcher | undefined) | undefined
   /** What other threads do ahead of the walk; absent if it does everything itself. */
@@ -277,6 +279,7 @@ class VerifyRun {
     const { fs, shown: dir } = partition
     const root = rootOf(partition)
     this.#pass(findings, report.instead)
+    if (report.isEndDamaged) this.#options.onDamagedEnd?.(dir)
     this.#doneBytes += report.logBytes
     this.#compareTopicId(dir, report)
     const node = root?.layoutFor(report.partition, this.#options.layouts?.get(resolve(root.dir)))

@@ -56,11 +56,11 @@ export interface VerifyResult extends VerifyTotals {
  */
 export async function verifySource(
   opened: OpenedSource,
-  options: VerifySourceOptions & Pick<VerifyOptions, 'watch'>,
+  options: VerifySourceOptions & Pick<VerifyOptions, 'watch' | 'onDamagedEnd'>,
   takeFinding: (finding: Finding) => Promise<void> | undefined,
   ownChecks?: BucketChecks,
 ): Promise<Omit<VerifyResult, 'findings'>> {
-  const { deep = false, failOn = 'error', signal } = options
+  const { deep = false, failOn = 'error', signal, watch, onDamagedEnd } = options
   const { mounted } = opened
   const source = sourceToVerify(opened)
   source.reportLacks(source.topic === undefined ? 'directories' : 'partitions')
@@ -86,7 +86,7 @@ export async function verifySource(
   for (const text of pathNotes(fs, source.paths)) source.note(text)
   const nodes = verifiedNodes(source)
   if (nodes !== undefined && source.clusters.length === 0) source.note(CHECKED_APART)
-  const common = { deep, onFinding, nodes, layouts: source.layouts, watch: options.watch }
+  const common = { deep, onFinding, nodes, layouts: source.layouts, watch, onDamagedEnd }
   const walk =
     threads > 1 && source.allowsThreads
       ? verifyInThreads(paths, { ...common, threads })

@@ -24,7 +24,7 @@ const NOTHING: VerifyTotals = { partitions: 0, segments: 0, bytes: 0, batches: 0
 
 export interface ThreadedVerifyOptions extends Pick<
   VerifyOptions,
-  'deep' | 'onFinding' | 'nodes' | 'layouts' | 'watch'
+  'deep' | 'onFinding' | 'nodes' | 'layouts' | 'watch' | 'onDamagedEnd'
 > {
   /**
    * Threads to use at most. If partitions are handed out, all of them are workers, and this thread puts together what
@@ -46,7 +46,7 @@ export async function* verifyInThreads(
   paths: Parameters<typeof verify>[0],
   options: ThreadedVerifyOptions,
 ): AsyncGenerator<number, VerifyTotals, void> {
-  const { deep, onFinding, threads, chunkBytes, nodes, layouts, watch } = options
+  const { deep, onFinding, threads, chunkBytes, nodes, layouts, watch, onDamagedEnd } = options
   const plan = planUnits(diskFileSystem, paths, { deep, threads, chunkBytes })
   // A watcher sees only the walk of this thread.
   const units = watch === undefined ? plan : { ...plan, partitions: [] }
@@ -58,6 +58,7 @@ export async function* verifyInThreads(
     nodes,
     layouts,
     watch,
+    onDamagedEnd,
     ahead: pool,
   })
   try {

@@ -27,5 +27,5 @@ export function retentionByTime(configs: TopicConfigs): LogConfig | undefined {
 }
 
 export function expiryText(partitions: readonly string[]): string {
-  return `about 30 seconds after its start, a broker deletes all records of ${namesText(partitions)}: they are older than retention.ms, by the topic's configs or Kafka's default`
+  return `if a broker were started here, its retention would delete all records of ${namesText(partitions)} after about 30 seconds: they are older than retention.ms, by the topic's configs or Kafka's default`
 }

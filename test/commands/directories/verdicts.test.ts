@@ -176,7 +176,7 @@ describe('what a person reads last', () => {
   it('info and the report say that a broker would delete all records', async () => {
     const { first } = jbodNode()
     const deletes =
-      /a broker deletes all records of orders-0 and orders-2:.*log\.initial\.task\.delay\.ms/
+      /would delete all records of orders-0 and orders-2 after .*log\.initial\.task\.delay\.ms/
     const later = Date.parse('2030-01-01')
     expect(infoOf(sourceAt([first]), BigInt(later)).notes.join()).toMatch(deletes)
     expect(infoOf(sourceAt([first]), 0n).notes.join()).not.toContain('deletes')
