@@ -1,5 +1,5 @@
 import { median, threeDigits } from '../peers/statistics.ts'
-import { reached, type Cells } from '../peers/tables.ts'
+import { fillPage, markdown, reached, type Cells } from '../peers/tables.ts'
 import { COMMAND_ROWS } from './rows.ts'
 
 /** One run of a whole process. */
@@ -28,8 +28,11 @@ export interface CommandResults {
 }
 
 /** The table of medians. The targets are for whoever runs the benchmark, so the page leaves them out. */
-export function cellsOf({ results }: CommandResults, { withTargets = false } = {}): Cells {
-  const rows = COMMAND_ROWS.flatMap(({ id, work, peer, belowMegabytes = Infinity }) => {
+export function cellsOf(
+  { results }: CommandResults,
+  { withTargets = false, chosen = COMMAND_ROWS } = {},
+): Cells {
+  const rows = chosen.flatMap(({ id, work, peer, belowMegabytes = Infinity }) => {
     const result = results[id]
     if (result === undefined) return []
     const figure = (runs: readonly Run[], name: keyof Run) => median(runs.map((run) => run[name]))
@@ -57,7 +60,21 @@ export function cellsOf({ results }: CommandResults, { withTargets = false } = {
   return { head: ['work', 'peer', 'time', ...figures], texts: 3, rows }
 }
 
-export function originOf({ machine, results }: CommandResults): string {
+function originOf({ machine, results }: CommandResults): string {
   const sizes = new Set(Object.values(results).map(({ rows }) => rows.toLocaleString('en-US')))
   return `Command: \`npm run bench:commands -- --record\`; medians of interleaved runs on ${[...sizes].join(' or ')} records.\nMachine: ${machine}.`
+}
+
+/** The pages with tables: the manual has the rows whose peer is another program. */
+export const COMMAND_PAGES = ['docs/performance.md', 'benchmarks/README.md']
+
+/** A page with the tables between its marks. */
+export function renderCommandsPage(page: string, results: CommandResults): Promise<string> {
+  const tableOf = (isOwn: boolean): string => {
+    const chosen = COMMAND_ROWS.filter(
+      ({ peer }) => (peer === undefined || peer.isOwn === true) === isOwn,
+    )
+    return `${markdown(cellsOf(results, { chosen }))}\n\n${originOf(results)}`
+  }
+  return fillPage(page, 'bench:commands', { table: tableOf(false), own: tableOf(true) })
 }

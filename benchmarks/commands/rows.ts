@@ -38,6 +38,8 @@ export interface CommandRow {
   readonly belowMegabytes?: number
   readonly peer?: {
     readonly name: string
+    /** The peer is another command of kafkats. */
+    readonly isOwn?: boolean
     /** A peer whose broker works beside it is compared by the clock, the others by CPU time. */
     readonly by: 'wall' | 'CPU'
     /** The target: kafkats takes at most so many times as long. */
@@ -111,7 +113,13 @@ function ownCommand(
   atMost: number,
   args: (place: Workplace) => string[],
 ): NonNullable<CommandRow['peer']> {
-  return { name, by: 'CPU', atMost, command: (place) => place.inputs.kafkats(args(place)) }
+  return {
+    name,
+    isOwn: true,
+    by: 'CPU',
+    atMost,
+    command: (place) => place.inputs.kafkats(args(place)),
+  }
 }
 
 function duckdbCopying(
@@ -456,6 +464,7 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
     args: ({ inputs }) => ['recover', inputs.damagedPartition(), '--from', inputs.largePartition],
     peer: {
       name: '`verify`, and a synced copy of the segment',
+      isOwn: true,
       by: 'wall',
       atMost: 2,
       command: ({ inputs, output }) => [

@@ -18,10 +18,17 @@ import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { writeJson } from '../peers/measure.ts'
-import { fillPage, markdown, text } from '../peers/tables.ts'
+import { text } from '../peers/tables.ts'
 import { Inputs } from './inputs.ts'
 import { Kafka } from './kafka.ts'
-import { cellsOf, originOf, type CommandResults, type RowResult, type Run } from './results.ts'
+import {
+  cellsOf,
+  COMMAND_PAGES,
+  renderCommandsPage,
+  type CommandResults,
+  type RowResult,
+  type Run,
+} from './results.ts'
 import { COMMAND_ROWS, type CommandRow } from './rows.ts'
 
 const HELP = `npm run build && npm run bench:commands -- [OPTIONS]
@@ -32,14 +39,13 @@ const HELP = `npm run build && npm run bench:commands -- [OPTIONS]
   --no-peers        measure only kafkats
   --kafkats FILE    the program to measure [bin/run.js]
   --dir DIR         where the inputs are made and kept [in the directory for temporary files]
-  --record          write benchmarks/commands/results.json and the table of docs/performance.md;
-                    rows that --only leaves out stay as they were recorded
-  --render          measure nothing, and write the table from the recorded results
+  --record          write benchmarks/commands/results.json, and the tables of docs/performance.md and
+                    benchmarks/README.md; rows that --only leaves out stay as they were recorded
+  --render          measure nothing, and write the tables from the recorded results
 `
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const RECORDED = join(ROOT, 'benchmarks/commands/results.json')
-const PAGE = join(ROOT, 'docs/performance.md')
 const INTO_PIPE = ['bash', '-o', 'pipefail', '-c', '"$@" | cat', 'bash']
 
 const { values } = parseArgs({
@@ -119,9 +125,9 @@ function recorded(): CommandResults | undefined {
   return JSON.parse(readFileSync(RECORDED, 'utf8')) as CommandResults
 }
 
-async function writePage(results: CommandResults): Promise<void> {
-  const table = `${markdown(cellsOf(results))}\n\n${originOf(results)}`
-  writeFileSync(PAGE, await fillPage(readFileSync(PAGE, 'utf8'), 'bench:commands', { table }))
+async function writePages(results: CommandResults): Promise<void> {
+  for (const path of COMMAND_PAGES.map((page) => join(ROOT, page)))
+    writeFileSync(path, await renderCommandsPage(readFileSync(path, 'utf8'), results))
 }
 
 function rowNamed(name: string): CommandRow {
@@ -135,7 +141,7 @@ if (values.help) {
 } else if (values.render) {
   const results = recorded()
   if (results === undefined) throw new Error('nothing is recorded')
-  await writePage(results)
+  await writePages(results)
 } else {
   const measured = await measure(values.only?.split(',').map(rowNamed) ?? COMMAND_ROWS)
   console.log(
@@ -144,6 +150,6 @@ if (values.help) {
   if (values.record) {
     const all = { ...measured, results: { ...recorded()?.results, ...measured.results } }
     await writeJson(RECORDED, all)
-    await writePage(all)
+    await writePages(all)
   }
 }

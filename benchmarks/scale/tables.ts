@@ -55,14 +55,11 @@ export function renderScaleText(results: ScaleResults, width: number): string {
 
 /** A page between whose marks are the plot and the table of each sweep. @param results undefined before the first recording */
 export function renderScalePage(page: string, results: ScaleResults | undefined): Promise<string> {
-  // The page names the machine once, and again only for a sweep that ran on another.
-  const common = results === undefined ? NOT_MEASURED : origin(results)
   const shown = SWEEPS.map((sweep): [string, string] => {
     if (results?.groups[sweep.id] === undefined) return [sweep.id, NOT_MEASURED]
     const plot = `![${sweep.title}](scale/${sweep.id}.svg)`
-    const own = origin({ machine: results.groups[sweep.id]?.machine ?? results.machine })
-    const other = own === common ? [] : [own]
-    return [sweep.id, [plot, markdown(pageCellsOf(results, sweep)), ...other].join('\n\n')]
+    const machine = origin({ machine: results.groups[sweep.id]?.machine ?? results.machine })
+    return [sweep.id, [plot, markdown(pageCellsOf(results, sweep)), machine].join('\n\n')]
   })
-  return fillPage(page, MARK, { ...Object.fromEntries(shown), origin: common })
+  return fillPage(page, MARK, Object.fromEntries(shown))
 }
