@@ -1,5 +1,5 @@
 import { SchemaRegistry, SchemaType } from '@kafkajs/confluent-schema-registry'
-import { expect, test } from 'vitest'
+import { assert, expect, test } from 'vitest'
 import { startBroker } from '../../src/server/index.ts'
 
 test('orders are written in Avro, and their schema stays compatible', async () => {
@@ -14,6 +14,7 @@ test('orders are written in Avro, and their schema stays compatible', async () =
   const { id } = await register(item)
   await broker.seed('orders', [{ value: await registry.encode(id, { item: 'pear' }) }])
   const [order] = await broker.records('orders')
+  assert(order?.value)
   expect(await registry.decode(order.value)).toEqual({ item: 'pear' })
 
   // A new field needs a default, or the old records could not be read.
