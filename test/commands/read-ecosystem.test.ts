@@ -241,6 +241,12 @@ describe('Kafka Connect', () => {
   ])('%s is left as it is', async (json, reason) => {
     await expectUndecoded(await partitionOf(json), '--value-decoder connect', reason)
   })
+
+  test('a schema that is nested too deeply is left as it is', async () => {
+    const schema = `${'{"type":"array","items":'.repeat(101)}{"type":"int32"}${'}'.repeat(101)}`
+    const dir = await partitionOf(`{"schema":${schema},"payload":[]}`)
+    await expectUndecoded(dir, '--value-decoder connect', 'more than 100 levels')
+  })
 })
 
 describe('MirrorMaker', () => {
@@ -267,6 +273,17 @@ describe('MirrorMaker', () => {
         `"key":${key},"value":${value}`,
       )
     await expectUndecoded(await partition('windows'), `--decoder ${name}`, `MirrorMaker's ${name}`)
+  })
+
+  test.each([
+    [`0000${START_HEX}00`, 'it has 11 bytes, not 10'],
+    [`0001${START_HEX}`, 'its version is 1, not 0'],
+  ])('the heartbeat %s is left as it is', async (value, reason) => {
+    await expectUndecoded(
+      await partitionOf(value, '--encoding=hex'),
+      '--decoder heartbeats',
+      reason,
+    )
   })
 
   test('the library takes the option decoder', async () => {

@@ -7,13 +7,13 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import Recover from '../../src/commands/recover.ts'
 import Restore from '../../src/commands/restore.ts'
 import { METADATA_FOLDER, readMetadataLog } from '../../src/internal-topics/metadata/log.ts'
 import { quorumOf } from '../../src/internal-topics/metadata/quorum.ts'
 import type { QuorumRevival } from '../../src/operations/repair/quorum/revive.ts'
-import { diskFileSystem, logFileName } from '../../src/storage/index.ts'
+import { diskFileSystem, lockDataRoot, logFileName } from '../../src/storage/index.ts'
 import { folderBytes } from '../support/folders/repaired.ts'
 import { setMeta } from '../support/folders/replicas.ts'
 import { folderState } from '../support/folders/state.ts'
@@ -140,4 +140,11 @@ it('refuses another cluster, a node that is no controller, and a static quorum',
   expect(await unchanged(2, stale, '--from', newest)).toContain('not of one cluster')
   expect(await unchanged(2, newest)).toContain('format --standalone')
   expect(await unchanged(2, jbodNode().first)).toContain('controller.quorum.voters')
+})
+
+it('refuses the copy of a node that is running', async () => {
+  const { newest, stale } = nodes()
+  const lock = lockDataRoot(diskFileSystem, newest, {})
+  onTestFinished(() => lock.release())
+  expect(await unchanged(1, stale, '--from', newest)).toContain(newest)
 })

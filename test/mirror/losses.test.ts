@@ -42,6 +42,11 @@ async function mirrored(...flags: string[]) {
       await succeeds(command, join(served, 'payments-0'), '--yes', '--no-backup', ...argv)
       broker = await source({ dir: served })
     },
+    createAgain: async () => {
+      const admin = await adminOf(addressOf(broker))
+      await admin.deleteTopics({ topics: ['payments'] })
+      await admin.createTopics({ topics: [{ topic: 'payments' }] })
+    },
     deleteBefore: async (offset: bigint) => {
       const admin = await adminOf(addressOf(broker))
       await admin.fetchTopicOffsets('payments')
@@ -153,6 +158,20 @@ it('takes no records of another history for the lost ones', async () => {
   const { exitStatus, stderr } = await night()
   expect(stderr).toContain(
     `lost offsets ${baseOf(1)} to ${baseOf(2) - 1n} of payments-0, and could`,
+  )
+  expect(exitStatus).toBe(3)
+})
+
+it('fills no lost segment from a topic that was since created again', async () => {
+  const mirror = await mirrored('--keep=forever')
+  const { night, baseOf, logOf } = mirror
+  rmSync(logOf(1))
+  await mirror.createAgain()
+  mirror.produce(Number(baseOf(2)))
+  const { exitStatus, stderr } = await night()
+  expect(stderr).not.toContain('copies them again')
+  expect(stderr).toContain(
+    `has lost offsets ${baseOf(1)} to ${baseOf(2) - 1n} of payments-0, and could not`,
   )
   expect(exitStatus).toBe(3)
 })

@@ -69,6 +69,8 @@ describe('Avro', () => {
     ['string', '"\\u0000\\u0000\\u0000\\u0000\\u0007\\u0002a"', '', '--value-decoder'],
     [price, '1.999', '', 'more decimal places than the scale of 2'],
     [price, '100', '', 'too large for a precision of 4'],
+    [logical('fixed', 'decimal', { name: 'F', size: 1, precision: 3 }), '128', '', 'for 8 bits'],
+    [logical('long', 'timestamp-nanos'), '"2263-01-01T00:00:00Z"', '', 'too far from 1970'],
     [millis, '"2026-01-01T00:00:00.0001Z"', '', 'finer than the milliseconds'],
     [logical('long', 'local-timestamp-millis'), '"2026-01-01T00:00+01:00"', '', 'has a time zone'],
     [logical('int', 'date'), '"2026-01-01 12:00"', '', 'has a time of day'],
