@@ -53,12 +53,14 @@ export async function protobufSerializer(
     isOpen: false,
     write(given, out) {
       const { type, value } = chooseMessage(usual, candidates, given)
-      given.writesAs(ROOT, nameOf(type))
+      if (given.typeAt(ROOT) !== undefined) given.writesAs(ROOT, nameOf(type))
       out.bytes(indexesOf(type))
       out.bytes(type.encode(value).finish())
     },
   }
 }
+
+const outermostOf = memoized((all: readonly protobuf.Type[]) => all.filter(isOutermost))
 
 function chooseMessage(
   usual: protobuf.Type,
@@ -70,8 +72,7 @@ function chooseMessage(
   const type = named[0] ?? usual
   try {
     const value = messageOf(type, given, ROOT)
-    if (given.notes(type))
-      noteRival(type, named.length > 0 ? named : all.filter(isOutermost), given)
+    if (given.notes(type)) noteRival(type, named.length > 0 ? named : outermostOf(all), given)
     return { type, value }
   } catch (error) {
     // A program may have made another message of the value, and have left its type as it was.
