@@ -12,9 +12,13 @@ static bool is_text;
 
 EXPORT("decodeMemory") void *decode_memory(void) { return &memory; }
 
-static bool put_value(const Node *node, int depth);
+// The length of Avro's bytes is in zigzag, and that of Protobuf's is not.
+INLINE uint64_t read_size(const Node *node) { return node->size ?: node->wire == WITH_LENGTH ? read_unsigned() : read_signed(); }
 
-INLINE bool put_item(const Node *node, int depth) { return put_value(node, depth) && (*to++ = ','); }
+static bool put_value(const Node *node, int depth);
+INLINE bool put_item(const Node *node, int depth) {
+  return (node->kind == STRING ? put_string(read_size(node), false) : put_value(node, depth)) && (*to++ = ',');
+}
 
 static bool put_record(const Node *record, int depth) {
   *to++ = '{';
@@ -138,9 +142,6 @@ static bool put_json(void) {
   }
   return form != 0;
 }
-
-// The length of Avro's bytes is in zigzag, and that of Protobuf's is not.
-INLINE uint64_t read_size(const Node *node) { return node->size ?: node->wire == WITH_LENGTH ? read_unsigned() : read_signed(); }
 
 static bool put_value(const Node *node, int depth) {
   if (at > end || !has_room(0) || depth >= MAX_DEPTH) return false;

@@ -66,29 +66,30 @@ INLINE bool put_long(int64_t number) { return put_within(number, -INT64_MAX, INT
 // Items are written with a comma after each.
 INLINE bool put_closing(uint8_t bracket) {
   if (to[-1] == ',') to--;
-  *to++ = bracket;
-  return true;
+  return (*to++ = bracket);
 }
 
 // Writes the integer `digits`, of which the last `scale` follow a point.
-static void write_scaled(int64_t digits, int32_t scale) {
+static uint8_t *write_scaled(uint8_t *next, int64_t digits, int32_t scale) {
   uint8_t text[20];
-  if (digits < 0) *to++ = '-', digits = -digits;
+  if (digits < 0) *next++ = '-', digits = -digits;
   int32_t count = write_number(text, digits) - text;
   for (int32_t left = count > scale ? count : scale + 1; left > 0; left--) {
-    if (left == scale) *to++ = '.';
-    *to++ = left > count ? '0' : text[count - left];
+    if (left == scale) *next++ = '.';
+    *next++ = left > count ? '0' : text[count - left];
   }
+  return next;
 }
 
 // A float gives back any 6 digits and a double any 15, so a decimal of that length which gives the number is its shortest form.
 static bool put_real(double number, bool is_float) {
   // JSON has no negative zero, but Parquet does.
   if (number == 0 && 1 / number < 0) return false;
-  double factor = is_float ? 1e2 : 1e6, digits = __builtin_rint(number * factor), decimal = digits / factor;
+  bool has_cents = is_float || __builtin_rint(number * 1e2) / 1e2 == number;
+  double factor = has_cents ? 1e2 : 1e6, digits = __builtin_rint(number * factor), decimal = digits / factor;
   bool is_short = __builtin_fabs(digits) < (is_float ? 1e6 : 1e15) && (is_float ? (float)decimal : decimal) == number;
   if (!is_short) return (to = write_shortest(to, number, is_float));
-  write_scaled(digits, is_float ? 2 : 6);
+  to = write_scaled(to, digits, has_cents ? 2 : 6);
   while (to[-1] == '0') to--;
   if (to[-1] == '.') to--;
   return true;
@@ -102,17 +103,19 @@ static bool put_decimal(uint64_t size, uint64_t scale) {
     if (digits >= 1ll << 55 || digits <= -(1ll << 55)) return false;
     digits = digits * 256 + *at++;
   }
-  *to++ = '"';
-  write_scaled(digits, scale);
+  to = write_scaled(WRITE(to, "\""), digits, scale);
   *to++ = '"';
   return true;
 }
 
-// The longest escape turns a byte into six.
+// The longest escape turns a byte into six. Most strings are ASCII without one, and fit a vector.
 INLINE bool put_string(uint64_t size, bool may_be_binary) {
   if (!has_bytes(size) || !has_room(6 * size)) return false;
-  const uint8_t *start = to;
-  to = write_json_field(to, at, size, UTF8);
+  uint8_t *start = to;
+  v128_t first = wasm_v128_load(at);
+  bool is_plain = size <= __builtin_ctz(json_marks(first) | wasm_i8x16_bitmask(first) | 1 << VECTOR_BYTES);
+  if (is_plain) wasm_v128_store(start + 1, first), start[0] = start[size + 1] = '"';
+  to = is_plain ? start + size + 2 : write_json_field(start, at, size, UTF8);
   at += size;
   return may_be_binary || *start == '"';
 }

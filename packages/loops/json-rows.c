@@ -70,7 +70,9 @@ EXPORT("objectScan") int32_t object_scan(int32_t start) {
   const uint8_t *at = object.input + start, *name = object.names;
   for (Cell *cell = object.cells; *name != 0; cell++, name++) {
     if (!(at = after_mark(at, cell == object.cells ? '{' : ','))) return 0;
-    while (*name != '\n') if (*at++ != *name++) return 0;
+    v128_t wanted = wasm_v128_load(name);
+    int same = __builtin_ctz(~wasm_i8x16_bitmask(wasm_i8x16_eq(wasm_v128_load(at), wanted) & ~EQUAL(wanted, '\n')));
+    for (at += same, name += same; *name != '\n';) if (*at++ != *name++) return 0;
     if (!(at = after_mark(at, ':')) || !(at = after_cell(at, cell))) return 0;
   }
   return *(at = after_spaces(at)) == '}' ? at + 1 - object.input : 0;

@@ -93,7 +93,6 @@ INLINE const uint8_t *unescape(const uint8_t *at, uint8_t **text, const uint8_t 
   return at + 1;
 }
 
-// The address after a value of JSON, or NULL if TypeScript has to judge it. A zero byte must end the input. json.c has this function.
+// The address after a value of JSON, or NULL if TypeScript has to judge it. A zero byte must end the input. json.c has these functions.
 const uint8_t *after_json(const uint8_t *at);
-// Returns 1 for JSON without blanks, 2 for JSON with blanks, and otherwise 0. json.c has this function too.
 int json_form(const uint8_t *start, uint8_t *end);

@@ -27,6 +27,6 @@ export interface Row {
   placeHeaders?(column: number, to: InputTable): boolean
   /** Makes {@link json} the value of the table's next row, without a copy. */
   placeJson?(to: InputTable): void
-  /** Milliseconds since 1970, if the format has a type for times and the cell is of it. */
+  /** Milliseconds since 1970, if the type of the cell tells that it is a time or an integer. */
   timeOf?(column: number): bigint | undefined
 }

@@ -18,8 +18,8 @@ export function timestampOf(row: Row, column: number, dates: YearLastDates): big
   const typed = row.timeOf?.(column)
   if (typed !== undefined) return typed
   const bytes = row.bytesOf(column)
-  const ms = digitsOf(bytes)
-  if (ms !== undefined) return BigInt(ms)
+  const ms = digitsOf(bytes, 0, bytes.length)
+  if (ms !== undefined) return ms
   const text = asBuffer(bytes).toString('utf8', 0, MAX_TIME_BYTES).trim()
   // A spreadsheet rounds the numbers that it shows with an exponent, but JSON does not.
   if (kind === 'json' && /e/i.test(text) && Number.isSafeInteger(Number(text)))
@@ -27,15 +27,20 @@ export function timestampOf(row: Row, column: number, dates: YearLastDates): big
   return parseTimestamp(text, dates)
 }
 
-function digitsOf(bytes: Uint8Array): number | undefined {
-  if (bytes.length === 0 || bytes.length > EXACT_DIGITS) return undefined
+/** Neighbours often have the same time, and a bigint is slow to make. */
+const last = { value: 0, bigint: 0n }
+
+/** The integer in a range that has nothing but a few digits. */
+export function digitsOf(bytes: Uint8Array, start: number, end: number): bigint | undefined {
+  if (end === start || end - start > EXACT_DIGITS) return undefined
   let value = 0
-  for (let i = 0; i < bytes.length; i++) {
+  for (let i = start; i < end; i++) {
     const digit = (bytes[i] ?? 0) - ZERO
     if (digit < 0 || digit > 9) return undefined
     value = value * 10 + digit
   }
-  return value
+  if (value !== last.value) last.bigint = BigInt((last.value = value))
+  return last.bigint
 }
 
 function parseTimestamp(text: string, dates: YearLastDates): bigint | undefined {

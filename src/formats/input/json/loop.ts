@@ -4,6 +4,7 @@ import type { Field, InputTable } from '../../../records/input-table.ts'
 import type { RowBuffer } from '../row-buffer.ts'
 import type { CellKind } from '../row.ts'
 import { LINE_FEED } from '../text-reader.ts'
+import { digitsOf } from '../timestamp.ts'
 
 interface Calls {
   readonly objectMemory: () => number
@@ -126,6 +127,11 @@ export class ObjectLoop {
     return this.kindOf(column) === 'text'
       ? this.#output.of(start, start + this.#cell(column, OUTPUT_SIZE))
       : this.#window.of(this.#origin + start, this.#origin + this.#cell(column, END))
+  }
+
+  /** See `Row.timeOf`. */
+  timeOf(column: number): bigint | undefined {
+    return digitsOf(this.#input, this.#cell(column, START), this.#cell(column, END))
   }
 
   placeText(column: number, to: InputTable, field: Field): void {

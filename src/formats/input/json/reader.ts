@@ -180,6 +180,10 @@ export class JsonReader implements TextReader, Row {
     return this.#cells.bytesOf(column)
   }
 
+  timeOf(column: number): bigint | undefined {
+    return this.#cells === this.#loop ? this.#loop.timeOf(column) : undefined
+  }
+
   placeText(column: number, to: InputTable, field: Field): void {
     this.#cells.placeText(column, to, field)
   }
