@@ -49,7 +49,8 @@ export async function recordFeed(input: RecordGroups, options: FeedOptions): Pro
       }
     } catch (error) {
       // The append reports this record like any later one.
-      return () => Promise.reject(error as Error)
+      const failure = error as Error
+      return () => Promise.reject(failure)
     }
   }
   return feedOf(groups, await encoding?.begin(), options)

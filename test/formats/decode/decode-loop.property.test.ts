@@ -38,7 +38,7 @@ async function codecOf(format: Format, given: unknown) {
   return {
     text: schema.text,
     decode: (bytes: Buffer) => avro?.(bytes, true) ?? protobuf?.(bytes, [0]),
-    encode(value: unknown) {
+    encode: (value: unknown) => {
       const out = new RowBuffer()
       serializer.write(
         new GivenValue(new JsonNodes().scanText(jsonTextOf(value)), AS_PRINTED, 'kafkats'),
