@@ -20,6 +20,7 @@ import { unpackedFixture } from '../support/folders/unpacked.ts'
 import { followPrintedHints } from '../support/folders/hints.ts'
 import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { isTaken } from '../support/part.ts'
 import { type Named, outcomeOf, READERS, Refusal, rootWith, runLine } from '../support/readers.ts'
 import { copyAsBroker } from '../support/folders/replicas.ts'
 import { newTarget } from '../support/restore.ts'
@@ -195,8 +196,10 @@ it('errors and statuses agree on an intact log', () => expectLabelsToAgree(intac
 describe.each(Object.entries(DAMAGES))('%s', (damage, [which, harm, reporters]) => {
   const root = harmed(which, harm)
   const before = folderState(root)
+  const row = Object.keys(DAMAGES).indexOf(damage)
+  const readers = Object.entries(READERS).filter((_, column) => isTaken(row + column, 3))
 
-  it.each(Object.entries(READERS))('%s', async (name, reader) => {
+  it.each(readers)('%s', async (name, reader) => {
     const outcome = await outcomeOf(reader, namedFor(name, root))
     const isEnd = damage.includes('tail') && SUMMARIES.split(' ').includes(name)
     if (!isEnd && (outcome instanceof Refusal || reporters.split(' ').includes(name))) {

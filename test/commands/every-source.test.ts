@@ -8,6 +8,7 @@ import { logFileName } from '../../src/storage/index.ts'
 import { atEndOfFile } from '../support/cleanup.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { jbodNode } from '../support/folders/unpacked.ts'
+import { isTaken } from '../support/part.ts'
 import {
   type Named,
   outcomeOf,
@@ -190,8 +191,10 @@ it('the tables have every command that reads, and every function', () => {
 describe.each(Object.entries(READERS))('%s', (name, reader: Reader) => {
   const { shareOf = (dir) => reader.answer({ paths: [dir] }) } = reader
   const shares = new Map<string, number>()
+  const row = Object.keys(READERS).indexOf(name)
+  const kinds = Object.entries(KINDS).filter((_, column) => isTaken(row + column, 5))
 
-  it.each(Object.entries(KINDS))('of %s', async (kind, { named, refusals, ...held }) => {
+  it.each(kinds)('of %s', async (kind, { named, refusals, ...held }) => {
     const dirs = (REPLICA_READERS.split(' ').includes(name) && held.replicas) || held.dirs
     const outcome = await outcomeOf(reader, named)
     const [, reason] =

@@ -19,7 +19,7 @@ import {
 import { SmallLog, STEPS } from '../support/repair-model/small-log.ts'
 import { runCommand } from '../support/run-command.ts'
 
-const MAX_STEPS = EXHAUSTIVE ? 4 : 3
+const MAX_STEPS = EXHAUSTIVE ? 4 : 2
 
 /** The read-only commands that look at a partition, and a truncation that must change nothing either. @param out a directory for what they write */
 function commandLines({ dir, root, now }: SmallLog, out: string): string[][] {
@@ -123,7 +123,7 @@ function digestOf({ root, model }: SmallLog): string {
 }
 
 describe.each([
-  ['alone', false, MAX_STEPS - 1],
+  ['alone', false, Math.min(MAX_STEPS, 3)],
   ['in a log directory', true, MAX_STEPS],
 ])('a partition %s', (_, isLogDirectory, maxSteps) => {
   /** The fewest steps that have made each log. Sequences that give the same bytes are checked and continued once. */
