@@ -7,6 +7,7 @@ import { verify } from '../../../src/operations/index.ts'
 import { threeNodes } from '../../support/folders/three-nodes.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
+import { writable } from '../../support/folders/writable.ts'
 
 function disksWithout(...names: string[]): string {
   const disks = threeNodes()
@@ -60,7 +61,7 @@ test.each<[string, (metadata: string) => void]>([
     'damaged',
     (metadata) => {
       const snapshot = join(metadata, '00000000000000000512-0000000003.checkpoint')
-      writeFileSync(snapshot, readFileSync(snapshot).fill('X', 3000, 3002))
+      writeFileSync(writable(snapshot), readFileSync(snapshot).fill('X', 3000, 3002))
     },
   ],
 ])("the other nodes show a lost replica if the node's own metadata is %s", async (_, harm) => {

@@ -11,6 +11,7 @@ import { folderState } from '../../support/folders/state.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { verified } from '../../support/verified.ts'
+import { writable } from '../../support/folders/writable.ts'
 
 const LOG_STARTS = 'log-start-offset-checkpoint'
 const SNAPSHOT = '__cluster_metadata-0/00000000000000000270-0000000001.checkpoint'
@@ -72,7 +73,7 @@ it('a log is not emptied because of a log start beyond its end', async () => {
 
 it('a damaged snapshot of the metadata is moved away if the log has all of it', async () => {
   const path = join(root, SNAPSHOT)
-  writeFileSync(path, '')
+  writeFileSync(writable(path), '')
   const fatal = verified([root]).findings.filter(({ severity }) => severity === 'fatal')
   expect(fatal.map(({ code, hint }) => [code, hint])).toEqual([
     [

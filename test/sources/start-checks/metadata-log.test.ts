@@ -24,6 +24,7 @@ import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { without } from '../../support/kafka/broker-states/metadata-log.ts'
 import { runCommand, shellWords } from '../../support/run-command.ts'
 import { verified } from '../../support/verified.ts'
+import { writable } from '../../support/folders/writable.ts'
 
 const METADATA = '__cluster_metadata-0'
 const FIRST_LOG = '00000000000000000000.log'
@@ -93,7 +94,7 @@ it('adopt takes the settings that are left of a damaged metadata log', async () 
     const path = join(root, METADATA, name)
     const bytes = readFileSync(path)
     bytes.writeUInt8(bytes.readUInt8(position) ^ 1, position)
-    writeFileSync(path, bytes)
+    writeFileSync(writable(path), bytes)
   }
   const into = join(temporaryFolder(), 'new')
   const { stdout, exitStatus } = await runCommand(Adopt, [root, '--into', into, '--json'])

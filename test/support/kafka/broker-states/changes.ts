@@ -11,6 +11,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { writable } from '../../folders/writable.ts'
 
 /**
  * Log directories on which a Kafka 4.1 starts, or does not, as test/interop/engine/broker-starts.test.ts sees it. `verify` must say
@@ -97,14 +98,17 @@ export const replace =
 export const cut =
   (path: string, bytes: number): Change =>
   (root) =>
-    truncateSync(join(root, path), Math.max(0, readFileSync(join(root, path)).length - bytes))
+    truncateSync(
+      writable(join(root, path)),
+      Math.max(0, readFileSync(join(root, path)).length - bytes),
+    )
 /** Changes bytes of a file at a position, from the end if it is negative. */
 export const poke =
   (path: string, position: number, bytes: Buffer): Change =>
   (root) => {
     const content = readFileSync(join(root, path))
     bytes.copy(content, position < 0 ? content.length + position : position)
-    writeFileSync(join(root, path), content)
+    writeFileSync(writable(join(root, path)), content)
   }
 
 export const nul = (bytes: number): Buffer => Buffer.alloc(bytes)
