@@ -116,6 +116,7 @@ export {
   type FileSuffix,
   checkpointedName,
   isCheckpointedFolder,
+  isInEmptyFolder,
   isLivePartitionFolder,
   isValidTopicName,
   MAX_FOLDER_NAME_LENGTH,

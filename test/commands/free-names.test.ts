@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { NotAPartitionError } from '../../src/base/errors.ts'
+import BenchWrite from '../../src/commands/bench/write.ts'
 import { Log } from '../../src/storage/index.ts'
 import { opened, valuesOf } from '../operations/record-log/opened.ts'
 import { lookingLines } from '../support/command-lines.ts'
@@ -33,6 +34,8 @@ test.each([
   ['is new', () => join(temporaryFolder(), 'a/my log')],
   ['is empty', () => folderWith()],
   ['is a new volume', () => folderWith('lost+found/#12')],
+  ['git keeps', () => folderWith('.gitkeep', '.gitignore')],
+  ['macOS has shown', () => folderWith('.DS_Store')],
   ['lies beside a copied segment', () => join(folderWith(`a/${SEGMENT}`), 'a/events')],
   [
     'a killed opening has left',
@@ -55,6 +58,25 @@ test.each([
     expect(await valuesIn(dir)).toEqual(['x', 'x'])
   }
 })
+
+test.each(['.gitkeep', '.gitignore', '.DS_Store'])(
+  'a destination with only %s counts as empty, and keeps that file',
+  async (name) => {
+    const log = join(temporaryFolder(), 'a-0')
+    await kafkats(['append', log], 'x')
+    for (const write of [
+      (dir: string) => kafkats(['copy', log, dir]),
+      (dir: string) => kafkats(['redact', log, '--output', dir]),
+      (dir: string) => kafkats(['recover', log, '--salvage', dir]),
+      (dir: string) => runCommand(BenchWrite, ['--records=10', '--dir', dir]),
+    ]) {
+      const dir = join(folderWith(`b-0/${name}`), 'b-0')
+      const { exitStatus, stderr } = await write(dir)
+      expect(exitStatus, stderr).toBe(0)
+      expect(existsSync(join(dir, name))).toBe(true)
+    }
+  },
+)
 
 test.each<[reason: string, file: string, name?: string]>([
   ['is a log directory', 'data/meta.properties'],

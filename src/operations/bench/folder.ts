@@ -2,7 +2,12 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, statfsSync } from 'node:fs
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { InvalidArgumentError, StorageIoError } from '../../base/errors.ts'
-import { diskFileSystem, osErrorCode, storageIoError } from '../../storage/index.ts'
+import {
+  diskFileSystem,
+  isInEmptyFolder,
+  osErrorCode,
+  storageIoError,
+} from '../../storage/index.ts'
 import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
 
 /** Free space that a run leaves over, beside its own data. */
@@ -30,7 +35,7 @@ export class BenchFolder {
     }
     const path = resolve(dir)
     refuseNewStranger(diskFileSystem, dir, '--dir')
-    if (namesIn(path).length > 0) {
+    if (!namesIn(path).every(isInEmptyFolder)) {
       throw new InvalidArgumentError(`${dir} is not empty`, {
         file: path,
         hint: 'give a directory that is empty, or that does not exist yet',

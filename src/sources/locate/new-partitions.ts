@@ -6,6 +6,7 @@ import {
   type FileSystem,
   hasLiveWriter,
   isFolder,
+  isInEmptyFolder,
   removeTree,
   tryRemoveTree,
   refuseOtherCase,
@@ -18,7 +19,11 @@ import { UNFINISHED_NAME } from './below.ts'
 export function requireEmpty(fs: FileSystem, dir: string): void {
   if (!fs.exists(dir)) return
   const isDirectory = isFolder(fs, dir)
-  if (isDirectory && fs.list(dir).every((name) => name === UNFINISHED_NAME)) return
+  if (
+    isDirectory &&
+    fs.list(dir).every((name) => name === UNFINISHED_NAME || isInEmptyFolder(name))
+  )
+    return
   throw new InvalidArgumentError(`${dir} is ${isDirectory ? 'not empty' : 'no directory'}`, {
     file: dir,
     hint: 'name a directory that does not exist yet, so that nothing is overwritten',

@@ -131,6 +131,11 @@ export function parseFileName(name: string): PartitionFileName | undefined {
   return hasEpoch === (kind === 'kraft-snapshot') ? { kind, baseOffset, suffix } : undefined
 }
 
+/** Whether a directory with this entry still counts as empty. A new volume, git and macOS leave these. */
+export function isInEmptyFolder(name: string): boolean {
+  return ['lost+found', '.gitkeep', '.gitignore', '.DS_Store'].includes(name)
+}
+
 export const DELETE_FOLDER_SUFFIX = '-delete'
 export const STRAY_FOLDER_SUFFIX = '-stray'
 

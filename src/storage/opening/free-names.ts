@@ -3,6 +3,7 @@ import { META_PROPERTIES_NAME } from '../checkpoints/meta-properties.ts'
 import { isFolder } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import {
+  isInEmptyFolder,
   LEADER_EPOCH_CHECKPOINT_NAME,
   OWN_CHECKPOINT_NAME,
   parseFileName,
@@ -13,8 +14,6 @@ import { dataRootOf, isDataRoot } from '../locks/data-root.ts'
 
 /** What kafkats adds to a partition: its lock, its checkpoint and its backups. */
 const OWN_NAME = new RegExp(`^(([.]lock|${OWN_CHECKPOINT_NAME})([.]|$)|kafkats-cut-)`)
-/** A new volume has this directory. */
-const LOST_AND_FOUND = 'lost+found'
 
 /** Why a directory cannot be a log. The reason follows its path in a message. */
 export interface NameRefusal {
@@ -51,8 +50,7 @@ export function freeNameRefusal(fs: FileSystem, path: string): NameRefusal | und
   const others = fs
     .list(dir)
     .filter(
-      (name) =>
-        parseFileName(name) === undefined && !OWN_NAME.test(name) && name !== LOST_AND_FOUND,
+      (name) => parseFileName(name) === undefined && !OWN_NAME.test(name) && !isInEmptyFolder(name),
     )
   if (others.length === 0) return undefined
   const partition = others.find(
