@@ -3,7 +3,12 @@ import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { FolderAppendOptions } from '../../operations/append/folder.ts'
 import { parseHeader } from '../../formats/input/lines.ts'
-import { destinationOf, freelyNamed, isPartitionName } from '../../sources/locate/destination.ts'
+import {
+  destinationOf,
+  freelyNamed,
+  isPartitionName,
+  refuseTopicInLog,
+} from '../../sources/locate/destination.ts'
 import { PARTITIONERS, type PartitionerFactory } from '../../operations/append/partitioner.ts'
 import { parseCharset } from '../../base/text/charset.ts'
 import { clusterTargetOf, needOneTarget, type ClusterTarget } from './cluster.ts'
@@ -342,6 +347,7 @@ export function appendTargetOf(
   if (cluster !== undefined) return { kind: 'cluster', cluster, file: args.dir }
   const { file, dir = '' } = args
   const { topic, partition, 'follow-links': followLinks } = flags
+  if (topic !== undefined) refuseTopicInLog(dir, topic)
   const isRoot =
     topic === undefined
       ? options.acceptsRoot && !isPartitionName(dir) && freelyNamed(dir) !== 'log'

@@ -12,7 +12,7 @@ import {
   parsePartitionFolder,
   partitionFolderName,
 } from '../../storage/index.ts'
-import { isPartitionName } from '../../sources/locate/destination.ts'
+import { isPartitionName, refuseTopicInLog } from '../../sources/locate/destination.ts'
 import { Inputs } from '../../sources/locate/inputs.ts'
 import { NewPartitions } from '../../sources/locate/new-partitions.ts'
 import type { Source } from '../../sources/locate/source.ts'
@@ -83,6 +83,7 @@ export async function copyToTopic(
   const { root, topic, partitions = 0 } = to
   const inputs = new Inputs([...from.paths, ...from.sources.flatMap(pathsOf)])
   refuseOwnInput(to, inputs, 'name another destination, or another topic with --topic')
+  refuseTopicInLog(root, topic)
   const isNew =
     !isFolder(fs, root) ||
     (!isDataRoot(fs, root) &&

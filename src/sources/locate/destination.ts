@@ -1,9 +1,13 @@
-import { basename, resolve } from 'node:path'
+import { basename, dirname, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import {
+  dataRootOf,
   diskFileSystem,
   type FileSystem,
   freeNameRefusal,
+  isDataRoot,
+  isFolder,
   isLogFolder,
   isValidTopicName,
   type NameRefusal,
@@ -37,6 +41,31 @@ export function destinationOf(
   if (found !== undefined && segmentBases(fs, dir).length === 0) refuseVolume(fs, dir, path)
   if (found !== undefined && !options.followLinks) refuseLinkOutOfRoot(fs, { dir, shown: path })
   return dir
+}
+
+/**
+ * Throws InvalidArgumentError if the partitions of a new topic would lie inside a log, where no command would read them with it.
+ * The last word of a shell's pattern becomes such a destination if the real one is forgotten.
+ */
+export function refuseTopicInLog(
+  root: string,
+  topic: string,
+  fs: FileSystem = diskFileSystem,
+): void {
+  let dir = resolve(root)
+  while (!fs.exists(dir) && dir !== dirname(dir)) dir = dirname(dir)
+  if (!isFolder(fs, dir) || isDataRoot(fs, dir)) return
+  const names = ifReadable(() => fs.list(dir)) ?? []
+  const isPartition =
+    isPartitionName(dir) &&
+    (dataRootOf(fs, dir) !== undefined || names.some((name) => /^\d{20}\.log/.test(name)))
+  if (!isPartition && ifReadable(() => isLogFolder(fs, dir)) !== true) return
+  const isRoot = dir === resolve(root)
+  if (isRoot && names.some((name) => parsePartitionFolder(name)?.topic === topic)) return
+  throw new InvalidArgumentError(
+    `${root} is ${isRoot ? 'a partition' : `inside the partition ${dir}`}, and cannot hold the topic ${topic}`,
+    { file: root, hint: 'with --topic, the destination is a directory of partitions' },
+  )
 }
 
 /** Why a writer does not take a directory that is not named like a partition. */
