@@ -36,7 +36,13 @@ export {
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   writeOffsetCheckpoint,
 } from './checkpoints/offset-checkpoint.ts'
-export { freeNameRefusal, isLogFolder, type NameRefusal } from './opening/free-names.ts'
+export {
+  freeLogsIn,
+  freeNameRefusal,
+  holdsProgramLogs,
+  isLogFolder,
+  type NameRefusal,
+} from './opening/free-names.ts'
 export type { OffsetLookup } from './checkpoints/checkpoint-contents.ts'
 export { rereadOffsetCheckpoint, setCheckpointedOffsets } from './checkpoints/parsed-checkpoints.ts'
 export {
@@ -167,6 +173,7 @@ export {
 } from './locks/data-root-guard.ts'
 export {
   CLEAN_SHUTDOWN_NAME,
+  belongsToRoot,
   dataRootOf,
   isDataRoot,
   readRootState,

@@ -5,10 +5,12 @@ import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { NotAPartitionError } from '../../src/base/errors.ts'
 import BenchWrite from '../../src/commands/bench/write.ts'
+import { Broker } from '../../src/server/index.ts'
 import { Log } from '../../src/storage/index.ts'
 import { opened, valuesOf } from '../operations/record-log/opened.ts'
 import { lookingLines } from '../support/command-lines.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { runLine } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
 
 async function kafkats([id = '', ...argv]: readonly string[], stdin = '') {
@@ -177,4 +179,65 @@ test('the other commands take such a log', async () => {
     expect(exitStatus, `${line.join(' ')}: ${stderr}`).toBe(0)
   }
   expect(await valuesIn(dir)).toEqual(['2', '3'])
+})
+
+test('a program keeps its logs and their starts while its directory is served, and afterwards', async () => {
+  const data = temporaryFolder()
+  const run = async (names: readonly string[]) => {
+    const logs = []
+    for (const name of names) logs.push((await opened(join(data, name))).log)
+    for (const log of logs) {
+      const { firstOffset } = await log.append({ value: `${log.logEndOffset}` })
+      expect(await valuesOf(log.read())).toHaveLength(firstOffset === 0n ? 1 : 2)
+      await log.deleteRecords({ beforeOffset: firstOffset })
+    }
+    for (const log of logs) await log.close()
+  }
+  await run(['events', 'outbox'])
+  await run(['events', 'outbox'])
+  const broker = await Broker.start({ dir: data, port: 0 })
+  try {
+    expect(broker.notes.join()).toMatch(/events and .+outbox are not served/)
+    const [, hint = ''] = /"kafkats (read .*)"/.exec(broker.notes.join()) ?? []
+    expect((await runLine(`${hint} --template %s`)).stdout).toBe('11')
+    await run(['events', 'outbox'])
+  } finally {
+    await broker.close()
+  }
+  await run(['events', 'outbox', 'new'])
+  expect((await kafkats(['read', join(data, 'events'), '--template=%s'])).stdout).toBe('3')
+  expect(existsSync(join(data, '.kafka_cleanshutdown'))).toBe(true)
+})
+
+test("a renamed copy of a partition opens a broker's log directory to no new name", async () => {
+  const data = folderWith(
+    'meta.properties',
+    ...[SEGMENT, 'leader-epoch-checkpoint', 'partition.metadata'].map((name) => `a-0.bak/${name}`),
+  )
+  expect((await kafkats(['append', join(data, 'a')], 'x')).exitStatus).toBe(2)
+})
+
+test.each<[what: string, files: string[], destination: string]>([
+  ['a partition', [`b-0/${SEGMENT}`], 'b-0'],
+  ['a gzipped partition', [`b-0/${SEGMENT}.gz`], 'b-0'],
+  ['a partition without a log', ['meta.properties', 'b-0/partition.metadata'], 'b-0'],
+  ['a log', [`events/${SEGMENT}`, 'events/leader-epoch-checkpoint'], 'events'],
+  ['a new directory in a partition', [`b-0/${SEGMENT}`], 'b-0/x/y'],
+])('no writer makes a topic inside %s', async (_, files, destination) => {
+  const source = join(temporaryFolder(), 'a-0')
+  await kafkats(['append', source], 'x')
+  const folder = folderWith(...files)
+  const dir = join(folder, destination)
+  const before = readdirSync(folder, { recursive: true })
+  for (const line of [
+    ['copy', source, dir, '--partitions=1'],
+    ['append', dir, '--partitions=1'],
+    ['append', dir, '--partition=0'],
+    ['import', dir, '--partitions=1'],
+  ]) {
+    const { exitStatus, stderr } = await kafkats([...line, '--topic=t'], '{"value":"x"}')
+    expect(exitStatus, line.join(' ')).toBe(2)
+    expect(stderr).toContain('cannot hold the topic t')
+  }
+  expect(readdirSync(folder, { recursive: true })).toEqual(before)
 })

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { CorruptCheckpointError } from '../../base/errors.ts'
 import {
+  belongsToRoot,
   checkpointedName,
   CLEAN_SHUTDOWN_NAME,
   type FileStat,
@@ -47,9 +48,9 @@ export class DirectoryView {
     return (this.#isDataRoot ??= isDataRoot(this.#fs, this.#root))
   }
 
-  /** What is recorded about the partition directory of a name; undefined if this is no log directory. */
+  /** What is recorded about the partition directory of a name; undefined if it belongs to no log directory. */
   stateOf(folder: string): RootState | undefined {
-    if (!this.isDataRoot) return undefined
+    if (!this.isDataRoot || !belongsToRoot(folder)) return undefined
     const name = checkpointedName(folder)
     return {
       root: this.#root,

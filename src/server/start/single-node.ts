@@ -53,7 +53,12 @@ import { bindListeners, checkListeners, type NamedListener } from '../pending-li
 import { keepsDeleted } from '../../internal-topics/placement/mirror-state.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { unappliedOptions } from './unapplied-options.ts'
-import { ensureWholeNode, refuseClusterDirectory, unservedNotes } from './whole-node.ts'
+import {
+  ensureWholeNode,
+  freeLogNotes,
+  refuseClusterDirectory,
+  unservedNotes,
+} from './whole-node.ts'
 
 const UNKNOWN_TOPICS =
   "the topics' configs are unknown, so retention is off for them, and only compaction was recognized"
@@ -258,6 +263,7 @@ async function startOnce(
       ...metadataNotes(fs, options.dir, readable.found, authorizer !== undefined),
       ...damagedMetadataNotes(readable),
       ...(readOnly ? [...sideFileNotes(fs, logs), ...unservedNotes(node, logs)] : []),
+      ...freeLogNotes(fs, dirs),
       ...(readOnly ? shortenedLogs(logs, ends).map(shortenedText) : []),
       ...(hasUnknownTopics ? [UNKNOWN_TOPICS] : []),
       ...(keepsRecords ? [KEEPING_NOTE] : []),

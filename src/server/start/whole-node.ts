@@ -1,11 +1,18 @@
 import { join } from 'node:path'
 import { InvalidArgumentError, InvalidConfigError } from '../../base/errors.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { absenceNotes, placementNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
+import {
+  absenceNotes,
+  namesText,
+  placementNotes,
+  remoteNotes,
+} from '../../internal-topics/placement/notes.ts'
 import { isTiered } from '../../internal-topics/placement/tiering.ts'
 import {
   type BrokerLogs,
   diskFileSystem,
+  freeLogsIn,
   type FileSystem,
   META_PROPERTIES_NAME,
 } from '../../storage/index.ts'
@@ -73,5 +80,15 @@ export function unservedNotes(
     ...placementNotes(node),
     ...(node.absentPartitions().length > 0 ? [leaderless] : []),
     ...remoteNotes(partitions, 'are not served'),
+  ]
+}
+
+/** A sentence on the logs that lie between the partitions and have free names, as those of a program may; none without one. */
+export function freeLogNotes(fs: FileSystem, dirs: readonly string[]): readonly string[] {
+  const logs = dirs.flatMap((dir) => freeLogsIn(fs, dir).map((name) => join(dir, name)))
+  if (logs.length === 0) return []
+  const [are, them] = logs.length === 1 ? ['is', 'it'] : ['are', 'them']
+  return [
+    `${namesText(logs)} ${are} not served, because a broker needs a name such as orders-0; "kafkats read ${logs.map(shellQuoted).join(' ')}" reads ${them}`,
   ]
 }

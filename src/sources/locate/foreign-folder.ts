@@ -1,6 +1,11 @@
 import { basename, dirname, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { type FileSystem, isDataRoot, parsePartitionFolder } from '../../storage/index.ts'
+import {
+  type FileSystem,
+  holdsProgramLogs,
+  isDataRoot,
+  parsePartitionFolder,
+} from '../../storage/index.ts'
 import type { NodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { whereaboutsText } from '../../internal-topics/placement/notes.ts'
 import { nodeAround } from './resolve-path.ts'
@@ -19,6 +24,7 @@ export function refuseStrangerInDataRoot(fs: FileSystem, folder: string, option?
     const root = isDataRoot(fs, path) ? path : isDataRoot(fs, parent) ? parent : undefined
     if (root === undefined) continue
     if (root === parent && parsePartitionFolder(basename(path)) !== undefined) return
+    if (holdsProgramLogs(fs, root)) return
     throw new InvalidArgumentError(
       `${folder} is in the log directory ${root}: brokers refuse to start when it holds a directory that is not a partition`,
       {

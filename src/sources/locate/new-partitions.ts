@@ -2,9 +2,9 @@ import { strict as assert } from 'node:assert'
 import { basename, dirname, join, resolve } from 'node:path'
 import { InvalidArgumentError, PartitionLockedError, StorageIoError } from '../../base/errors.ts'
 import {
-  dataRootOf,
   type FileSystem,
   hasLiveWriter,
+  isDataRoot,
   isFolder,
   isInEmptyFolder,
   removeTree,
@@ -110,8 +110,8 @@ export class NewPartitions {
 
 function refuseDestination(fs: FileSystem, dir: string, option: string | undefined): void {
   requireEmpty(fs, dir)
-  const root = dataRootOf(fs, resolve(dir))
-  if (root === undefined) return refuseNewStranger(fs, dir, option)
+  const root = dirname(resolve(dir))
+  if (!isDataRoot(fs, root)) return refuseNewStranger(fs, dir, option)
   throw new InvalidArgumentError(
     `${dir} would be in the log directory ${root}, on which a broker may be running`,
     {

@@ -3,6 +3,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { NotAPartitionError, StorageIoError } from '../../base/errors.ts'
 import {
+  belongsToRoot,
   dataRootOf,
   type FileSystem,
   isDataRoot,
@@ -330,7 +331,7 @@ export function partitionPath(
   const name = basename(dir)
   const folder = parsePartitionFolder(name)
   const parent = dirname(dir)
-  const root = ofRoot.viewOf(parent).isDataRoot ? parent : undefined
+  const root = belongsToRoot(name) && ofRoot.viewOf(parent).isDataRoot ? parent : undefined
   let listed = names && listedIn(names)
   const list = (): Listed => {
     const found = listedIn(namesIn(fs, dir))

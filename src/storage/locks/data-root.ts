@@ -1,5 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { checkpointedName } from '../files/names.ts'
+import { checkpointedName, parsePartitionFolder } from '../files/names.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { META_PROPERTIES_NAME } from '../checkpoints/meta-properties.ts'
 import {
@@ -40,10 +40,18 @@ export function isDataRoot(fs: FileSystem, dir: string): boolean {
   return MARKS_OF_A_ROOT.some((name) => fs.exists(join(dir, name)))
 }
 
-/** The log directory of a partition directory, which need not exist; undefined for a directory outside of any log directory. */
+/**
+ * Whether the lock and the checkpoints of a log directory apply to a directory in it. No broker opens a log with a free name, so
+ * that is the same log wherever it lies.
+ */
+export function belongsToRoot(folder: string): boolean {
+  return parsePartitionFolder(folder) !== undefined
+}
+
+/** The log directory of a partition directory, which need not exist; undefined for a directory that belongs to none. */
 export function dataRootOf(fs: FileSystem, partitionDir: string): string | undefined {
-  const parent = dirname(resolve(partitionDir))
-  return isDataRoot(fs, parent) ? parent : undefined
+  const dir = resolve(partitionDir)
+  return belongsToRoot(basename(dir)) && isDataRoot(fs, dirname(dir)) ? dirname(dir) : undefined
 }
 
 /**

@@ -1,4 +1,5 @@
 import { basename, dirname, resolve } from 'node:path'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { META_PROPERTIES_NAME } from '../checkpoints/meta-properties.ts'
 import { isFolder } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -8,9 +9,10 @@ import {
   OWN_CHECKPOINT_NAME,
   parseFileName,
   parsePartitionFolder,
+  PARTITION_METADATA_NAME,
 } from '../files/names.ts'
 import { segmentBases } from '../files/segment-bases.ts'
-import { dataRootOf, isDataRoot } from '../locks/data-root.ts'
+import { belongsToRoot, isDataRoot } from '../locks/data-root.ts'
 
 /** What kafkats adds to a partition: its lock, its checkpoint and its backups. */
 const OWN_NAME = new RegExp(`^(([.]lock|${OWN_CHECKPOINT_NAME})([.]|$)|kafkats-cut-)`)
@@ -22,22 +24,22 @@ export interface NameRefusal {
 }
 
 /**
- * Decides whether a directory that is not named like a partition can be a log. Outside a log
- * directory it can, if it is new, holds segments, or holds only what a killed writer leaves. A new log
- * is neither inside another nor named like a file of one.
+ * Decides whether a directory that is not named like a partition can be a log. It can if it holds segments, is new, or holds only
+ * what a killed writer leaves. A new log is neither in a broker's log directory nor inside another log, and is not named like a
+ * file of one.
  */
 export function freeNameRefusal(fs: FileSystem, path: string): NameRefusal | undefined {
   const dir = resolve(path)
   const hint = 'give the directory of one partition, such as data/orders-0'
   if (fs.exists(dir) && !isFolder(fs, dir)) return { reason: 'is not a directory', hint }
   if (fs.exists(dir) && isDataRoot(fs, dir)) return { reason: 'is a log directory', hint }
-  const root = dataRootOf(fs, dir) ?? dataRootOf(fs, dirname(dir))
-  if (root !== undefined)
+  if (fs.exists(dir) && segmentBases(fs, dir).length > 0) return undefined
+  const root = [dirname(dir), dirname(dirname(dir))].find((each) => isDataRoot(fs, each))
+  if (root !== undefined && !holdsProgramLogs(fs, root))
     return {
       reason: `is not named topic-partition, as it must be in the log directory ${root}`,
       hint,
     }
-  if (fs.exists(dir) && segmentBases(fs, dir).length > 0) return undefined
   if (parseFileName(basename(dir)) !== undefined || basename(dir) === META_PROPERTIES_NAME)
     return { reason: "is named like a file of Kafka's", hint }
   const parent = existingParent(fs, dir)
@@ -70,6 +72,24 @@ export function isLogFolder(fs: FileSystem, dir: string): boolean {
     parsePartitionFolder(basename(dir)) !== undefined ||
     fs.exists(resolve(dir, LEADER_EPOCH_CHECKPOINT_NAME))
   return isMarked && segmentBases(fs, dir).length > 0
+}
+
+/** The names of the logs in a directory that are not named like partitions. */
+export function freeLogsIn(fs: FileSystem, dir: string): string[] {
+  return (ifReadable(() => fs.list(dir)) ?? []).filter(
+    (name) =>
+      !belongsToRoot(name) && ifReadable(() => isLogFolder(fs, resolve(dir, name))) === true,
+  )
+}
+
+/**
+ * Whether a log directory is also that of a program, as after `serve` was started on it. Kafka does not start with it anyway. The
+ * renamed copy of a broker's partition has a topic id, and does not count.
+ */
+export function holdsProgramLogs(fs: FileSystem, root: string): boolean {
+  return freeLogsIn(fs, root).some(
+    (name) => !fs.exists(resolve(root, name, PARTITION_METADATA_NAME)),
+  )
 }
 
 function existingParent(fs: FileSystem, dir: string): string {
