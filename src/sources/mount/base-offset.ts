@@ -9,7 +9,7 @@ import {
   type OpenFile,
   TIME_INDEX_ENTRY_BYTES,
 } from '../../storage/index.ts'
-import { entriesIn, walkFromAnyOffset } from './file-kind.ts'
+import { entriesIn, walkFromAnyOffset } from '../locate/file-kind.ts'
 
 const SAMPLED_ENTRIES = 16
 /** No checksum covers a batch's base offset, so the first batch is not believed by itself. */

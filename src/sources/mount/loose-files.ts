@@ -28,7 +28,7 @@ import {
   splitName,
   type Suffix,
   walkFromAnyOffset,
-} from './file-kind.ts'
+} from '../locate/file-kind.ts'
 import { type Content, LooseContents } from './loose-contents.ts'
 import { LooseDirectories, type LooseFile } from './loose-mount.ts'
 import type { LoosePath } from './loose-paths.ts'

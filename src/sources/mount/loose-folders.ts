@@ -23,7 +23,7 @@ import {
 } from '../locate/joined-log.ts'
 import { isRepairBackup } from '../locate/repair-backup.ts'
 import { partitionPath } from '../locate/resolve-path.ts'
-import { splitName } from './file-kind.ts'
+import { splitName } from '../locate/file-kind.ts'
 import type { LooseFiles } from './loose-files.ts'
 import type { LooseFile } from './loose-mount.ts'
 import { isKnownName } from './loose-paths.ts'

@@ -19,7 +19,7 @@ import {
   SNAPSHOT_VERSION,
   TIME_INDEX_ENTRY_BYTES,
 } from '../../storage/index.ts'
-import { FIXED_NAMES } from '../locate/file-target.ts'
+import { FIXED_NAMES } from './file-target.ts'
 import { LogWalk, type LogWalkOptions } from '../scan/log-walk.ts'
 
 export const SEGMENT_SUFFIXES = ['.log', '.index', '.timeindex', '.txnindex'] as const
