@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core'
 import { realpathSync, statSync } from 'node:fs'
-import { isAbsolute } from 'node:path'
+import { isAbsolute, join } from 'node:path'
 import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import type { CommandLine } from '../cli/base/written-paths.ts'
@@ -16,6 +16,7 @@ import { removeAddressFiles, runServed } from '../cli/serve/run.ts'
 import { type ServeFlags, settingsOf } from '../cli/serve/settings.ts'
 import { keepHeapSmall } from '../cli/serve/heap.ts'
 import { startServed } from '../cli/serve/start.ts'
+import { ifReadable } from '../base/machine-failure.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { adoptedPaths } from '../sources/locate/adopted-paths.ts'
 import { requireDataRoot } from '../sources/locate/data-root.ts'
@@ -24,9 +25,9 @@ import { hasFileModes } from '../base/platform/system.ts'
 import { adoptionText } from '../render/adoption.ts'
 import { openedLines } from '../render/opened-logs.ts'
 import type { ServedSource } from '../server/start/single-node.ts'
-import { diskFileSystem, hasLiveWriter } from '../storage/index.ts'
+import { diskFileSystem, freeLogsIn, hasLiveWriter } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
-import { noteLostSegments } from '../sources/locate/root-losses.ts'
+import { noteUnserved } from '../sources/locate/root-losses.ts'
 
 const READABLE_BY_OTHERS = 0o077
 
@@ -153,7 +154,7 @@ The users file has one name:password or name:verifier on each line.`
       await this.#adopt(source, flags.adopt, flags)
     if (!isRead)
       for (const each of [dir, ...moreDirs])
-        noteLostSegments(diskFileSystem, each, (text) => lines.tell(text, 'warn'))
+        noteUnserved(diskFileSystem, each, (text) => lines.tell(text, 'warn'))
     let fail = (): void => undefined
     const failed = new Promise<void>((done) => (fail = done))
     const onFatal = (): void => {
@@ -161,6 +162,7 @@ The users file has one name:password or name:verifier on each line.`
       fail()
     }
     const served = source && flags['read-only'] ? servedOf(source) : undefined
+    if (source !== undefined && served !== undefined) noteReadOnly(source, served)
     const broker = await startServed({ ...settings, dir: served?.dirs[0] ?? dir }, flags, {
       listen,
       lines,
@@ -246,6 +248,14 @@ function servedOf(source: Source): ServedSource {
   const { fs, chosenPaths: paths } = source
   if (paths.length > 1) source.requireOneNode()
   return { fs, dirs: paths.length === 1 ? paths : source.node().roots.map(({ shown }) => shown) }
+}
+
+/** The broker names the logs with free names. It also serves a directory that holds nothing else, which is no valid source. */
+function noteReadOnly(source: Source, { fs, dirs }: ServedSource): void {
+  if (ifReadable(() => source.named) === undefined) return
+  const except = dirs.flatMap((dir) => freeLogsIn(fs, dir).map((name) => join(dir, name)))
+  source.notePassedOver({ except })
+  source.reportLacks('logs')
 }
 
 /** Node cannot start a thread in a working directory that was removed. */

@@ -20,6 +20,8 @@ const ROUTINE: ReadonlySet<FindingCode> = new Set([
   'E3-starts-later',
   'E5-older-format',
   'N4-leftover',
+  // The source notes the directories that hold logs.
+  'N11-not-checked',
   'K3-log-start',
   'K5-cleaner-offset',
   'K8-metadata-edited',

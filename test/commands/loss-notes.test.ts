@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { noteLosses } from '../../src/sources/locate/loss-report.ts'
-import { noteLostSegments } from '../../src/sources/locate/root-losses.ts'
+import { noteUnserved } from '../../src/sources/locate/root-losses.ts'
 import {
   diskFileSystem as fs,
   logFileName,
@@ -40,7 +40,7 @@ it.each([
 
 it('names the lost segments of a log directory that is to be served', () => {
   const notes: string[] = []
-  noteLostSegments(fs, withLostEnd(), (text) => notes.push(text))
+  noteUnserved(fs, withLostEnd(), (text) => notes.push(text))
   expect(notes).toEqual([expect.stringMatching(LOSS)])
 })
 
@@ -52,7 +52,7 @@ it.each([
   for (const nameOf of [logFileName, offsetIndexFileName, timeIndexFileName])
     rmSync(join(root, 'orders-none-0', nameOf(base)))
   const notes: string[] = []
-  noteLostSegments(fs, root, (text) => notes.push(text))
+  noteUnserved(fs, root, (text) => notes.push(text))
   expect(notes).toEqual([expect.stringContaining(`offsets ${base} to ${last} are lost`)])
 })
 

@@ -149,6 +149,7 @@ export abstract class PartitionRepairCommand<
   ): Promise<R> {
     const target = repairTarget(path)
     const given = this.optionsOf(flags)
+    this.sourceOf([path], {}, given).notePassedOver()
     const known = topicSettings(given.fs)(target.dir, given.config)
     const options = { ...given, config: known.applied }
     const layout = this.layoutOf(flags)

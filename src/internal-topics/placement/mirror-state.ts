@@ -116,6 +116,8 @@ export interface LackOptions {
   readonly topics?: readonly string[] | undefined
   /** False leaves out the sentences on groups. */
   readonly groups?: boolean | undefined
+  /** Chooses among the recorded losses; all by default. */
+  readonly isLost?: ((topic: string, offsets: LostOffsets) => boolean) | undefined
 }
 
 /** One sentence for each kind of thing that a mirror lacks or may lack; none if it is whole. */
@@ -139,14 +141,7 @@ export function lackNotes(state: MirrorState, options: LackOptions = {}): string
     ...[...groupBy(topics, ({ records }) => REASONS[records])].flatMap(([reason, own]) =>
       reason === undefined ? [] : incompleteText(own, reason),
     ),
-    ...note(
-      ({ lastGapTimestamp: ms, lostOffsets = [] }) =>
-        ms !== null && !lostOffsets.some(({ timestamp }) => timestamp === ms),
-      (names) => `the cluster has deleted records of ${names} before the mirror had caught up`,
-    ),
-    ...topics.flatMap(({ topic, lostOffsets = [] }) =>
-      lostOffsets.map((each) => lostOffsetsText(topic, each)),
-    ),
+    ...missingRecordNotes(topics, options.isLost),
     ...note(
       ({ configs }) => configs === 'unread',
       (names) => `the mirror could not read the configs of ${names}, so they are unknown`,
@@ -165,6 +160,28 @@ export function lackNotes(state: MirrorState, options: LackOptions = {}): string
       (names) => `the mirror has not always recorded whether it missed tombstones of ${names}`,
     ),
     ...(options.groups === false ? [] : groupNotes(state.unreadGroups)),
+  ]
+}
+
+/** The sentences of {@link lackNotes} on records that the mirror is known to lack. */
+export function missingRecordNotes(
+  topics: readonly MirroredTopicState[],
+  isLost: LackOptions['isLost'],
+): string[] {
+  const withGaps = topics.filter(
+    ({ lastGapTimestamp: ms, lostOffsets = [] }) =>
+      ms !== null && !lostOffsets.some(({ timestamp }) => timestamp === ms),
+  )
+  return [
+    // The state does not tell whether the mirror came too late, or has lost a whole partition.
+    ...(withGaps.length === 0
+      ? []
+      : [`the mirror lacks records of ${namesOf(withGaps)} that the cluster has deleted`]),
+    ...topics.flatMap(({ topic, lostOffsets = [] }) =>
+      lostOffsets
+        .filter((each) => isLost?.(topic, each) ?? true)
+        .map((each) => lostOffsetsText(topic, each)),
+    ),
   ]
 }
 

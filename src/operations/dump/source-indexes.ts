@@ -70,6 +70,8 @@ export function* dumpIndexes(
         yield* orFailure(() => renderNamed(dumpOf(fs, files)))
   }
   for (const path of logTargets) yield* orFailure(() => ofPath(path))
+  // A path that cannot be resolved was reported above.
+  ifReadable(() => source.reportLacks('logs'))
 }
 
 /** A dump with the paths that the user named. */

@@ -1,5 +1,7 @@
 import { InvalidArgumentError, LogClosedError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import { damageNotes } from '../../sources/locate/damage-notes.ts'
+import { notesOnPartition } from '../../sources/locate/passed-over-note.ts'
+import { partitionPath } from '../../sources/locate/resolve-path.ts'
 import { diskFileSystem, type FileSystem } from '../../storage/index.ts'
 import { goalOf, integerOf, newStartOf, refuseFurther, settingsOf } from './arguments.ts'
 import { forOpening } from './hints.ts'
@@ -31,7 +33,7 @@ export async function openRecordLog(
     const readers = new Set<LogReader>()
     if (readOnly) {
       const partition = partitionAt(fs, path)
-      for (const text of damageNotes([partition])) onNote(text)
+      for (const text of [...damageNotes([partition]), ...notesOnPartition(partition)]) onNote(text)
       return new OpenRecordLog({
         stored: new StoredLog(fs, partition.dir, settings),
         readers,
@@ -42,6 +44,7 @@ export async function openRecordLog(
       for (const reader of readers) reader.onChange(change)
     })
     await writer.start()
+    for (const text of notesOnPartition(partitionPath(fs, writer.log.dir, path))) onNote(text)
     return new OpenRecordLog({
       stored: new StoredLog(fs, writer.log.dir, settings, writer),
       readers,

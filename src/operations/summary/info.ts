@@ -38,6 +38,7 @@ import {
   type MirrorState,
   readMirrorState,
 } from '../../internal-topics/placement/mirror-state.ts'
+import { stillLostIn } from '../../sources/locate/mirror-gaps.ts'
 import { offsetsOf } from './offsets.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
@@ -148,6 +149,7 @@ export function infoOf(
         .flatMap<PartitionPath | FilePath>((found) =>
           found.kind === 'data-root' ? found.partitions : found,
         )
+  source.notePassedOver()
   let info: PathInfo
   if (only === undefined) info = nodeInfo(source, now, quote)
   else if (only.kind === 'file') info = fileInfo(only, source, wordsOf(source, quote))
@@ -165,7 +167,7 @@ export function infoOf(
 function withMirror(info: PathInfo, source: Source, only: PartitionPath | undefined): PathInfo {
   const root = only === undefined ? source.chosenNode().roots[0]?.dir : only.root
   const state = root === undefined ? undefined : readMirrorState(source.fs, root)
-  if (state === undefined) return info
+  if (root === undefined || state === undefined) return info
   const { topic } = only ?? source
   const mirror = {
     ...state,
@@ -175,7 +177,10 @@ function withMirror(info: PathInfo, source: Source, only: PartitionPath | undefi
     ...info,
     mirror,
     notes: [
-      ...lackNotes(state, { topics: mirror.topics.map((each) => each.topic) }),
+      ...lackNotes(state, {
+        topics: mirror.topics.map((each) => each.topic),
+        isLost: stillLostIn(source.fs, root),
+      }),
       ...info.notes,
     ],
   }

@@ -85,7 +85,7 @@ export async function listTopics(
   const { fast = false, internal = false, onNote } = options
   const isAll = source.topic === undefined
   notedNodeOf(source)
-  if (!isAll) source.reportLacks('partitions')
+  source.reportLacks(isAll ? 'logs' : 'partitions')
   const walk = topicsOf(source.chosenNode(), {
     count: !fast,
     internal: internal || !isAll,

@@ -64,7 +64,7 @@ export async function verifySource(
   const { deep = false, failOn = 'error', signal, watch, onDamagedEnd } = options
   const { mounted } = opened
   const source = sourceToVerify(opened)
-  source.reportLacks(source.topic === undefined ? 'directories' : 'partitions')
+  source.reportLacks(source.topic === undefined ? 'directories' : 'checked')
   const { fs, chosenTargets: paths } = source
   const buckets = ownChecks ?? (mounted && (await import('./bucket.ts')).bucketChecks(mounted))
   let ok = true

@@ -1,19 +1,18 @@
 import { basename } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../../storage/index.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { FindingReporter } from '../../sources/finding.ts'
-import { logsAtOrBelow } from '../../sources/locate/below.ts'
+import { isTakenByName, PassedOverSearch } from '../../sources/locate/passed-over.ts'
+import { takingCommand } from '../../sources/locate/passed-over-note.ts'
 
-/** Names a directory that lies in a checked one and is no part of it, because the verdict says nothing about what it holds. */
+/** The finding for programs on a directory that lies in a checked one and is no part of it. People get the note of the source. */
 export function reportUnchecked(fs: FileSystem, dir: string, reporter: FindingReporter): void {
-  const logs = ifReadable(() => logsAtOrBelow(fs, dir)) ?? []
+  const search = new PassedOverSearch(fs, [])
+  search.addFolder(dir)
+  const logs = search.found.filter(isTakenByName)
   reporter.report(
     'N11-not-checked',
     { file: dir },
     `the directory ${basename(dir)} was not checked`,
-    logs.length === 0
-      ? undefined
-      : `"kafkats verify ${logs.map(shellQuoted).join(' ')}" checks its logs`,
+    logs.length === 0 ? undefined : `${takingCommand(fs, logs, 'verify')} checks its logs`,
   )
 }

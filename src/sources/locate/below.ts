@@ -3,6 +3,7 @@ import { NotAPartitionError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import {
+  BACKUP_FOLDER_PREFIX,
   diskFileSystem,
   type FileSystem,
   isDataRoot,
@@ -15,7 +16,7 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 export const UNFINISHED_NAME = 'kafkats-unfinished'
 
 /** Enough for a volume, a backup of volumes, or a copy of `/var/lib/kafka/data`. */
-const MAX_DEPTH = 4
+export const MAX_DEPTH = 4
 /** A path such as `/` is not searched to its end. */
 const MAX_DIRECTORIES = 2000
 const SAMPLED_NAMES = 3
@@ -92,13 +93,19 @@ export function holdsLog(fs: FileSystem, dir: string): boolean {
   return fs.list(dir).some((name) => parseFileName(name)?.kind === 'log')
 }
 
-/** The paths at or below a directory that have logs, and can be named. */
-export function logsAtOrBelow(fs: FileSystem, dir: string): readonly string[] {
-  return isDataRoot(fs, dir) || holdsLog(fs, dir) ? [dir] : logDirectoriesBelow(fs, dir, dir)
+/** Whether a directory has log directories or logs further down, other than the backups of repairs. */
+export function holdsLogsBelow(fs: FileSystem, dir: string): boolean {
+  const isBackup = (name: string): boolean => name.startsWith(BACKUP_FOLDER_PREFIX)
+  return (ifReadable(() => logDirectoriesBelow(fs, dir, dir, isBackup)) ?? []).length > 0
 }
 
 /** The paths, from `shown` on, of the directories that have a broker's files or a directory with segments. Only links to a log directory are followed. */
-function logDirectoriesBelow(fs: FileSystem, dir: string, shown: string): string[] {
+function logDirectoriesBelow(
+  fs: FileSystem,
+  dir: string,
+  shown: string,
+  isLeftOut: (name: string) => boolean = () => false,
+): string[] {
   const found = new Set<string>()
   const queue = [{ below: '', depth: 0 }]
   for (const { below, depth } of queue) {
@@ -110,7 +117,7 @@ function logDirectoriesBelow(fs: FileSystem, dir: string, shown: string): string
       found.add(join(shown, below, depth > 1 ? '..' : ''))
     } else if (depth <= MAX_DEPTH) {
       for (const name of names.slice(0, MAX_DIRECTORIES - queue.length)) {
-        if (ifReadable(() => isSearched(fs, join(path, name))) === true)
+        if (!isLeftOut(name) && ifReadable(() => isSearched(fs, join(path, name))) === true)
           queue.push({ below: join(below, name), depth: depth + 1 })
       }
     }

@@ -32,6 +32,9 @@ export const ENTRY_BYTES: Readonly<Partial<Record<Suffix, number>>> = {
   '.txnindex': ABORTED_TXN_BYTES,
 }
 
+/** The beginning of a path that is named like an archive that kafkats does not read. */
+export const OTHER_ARCHIVE = /^.*?\.(?:tar\.(?:xz|zst|bz2|lz4)|txz|tzst|tbz2?|7z|rar)(?=$|[/\\])/is
+
 const LAST_SUFFIX = /^(.*)(\.(?:log|index|timeindex|txnindex|snapshot|checkpoint))(?![a-z])(.*)$/s
 const SCANNED_BYTES = 64 * 1024
 const ANY_OFFSET = { first: 0n, last: MAX_INT64 }
@@ -141,7 +144,8 @@ export function foreignFileError(file: string, head: Buffer): NotAPartitionError
   })
 }
 
-function packerOf(head: Buffer): string | undefined {
+/** The program that unpacks a file with these first bytes. */
+export function packerOf(head: Buffer): string | undefined {
   const hex = head.toString('hex', 0, 8)
   return Object.entries(PACKERS).find(([, magic]) => hex.startsWith(magic))?.[0]
 }

@@ -67,6 +67,8 @@ export class FormerLog {
   /** It shows the segments of a finished compaction under their final names. */
   readonly fs: FileSystem
   readonly dir: string
+  /** The entries of the directory. */
+  readonly names: readonly string[]
   readonly root: RootState | undefined
   /** Offsets below it were deleted on purpose. */
   readonly logStartOffset: bigint
@@ -100,6 +102,7 @@ export class FormerLog {
     this.fs = listed.some((name) => name.endsWith(SWAP_SUFFIX)) ? SwapView.over(fs, dir) : fs
     this.dir = dir
     const names = this.fs === fs ? listed : this.fs.list(dir)
+    this.names = names
     this.bases = offsetsOf(names, LOG_SUFFIX)
     const claimed = log.isCleaned === true ? this.bases.at(-1) : undefined
     this.cleanedTo =

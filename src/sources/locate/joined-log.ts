@@ -84,7 +84,7 @@ export function joinFiles(fs: FileSystem, files: readonly SegmentFile[]): Joined
     if (first === undefined || others.length + unplaced.length === 0) continue
     const log = new JoinedLog(fs, [first, ...others])
     for (const file of [...placed.map((each) => each.file), ...unplaced]) logs.set(file, log)
-    notes.push(...guessNotes(log.shown, placed))
+    notes.push(...guessNotes(fs, log.shown, placed))
   }
   return { logs, notes }
 }
@@ -105,15 +105,21 @@ export function overlapText(files: readonly SegmentFile[]): string {
 }
 
 /** No batch names its partition, so only names can confirm that files belong together. */
-export function guessNotes(dir: string, placed: readonly PlacedFile[]): string[] {
-  const isPartition = parsePartitionFolder(basename(resolve(dir))) !== undefined
+export function guessNotes(fs: FileSystem, dir: string, placed: readonly PlacedFile[]): string[] {
   const isConfirmed = ({ file }: PlacedFile): boolean =>
-    looseOf(file) === undefined ||
-    (isPartition && basename(ownPathOf(file)).startsWith(logFileName(file.segment)))
-  if (placed.length < 2 || placed.every(isConfirmed)) return []
+    looseOf(file) === undefined || basename(ownPathOf(file)).startsWith(logFileName(file.segment))
+  if (placed.length < 2 || (isConfirmedLog(fs, dir) && placed.every(isConfirmed))) return []
   return [
     `${placed.length} files in ${dir} are taken for the segments of one partition, because their offsets do not overlap`,
   ]
+}
+
+/** Whether the segments in a directory are those of one log: it is named like a partition, or has the leader epochs of a writer. */
+export function isConfirmedLog(fs: FileSystem, dir: string): boolean {
+  return (
+    parsePartitionFolder(basename(resolve(dir))) !== undefined ||
+    fs.exists(join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
+  )
 }
 
 /** The log of several files that were named. Each can still be read by itself, under its own name. */

@@ -7,6 +7,8 @@ import {
 } from '../../internal-topics/placement/mirror-directory.ts'
 import { absenceNotes, gapNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { damageNotes } from './damage-notes.ts'
+import { mirrorGapNotes } from './mirror-gaps.ts'
+import type { TakingCommand } from './passed-over-note.ts'
 import { groupByNode } from './nodes.ts'
 import { currentPartitions, type PartitionPath, type ResolvedPath } from './resolve-path.ts'
 import type { FileSystem, TopicPartition } from '../../storage/index.ts'
@@ -29,6 +31,8 @@ interface Taken {
   readonly isChosen: (partition: TopicPartition) => boolean
   /** The whole partitions that it reads. */
   readonly read: () => readonly PartitionPath[]
+  /** The chosen partitions that are named as a whole, with all their replicas. */
+  readonly whole: readonly PartitionPath[]
   /** Those that it creates if they are absent. */
   readonly created: readonly PartitionPath[]
 }
@@ -101,25 +105,45 @@ const remoteOffsets: Notes = (_, { read }) => remoteNotes(read(), 'are left out'
 const replacedTopics: Notes = ({ fs, paths }) =>
   paths.flatMap((shown) => replacedTopicNotes(fs, { dir: resolve(shown), shown }))
 
-/** What is noted for each use of a source, and whether a partition whose whole log is gone is an error of the command. */
-export const LACKS = {
+const mirrorGaps: Notes = ({ fs }, { whole }) => mirrorGapNotes(fs, whole)
+
+interface Lacks {
+  readonly notes: readonly Notes[]
+  readonly hasLostLogs: boolean
+  /** What the note on logs that are passed over proposes; `read` by default. */
+  readonly command?: TakingCommand
+}
+
+/** What is noted for each use of a source beside what it passes over, and whether a partition whose whole log is gone is an error of the command. */
+const LACKS = {
   /** Records or offsets. Their readers name the remote offsets of their own range. */
-  records: { notes: [sideFiles, absentPartitions], hasLostLogs: true },
+  records: { notes: [sideFiles, absentPartitions, mirrorGaps], hasLostLogs: true },
   /** Segments as they lie on the disk. */
-  files: { notes: [absentPartitions, remoteOffsets], hasLostLogs: true },
+  files: { notes: [absentPartitions, remoteOffsets, mirrorGaps], hasLostLogs: true },
   /** The batches of logs that the command has chosen by itself. */
-  batches: { notes: [sideFiles, absentPartitions, remoteOffsets], hasLostLogs: false },
+  batches: { notes: [sideFiles, absentPartitions, remoteOffsets, mirrorGaps], hasLostLogs: false },
   /** Replicas that are compared. The comparison tells which of them are absent. */
-  replicas: { notes: [sideFiles, remoteOffsets], hasLostLogs: false },
+  replicas: { notes: [sideFiles, remoteOffsets, mirrorGaps], hasLostLogs: false },
   /** What the metadata log and the coordinators say of a node. */
   metadata: { notes: [metadataFiles, sideFiles], hasLostLogs: false },
   /** Partitions whose faults the command finds, repairs or lists by itself. */
-  partitions: { notes: [absentPartitions], hasLostLogs: false },
+  partitions: { notes: [absentPartitions, mirrorGaps], hasLostLogs: false },
+  /** Partitions that are sent to a cluster. The restore tells all that a mirror lacks of its topics. */
+  restored: { notes: [absentPartitions], hasLostLogs: false },
+  /** The partitions of a topic that are checked. */
+  checked: { notes: [absentPartitions, mirrorGaps], hasLostLogs: false, command: 'verify' },
   /** Whole log directories that are checked with all they hold. */
-  directories: { notes: [replacedTopics, gapsAlone], hasLostLogs: false },
-} as const satisfies Record<
-  string,
-  { readonly notes: readonly Notes[]; readonly hasLostLogs: boolean }
->
+  directories: {
+    notes: [replacedTopics, gapsAlone, mirrorGaps],
+    hasLostLogs: false,
+    command: 'verify',
+  },
+  /** Logs whose user says by itself where the partitions of a node are. */
+  logs: { notes: [mirrorGaps], hasLostLogs: false },
+} as const satisfies Record<string, Lacks>
 
 export type SourceUse = keyof typeof LACKS
+
+export function lacksOf(use: SourceUse): Lacks {
+  return LACKS[use]
+}

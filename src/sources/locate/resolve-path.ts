@@ -56,6 +56,8 @@ export interface PartitionPath {
   readonly hasLog: boolean
   /** Its files with batches when it was first listed. Readers list it again. */
   readonly logNames: readonly string[]
+  /** The entries that it then had beside the files of its segments. See `passed-over.ts`. */
+  readonly otherNames: readonly string[]
   /** All paths of the command. A broker may move the partition into another log directory among them. */
   readonly namedPaths: readonly string[]
   /** Why this user may not list the directory; undefined if that is allowed. */
@@ -88,11 +90,15 @@ export interface DataRootPath {
   readonly shown: string
   /** Its partition directories in the order of {@link byTopicAndNumber}, links to directories among them. */
   readonly partitions: readonly PartitionPath[]
+  /** Its entries that are no partition directories. See `passed-over.ts`. */
+  readonly otherNames: readonly string[]
   /** What the metadata log says of it, as if it were the only directory that was named. */
   readonly node: NodeLayout
 }
 
 export type ResolvedPath = PartitionPath | FilePath | DataRootPath
+
+const OF_SEGMENT = /^[+-]?\d+\.(?:log|index|timeindex|txnindex|snapshot)$/
 
 const HINT =
   'name a partition directory, such as data/orders-0, a file in it, or the directory that holds such directories'
@@ -153,7 +159,9 @@ export function resolvePath(
       }),
     )
     .sort(byTopicAndNumber)
-  return { kind: 'data-root', dir: absolute, shown, partitions, node }
+  const taken = new Set(node.foldersIn(absolute))
+  const otherNames = names.filter((name) => !taken.has(name))
+  return { kind: 'data-root', dir: absolute, shown, partitions, otherNames, node }
 }
 
 /** {@link resolvePath} of the paths that are not resolved yet. Those in one log directory share what is read of it. */
@@ -236,7 +244,7 @@ export function needLog(partition: PartitionPath): PartitionPath {
 }
 
 /** How to read a partition whose segments are all gzipped, where only names count; undefined for any other. */
-export function findGzipHint({ fs, dir, shown, hasLog }: PartitionPath): string | undefined {
+function findGzipHint({ fs, dir, shown, hasLog }: PartitionPath): string | undefined {
   if (hasLog || !mayHold(namesIn(fs, dir), (name) => name.endsWith(`${LOG_SUFFIX}.gz`)))
     return undefined
   return `to read its gzipped segments, name them: ${shellQuoted(shown)}/*.log.gz`
@@ -354,17 +362,26 @@ export function partitionPath(
     get logNames() {
       return (listed ??= list()).logNames
     },
+    get otherNames() {
+      return (listed ??= list()).otherNames
+    },
     get denial() {
       return (listed ??= list()).denial
     },
   }
 }
 
-type Listed = Pick<PartitionPath, 'hasLog' | 'logNames' | 'denial'>
+type Listed = Pick<PartitionPath, 'hasLog' | 'logNames' | 'otherNames' | 'denial'>
 
 function listedIn(names: ReturnType<typeof namesIn>): Listed {
-  if (names instanceof StorageIoError) return { hasLog: true, logNames: [], denial: names }
-  return { hasLog: names.some(isLogName), logNames: logNamesIn(names), denial: undefined }
+  if (names instanceof StorageIoError)
+    return { hasLog: true, logNames: [], otherNames: [], denial: names }
+  return {
+    hasLog: names.some(isLogName),
+    logNames: logNamesIn(names),
+    otherNames: names.filter((name) => !OF_SEGMENT.test(name)),
+    denial: undefined,
+  }
 }
 
 /** None in a directory that a broker has just deleted; the error if this user may not list it. */
@@ -392,6 +409,6 @@ function holdsFiles(fs: FileSystem, root: string, name: string): boolean {
 }
 
 /** As Kafka's loader reads names: a number before the dot. */
-function isLogName(name: string): boolean {
+export function isLogName(name: string): boolean {
   return name.endsWith(LOG_SUFFIX) && offsetOfFileName(name) !== undefined
 }

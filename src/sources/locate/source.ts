@@ -1,3 +1,4 @@
+import { resolve } from 'node:path'
 import { groupBy } from '../../base/collections/group-by.ts'
 import { InvalidArgumentError, type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import {
@@ -12,7 +13,6 @@ import {
   currentPartitions,
   type DataRootPath,
   type FilePath,
-  findGzipHint,
   logBytesOf,
   needLog,
   type PartitionPath,
@@ -34,9 +34,12 @@ import {
 import { type PartitionReplicas, takenPath } from './replicas.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { untilNoneMoves } from './live-partition.ts'
-import { LACKS, type SourceUse } from './lacks.ts'
+import { lacksOf, type SourceUse } from './lacks.ts'
 import { isDeletedSegment, undeletedLog } from './deleted-segment.ts'
 import { type JoinedFiles, JoinedLog, joinFiles, type SegmentFile } from './joined-log.ts'
+import { archiveGuessNotes, folderGuessNotes } from './join-guesses.ts'
+import { findPassedOver } from './passed-over.ts'
+import { passedOverNotes, type TakingCommand } from './passed-over-note.ts'
 
 const MAX_LISTED = 10
 
@@ -98,6 +101,8 @@ export class Source implements TopicChoice {
   #clusters: readonly ClusterPaths[] | undefined
   #segments: NamedSegments | undefined
   readonly #noted = new Set<string>()
+  /** The absolute paths that a note has named. */
+  readonly #passedOver = new Set<string>()
 
   constructor(fs: FileSystem, paths: readonly string[], options: SourceOptions = {}) {
     this.fs = fs
@@ -227,7 +232,6 @@ export class Source implements TopicChoice {
         : withLogs(found).map((partition) => ({ partition, segment: undefined })),
     )
     this.#requireAmong(logs.map(({ partition }) => partition))
-    this.#noteOnce(this.chosen.flatMap(gzipNotes))
     const distinct = logs.map((each) => each.joined?.log.placed[0].file ?? each)
     if (!this.allReplicas) this.#noteOnce(namedReplicaNotes(distinct, this.named))
     return logs
@@ -352,11 +356,12 @@ export class Source implements TopicChoice {
   }
 
   /** Notes that a file was named, and its whole partition is taken. */
-  noteWhole({ shown }: PartitionPath): void {
-    if (this.fs.mounts?.looseFileAt?.(shown) !== undefined) return
-    this.#noteOnce([
-      `this command works on the whole partition ${shown}, and not on one of its files`,
-    ])
+  noteWhole(partition: PartitionPath): void {
+    const { shown } = partition
+    const text = `this command works on the whole partition ${shown}, and not on one of its files`
+    if (this.fs.mounts?.looseFileAt?.(shown) !== undefined || this.#noted.has(text)) return
+    this.#noteOnce([text])
+    this.#notePassedOverIn([partition])
   }
 
   /**
@@ -364,14 +369,38 @@ export class Source implements TopicChoice {
    * @param created partitions that the caller creates if they are absent
    */
   reportLacks(use: SourceUse, created: readonly PartitionPath[] = []): void {
-    const { notes, hasLostLogs } = LACKS[use]
+    const { notes, hasLostLogs, command } = lacksOf(use)
+    this.notePassedOver({ command })
     const read = (): readonly PartitionPath[] =>
       (this.allReplicas ? this.chosen : this.best())
         .filter(({ kind }) => kind !== 'file')
         .flatMap(partitionsAt)
-    const taken = { isChosen: (each: TopicPartition) => isChosen(this, each), read, created }
+    const taken = {
+      isChosen: (each: TopicPartition) => isChosen(this, each),
+      read,
+      whole: this.#whole(),
+      created,
+    }
     for (const notesOf of notes) this.#noteAll(notesOf(this, taken))
     if (hasLostLogs) this.checkLostLogs()
+  }
+
+  /**
+   * Notes what looks like a log in the named directories and is not read, and what is guessed about which files are one log.
+   * @param options.except the paths that the caller names by itself
+   */
+  notePassedOver({
+    command,
+    except = [],
+  }: {
+    readonly command?: TakingCommand | undefined
+    readonly except?: readonly string[]
+  } = {}): void {
+    if (this.#onNote === undefined) return
+    for (const path of except) this.#passedOver.add(resolve(path))
+    this.#notePassedOverIn(this.#whole(), command)
+    const chosen = this.named.filter((each) => each.kind !== 'partition' || isChosen(this, each))
+    this.#noteOnce([...folderGuessNotes(chosen), ...archiveGuessNotes(this.fs, chosen)])
   }
 
   /** What is proven to be lost of the chosen logs, as far as an operation has asked. */
@@ -382,6 +411,21 @@ export class Source implements TopicChoice {
   /** Adds the partitions whose whole log is gone to {@link losses}, for a command that chooses among them or asks after its work. */
   checkLostLogs(isWanted = (each: TopicPartition): boolean => isChosen(this, each)): void {
     this.losses.errors.push(...lostLogErrors(this, isWanted))
+  }
+
+  #whole(): readonly PartitionPath[] {
+    return this.named
+      .filter(({ kind }) => kind !== 'file')
+      .flatMap(partitionsAt)
+      .filter((each) => isChosen(this, each))
+  }
+
+  #notePassedOverIn(partitions: readonly PartitionPath[], command?: TakingCommand): void {
+    const found = findPassedOver(this, partitions).filter(
+      ({ path }) => !this.#passedOver.has(resolve(path)),
+    )
+    for (const { path } of found) this.#passedOver.add(resolve(path))
+    this.#noteAll(passedOverNotes(this.fs, found, command))
   }
 
   #namedSegments(): NamedSegments {
@@ -519,13 +563,6 @@ export function requireChosen(
 export function partitionsAt(found: ResolvedPath): readonly PartitionPath[] {
   if (found.kind === 'data-root') return currentPartitions(found)
   return [found.kind === 'file' ? found.partition : found]
-}
-
-function gzipNotes(found: ResolvedPath): string[] {
-  return (found.kind === 'data-root' ? currentPartitions(found) : []).flatMap((partition) => {
-    const hint = findGzipHint(partition)
-    return hint === undefined ? [] : `${partition.shown} is left out; ${hint}`
-  })
 }
 
 function isSegment(file: FilePath): boolean {

@@ -70,6 +70,7 @@ export class LooseFiles {
   readonly #contents: LooseContents
   /** A stream can be read only once, however often it is named. */
   readonly #paths = new Map<string, string>()
+  readonly #taken = new Set<string>()
 
   constructor(stores: StoreMounts, options: LooseOptions) {
     this.#stores = stores
@@ -83,11 +84,17 @@ export class LooseFiles {
     try {
       const path = this.#paths.get(shown) ?? (await this.#mount(loose))
       this.#paths.set(shown, path)
+      if (path !== shown) this.#taken.add(resolve(shown))
       return path
     } catch (error) {
       if (!(error instanceof StorageIoError)) throw error
       return this.#refuse(shown, error)
     }
+  }
+
+  /** Whether a file has been taken for one of Kafka's. */
+  has(path: string): boolean {
+    return this.#taken.has(resolve(path))
   }
 
   /** Whether a file in a directory is a log, or is only named like one. Little of it is read. */

@@ -13,7 +13,7 @@ import {
   offsetOfFileName,
   parseFileName,
 } from '../../storage/index.ts'
-import { UNFINISHED_NAME } from '../locate/below.ts'
+import { holdsLogsBelow, UNFINISHED_NAME } from '../locate/below.ts'
 import {
   arrange,
   guessNotes,
@@ -58,9 +58,10 @@ export async function mountFolder(
   if ([...found.values()].some((files) => files.length > 0)) return joined.addParent(dir, found)
   // A directory above the log directories of a cluster stands for those.
   if (folders.some((name) => looseNamesIn(fs, join(dir, name)) === undefined)) return undefined
-  const files = await filesOfLog(dir, context)
-  if (files.length > 0) return joined.add(dir, files)
   const isWrapper = context.isInArchive && folders.length === 1
+  const hasLogsBelow = folders.length > 0 && holdsLogsBelow(fs, dir)
+  const files = hasLogsBelow ? [] : await filesOfLog(dir, context)
+  if (files.length > 0) return joined.add(dir, files)
   return isWrapper ? mountFolder(`${dir}/${folders[0]}`, context) : undefined
 }
 
@@ -90,8 +91,9 @@ async function filesOfLog(dir: string, context: FolderContext): Promise<readonly
   for (const [path, kind] of kinds) {
     if (kind === 'other') continue
     const log = await loose.mountFound(path)
-    if (log === undefined) leftOut.push(path)
-    else {
+    // An archive is a directory from now on, and is noted like any that is passed over.
+    if (log === undefined && !isFolder(context.fileSystem(), path)) leftOut.push(path)
+    else if (log !== undefined) {
       const partition = partitionPath(context.fileSystem(), resolve(dirname(log)), dirname(log))
       segments.push({ partition, segment: offsetOfFileName(basename(log)) ?? 0n })
     }
@@ -108,7 +110,7 @@ async function filesOfLog(dir: string, context: FolderContext): Promise<readonly
     if (context.fileSystem().stat(log)?.size !== 0) leftOut.push(loose.shown(log))
   if (leftOut.length > 0)
     onNote(`the log in ${dir} is read without ${namesText(leftOut)}, where no batch was found`)
-  for (const text of guessNotes(dir, placed)) onNote(text)
+  for (const text of guessNotes(fs, dir, placed)) onNote(text)
   const files = placed.flatMap(({ file }) => loose.filesOf(logPathOf(file)))
   const taken = new Set(files.flatMap(({ kafkaName, bytes }) => (bytes ? kafkaName : [])))
   for (const path of paths) {

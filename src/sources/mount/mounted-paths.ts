@@ -72,6 +72,7 @@ export class MountedPaths implements Mounts {
   readonly #loose: LooseFiles
   readonly #parents = new Map<string, TieredParent>()
   readonly #notes = new Set<string>()
+  readonly #containers = new Map<string, string>()
   #tiered: TieredMount | undefined
 
   private constructor(paths: readonly string[], options: MountOptions) {
@@ -198,6 +199,33 @@ export class MountedPaths implements Mounts {
     return this.#loose.joined.has(path)
   }
 
+  containerOf(path: string): string | undefined {
+    return this.#containers.get(path)
+  }
+
+  archiveOf(path: string): string | undefined {
+    return this.#stores.archiveOf(path)
+  }
+
+  isMounted(path: string): boolean {
+    const { remote } = this.#options
+    return (
+      this.#loose.has(path) || (remote !== undefined && resolve(path).startsWith(resolve(remote)))
+    )
+  }
+
+  withoutFailure<T>(look: () => T): T {
+    return this.#stores.withoutFailure(look)
+  }
+
+  get s3Flags(): readonly string[] {
+    const { s3Endpoint, noSignRequest } = this.#options
+    return [
+      ...(s3Endpoint === undefined ? [] : ['--s3-endpoint', s3Endpoint]),
+      ...(noSignRequest === true ? ['--no-sign-request'] : []),
+    ]
+  }
+
   /** Whether a path stands for a stream or for renamed files. */
   isRenamed(path: string): boolean {
     return this.looseFileAt(path) !== undefined || this.isJoined(path)
@@ -270,12 +298,12 @@ export class MountedPaths implements Mounts {
 
   async #mountOne(typed: string): Promise<string> {
     const stores = this.#stores
-    const path = stores.withInnerPath(await stores.mount(typed))
+    const path = this.#withInnerPath(await stores.mount(typed))
     if (this.#options.byNameOnly?.(typed) === true) return path
     if (stores.has(path)) {
       const isLoose = !isKnownName(basename(path)) && stores.fs.stat(path)?.isFile === true
       return isLoose
-        ? stores.withInnerPath(await this.#loose.mount({ shown: path, file: path }))
+        ? this.#withInnerPath(await this.#loose.mount({ shown: path, file: path }))
         : path
     }
     const loose = findLoosePath(path)
@@ -287,13 +315,20 @@ export class MountedPaths implements Mounts {
     return loose.rest === '' ? mounted : path
   }
 
+  #withInnerPath(path: string): string {
+    const inner = this.#stores.withInnerPath(path)
+    if (inner !== path && this.#stores.fs.exists(resolve(path))) this.#containers.set(inner, path)
+    return inner
+  }
+
   async #mountFolder(path: string): Promise<string> {
     const mounted = await mountFolder(path, {
       loose: this.#loose,
       fileSystem: () => this.fileSystem(),
-      isInArchive: this.#stores.isInArchive(path),
+      isInArchive: this.#stores.archiveOf(path) !== undefined,
       onNote: (text) => this.#context.onNote(this.asNamed(text)),
     })
+    if (mounted !== undefined) this.#containers.set(mounted, this.containerOf(path) ?? path)
     return mounted ?? path
   }
 

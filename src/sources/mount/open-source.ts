@@ -42,7 +42,7 @@ export class OpenedSource extends Source {
     mounted?: MountedPaths,
   ) {
     super(mounted?.fileSystem() ?? diskFileSystem, mounted?.paths ?? paths, options)
-    const { remote, keyFiles = [], s3Endpoint, noSignRequest } = options
+    const { remote, keyFiles = [] } = options
     this.mounted = mounted
     this.inputPaths = [
       ...paths,
@@ -53,8 +53,7 @@ export class OpenedSource extends Source {
     this.remoteFlags = [
       ...(remote === undefined ? [] : ['--remote', remote]),
       ...[...keyFiles].flatMap(([id, file]) => ['--remote-key', `${id}=${file}`]),
-      ...(s3Endpoint === undefined ? [] : ['--s3-endpoint', s3Endpoint]),
-      ...(noSignRequest === true ? ['--no-sign-request'] : []),
+      ...(mounted?.s3Flags ?? []),
     ]
   }
 

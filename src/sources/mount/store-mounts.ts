@@ -99,8 +99,10 @@ export class StoreMounts {
     return this.#mountAt(resolve(path)) !== undefined
   }
 
-  isInArchive(path: string): boolean {
-    return this.#archives.has(this.#mountAt(resolve(path))?.root ?? '')
+  /** The absolute path of the archive that a path is, or is in. */
+  archiveOf(path: string): string | undefined {
+    const root = this.#mountAt(resolve(path))?.root ?? ''
+    return this.#archives.has(root) ? root : undefined
   }
 
   isOverNetwork(path: string): boolean {
@@ -113,8 +115,17 @@ export class StoreMounts {
 
   /** The first read that has failed in any store. */
   get failure(): KafkatsError | undefined {
-    const stores = [...this.#mounts.map(({ store }) => store), ...this.#disks.values()]
-    return stores.find(({ failure }) => failure !== undefined)?.failure
+    return this.#stores().find(({ failure }) => failure !== undefined)?.failure
+  }
+
+  /** Reads without an effect on {@link failure}. */
+  withoutFailure<T>(look: () => T): T {
+    const sound = this.#stores().filter(({ failure }) => failure === undefined)
+    try {
+      return look()
+    } finally {
+      for (const store of sound) store.forgetFailure()
+    }
   }
 
   /** Gives the paths of buckets in a text the form of their URLs again. */
@@ -127,6 +138,10 @@ export class StoreMounts {
 
   close(): void {
     for (const { store } of this.#mounts) store.source.close()
+  }
+
+  #stores(): readonly CachedStore[] {
+    return [...this.#mounts.map(({ store }) => store), ...this.#disks.values()]
   }
 
   #mountAt(path: string): StoreMount | undefined {

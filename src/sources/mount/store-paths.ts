@@ -11,12 +11,12 @@ import {
   parseFileName,
 } from '../../storage/index.ts'
 import { parseObjectName, WATERMARK_NAME } from '../tiered/object-names.ts'
+import { OTHER_ARCHIVE } from '../locate/file-kind.ts'
 import { holdsLog } from '../locate/below.ts'
 
 const ARCHIVE_SUFFIX = /\.(?:tar|tar\.gz|tgz|zip)(?=$|[/\\])/gi
 /** Joining paths leaves one slash of the two. Hadoop's tools write `s3a`. */
 const S3_URL = /^s3[an]?:\/\/?([^/]*)\/?(.*)$/is
-const OTHER_ARCHIVE = /^.*?\.(?:tar\.(?:xz|zst|bz2|lz4)|txz|tzst|tbz2?|7z|rar)(?=$|[/\\])/is
 const OTHER_URL = /^(gs|az|abfss?|wasbs?|https?):\/\//i
 
 /** Undefined for a path that is no `s3://` URL. */

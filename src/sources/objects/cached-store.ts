@@ -47,6 +47,11 @@ export class CachedStore {
     return this.#context.failure
   }
 
+  /** Forgets that a read has failed. */
+  forgetFailure(): void {
+    delete this.#context.failure
+  }
+
   nameOf(key: string): string {
     return this.source.nameOf(key)
   }

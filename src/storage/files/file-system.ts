@@ -85,6 +85,31 @@ export interface Mounts {
    * @internal
    */
   isJoined?(path: string): boolean
+  /**
+   * The directory or the archive that was named, if a path of the command stands for only a part of it.
+   * @internal
+   */
+  containerOf?(path: string): string | undefined
+  /**
+   * The archive that a path is in.
+   * @internal
+   */
+  archiveOf?(path: string): string | undefined
+  /**
+   * Whether the command reads a file under another path, or a directory as tiered storage.
+   * @internal
+   */
+  isMounted?(path: string): boolean
+  /**
+   * Looks at files that the command does not need, so that a failed read is not its failure.
+   * @internal
+   */
+  withoutFailure?<T>(look: () => T): T
+  /**
+   * The flags with which another command reaches the same server.
+   * @internal
+   */
+  readonly s3Flags?: readonly string[]
 }
 
 /** What a partition directory shows of tiered storage. */

@@ -75,8 +75,12 @@ export function isLogFolder(fs: FileSystem, dir: string): boolean {
 }
 
 /** The names of the logs in a directory that are not named like partitions. */
-export function freeLogsIn(fs: FileSystem, dir: string): string[] {
-  return (ifReadable(() => fs.list(dir)) ?? []).filter(
+export function freeLogsIn(
+  fs: FileSystem,
+  dir: string,
+  names: readonly string[] = ifReadable(() => fs.list(dir)) ?? [],
+): string[] {
+  return names.filter(
     (name) =>
       !belongsToRoot(name) && ifReadable(() => isLogFolder(fs, resolve(dir, name))) === true,
   )

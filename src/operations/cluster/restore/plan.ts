@@ -4,6 +4,7 @@ import { groupBy } from '../../../base/collections/group-by.ts'
 import { mapInChunks } from '../../../base/concurrency/map-in-chunks.ts'
 import { METADATA_FOLDER } from '../../../internal-topics/metadata/log.ts'
 import { lackNotes } from '../../../internal-topics/placement/mirror-state.ts'
+import { stillLostIn } from '../../../sources/locate/mirror-gaps.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import type { Source } from '../../../sources/locate/source.ts'
 import type { OperationOptions } from '../../../sources/operation.ts'
@@ -68,7 +69,11 @@ export async function planRestore(
   const mirror = mirrorStateOf(source, around)
   const lacks =
     mirror &&
-    lackNotes(mirror, { topics: chosen.map(({ name }) => name), groups: options.restoresGroups })
+    lackNotes(mirror, {
+      topics: chosen.map(({ name }) => name),
+      groups: options.restoresGroups,
+      isLost: stillLostIn(source.fs, around?.roots[0]?.dir ?? ''),
+    })
   for (const text of lacks ?? []) onNote(text)
   const shared = await readTargetCluster(cluster)
   hold.take(chosen, shared.clusterId)

@@ -130,7 +130,7 @@ export function sourceTopics(
     }
   })
   checkNames(topics, selection)
-  source.reportLacks('partitions')
+  source.reportLacks('restored')
   const former = topics.flatMap(({ name }) => around?.node.effectiveConfigsOf(name) ?? [])
   for (const text of uncopiedDefaultNotes(former)) source.note(text)
   const outcome = `are left out, and cannot be added afterwards. ${REMOTE_HINT}`

@@ -36,6 +36,7 @@ export function refillEach(
     source,
     lost.map(({ path }) => path),
   )
+  for (const each of [source, from]) each.notePassedOver()
   const named = new Set(
     from.named.map((each) => (each.kind === 'file' ? each.partition : each).dir),
   )

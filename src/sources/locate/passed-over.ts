@@ -1,0 +1,192 @@
+/** The one place that finds what looks like a log in a named directory, and is not read with it. */
+import { basename, dirname, join, resolve } from 'node:path'
+import { ifReadable } from '../../base/machine-failure.ts'
+import {
+  BACKUP_FOLDER_PREFIX,
+  BACKUP_MANIFEST_NAME,
+  type FileSystem,
+  isDataRoot,
+  isFolder,
+  isInEmptyFolder,
+  isLivePartitionFolder,
+  OWN_CHECKPOINT_NAME,
+  parseFileName,
+  PARTITION_LOCK_NAME,
+  REPLACED_TOPICS_FOLDER,
+  UNSHARED_DRAFT_END,
+} from '../../storage/index.ts'
+import { parseObjectName } from '../tiered/object-names.ts'
+import { MAX_DEPTH, UNFINISHED_NAME } from './below.ts'
+import { FIXED_NAMES } from './file-target.ts'
+import { findLikeness, isNamedLikeSegment, type Likeness } from './log-likeness.ts'
+import { isRepairBackup } from './repair-backup.ts'
+import {
+  type DataRootPath,
+  follow,
+  isLogName,
+  type PartitionPath,
+  type ResolvedPath,
+} from './resolve-path.ts'
+import { isCopyOfSegment } from './segment-copies.ts'
+
+/** A file or a directory that is not read. */
+export interface PassedOver {
+  /** From the named directory on, as the user would write it. */
+  readonly path: string
+  readonly kind: 'logs' | 'unreadable' | Likeness['kind']
+  /** The program that unpacks a `packed` file. */
+  readonly packer?: string | undefined
+}
+
+/** Whether a command reads it once it is named. */
+export function isTakenByName({ kind }: PassedOver): boolean {
+  return kind === 'logs' || kind === 'segment' || kind === 'archive'
+}
+
+/** Below the entries of the named directories, the search ends after so many names. Over a network each takes a request. */
+const MAX_NAMES = { disk: 5000, network: 100 }
+const OWN_NAMES = [UNFINISHED_NAME, REPLACED_TOPICS_FOLDER, OWN_CHECKPOINT_NAME]
+
+/**
+ * What the paths of a command hold and do not stand for.
+ * @param partitions those of them that the command takes as a whole
+ */
+export function findPassedOver(
+  {
+    fs,
+    paths,
+    named,
+  }: {
+    readonly fs: FileSystem
+    readonly paths: readonly string[]
+    readonly named: readonly ResolvedPath[]
+  },
+  partitions: readonly PartitionPath[],
+): readonly PassedOver[] {
+  const search = new PassedOverSearch(
+    fs,
+    named.map((found) => (found.kind === 'file' ? found.path : found.dir)),
+  )
+  const look = (): readonly PassedOver[] => {
+    for (const found of named) if (found.kind === 'data-root') search.addResolved(found)
+    for (const partition of partitions) search.addResolved(partition)
+    for (const path of paths) search.addContainer(fs.mounts?.containerOf?.(path) ?? path)
+    return search.found
+  }
+  return fs.mounts?.withoutFailure?.(look) ?? look()
+}
+
+/** Searches the directories of one command. A healthy partition or log directory takes no call of the file system. */
+export class PassedOverSearch {
+  readonly #fs: FileSystem
+  readonly #taken: ReadonlySet<string>
+  /** The directories above what is taken. */
+  readonly #above = new Set<string>()
+  readonly #found = new Map<string, PassedOver>()
+  #names = 0
+
+  /** @param taken the absolute paths of the files and directories that the command reads */
+  constructor(fs: FileSystem, taken: readonly string[]) {
+    this.#fs = fs
+    this.#taken = new Set(taken)
+    for (let path of taken) while (!this.#above.has((path = dirname(path)))) this.#above.add(path)
+  }
+
+  get found(): readonly PassedOver[] {
+    return [...this.#found.values()]
+  }
+
+  /** Searches what the resolving of a log directory or a partition has passed over. */
+  addResolved(found: DataRootPath | PartitionPath): void {
+    const { dir, shown } = found
+    const names = found.otherNames.filter((name) => !isOwnName(name))
+    if (names.length === 0 || isRepairBackup({ fs: this.#fs, dir })) return
+    if (found.kind === 'data-root') this.addEntries(shown, names)
+    // A volume such as broker-1 is named like a partition.
+    else if (!found.hasLog && !this.#taken.has(dir) && isDataRoot(this.#fs, dir))
+      this.addFolder(shown)
+    else this.#search(shown, names, 0, found)
+  }
+
+  /** Searches some entries of a directory that is no partition. */
+  addEntries(dir: string, names: readonly string[]): void {
+    this.#search(dir, names, 0)
+  }
+
+  /** Searches a named directory or archive if it stands for directories below it, as the parent of a cluster's log directories does. */
+  addContainer(dir: string): void {
+    const path = resolve(dir)
+    if (this.#above.has(path) && !this.#taken.has(path) && isFolder(this.#fs, path))
+      this.addFolder(dir)
+  }
+
+  /** Searches a directory of which a command reads only a part, or nothing. */
+  addFolder(dir: string, depth = 0): void {
+    const fs = this.#fs
+    const names = ifReadable(() => fs.list(dir))
+    if (names === undefined) return depth > 1 ? undefined : this.#add(dir, 'unreadable')
+    if (names.includes(BACKUP_MANIFEST_NAME)) return
+    if (!this.#above.has(resolve(dir)) && this.#holdsLogs(dir, names)) return this.#add(dir, 'logs')
+    const limit = MAX_NAMES[fs.mounts?.isOverNetwork(dir) === true ? 'network' : 'disk']
+    const searched = depth === 0 ? names : names.slice(0, Math.max(0, limit - this.#names))
+    if (depth > 0) this.#names += searched.length
+    this.#search(dir, searched, depth)
+  }
+
+  #search(dir: string, names: readonly string[], depth: number, around?: PartitionPath): void {
+    const fs = this.#fs
+    for (const name of names) {
+      const path = join(dir, name)
+      if (isOwnName(name) || this.#isTaken(path)) continue
+      const found = ifReadable(() => follow(fs, path))
+      if (found === undefined || this.#taken.has(found.absolute)) continue
+      if (found.isFile) this.#addFile(path, found.absolute, around)
+      // A link is followed once, because it may lead to a directory above it.
+      else if (depth <= MAX_DEPTH && (depth === 0 || fs.stat(path)?.isSymbolicLink !== true))
+        this.addFolder(path, depth + 1)
+    }
+  }
+
+  #addFile(path: string, real: string, around: PartitionPath | undefined): void {
+    const looked = ifReadable(() => ({ likeness: findLikeness(this.#fs, real, basename(path)) }))
+    if (looked === undefined && isNamedLikeSegment(basename(path))) this.#add(path, 'unreadable')
+    const likeness = looked?.likeness
+    if (likeness === undefined) return
+    if (around !== undefined && ifReadable(() => isCopyOfSegment(around, basename(path), likeness)))
+      return
+    this.#add(path, likeness.kind, likeness.kind === 'packed' ? likeness.packer : undefined)
+  }
+
+  #add(path: string, kind: PassedOver['kind'], packer?: string): void {
+    this.#found.set(resolve(path), { path, kind, packer })
+  }
+
+  #isTaken(path: string): boolean {
+    return this.#taken.has(resolve(path)) || this.#fs.mounts?.isMounted?.(path) === true
+  }
+
+  /** Whether a command takes a directory as a partition, as a directory of partitions, or as tiered storage. */
+  #holdsLogs(dir: string, names: readonly string[]): boolean {
+    const holdsSegments = (all: readonly string[] = []): boolean =>
+      all.some((name) => isLogName(name) || parseObjectName(name)?.suffix === '.log')
+    return (
+      holdsSegments(names) ||
+      names
+        .filter(isLivePartitionFolder)
+        .some((name) => holdsSegments(ifReadable(() => this.#fs.list(join(dir, name)))))
+    )
+  }
+}
+
+/** What Kafka or kafkats keeps beside the logs. A lock file must not be opened, because closing it releases the locks of this process. */
+function isOwnName(name: string): boolean {
+  return (
+    (parseFileName(name) !== undefined && !isLogName(name)) ||
+    FIXED_NAMES.includes(name) ||
+    isInEmptyFolder(name) ||
+    OWN_NAMES.includes(name) ||
+    name.startsWith(PARTITION_LOCK_NAME) ||
+    name.startsWith(BACKUP_FOLDER_PREFIX) ||
+    UNSHARED_DRAFT_END.test(name)
+  )
+}

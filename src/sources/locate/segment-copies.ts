@@ -1,0 +1,43 @@
+import { join } from 'node:path'
+import { countUpTo } from '../../base/collections/count-while.ts'
+import { LOG_OVERHEAD_BYTES, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
+import { offsetOfFileName } from '../../storage/index.ts'
+import { believedHeaders } from '../scan/believed-headers.ts'
+import type { Likeness } from './log-likeness.ts'
+import type { PartitionPath } from './resolve-path.ts'
+
+/**
+ * Whether a renamed or packed file in a partition has nothing that its segments lack: one of them has the header of its first
+ * batch, and at least as many bytes from there on. Only the name tells that of a file that is not unpacked. Throws StorageIoError.
+ */
+export function isCopyOfSegment(
+  { fs, dir, logNames }: PartitionPath,
+  name: string,
+  likeness: Likeness,
+): boolean {
+  const sizeOf = (log: string): number => fs.stat(join(dir, log))?.size ?? 0
+  if (likeness.kind !== 'segment') {
+    const log = name.slice(0, name.indexOf('.log') + '.log'.length)
+    return logNames.includes(log) && sizeOf(log) > 0
+  }
+  const { head, size } = likeness
+  if (head.length < LOG_OVERHEAD_BYTES) return false
+  const offset = head.readBigInt64BE()
+  const bases = logNames.map((each) => offsetOfFileName(each) ?? 0n)
+  const log = logNames[countUpTo(bases, offset) - 1]
+  if (log === undefined) return false
+  let position = 0
+  for (const batch of believedHeaders(fs, join(dir, log))) {
+    if (batch.lastOffset >= offset) break
+    position += batch.sizeInBytes
+  }
+  if (position + size > sizeOf(log)) return false
+  const header = Buffer.alloc(Math.min(head.length, RECORD_BATCH_OVERHEAD))
+  const file = fs.open(join(dir, log), 'read')
+  try {
+    file.read(header, 0, header.length, position)
+  } finally {
+    file.close()
+  }
+  return header.equals(head.subarray(0, header.length))
+}
