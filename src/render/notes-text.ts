@@ -37,7 +37,6 @@ const OF_PARTITIONS: Readonly<Partial<Record<FindingCode, (names: string) => str
 
 /** Each of these is about a whole directory, so the first cannot stand for the others. */
 const OF_DIRECTORY: ReadonlySet<FindingCode> = new Set([
-  'N11-not-checked',
   'K28-expired',
   'K35-config-too-old',
   'K30-other-directory',
@@ -84,18 +83,15 @@ export function caveatsText(findings: readonly Finding[], width: number): string
   const texts = [...new Set(findings.map(({ code }) => code))].flatMap((code) => {
     const notes = findings.filter((note) => note.code === code)
     if (POSSIBLE_LOSSES.has(code)) return `in ${kindText(notes, {})}`
-    return OF_DIRECTORY.has(code) ? notes.map(messageOf) : (partitionsText(code, notes) ?? [])
+    return OF_DIRECTORY.has(code)
+      ? notes.map(({ message }) => message)
+      : (partitionsText(code, notes) ?? [])
   })
   return texts.map((text) => `${wrap(sentence(text), width)}\n\n`).join('')
 }
 
 function partitionsText(code: FindingCode, notes: readonly Finding[]): string | undefined {
   return OF_PARTITIONS[code]?.(namesText(notes.map(({ file }) => basename(file))))
-}
-
-/** Hints are left to `--verbose`, except for the command that checks what the verdict leaves out. */
-function messageOf({ code, message, hint }: Finding): string {
-  return code === 'N11-not-checked' && hint !== undefined ? `${message}; ${hint}` : message
 }
 
 /** Includes the findings that were only counted. */
@@ -112,7 +108,7 @@ function kindText(notes: readonly Finding[], { base }: Pick<NotesOptions, 'base'
   const path = shortPath(file, base)
   const place = path === '' || message.split(/[\s:;,]+/).includes(path) ? '' : `${path}: `
   const more = countOf(notes) - 1
-  return `${place}${messageOf(first)}${more === 0 ? '' : ` (and ${formatCount(more)} more of this kind)`}`
+  return `${place}${message}${more === 0 ? '' : ` (and ${formatCount(more)} more of this kind)`}`
 }
 
 /** A file as it is reached from `base`. It is empty for `base` itself, and unchanged if it lies elsewhere. */

@@ -279,7 +279,9 @@ describe('a directory of gzipped files', () => {
 
   it('is read by its names if it has an ordinary segment', async () => {
     const dir = dirOf(saved([...FIVE.slice(0, 1), ...gzipped(FIVE.slice(1))]))
-    expect(await run('read --count', dir)).toMatchObject({ stdout: '20\n', stderr: '' })
+    const { stdout, stderr } = await run('read --count', dir)
+    expect(stdout).toBe('20\n')
+    expect(stderr).toMatch(/^Note: .*0020\.log\.gz, .* look like logs, but are left out/)
   })
 
   it('is not read without a segment that cannot be unpacked', async () => {

@@ -103,8 +103,9 @@ it.each(['kafka-logs', 'old disk/var/kafka', 'keyed-0/saved', 'broker-1'])(
     flip(nth(storedBatches(join(copyTo(join(incident, path)), '__cluster_metadata-0')), 3))
     const { findings } = await verify(incident)
     const hint = findings.find(({ code }) => code === 'N11-not-checked')?.hint ?? ''
-    expect((await runCommand(Verify, [incident])).stdout).toContain('not checked')
-    expect((await runLine(/"kafkats (.*)"/.exec(hint)?.[1] ?? '')).exitStatus).toBe(3)
+    const { stderr } = await runCommand(Verify, [incident])
+    for (const text of [hint, /left out; .*/.exec(stderr)?.[0] ?? ''])
+      expect((await runLine(/"kafkats (.*)"/.exec(text)?.[1] ?? '')).exitStatus).toBe(3)
   },
 )
 

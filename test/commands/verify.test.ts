@@ -71,9 +71,9 @@ describe('notes', () => {
     const names = ['one', 'two']
     for (const name of names)
       cpSync(join(root, 'keyed-1'), join(dir, name, 'keyed-1'), { recursive: true })
-    const { stdout } = await runCommand(Verify, [dir, '--min-severity', least])
-    for (const name of names)
-      expect(stdout).toContain(`directory ${name} was not checked; "kafkats verify `)
+    const { output } = await runCommand(Verify, [dir, '--min-severity', least])
+    expect(output).toMatch(/one and .*two look like logs, but are left out; "kafkats verify /)
+    expect(output).not.toContain('not checked')
   })
 
   it('of one kind are told once, with their number', async () => {

@@ -115,7 +115,7 @@ it.each([0, 2])(
     expect(state.lostOffsets).toMatchObject([{ partition: 0, firstOffset, lastOffset }])
     expect(state.lastGapTimestamp).toBeTypeOf('number')
     expect(state.notes).toContain(text)
-    expect(state.notes).not.toContain('before the mirror had caught up')
+    expect(state.notes).not.toContain('that the cluster has deleted')
 
     const hint = shellWords(/"kafkats recover ([^"]+)"/.exec(stderr)?.[1] ?? '')
     await succeeds(Recover, ...hint.map((word) => (word === 'COPY' ? other : word)))

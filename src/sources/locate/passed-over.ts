@@ -43,9 +43,14 @@ export function isTakenByName({ kind }: PassedOver): boolean {
   return kind === 'logs' || kind === 'segment' || kind === 'archive'
 }
 
-/** Below the entries of the named directories, the search ends after so many names. Over a network each takes a request. */
-const MAX_NAMES = { disk: 5000, network: 100 }
-const OWN_NAMES = [UNFINISHED_NAME, REPLACED_TOPICS_FOLDER, OWN_CHECKPOINT_NAME]
+/** Below each entry of a named directory, the search ends after so many names. Over a network each takes a request. */
+const MAX_NAMES = { disk: 2000, network: 100 }
+const OWN_NAMES = [
+  UNFINISHED_NAME,
+  REPLACED_TOPICS_FOLDER,
+  OWN_CHECKPOINT_NAME,
+  'remote-log-index-cache',
+]
 
 /**
  * What the paths of a command hold and do not stand for.
@@ -124,9 +129,10 @@ export class PassedOverSearch {
   addFolder(dir: string, depth = 0): void {
     const fs = this.#fs
     const names = ifReadable(() => fs.list(dir))
-    if (names === undefined) return depth > 1 ? undefined : this.#add(dir, 'unreadable')
-    if (names.includes(BACKUP_MANIFEST_NAME)) return
+    if (names === undefined && depth <= 1 && fs.exists(dir)) this.#add(dir, 'unreadable')
+    if (names === undefined || names.includes(BACKUP_MANIFEST_NAME)) return
     if (!this.#above.has(resolve(dir)) && this.#holdsLogs(dir, names)) return this.#add(dir, 'logs')
+    if (depth === 1) this.#names = 0
     const limit = MAX_NAMES[fs.mounts?.isOverNetwork(dir) === true ? 'network' : 'disk']
     const searched = depth === 0 ? names : names.slice(0, Math.max(0, limit - this.#names))
     if (depth > 0) this.#names += searched.length
