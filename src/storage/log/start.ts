@@ -8,6 +8,7 @@ import {
   deletableByTime,
   type RetainedLog,
 } from '../segments/retention.ts'
+import { isOutOfSpace } from '../files/io-errors.ts'
 import { deleteSegments } from '../segments/files.ts'
 import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import { learnTimestamps } from '../segments/timestamp-lookup.ts'
@@ -62,7 +63,7 @@ export function deleteBelowStart(state: LogState, most: number): number {
   return deletePrefix(state, begun.slice(0, -1), most)
 }
 
-/** Lets other threads wait for the disk where {@link deleteOldSegments} would: for its own roll, and for an earlier one. */
+/** Lets other threads wait for the disk where {@link deleteOldSegments} would: for its own roll, an earlier one, and the leader epochs. */
 export function* prepareDeletion(
   state: LogState,
   log: RetainedLog,
@@ -88,6 +89,27 @@ export function* prepareDeletion(
     yield* awaitInSteps(appends.rollIf(() => deletableCount() === local.segments.count))
   }
   yield flusher.done
+  const survivor = local.segments.all[Math.min(deletableCount(), local.segments.count - 1)]
+  if (survivor === undefined || survivor === local.segments.first) return
+  state.writing(() => startAt(state, survivor))
+  yield flusher.done
+}
+
+function startAt(state: LogState, { baseOffset }: LogSegment): void {
+  state.flusher?.settle(baseOffset) // its name and snapshot are all that stays of the others
+  incrementLogStartOffset(state, baseOffset)
+}
+
+/**
+ * Leader epochs that begin before the first segment are a sign of a loss, so their file has the new
+ * log start before a segment goes. On a full disk the segments go first, to make room for it.
+ */
+function storeStart({ leaderEpochs }: LogState): void {
+  try {
+    leaderEpochs.catchUp()
+  } catch (error) {
+    if (!isOutOfSpace(error)) throw error
+  }
 }
 
 /** @param most the rest lies below the log start afterwards, and goes with the next call */
@@ -106,11 +128,12 @@ function deletePrefix(state: LogState, candidates: readonly LogSegment[], most: 
     const lastDoomed = doomed.at(-1)
     if (lastDoomed === undefined) return
     const survivor = segments.higher(lastDoomed.baseOffset)
-    state.flusher?.settle(survivor?.baseOffset) // its name and snapshot are all that stays of the others
-    if (survivor !== undefined) incrementLogStartOffset(state, survivor.baseOffset)
+    if (survivor !== undefined) startAt(state, survivor)
+    storeStart(state)
     const first = doomed.slice(0, most)
     deleteSegments(segments, first)
     for (const { baseOffset } of first) state.producerState.removeSnapshotOf(baseOffset)
+    state.flusher?.writeEpochs()
   })
   return Math.min(candidates.length, most)
 }
