@@ -5,13 +5,15 @@ import {
   hasLiveWriter,
   OFFSET_INDEX_ENTRY_BYTES,
   type OpenFile,
+  PARTITION_LOCK_NAME,
+  SNAPSHOT_SUFFIX,
   TIME_INDEX_ENTRY_BYTES,
 } from '../../storage/index.ts'
 import type { BatchesAhead } from '../../sources/parallel/chunks.ts'
 import type { HeaderCheck } from '../../sources/scan/header-check.ts'
 import { likelyUnit, timestampText } from '../../sources/scan/segment-age.ts'
 import { type FindingReporter, offsetsAre, reportUnreadable } from '../../sources/finding.ts'
-import type { SegmentFiles } from './folder.ts'
+import { type SegmentFiles, snapshotPath } from './folder.ts'
 import { IndexEntries } from './entry-reader.ts'
 import { checkLog, type LogTotals, type LogVisitor, type SoundBatch } from './log.ts'
 import { OffsetIndexCheck } from './offset-index.ts'
@@ -178,7 +180,12 @@ function* walk(
     }
   }
   offsetCheck?.end()
-  timeCheck?.end(totals, !canBeLive || !isPreallocated.includes(true))
+  const nextOffset = (totals.lastOffset ?? baseOffset - 1n) + 1n
+  timeCheck?.end(
+    totals,
+    () =>
+      !canBeLive || (!isPreallocated.includes(true) && looksClosed(fileSystem, files, nextOffset)),
+  )
   txnCheck.end()
   reportAge(files.log, totals, reporter)
   return { ...totals, size }
@@ -187,6 +194,20 @@ function* walk(
 function isBeingWritten(fs: FileSystem, { log }: SegmentFiles): boolean {
   const dir = dirname(resolve(log))
   return hasLiveWriter(fs, dir, dataRootOf(fs, dir))
+}
+
+/**
+ * Whether the last segment was closed, although no log directory says so. Trimmed indexes do not
+ * show that, because a writer that has reopened them may not have written to them yet.
+ */
+function looksClosed(fs: FileSystem, files: SegmentFiles, logEndOffset: bigint): boolean {
+  if (isBeingWritten(fs, files)) return false
+  const dir = dirname(resolve(files.log))
+  if (fs.exists(snapshotPath(dir, logEndOffset))) return true
+  // Segments that were copied by themselves have nothing beside them that a writer leaves.
+  const isOfWriter = (name: string): boolean =>
+    name === PARTITION_LOCK_NAME || name.endsWith(SNAPSHOT_SUFFIX)
+  return dataRootOf(fs, dir) === undefined && !fs.list(dir).some(isOfWriter)
 }
 
 const YEAR_MS = 365n * 86_400_000n

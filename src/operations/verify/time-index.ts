@@ -83,7 +83,7 @@ export class TimeIndexCheck implements LogVisitor {
    * The log has ended.
    * @param isClosed the segment was rolled, or its log closed, and so its last entry has the largest timestamp
    */
-  end(totals: LogTotals, isClosed: boolean): void {
+  end(totals: LogTotals, isClosed: () => boolean): void {
     while (this.#next !== undefined) {
       if (!this.#isUncertain) this.#mismatch(this.#next, 'no batch with that offset')
       this.#advance()
@@ -106,7 +106,7 @@ export class TimeIndexCheck implements LogVisitor {
       )
     }
     const last = this.#last?.timestamp ?? -1n
-    if (!isClosed || totals.isDamaged || last === totals.maxTimestamp) return
+    if (totals.isDamaged || last === totals.maxTimestamp || !isClosed()) return
     if (this.#isLastNotStored && last > totals.maxTimestamp) return
     this.#say(
       'I10-largest-timestamp',
