@@ -5,6 +5,7 @@ import { ifReadable } from '../../base/machine-failure.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import {
   checkpointedName,
+  CLEANED_SUFFIX,
   CLEANER_OFFSET_CHECKPOINT_NAME,
   DELETED_SUFFIX,
   type EpochEntry,
@@ -82,6 +83,8 @@ export class FormerLog {
   readonly lostBases: readonly bigint[]
   /** Offsets at which a segment began or the log was closed, rising. */
   readonly snapshots: readonly bigint[]
+  /** The base offsets of the logs that a cleaner is writing, is putting in place, or has replaced. Retention deletes logs too. */
+  readonly cleanerLogs: Readonly<Record<'cleaned' | 'swapped' | 'deleted', readonly bigint[]>>
   #epochs: readonly EpochEntry[] | undefined
   #largestBytes: number | undefined
   #last: { readonly base: bigint; readonly segment: FormerSegment } | undefined
@@ -119,6 +122,11 @@ export class FormerLog {
     this.logStartOffset = highest(retainedFrom, stored.logStartOffset, keptStartOffset)
     this.lostBases = offsetsOf(names, OFFSET_INDEX_SUFFIX).filter((base) => !known.has(base))
     this.snapshots = offsetsOf(names, SNAPSHOT_SUFFIX)
+    this.cleanerLogs = {
+      cleaned: offsetsOf(listed, LOG_SUFFIX + CLEANED_SUFFIX),
+      swapped: offsetsOf(listed, LOG_SUFFIX + SWAP_SUFFIX),
+      deleted: offsetsOf(listed, LOG_SUFFIX + DELETED_SUFFIX),
+    }
   }
 
   get epochs(): readonly EpochEntry[] {

@@ -7,9 +7,11 @@ import { GAP_MARK_MODIFIED_MS } from '../../internal-topics/placement/compaction
 import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   compareBackups,
+  DELETED_SUFFIX,
   logFileName,
   offsetIndexFileName,
   snapshotFileName,
+  SWAP_SUFFIX,
   timeIndexFileName,
 } from '../../storage/index.ts'
 import { isRewrittenSegment, segmentEndOf } from '../scan/segment-probes.ts'
@@ -32,6 +34,7 @@ export class GapEvidence {
   #erasures: readonly Backup[] | undefined
   #cleanerLimit = -1n
   #lastCleaned: bigint | undefined
+  #emptied: bigint | undefined
 
   /** @param lastRewritten see `MissingOffsetsOptions` */
   constructor(former: FormerLog, lastRewritten = MAX_INT64) {
@@ -118,25 +121,75 @@ export class GapEvidence {
    * the segments in their order, and moves its checkpoint only after the last.
    */
   mayBeInPass(
-    { from, to }: OffsetSpan,
+    gap: OffsetSpan,
     facts: Pick<GapFacts, 'checkpoint' | 'emptySegment' | 'lacksCheckpointFile'>,
   ): boolean {
-    const { fs, dir, bases, snapshots, cleanedTo = 0n } = this.#former
-    if (facts.emptySegment === 'none' || facts.emptySegment === 'mark') return false
     // Kafka's cleaner creates its file when it starts.
-    if (facts.lacksCheckpointFile) return false
+    if (facts.emptySegment === 'none' || facts.lacksCheckpointFile) return false
     // A segment that the cleaner has merged into this one would have lost its snapshot.
-    if (facts.checkpoint === 'in' && cleanedTo > from) return false
-    const isEmptyFile = (name: string): boolean => fs.stat(join(dir, name))?.size === 0
-    if (![offsetIndexFileName(from), timeIndexFileName(from)].every(isEmptyFile)) return false
-    if (isEmptyFile(snapshotFileName(from))) return false
+    if (facts.checkpoint === 'in' && (this.#former.cleanedTo ?? 0n) > gap.from) return false
+    return this.#mayBeEmptied(gap)
+  }
+
+  /**
+   * Whether the files show that the cleaner has passed a gap at the end of a segment. A snapshot in
+   * it may then be one that a restart has left inside that segment.
+   * @param wasLeader the log has not copied the work of another replica's cleaner
+   */
+  isPassed(
+    { from, to }: OffsetSpan,
+    facts: Pick<GapFacts, 'lacksCheckpointFile' | 'wasLeader'>,
+  ): boolean {
+    const { fs, dir, root, cleanedTo = 0n, cleanerLogs } = this.#former
+    const base = this.segmentOf(from)
+    const sizeOf = (name: string): number => fs.stat(join(dir, name))?.size ?? 0
+    const wasLarger = (): boolean =>
+      sizeOf(logFileName(base, DELETED_SUFFIX)) > sizeOf(logFileName(base))
+    const isReplaced = (old: bigint): boolean =>
+      old >= cleanedTo && (old === base ? wasLarger() : old > base && old < to)
+    if (cleanerLogs.cleaned.some((each) => each >= to)) return true
+    if (cleanerLogs.swapped.some((each) => each >= base)) return true
+    if (cleanerLogs.deleted.some(isReplaced)) return true
+    if (facts.lacksCheckpointFile && root !== undefined) return false
+    if (this.#lastEmptied() >= to) return true
+    return facts.wasLeader && this.isCleanedAt(to) && this.#mayHaveReached(from)
+  }
+
+  /** The base offset of the last segment that the cleaner may have emptied; -1 without one. */
+  #lastEmptied(): bigint {
+    const { bases } = this.#former
+    // Only the first empty segment beyond the cleaner's limit costs a search.
+    const limit = (): bigint => (this.#cleanerLimit < 0n ? MAX_INT64 : this.#cleanerLimit)
+    const isEmptied = (from: bigint, at: number): boolean => {
+      const to = bases[at + 1]
+      if (to === undefined || from > limit() || !this.#isEmpty(from)) return false
+      return this.#emptySegmentAt(from) === 'rolled' && this.#mayBeEmptied({ from, to })
+    }
+    return (this.#emptied ??= bases.findLast(isEmptied) ?? -1n)
+  }
+
+  /** @param gap the offsets of an empty segment */
+  #mayBeEmptied({ from, to }: OffsetSpan): boolean {
+    const { fs, dir, bases, snapshots } = this.#former
+    if (this.#emptySegmentAt(from) === 'mark') return false
+    const sizeOf = (name: string): number | undefined => fs.stat(join(dir, name))?.size
+    // A swap renames the log before its indexes.
+    const isEmptyIndex = (name: string): boolean =>
+      (sizeOf(name + SWAP_SUFFIX) ?? sizeOf(name)) === 0
+    if (![offsetIndexFileName(from), timeIndexFileName(from)].every(isEmptyIndex)) return false
+    if (sizeOf(snapshotFileName(from)) === 0) return false
     // The records that replace those of the gap lie below the active segment, unless a truncation
     // is removing them. That begins with the cleaner's checkpoint and the later snapshots.
     const lastKept = bases.findLast((base) => base !== bases.at(-1) && !this.#isEmpty(base))
     if ((lastKept ?? from) < to && (snapshots.at(-1) ?? to) >= to) return false
+    return this.#mayHaveReached(from)
+  }
+
+  #mayHaveReached(offset: bigint): boolean {
     // A running cleaner may have gone on since the last search.
-    if (this.#cleanerLimit < from) this.#cleanerLimit = findCleanerLimit(this.#former) ?? MAX_INT64
-    return this.#cleanerLimit >= from
+    if (this.#cleanerLimit < offset)
+      this.#cleanerLimit = findCleanerLimit(this.#former) ?? MAX_INT64
+    return this.#cleanerLimit >= offset
   }
 
   #emptySegmentAt(base: bigint): GapFacts['emptySegment'] {

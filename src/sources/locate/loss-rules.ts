@@ -49,7 +49,10 @@ export interface GapFacts {
    * give it. A `rolled` one has the snapshot of its roll, and a `bare` one has neither.
    */
   readonly emptySegment: 'none' | 'mark' | 'rolled' | 'bare'
-  /** The topic is still compacted, and the gap is an empty segment as a pass of the cleaner leaves it before it moves its checkpoint. */
+  /**
+   * A pass of the cleaner may have left the gap, and has not moved its checkpoint yet. The gap is an empty segment as a pass leaves
+   * it, or it has a snapshot, which a restart also leaves, and the files show that the cleaner has passed it.
+   */
   readonly mayBeInPass: boolean
   /** Records were removed from within a segment nearby, and no backup shows that `erase` did it. */
   readonly isNearRewritten: boolean

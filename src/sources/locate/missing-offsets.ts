@@ -122,9 +122,10 @@ export class MissingOffsets {
     const wasLeader = isOnly && wasLeaderAt(this.#log, this.#former.epochs, from)
     const policy = this.#policy
     const mayBeInPass =
-      policy === 'compacted' &&
-      this.#evidence.mayBeInPass(gap, files) &&
-      !isCompactionOff(this.#log, this.#options.config)
+      policy !== 'delete' &&
+      ((policy === 'compacted' && this.#evidence.mayBeInPass(gap, files)) ||
+        (files.snapshot !== 'none' && this.#evidence.isPassed(gap, { ...files, wasLeader }))) &&
+      (policy === 'unknown' || !isCompactionOff(this.#log, this.#options.config))
     const facts = { ...files, policy, mayBeInPass, isOnlyReplica: isOnly, wasLeader, isInReplica }
     const verdict = judgeGap(facts)
     if (this.#log.isChosen === true && verdict.fate !== 'removed' && !facts.isIndexed)
