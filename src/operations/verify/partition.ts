@@ -28,6 +28,7 @@ import { verifySegment } from './segment.ts'
 import { verifySnapshot } from './snapshot.ts'
 import type { PartitionWatcher } from './watcher.ts'
 import { isBeforeProducers } from './writer-era.ts'
+import { BesideWriter } from './writer-steps.ts'
 import { unlisted } from '../../sources/scan/partition-listing.ts'
 
 /** One partition directory as a unit of work, as plain data. */
@@ -106,8 +107,9 @@ export function* verifyPartition(
   watcher?: PartitionWatcher,
 ): Generator<number, PartitionReport, void> {
   reporter.takeCodes()
-  const files = listPartition(fileSystem, task.dir, reporter)
-  const verification = new PartitionVerification(fileSystem, task, files, reporter)
+  const ofFiles = new BesideWriter(fileSystem, task.dir, reporter)
+  const files = listPartition(fileSystem, task.dir, ofFiles)
+  const verification = new PartitionVerification(fileSystem, task, files, ofFiles)
   let report: Omit<PartitionReport, 'instead'>
   try {
     report = yield* verification.run(ahead, watcher)

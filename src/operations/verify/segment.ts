@@ -2,7 +2,6 @@ import { dirname, resolve } from 'node:path'
 import {
   dataRootOf,
   type FileSystem,
-  hasLiveWriter,
   OFFSET_INDEX_ENTRY_BYTES,
   type OpenFile,
   PARTITION_LOCK_NAME,
@@ -21,6 +20,7 @@ import type { PassedMarker } from './replay.ts'
 import { TimeIndexCheck } from './time-index.ts'
 import { TxnIndexCheck } from './txn-index.ts'
 import type { PartitionWatcher } from './watcher.ts'
+import { isBeingWritten } from './writer-steps.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 
 /** One segment as a unit of work: its context is plain data. */
@@ -109,7 +109,7 @@ function* walk(
   // Kafka truncates an index by lowering a count in memory. Until it trims the file, old entries may follow the used ones.
   const mayBeStale = memoized(
     (entries: IndexEntries) =>
-      canBeLive && entries.zeroSlots > 0 && isBeingWritten(fileSystem, files),
+      canBeLive && entries.zeroSlots > 0 && isBeingWritten(fileSystem, dirname(files.log)),
   )
   const reporterOf = (entries: IndexEntries): Pick<FindingReporter, 'report'> => ({
     report: (...finding) => {
@@ -191,18 +191,13 @@ function* walk(
   return { ...totals, size }
 }
 
-function isBeingWritten(fs: FileSystem, { log }: SegmentFiles): boolean {
-  const dir = dirname(resolve(log))
-  return hasLiveWriter(fs, dir, dataRootOf(fs, dir))
-}
-
 /**
  * Whether the last segment was closed, although no log directory says so. Trimmed indexes do not
  * show that, because a writer that has reopened them may not have written to them yet.
  */
 function looksClosed(fs: FileSystem, files: SegmentFiles, logEndOffset: bigint): boolean {
-  if (isBeingWritten(fs, files)) return false
   const dir = dirname(resolve(files.log))
+  if (isBeingWritten(fs, dir)) return false
   if (fs.exists(snapshotPath(dir, logEndOffset))) return true
   // Segments that were copied by themselves have nothing beside them that a writer leaves.
   const isOfWriter = (name: string): boolean =>
