@@ -195,6 +195,7 @@ export {
 export { COMPRESSED_PER_STEP, withUnpacked } from './segments/unpacking.ts'
 export type { BatchCodecs } from './segments/unpacking.ts'
 export { Log } from './log/log.ts'
+export { endBelow } from './log/truncation.ts'
 export type { IdentifiedPartition } from './root/managed-log.ts'
 export {
   LogManager,

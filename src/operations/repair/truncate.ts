@@ -3,6 +3,7 @@ import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.t
 import {
   checkpointedName,
   type ConfigProperties,
+  endBelow,
   type EpochEntry,
   type FileSystem,
   isCheckpointedFolder,
@@ -125,10 +126,11 @@ export function cutEnd(
       { file: target.shown, message: `the log ends at ${end}, so there is nothing to truncate` },
     ]
   }
-  const next = log.segments
-    .findLast(({ baseOffset }) => baseOffset <= offset)
-    ?.translateOffsetAsKafka(offset)
-  log.truncateTo(offset)
+  const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset)
+  const next = segment?.translateOffsetAsKafka(offset)
+  const batchEnd = segment === undefined ? offset : endBelow(segment, offset)
+  // A snapshot at an offset that no batch reaches would look like a lost end after a kill.
+  log.truncateTo(batchEnd < log.logStartOffset ? offset : batchEnd)
   const last = log.segments.at(-1)
   const kept = last?.readNextOffset() ?? offset
   if (kept >= offset) return []

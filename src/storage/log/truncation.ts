@@ -202,7 +202,7 @@ function unshareNewEnd(state: LogState, offset: bigint): void {
 }
 
 /** Where a segment ends once it is cut at an offset. That is earlier inside a batch, and after a gap. */
-function endBelow(segment: LogSegment | undefined, offset: bigint): bigint {
+export function endBelow(segment: LogSegment | undefined, offset: bigint): bigint {
   if (segment === undefined) return 0n
   const read = (): bigint => {
     let end = segment.baseOffset
