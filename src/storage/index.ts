@@ -137,6 +137,7 @@ export {
   offsetIndexFileName,
   offsetInFileName,
   offsetOfFileName,
+  offsetOfPassMark,
   parseFileName,
   parsePartitionFolder,
   OWN_CHECKPOINT_NAME,

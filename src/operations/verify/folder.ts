@@ -9,6 +9,7 @@ import {
   logFileName,
   offsetIndexFileName,
   offsetOfFileName,
+  offsetOfPassMark,
   OWN_CHECKPOINT_NAME,
   parseFileName,
   parsePartitionFolder,
@@ -98,7 +99,8 @@ export function listPartition(
       continue
     }
     if (stat.isDirectory || parsed === undefined) {
-      if (!KNOWN_NAMES.has(name) && !(stat.isDirectory && KEPT_FOLDERS.test(name))) {
+      const isKnown = KNOWN_NAMES.has(name) || offsetOfPassMark(name) !== undefined
+      if (!isKnown && !(stat.isDirectory && KEPT_FOLDERS.test(name))) {
         reportUnknown(name, path, stat.isFile, reporter)
         if (stat.isDirectory) reportUnchecked(fileSystem, path, reporter)
       }

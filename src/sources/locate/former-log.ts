@@ -16,6 +16,7 @@ import {
   OffsetIndex,
   offsetIndexFileName,
   offsetOfFileName,
+  offsetOfPassMark,
   type OffsetPosition,
   type RootState,
   SNAPSHOT_SUFFIX,
@@ -113,7 +114,8 @@ export class FormerLog {
         ? claimed
         : view.checkpoint(CLEANER_OFFSET_CHECKPOINT_NAME).get(checkpointedName(name))
     const stored = storedOffsetsOf(current, dir, this.root)
-    this.compactedBelow = highest(0n, this.cleanedTo, stored.compactedBelow)
+    const marks = listed.flatMap((each) => offsetOfPassMark(each) ?? [])
+    this.compactedBelow = highest(0n, this.cleanedTo, stored.compactedBelow, ...marks)
     const deleted = offsetsOf(names, DELETED_SUFFIX)
     const known = new Set([...this.bases, ...deleted])
     const [firstBase = 0n] = this.bases

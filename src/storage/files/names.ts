@@ -37,6 +37,20 @@ export const PARTITION_METADATA_NAME = 'partition.metadata'
 /** Holds the offsets of a partition outside a log directory. Kafka writes no such file. */
 export const OWN_CHECKPOINT_NAME = 'kafkats-checkpoint'
 
+/**
+ * The broker's mark of a pass of its cleaner below an offset. Kafka writes no such file, but its
+ * suffix makes any broker remove it at startup.
+ */
+export function passMarkName(offset: bigint): string {
+  return `kafkats-cleaning-${offset}${DELETED_SUFFIX}`
+}
+
+/** The offset of a {@link passMarkName}; undefined for any other name. */
+export function offsetOfPassMark(name: string): bigint | undefined {
+  const [, digits] = /^kafkats-cleaning-(\d+)\.deleted$/.exec(name) ?? []
+  return digits === undefined ? undefined : BigInt(digits)
+}
+
 /** What a file is about to become or was; '' is a file in use. */
 export type FileSuffix = '' | '.deleted' | '.cleaned' | '.swap' | '.tmp' | '.part'
 

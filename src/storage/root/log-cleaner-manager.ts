@@ -3,9 +3,11 @@ import { isTransientFailure } from '../../base/machine-failure.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
+import type { CleanResult } from '../cleaner/cleaner.ts'
 import { cleanableRange, isWorthCleaning, prepareCleanableRange } from '../log/cleanable.ts'
 import type { Log } from '../log/log.ts'
 import { applyRetention } from './log-maintenance.ts'
+import { markPass } from './pass-mark.ts'
 
 /** Of the logs that are not compacted. */
 const SKIPPED_AT_ONCE = 500
@@ -48,8 +50,8 @@ export class LogCleanerManager {
   readonly #unfitting = new WeakMap<Log, { readonly since: bigint; readonly nextAt: bigint }>()
   readonly #keepsTopic: (topic: string) => boolean
   readonly #write: WriteCheckpoints
-  /** Logs that were compacted since the cleaner's checkpoint was written. */
-  #unwritten = 0
+  /** For each log that was compacted since the cleaner's checkpoint was written: what removes the mark of its pass. */
+  readonly #unwritten: (() => void)[] = []
   #pass: { readonly log: Log; owesRetention: boolean } | undefined
 
   constructor(
@@ -184,7 +186,7 @@ export class LogCleanerManager {
       }
     }
     try {
-      if (this.#unwritten > 0) yield* this.#writeOffsets(codecs)
+      if (this.#unwritten.length > 0) yield* this.#writeOffsets(codecs)
     } catch (error) {
       failures.push(error)
     }
@@ -212,24 +214,35 @@ export class LogCleanerManager {
     if (firstUncleanableOffset > limit || firstUncleanableOffset < firstDirtyOffset) return false
     if (!log.segments.some(({ baseOffset }) => baseOffset === firstUncleanableOffset)) return false
     const dedupeBufferBytes = this.#dedupeBufferBytes
-    const result = yield* log.cleanInSteps({
-      firstDirtyOffset,
-      firstUncleanableOffset,
-      durableStartOffset: logStartOffset,
-      refusesLoss: true,
-      codecs,
-      ...(dedupeBufferBytes !== undefined && { dedupeBufferBytes }),
-    })
+    const unmark = markPass(log, firstUncleanableOffset)
+    let result: CleanResult | undefined
+    try {
+      result = yield* log.cleanInSteps({
+        firstDirtyOffset,
+        firstUncleanableOffset,
+        durableStartOffset: logStartOffset,
+        refusesLoss: true,
+        codecs,
+        ...(dedupeBufferBytes !== undefined && { dedupeBufferBytes }),
+      })
+    } finally {
+      if (result === undefined) unmark()
+    }
     if (result === undefined) return false
     this.#offsets.set(name, result.endOffset)
-    this.#unwritten++
+    this.#unwritten.push(unmark)
     yield
-    if (this.#unwritten * LINES_A_LOG >= this.#offsets.size) yield* this.#writeOffsets(codecs)
+    if (this.#unwritten.length * LINES_A_LOG >= this.#offsets.size)
+      yield* this.#writeOffsets(codecs)
     return true
   }
 
-  #writeOffsets(codecs: BatchCodecs | undefined): Steps<void> {
-    this.#unwritten = 0
-    return this.#write('cleaner', codecs !== undefined)
+  *#writeOffsets(codecs: BatchCodecs | undefined): Steps<void> {
+    const unmarks = this.#unwritten.splice(0)
+    try {
+      yield* this.#write('cleaner', codecs !== undefined)
+    } finally {
+      for (const unmark of unmarks) unmark()
+    }
   }
 }

@@ -1,0 +1,25 @@
+import { join } from 'node:path'
+import { StorageIoError } from '../../base/errors.ts'
+import { passMarkName } from '../files/names.ts'
+import type { Log } from '../log/log.ts'
+
+/**
+ * Tells the readers of a partition how far a pass of the cleaner may get, until the cleaner's
+ * checkpoint does. They could not tell its gaps from lost segments otherwise. A mark is an empty
+ * file, and compaction does not depend on it.
+ *
+ * @returns removes the mark
+ */
+export function markPass({ fs, dir }: Log, firstUncleanableOffset: bigint): () => void {
+  const path = join(dir, passMarkName(firstUncleanableOffset))
+  tryTo(() => fs.open(path, 'create').close())
+  return () => tryTo(() => fs.remove(path))
+}
+
+function tryTo(change: () => void): void {
+  try {
+    change()
+  } catch (error) {
+    if (!(error instanceof StorageIoError)) throw error
+  }
+}
