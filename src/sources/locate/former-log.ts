@@ -86,6 +86,7 @@ export class FormerLog {
   readonly snapshots: readonly bigint[]
   /** The base offsets of the logs that a cleaner is writing, is putting in place, or has replaced. Retention deletes logs too. */
   readonly cleanerLogs: Readonly<Record<'cleaned' | 'swapped' | 'deleted', readonly bigint[]>>
+  readonly #readCleanedTo: () => bigint | undefined
   #epochs: readonly EpochEntry[] | undefined
   #largestBytes: number | undefined
   #last: { readonly base: bigint; readonly segment: FormerSegment } | undefined
@@ -109,10 +110,10 @@ export class FormerLog {
     this.names = names
     this.bases = offsetsOf(names, LOG_SUFFIX)
     const claimed = log.isCleaned === true ? this.bases.at(-1) : undefined
-    this.cleanedTo =
-      this.root === undefined
-        ? claimed
-        : view.checkpoint(CLEANER_OFFSET_CHECKPOINT_NAME).get(checkpointedName(name))
+    const cleanedToIn = (checkpoints: typeof view): bigint | undefined =>
+      checkpoints.checkpoint(CLEANER_OFFSET_CHECKPOINT_NAME).get(checkpointedName(name))
+    this.cleanedTo = this.root === undefined ? claimed : cleanedToIn(view)
+    this.#readCleanedTo = () => cleanedToIn(node.currentViewOf(root, current))
     const stored = storedOffsetsOf(current, dir, this.root)
     const marks = listed.flatMap((each) => offsetOfPassMark(each) ?? [])
     this.compactedBelow = highest(0n, this.cleanedTo, stored.compactedBelow, ...marks)
@@ -129,6 +130,11 @@ export class FormerLog {
       swapped: offsetsOf(listed, LOG_SUFFIX + SWAP_SUFFIX),
       deleted: offsetsOf(listed, LOG_SUFFIX + DELETED_SUFFIX),
     }
+  }
+
+  /** Whether the cleaner's checkpoint has reached an offset by now. A pass may have ended since the node's checkpoints were read. */
+  isCleanedByNow(offset: bigint): boolean {
+    return this.root !== undefined && (this.#readCleanedTo() ?? 0n) >= offset
   }
 
   get epochs(): readonly EpochEntry[] {

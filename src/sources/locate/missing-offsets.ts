@@ -128,8 +128,10 @@ export class MissingOffsets {
       (policy === 'unknown' || !isCompactionOff(this.#log, this.#options.config))
     const facts = { ...files, policy, mayBeInPass, isOnlyReplica: isOnly, wasLeader, isInReplica }
     const verdict = judgeGap(facts)
-    if (this.#log.isChosen === true && verdict.fate !== 'removed' && !facts.isIndexed)
-      return { from, to, where, fate: 'unknown', evidence: 'chosen' }
+    if (verdict.fate === 'removed' || facts.isIndexed) return { from, to, where, ...verdict }
+    if (this.#former.isCleanedByNow(to))
+      return { from, to, where, ...judgeGap({ ...facts, checkpoint: 'after' }) }
+    if (this.#log.isChosen === true) return { from, to, where, fate: 'unknown', evidence: 'chosen' }
     return { from, to, where, ...verdict }
   }
 

@@ -82,3 +82,11 @@ it('takes an empty segment for the work of the cleaner while its indexes are bei
     expect(verdictAt(dir, 1875n)).toBe('unknown cleaning')
   }
 })
+
+it('reads the checkpoint again, because the pass may have ended since', () => {
+  const dir = inPass()
+  withoutSigns(dir)
+  const missing = new MissingOffsets({ fs: diskFileSystem, dir })
+  writeFileSync(join(dir, '..', 'cleaner-offset-checkpoint'), '0\n1\ntomb 0 2445\n')
+  expect(missing.within()).toEqual([])
+})
