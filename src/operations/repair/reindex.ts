@@ -48,7 +48,7 @@ import {
 import { noTopicIdHint } from '../../sources/locate/topic-ids.ts'
 import { type IdentitySources, rebuildMetaProperties } from './identity.ts'
 import { shownPath, type RepairFinding, type RepairResult, type RepairTarget } from './result.ts'
-import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
+import { runRepair, type RepairOptions, type RepairOutcome, type RepairWork } from './run.ts'
 import {
   needsTopicId,
   rebuildEpochs,
@@ -59,6 +59,7 @@ import {
 } from './side-files.ts'
 import { RepairThreads } from './threads.ts'
 import { hasRemoteOffsets } from './tiered.ts'
+import { ValidFiles } from './valid-files.ts'
 import { withLocks } from './writer-pass.ts'
 import { advice, adviceOf, kafkats } from '../../base/text/advice.ts'
 
@@ -68,6 +69,8 @@ export interface ReindexOptions extends RepairOptions, IdentitySources, TopicIds
   readonly isRootNamed?: boolean | undefined
 }
 
+type IsValid = NonNullable<RepairWork['isRoutine']>
+
 const DERIVED = ['offset-index', 'time-index', 'txn-index', 'snapshot']
 const NEVER = 2n ** 62n
 const PRODUCER_EXPIRATION_MS = 86_400_000n
@@ -75,7 +78,7 @@ const MAX_DERIVED_BYTES = 0x7fff_ffff
 
 /**
  * Rebuilds indexes and producer snapshots from the logs, as recovery would if there were none, and replaces those
- * that differ, each as a whole. Of the other files, those that cannot be read are rebuilt too: leader epochs, the topic id,
+ * that differ, each as a whole. The change of a valid file is marked as routine. Of the other files, those that cannot be read are rebuilt too: leader epochs, the topic id,
  * the checkpoints of the log directory. No other file is touched.
  *
  * A snapshot that does not contradict the log stays: it may have forgotten producers that have expired, and know of
@@ -94,6 +97,9 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
     withoutIndexes: true,
   })
   const { verifiedLogs } = threads
+  const validFiles = new ValidFiles()
+  const isValid: IsValid = (change, context) =>
+    isDerived(basename(change.path)) && validFiles.has(change, context)
   try {
     return runRepair(target, options, {
       command: 'reindex',
@@ -101,7 +107,7 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
       plan: (overlay) => {
         rebuilt = overlay
         try {
-          const outcome = rebuild(target, overlay, { ...options, verifiedLogs, sideFiles })
+          const outcome = rebuild(target, overlay, { ...options, verifiedLogs, sideFiles, isValid })
           isLogWhole = changedLogIn(overlay) === undefined
           return outcome
         } catch (error) {
@@ -111,6 +117,7 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
       act: (fs, changes) => {
         if (rebuilt !== undefined) replaceDerived(target, fs, changes, rebuilt, options)
       },
+      isRoutine: isValid,
       verifiedLogs,
     })
   } catch (error) {
@@ -162,6 +169,7 @@ function rebuild(
   options: ReindexOptions & {
     readonly verifiedLogs: VerifiedLogs
     readonly sideFiles: RebuiltSideFiles
+    readonly isValid: IsValid
   },
 ): RepairOutcome {
   const { dir } = target
@@ -228,10 +236,12 @@ function rebuild(
       'the epochs of the remote segments are not in the local batches, and a leader deletes remote segments whose epochs it does not know: copy the file from another replica before a broker starts'
     left.push({ file, message })
   }
+  const { fs: before, now } = options
+  const context = { before, after: overlay, logStartOffset, logEndOffset, now }
   const findings = overlay
     .changes()
     .filter(({ path }) => isDerived(basename(path)))
-    .map((change) => findingOf(target, change))
+    .map((change) => findingOf(target, change, options.isValid(change, context)))
   return { logStartOffset, findings: [...sideFiles.values(), ...left, ...findings] }
 }
 
@@ -427,8 +437,10 @@ function restore(path: string, fs: FileSystem, overlay: OverlayFileSystem): void
 function findingOf(
   target: RepairTarget,
   { path, sizeBefore, sizeAfter }: FileChange,
+  isValid: boolean,
 ): RepairFinding {
   const file = shownPath(target, path)
+  if (isValid) return { file, message: 'it is valid, but a rebuilt one has other entries' }
   if (sizeBefore === undefined) return { file, message: 'it is missing' }
   if (sizeAfter === undefined) return { file, message: 'it belongs to no part of the log' }
   return { file, message: 'it differs from the log' }

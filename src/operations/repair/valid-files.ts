@@ -16,8 +16,10 @@ import { resultOf } from '../../sources/operation.ts'
 import { verifyPartition } from '../verify/partition.ts'
 import type { RoutineContext } from './routine.ts'
 
+const SINGLE_CHECKS = 8
+
 /**
- * Tells the valid files of a partition that recovery rebuilds from damaged ones, by asking `verify`. The distance between index
+ * Tells the valid files of a partition that recovery or `reindex` rebuilds from damaged ones, by asking `verify`. The distance between index
  * entries restarts whenever a log is opened, and snapshots remember records that are gone, so a rebuilt file can differ from a valid one.
  */
 export class ValidFiles {
@@ -32,11 +34,13 @@ export class ValidFiles {
     const dir = dirname(path)
     // A log that needs recovery anyway is not read a second time.
     if (!(this.#isClosed ??= isClosed(dir, context))) return false
-    const segment = kind === 'offset-index' || kind === 'time-index' ? baseOffset : undefined
+    const isIndex = kind === 'offset-index' || kind === 'time-index'
+    // Each check lists the directory and reads its snapshots, so many segments share one.
+    const segment = isIndex && this.#faulty.size < SINGLE_CHECKS ? baseOffset : undefined
     const faulty = this.#faulty.get(segment) ?? faultyFiles(dir, segment, context)
     this.#faulty.set(segment, faulty)
     // A batch that contradicts the leader epochs or a snapshot is reported at its log.
-    return segment === undefined ? faulty.size === 0 : !faulty.has(path)
+    return isIndex ? !faulty.has(path) : faulty.size === 0
   }
 }
 
