@@ -41,7 +41,8 @@ puts it back. Groups that are left beyond the log end and transactions that are 
 commands that mend them.
 
 If a broker could not load the partition, nothing is changed and the exit status is 3. For a log directory, the \
-command also reports anything else that would keep a broker from starting.
+command also reports anything else that would keep a broker from starting, and only counts the healthy partitions \
+unless you give --verbose.
 
 --from OTHER loses nothing: it checks the whole log, and replaces damaged and missing batches by those of a replica, \
 a mirror or a backup with the same history. It rebuilds a lost partition directory too. If some offsets are in none of them, it names these, changes nothing and \

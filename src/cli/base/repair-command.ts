@@ -19,7 +19,8 @@ import {
 import { onDisk, type RepairOptions } from '../../operations/repair/run.ts'
 import { repairTarget } from '../../operations/repair/target.ts'
 import type { EachObservers, OneOrList, RepairObservers } from '../../operations/repair/each.ts'
-import { repairSummary, repairText, type TextLength } from '../../render/repair/result.ts'
+import { isHealthy, repairSummary } from '../../render/repair/summary.ts'
+import { repairText, type TextLength } from '../../render/repair/result.ts'
 import { settingsText } from '../../render/repair/settings.ts'
 import { plural } from '../../render/format.ts'
 import { wrap } from '../../render/wrap.ts'
@@ -210,7 +211,7 @@ export abstract class PartitionsRepairCommand<
     let damagedCount = 0
     const around: RepairObservers['around'] = async (repair) => {
       const result = await withConsent(options.acceptLoss, question, repair)
-      this.print(repairText(result, layout))
+      if (layout.isVerbose === true || !isHealthy(result)) this.print(repairText(result, layout))
       const isDamaged =
         hasWork(result) || result.isStillDamaged === true || (result.lacking ?? []).length > 0
       if (options.dryRun && isDamaged) {
@@ -225,9 +226,9 @@ export abstract class PartitionsRepairCommand<
     const results = await this.printFailures((observers) =>
       repairAll({ ...observers, around, consequences }),
     )
-    if ('length' in results) {
-      this.print(`\n${wrap(repairSummary(done, results.length - done.length), this.width)}\n`)
-    }
+    if ('length' in results) this.print(repairSummary(done, results.length - done.length, layout))
+    else if (layout.isVerbose !== true && isHealthy(results))
+      this.print(repairText(results, layout))
     return results
   }
 }

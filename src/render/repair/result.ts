@@ -120,28 +120,6 @@ function sumOf(sizes: readonly (number | null)[]): number | null {
   return sizes.reduce((sum, size) => (size === null ? sum : (sum ?? 0) + size), null)
 }
 
-/** The last line for several partitions; `failed` of them have no result. */
-export function repairSummary(results: readonly RepairResult[], failed: number): string {
-  const isPlan = results.some(({ dryRun }) => dryRun === true)
-  const worked = results.filter(hasWork).length
-  const records = results.reduce((sum, { recordsRemoved = 0 }) => sum + recordsRemoved, 0)
-  const counts = [
-    worked > 0 &&
-      `${formatCount(worked)} ${isPlan ? 'with files to truncate or rebuild' : 'repaired'}`,
-    failed > 0 && `${formatCount(failed)} failed`,
-    results.length > worked &&
-      `${formatCount(results.length - worked)} without${worked === 0 || !isPlan ? ' files to truncate or rebuild' : ''}`,
-  ].filter((part) => part !== false)
-  const all = results.length + failed
-  const lost = plural(records, 'valid record')
-  const losses = records === 0 ? '' : `. ${lost} ${isPlan ? 'would be lost' : 'were removed'}`
-  const damaged = results.filter(
-    ({ isStillDamaged, lacking = [] }) => isStillDamaged ?? lacking.length > 0,
-  ).length
-  const left = damaged === 0 ? '' : `. Logs that are still damaged: ${formatCount(damaged)}`
-  return `${plural(all, 'partition')}: ${counts.join(', ')}${losses}${left}`
-}
-
 function headLine(result: RepairResult): string {
   const { partition, logStartOffset, logEndOffset, logEndOffsetBefore, segments } = result
   const { recordsRemoved = 0 } = result

@@ -1,0 +1,82 @@
+import { escapeLine } from '../../base/text/escape.ts'
+import { hasWork, type RepairResult } from '../../operations/repair/result.ts'
+import { formatCount, plural } from '../format.ts'
+import { wrap } from '../wrap.ts'
+import type { TextLength } from './result.ts'
+
+/** Whether a result has nothing to tell but routine changes of files. A list only counts such partitions. */
+export function isHealthy(result: RepairResult): boolean {
+  const changed = new Set(result.filesChanged.map(({ file }) => file))
+  return (
+    !hasWork(result) &&
+    !isStillDamaged(result) &&
+    result.findings.every(({ file }) => changed.has(file))
+  )
+}
+
+function isStillDamaged({ isStillDamaged, lacking = [] }: RepairResult): boolean {
+  return isStillDamaged ?? lacking.length > 0
+}
+
+/** The end of the text for several partitions; `failed` of them have no result. */
+export function repairSummary(
+  results: readonly RepairResult[],
+  failed: number,
+  { isVerbose = false, width = 80 }: TextLength = {},
+): string {
+  const folded = isVerbose ? [] : results.filter(isHealthy)
+  const lines = [countsLine(results, failed), ...foldedLines(folded)]
+  const gap = folded.length < results.length ? '\n' : ''
+  return `${gap}${lines.map((line) => `${wrap(line, width)}\n`).join('')}`
+}
+
+function countsLine(results: readonly RepairResult[], failed: number): string {
+  const isPlan = results.some(({ dryRun }) => dryRun === true)
+  const worked = results.filter(hasWork).length
+  const healthy = results.filter(isHealthy).length
+  const others = results.length - worked - healthy
+  const records = results.reduce((sum, { recordsRemoved = 0 }) => sum + recordsRemoved, 0)
+  const counts = [
+    worked > 0 &&
+      `${formatCount(worked)} ${isPlan ? 'with files to truncate or rebuild' : 'repaired'}`,
+    failed > 0 && `${formatCount(failed)} failed`,
+    others > 0 &&
+      `${formatCount(others)} without${worked === 0 || !isPlan ? ' files to truncate or rebuild' : ''}`,
+    healthy > 0 && `${formatCount(healthy)} healthy`,
+  ].filter((part) => part !== false)
+  const all = results.length + failed
+  const lost = plural(records, 'valid record')
+  const losses = records === 0 ? '' : `. ${lost} ${isPlan ? 'would be lost' : 'were removed'}`
+  const damaged = results.filter(isStillDamaged).length
+  const left = damaged === 0 ? '' : `. Logs that are still damaged: ${formatCount(damaged)}`
+  return `${plural(all, 'partition')}: ${counts.join(', ')}${losses}${left}`
+}
+
+/** What the texts of the healthy partitions would have said. */
+function foldedLines(healthy: readonly RepairResult[]): string[] {
+  const lines: string[] = []
+  const changed = healthy.filter(({ filesChanged }) => filesChanged.length > 0)
+  if (changed.length > 0) {
+    const count = changed.reduce((sum, { filesChanged }) => sum + filesChanged.length, 0)
+    const files = `${plural(count, 'file')} of ${plural(changed.length, 'healthy partition')}`
+    lines.push(
+      changed.some(({ dryRun }) => dryRun === true)
+        ? `${files} would change, which is routine; --verbose lists them. Nothing was touched.`
+        : `${files} changed, which is routine.`,
+    )
+  }
+  const kept = healthy.flatMap(({ backup }) => backup ?? [])
+  if (kept.length > 0) {
+    const others =
+      kept.length === 1
+        ? ''
+        : ` and ${plural(kept.length - 1, 'similar directory', 'similar directories')}`
+    lines.push(`The old files are in ${escapeLine(kept[0] ?? '')}${others}.`)
+  }
+  if (healthy.some(({ uncheckedBelow }) => uncheckedBelow !== undefined)) {
+    lines.push(
+      'Offsets below the recovery points were not checked, as a broker trusts them. "--recovery-point 0" checks them, too.',
+    )
+  }
+  return lines
+}
