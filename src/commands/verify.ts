@@ -63,7 +63,8 @@ matter, such as records that retention is about to delete. The exit status is 3 
       default: 'info' as const,
     })(),
     verbose: Flags.boolean({
-      summary: 'Print each note in full, and the warnings that only follow from other damage.',
+      summary:
+        'Print each note and each warning in full, also those that follow from other damage.',
     }),
     quiet: Flags.boolean({
       char: 'q',

@@ -2,6 +2,8 @@ import { formatBytes, formatCount, formatDuration, plural, sentence } from './fo
 import { paint, type Style } from './color.ts'
 import { isAtLeast, type Finding, type Severity } from '../sources/finding.ts'
 import { consequencesAmong } from './consequences.ts'
+import { type ShownFinding, withFoldedWarnings } from './folded-warnings.ts'
+import { groupBy } from '../base/collections/group-by.ts'
 import { caveatsText, countOf, notesText } from './notes-text.ts'
 import { wrap, wrapHint } from './wrap.ts'
 import { basename } from 'node:path'
@@ -27,7 +29,7 @@ const STYLES: Readonly<Record<Severity, Style>> = {
   info: 'cyan',
 }
 
-/** So many findings of one kind are shown of a file; the others are counted. */
+/** Without `verbose`, so many findings of one kind are shown of a file; the others are counted. */
 const MAX_OF_KIND = 5
 
 /**
@@ -57,24 +59,17 @@ export function findingsText(
   const listed = result.findings.filter(({ severity }) => isAtLeast(severity, least))
   const isShort = ({ severity }: Finding): boolean => severity === 'info' && !verbose
   const hidden = consequencesAmong(verbose ? [] : listed, options.damagedEnds ?? [])
-  const byFile = new Map<string, Finding[]>()
-  for (const finding of listed) {
-    if (isShort(finding) || hidden.has(finding)) continue
-    const group = byFile.get(finding.file)
-    if (group === undefined) byFile.set(finding.file, [finding])
-    else group.push(finding)
-  }
+  const inFull = listed.filter((finding) => !isShort(finding) && !hidden.has(finding))
+  const shown = verbose ? inFull : withFoldedWarnings(inFull, folderOf)
+  const most = verbose ? Infinity : MAX_OF_KIND
   let text = ''
-  for (const [file, findings] of worstFirst(byFile))
-    text += `${fileText(file, findings, color, width)}\n`
-  if (hidden.size > 0) {
-    const count = plural(
-      countOf([...hidden]),
-      'warning that only follows',
-      'warnings that only follow',
-    )
-    text += `${paint('dim', wrap(`--verbose also shows ${count} from this damage.`, width), color)}\n\n`
-  }
+  for (const [file, findings] of worstFirst(groupBy(shown, ({ file }) => file)))
+    text += `${fileText(file, findings, { color, width, most })}\n`
+  const leftOut = [
+    ...(shown.length < inFull.length ? ['--verbose lists each warning.'] : []),
+    ...(hidden.size > 0 ? [consequencesText(countOf([...hidden]))] : []),
+  ]
+  if (leftOut.length > 0) text += `${paint('dim', wrap(leftOut.join(' '), width), color)}\n\n`
   const hasMetadata = options.root?.hasMetadata ?? options.knowsTopics ?? false
   text +=
     least === 'info'
@@ -89,10 +84,15 @@ export function findingsText(
   return `${text}${partitions}${summaryLine(result, width)}\n${verdict(counted, color)}\n${after.map((each) => `${wrap(each, width)}\n`).join('')}`
 }
 
+function consequencesText(count: number): string {
+  const warnings = plural(count, 'warning that only follows', 'warnings that only follow')
+  return `--verbose also shows ${warnings} from this damage.`
+}
+
 /** Otherwise in the order they came. */
 function worstFirst(
-  byFile: ReadonlyMap<string, readonly Finding[]>,
-): readonly (readonly [string, readonly Finding[]])[] {
+  byFile: ReadonlyMap<string, readonly ShownFinding[]>,
+): readonly (readonly [string, readonly ShownFinding[]])[] {
   const severities = Object.keys(STYLES)
   const rank = (findings: readonly Finding[]): number =>
     severities.findIndex((each) => findings.some(({ severity }) => severity === each))
@@ -134,19 +134,23 @@ function folderOf({ file: path, code }: Finding): string {
 
 function fileText(
   file: string,
-  findings: readonly Finding[],
-  color: boolean,
-  width: number,
+  findings: readonly ShownFinding[],
+  {
+    color,
+    width,
+    most,
+  }: { readonly color: boolean; readonly width: number; readonly most: number },
 ): string {
   let text = `${paint('bold', escapeLine(file), color)}\n`
   const hinted = new Set<string>()
   const shown = new Map<string, number>()
   const more = new Map<string, number>()
-  for (const { severity, code, position, offset, message, hint, repeated = 1 } of findings) {
+  for (const finding of findings) {
+    const { severity, code, position, offset, message, hint, foldedCount, repeated = 1 } = finding
     const kind = `${paint(STYLES[severity], severity, color)} ${code}`
     const count = shown.get(kind) ?? 0
-    if (count === MAX_OF_KIND) {
-      more.set(kind, (more.get(kind) ?? 0) + repeated)
+    if (count === most) {
+      more.set(kind, (more.get(kind) ?? 0) + (foldedCount ?? repeated))
       continue
     }
     shown.set(kind, count + 1)
@@ -154,8 +158,10 @@ function fileText(
       position === undefined ? undefined : `byte ${position}`,
       offset === undefined ? undefined : `offset ${offset}`,
     ].filter((part) => part !== undefined)
-    text += place.length === 0 ? `  ${kind}\n` : `  ${kind} at ${place.join(', ')}\n`
-    text += indent(wrap(message, width - 4))
+    const times = foldedCount === undefined ? '' : `, ${formatCount(foldedCount)} times`
+    const at = place.length === 0 ? '' : `${times === '' ? '' : ', first'} at ${place.join(', ')}`
+    text += `  ${kind}${times}${at}\n`
+    for (const line of finding.lines ?? [message]) text += indent(wrap(line, width - 4))
     if (hint !== undefined && !hinted.has(hint)) text += indent(wrapHint(hint, width - 4))
     if (hint !== undefined) hinted.add(hint)
   }
