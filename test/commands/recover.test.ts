@@ -155,12 +155,12 @@ describe('recover', () => {
     expect(kept.stdout).toContain(
       'This is not damage. A broker does the same when it recovers a healthy log.',
     )
-    expect(kept.stdout).toMatch(/\n2 partitions: 2 without files to truncate or rebuild\n$/)
+    expect(kept.stdout).toMatch(/\n2 partitions: 2 healthy\n$/)
     expect(kept.exitStatus).toBe(0)
     cpSync(damaged('flip-mid-segment'), join(root, 'ledger-0'), { recursive: true })
     const cut = await runCommand(Recover, [root, ...flags])
     expect(cut.stdout).toMatch(
-      /\n3 partitions: 1 with files to truncate or rebuild, 2 without\. 135 valid records would be lost\n$/,
+      /\n3 partitions: 1 with files to truncate or rebuild, 2 healthy\. 135 valid records would be lost\n$/,
     )
     expect(cut.exitStatus).toBe(3)
   })

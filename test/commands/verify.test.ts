@@ -182,16 +182,14 @@ describe('several partitions', () => {
   })
 })
 
-it('shows the worst file first, and only some findings of a kind', async () => {
+it('shows the worst file first, and only the first warning of a kind', async () => {
   const dir = copyFixture('damaged/flip-mid-segment/before/ledger-0')
   const index = join(dir, '00000000000000000000.index')
   writeFileSync(index, Buffer.alloc(8 * 200, 1))
   const { stdout } = await runCommand(Verify, [dir])
-  const kinds = [...stdout.matchAll(/^ {2}\w+ (I\d+-[a-z-]+) at/gm)].map(([, code]) => code)
-  for (const code of new Set(kinds)) {
-    expect(kinds.filter((each) => each === code).length).toBeLessThanOrEqual(5)
-  }
-  expect(stdout).toMatch(/^ {2}warning I\d+-[a-z-]+, 19\d more in this file$/m)
+  expect(stdout.match(/^ {2}warning .*/gm)).toEqual([
+    '  warning I5-position, 200 times, first at byte 0',
+  ])
   expect(stdout.indexOf('L4-crc-mismatch')).toBeLessThan(stdout.indexOf(index))
 })
 
