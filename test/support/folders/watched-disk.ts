@@ -30,7 +30,7 @@ export function watchDisk(dir: string, onChange: (operation: string) => void): v
     }
   }
   for (const name of OF_NAMES) {
-    const call = original[name] as (...args: string[]) => OpenFile | undefined
+    const call = original[name].bind(original) as (...args: string[]) => OpenFile | undefined
     const watched = (path: string, other: string): OpenFile | undefined => {
       if (name === 'open' && other === 'read') return call(path, other)
       const existed = original.exists(path)
