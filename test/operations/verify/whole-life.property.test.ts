@@ -5,6 +5,7 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
+import { NotAPartitionError } from '../../../src/base/errors.ts'
 import Reindex from '../../../src/commands/reindex.ts'
 import type { Steps } from '../../../src/base/concurrency/steps.ts'
 import { readRecords, verify } from '../../../src/operations/index.ts'
@@ -127,9 +128,13 @@ async function accusationsOf(home: string, files: ReadonlyMap<string, Buffer>): 
   const dir = join(home, PARTITION)
   const texts: string[] = []
   const { findings } = await verify(dir)
-  await all(readRecords(dir, { onNote: (text) => texts.push(text) })).catch((error: Error) =>
-    texts.push(`read fails: ${error.message}`),
-  )
+  await all(readRecords(dir, { onNote: (text) => texts.push(text) })).catch((error: Error) => {
+    // A truncation of all records removes the segments before it creates one. That is status 1.
+    const isEmptied =
+      error instanceof NotAPartitionError &&
+      !readdirSync(dir).some((name) => /\.log(\.swap)?$/.test(name))
+    texts.push(isEmptied ? error.message : `read fails: ${error.message}`)
+  })
   for (const { severity, code, message } of findings) {
     // This note lists the gaps that any compacted log has.
     if (code !== 'N2-offset-gap') texts.push(`${severity} ${code}: ${message}`)
