@@ -67,6 +67,7 @@ export class ReplicaCursor {
           return
         case 'gap':
         case 'corrected': // not asked for
+        case 'doubted': // not asked for
         case 'passed': // only in a search
           break
       }

@@ -118,6 +118,12 @@ export async function consume(
         )
         break
       }
+      case 'doubted':
+        await onNote(
+          `kept the batch at byte ${event.position} of ${event.file}, although its offsets may be false: ${damage?.message ?? 'damaged'}`,
+          true,
+        )
+        break
       case 'tail': {
         if (options.follow === true) return 'end'
         const { error } = event

@@ -42,7 +42,7 @@ export function startOfLastRecords(log: ListedLog, counted: CountedRecords): big
     const endOffset = lowest(toSegment, counted.endOffset)
     const starts = backwardStarts(log, { startOffset: first, endOffset, count: wanted })
     const walk = (read: 'headers' | 'whole', startOffset: bigint): PartitionWalk =>
-      new PartitionWalk(context, { read, bases, startOffset, toSegment })
+      new PartitionWalk(context, { read, bases, startOffset, toSegment, doubtsBelow: MAX_INT64 })
     let count = 0
     for (const startOffset of [...starts, first]) {
       count = 0

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import {
   CorruptSnapshotError,
@@ -160,6 +161,7 @@ export class RecordReader {
     const walk = new PartitionWalk(this.#context, {
       ...this.#rangeFrom(this.logEndOffset),
       read: 'whole',
+      doubtsBelow: MAX_INT64,
     })
     const [first] = walk
     return first?.kind === 'damage'
@@ -219,6 +221,7 @@ export class RecordReader {
           follow,
           corrects: selection.corrects === true && !follow,
           reportsGaps: true,
+          doubtsBelow: selection.endOffset ?? MAX_INT64,
           passes: search && ((path, position) => search.quietAt(path, position)),
         }),
         startOffset: start,

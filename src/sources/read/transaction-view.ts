@@ -1,3 +1,4 @@
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { lowest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { SegmentContext } from '../../storage/index.ts'
@@ -5,7 +6,7 @@ import type { LogPlace } from '../locate/former-log.ts'
 import type { LostMarker, TransactionInDoubt } from '../outcomes/lost-marker.ts'
 import { type ProducersAt, TransactionOutcomes } from '../outcomes/transaction-outcomes.ts'
 import type { BatchOffsets } from '../scan/open-transactions.ts'
-import { PartitionWalk } from '../scan/partition-walk.ts'
+import { PartitionWalk, type WalkEvent } from '../scan/partition-walk.ts'
 import { type TransactionPart, TransactionTracker } from '../scan/transaction-tracker.ts'
 import { isDamage } from './damage.ts'
 import type { IndexedAborts } from './indexed-aborts.ts'
@@ -33,6 +34,8 @@ interface Scan {
   readonly walker: PartitionWalk
   readonly outcomes: TransactionOutcomes
   readonly tracker: TransactionTracker
+  /** Two batches overlap, and either may be false: the lowest offset that they can have, and the byte position between them. */
+  overlap?: { readonly from: bigint; readonly position: number } | undefined
 }
 
 /**
@@ -84,7 +87,13 @@ export class TransactionView {
     const outcomes = new TransactionOutcomes({ ...context, node, isChosen }, { start })
     return {
       isChecked,
-      walker: new PartitionWalk(context, { read, startOffset: start.from, follow, corrects }),
+      walker: new PartitionWalk(context, {
+        read,
+        startOffset: start.from,
+        follow,
+        corrects,
+        doubtsBelow: MAX_INT64,
+      }),
       outcomes,
       tracker: new TransactionTracker(highWatermark, outcomes.open),
     }
@@ -111,24 +120,43 @@ export class TransactionView {
       const event = walker.next()
       if (event === undefined || event.kind === 'tail') return
       if (event.kind === 'batch') {
+        if (event.position + event.batch.sizeInBytes !== this.#scan.overlap?.position)
+          this.#scan.overlap = undefined
         const isInOrder = isChecked || event.claim.baseOffset >= expected
         if (isInOrder && this.#take(event.batch, event.claim)) continue
-      } else if (event.kind !== 'damage') continue
+      } else if (event.kind !== 'damage') {
+        this.#followOverlap(event, expected)
+        continue
+      }
       if (isChecked) outcomes.damaged()
       else this.#beginChecked()
     }
   }
 
+  /** A marker that is left out for an overlap may be the true batch, and its checksum proves the outcome in any case. */
+  #followOverlap(event: WalkEvent, nextOffset: bigint): void {
+    const scan = this.#scan
+    if (event.kind === 'doubted')
+      scan.overlap = { from: nextOffset, position: event.position + event.batch.sizeInBytes }
+    if (event.kind !== 'skipped' || event.position !== scan.overlap?.position) return
+    const batch = event.batch?.()
+    if (batch?.isControl !== true || !batch.isValid()) return
+    this.#take(batch, { baseOffset: nextOffset - 1n, lastOffset: nextOffset - 1n })
+    scan.outcomes.damaged()
+  }
+
   /** @returns false for a damaged batch, which reading comes upon too, and reports */
   #take(header: Batch, offsets: BatchOffsets): boolean {
-    const { walker, outcomes, tracker, isChecked } = this.#scan
+    const { walker, outcomes, tracker, isChecked, overlap } = this.#scan
     try {
       const needsCheck = !isChecked && this.#mayBeMarker(header)
       const batch = needsCheck ? walker.whole(header) : header
       if (needsCheck && !batch.isValid()) return false
       this.#addLost(outcomes.lostBefore(offsets))
       const completed = outcomes.observe(batch, offsets)
-      if (completed !== undefined) tracker.add(completed)
+      // A marker whose offset has grown beyond the high watermark would end reading before the damage.
+      const isReplicated = overlap && overlap.from < this.#options.highWatermark
+      if (completed !== undefined) tracker.add(completed, isReplicated)
       return true
     } catch (error) {
       if (!isDamage(error)) throw error

@@ -76,6 +76,11 @@ export class LaterBatches {
     return this.#headers(log, position).filter((batch) => this.#isIntact(batch))
   }
 
+  /** The first of them, if it is in the same log. */
+  nextIn(log: number, position: number): BatchClaim | undefined {
+    return this.#headers(log, position).find((batch) => batch.log === log && this.#isIntact(batch))
+  }
+
   /** Whether one of them claims to begin at or below `offset`; computes no checksum. */
   anyBeginsUpTo(offset: bigint, log: number, position: number): boolean {
     const run = this.#runOf(log)

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
@@ -29,6 +30,8 @@ export interface Predecessor {
   readonly nextOffset: bigint
   /** False if damaged or unread bytes lie in between. They may hold any number of offsets. */
   readonly isAdjacent: boolean
+  /** The batch right before, if it was left out for its offsets. */
+  readonly leftOut?: BatchClaim | undefined
 }
 
 /** Why the offsets of a batch cannot be right. */
@@ -38,6 +41,13 @@ export interface OffsetProblem {
    * it. `contradicted`: the batches around it fit together without it.
    */
   readonly kind: 'below-segment' | 'not-rising' | 'next-segment' | 'contradicted'
+  /** After "a batch's" or "its". */
+  readonly text: string
+}
+
+/** A batch overlaps a neighbour, and would fit on its other side. The neighbour counts as the false one, but either may be. */
+export interface OffsetDoubt {
+  readonly kind: 'doubt'
   /** After "a batch's" or "its". */
   readonly text: string
 }
@@ -97,6 +107,39 @@ export class HeaderCheck {
     place: BatchPlace,
     before: Predecessor,
   ): OffsetProblem | undefined {
+    const found = this.#judge(claim, place, before)
+    return found?.kind === 'doubt' ? undefined : found
+  }
+
+  /** {@link offsetProblem} for a reader that may begin or end between two batches, and so not see the other one's problem. */
+  offsetProblemOrDoubt(
+    claim: BatchClaim,
+    place: BatchPlace,
+    before: Predecessor,
+  ): OffsetProblem | OffsetDoubt | undefined {
+    const found = this.#judge(claim, place, before)
+    const { leftOut } = before
+    if (found !== undefined || leftOut === undefined) return found
+    const { baseOffset, lastOffset } = claim
+    const isInDoubt =
+      baseOffset <= leftOut.lastOffset &&
+      leftOut.lastOffset + lengthOf(claim) < this.offsetLimit(place) &&
+      lastOffset + 1n !== this.#around.snapshots.at(-1)
+    return isInDoubt ? doubt(claim, `the batch before, which ends at ${leftOut.lastOffset}`) : found
+  }
+
+  /** The offset below which a batch lies whatever it claims: where the next intact batch or the next segment begins. */
+  offsetLimit({ segment, end }: BatchPlace): bigint {
+    const log = this.#logOf(segment)
+    if (log < 0) return MAX_INT64
+    return this.#later.nextIn(log, end)?.baseOffset ?? this.#around.bases[log + 1] ?? MAX_INT64
+  }
+
+  #judge(
+    claim: BatchClaim,
+    place: BatchPlace,
+    before: Predecessor,
+  ): OffsetProblem | OffsetDoubt | undefined {
     const { baseOffset, lastOffset } = claim
     const { segment, end } = place
     const { bases, logs } = this.#around
@@ -122,8 +165,11 @@ export class HeaderCheck {
       return problem('next-segment', `reach into the next segment, which begins at ${next}`)
     }
     if (this.#later.anyBeginsUpTo(lastOffset, log, end)) {
-      if (!offsetsContradict(claim, first, this.#later.after(log, end))) return undefined
-      return problem('contradicted', 'contradict the batches after it')
+      if (offsetsContradict(claim, first, this.#later.after(log, end)))
+        return problem('contradicted', 'contradict the batches after it')
+      const limit = this.offsetLimit(place)
+      const isInDoubt = limit <= lastOffset && first + lengthOf(claim) <= limit
+      return isInDoubt ? doubt(claim, `the next batch, which begins at ${limit}`) : undefined
     }
     const isEnd = before.isAdjacent && this.#wouldEndLog(claim, first)
     if (!isEnd || this.#later.after(log, end).length > 0) return undefined
@@ -195,6 +241,14 @@ export class HeaderCheck {
   }
 }
 
+function lengthOf({ baseOffset, lastOffset }: BatchClaim): bigint {
+  return lastOffset - baseOffset + 1n
+}
+
+function doubt({ baseOffset, lastOffset }: BatchClaim, neighbour: string): OffsetDoubt {
+  return { kind: 'doubt', text: `offsets ${baseOffset} to ${lastOffset} overlap ${neighbour}` }
+}
+
 /** The offsets that the names of files with a suffix have, in order. */
 function offsetsOfFiles(fs: FileSystem, dir: string, suffix: string): bigint[] {
   return fs
@@ -238,7 +292,7 @@ function offsetsContradict(
 ): boolean {
   const before = { baseOffset: expected - 1n, lastOffset: expected - 1n, epoch: undefined }
   const all = [before, batch, ...later]
-  const lengths = all.map(({ baseOffset, lastOffset }) => lastOffset - baseOffset + 1n)
+  const lengths = all.map(lengthOf)
   // A batch that stays counts more than all the places at which two fit together.
   const kept = all.length + 1
   const values: number[] = []

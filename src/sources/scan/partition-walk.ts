@@ -1,11 +1,5 @@
 import { join } from 'node:path'
-import {
-  CorruptBatchError,
-  NotAPartitionError,
-  StorageIoError,
-  UnsupportedCompressionError,
-} from '../../base/errors.ts'
-import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { CorruptBatchError, NotAPartitionError, StorageIoError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { MAX_OFFSET_DELTA, OFFSET_POSITION, SIZE_POSITION } from '../../records/layout.ts'
@@ -21,11 +15,17 @@ import {
   SwapView,
 } from '../../storage/index.ts'
 import type { BatchClaim } from './false-offsets.ts'
-import { type BatchPlace, claimOf, HeaderCheck } from './header-check.ts'
+import {
+  type BatchPlace,
+  claimOf,
+  HeaderCheck,
+  type OffsetDoubt,
+  type OffsetProblem,
+} from './header-check.ts'
 import { type CorrectedBatch, withOffset, withRightSize } from './header-correction.ts'
 import { type DamagedBatch, LogWalk, type LostRange } from './log-walk.ts'
-import { offsetBefore, positionAfterIntact } from './segment-walk.ts'
 import { countUnproven, type DamagedRange } from './unproven-batches.ts'
+import { findWalkStart } from './walk-start.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
@@ -49,7 +49,7 @@ export type WalkEvent =
       readonly segment: string
       readonly position: number
     }
-  /** No intact batch is here. The next event is `skipped`. */
+  /** No intact batch is here. The next event is `skipped`, `corrected` or `doubted`. */
   | { readonly kind: 'damage'; readonly error: CorruptBatchError }
   /** The bytes that the walk passed after damage. */
   | {
@@ -68,6 +68,13 @@ export type WalkEvent =
       readonly file: string
       readonly position: number
       readonly correction: CorrectedBatch
+    }
+  /** The batch is taken as it is, although its offsets may be the false ones: see {@link PartitionWalkOptions.doubtsBelow}. */
+  | {
+      readonly kind: 'doubted'
+      readonly file: string
+      readonly position: number
+      readonly batch: Batch
     }
   /** Batches that {@link PartitionWalkOptions.passes} let the walk pass; 0 bytes while that is not known yet. */
   | { readonly kind: 'passed'; readonly bytes: number }
@@ -88,6 +95,11 @@ export interface PartitionWalkOptions {
   readonly startIn?: ((segment: LogSegment) => bigint) | undefined
   /** If no batch seems to hold `startOffset`, check all since the index entry before it. By default only the last of them is checked. */
   readonly doubtsGaps?: boolean
+  /**
+   * If either of two batches that overlap may be the false one, both are damage, as far as they may hold offsets below this one.
+   * By default only the one that is left out is, which is enough for a walk over the whole log.
+   */
+  readonly doubtsBelow?: bigint | undefined
   /** Whether the caller knows that the offsets of a batch are false. @param expected the offset after the batch before */
   readonly isMisplaced?:
     ((claim: BatchClaim, place: BatchPlace, expected: bigint) => boolean) | undefined
@@ -143,6 +155,10 @@ export class PartitionWalk {
   #knownTo = 0
   /** Where {@link unread} returns to. */
   #last: { readonly position: number; readonly minOffset: bigint } | undefined
+  /** The last batch of the current segment that was left out for its offsets, and the byte position after it. */
+  #leftOut: { readonly claim: BatchClaim; readonly end: number } | undefined
+  /** Byte position of the last batch of the current segment that was reported as `doubted`. */
+  #doubtedAt = -1
   /** What follows the damage that was returned last, in order. */
   #waiting: WalkEvent[] = []
   /** The zeros that the file ended with when it was last checked. */
@@ -180,50 +196,25 @@ export class PartitionWalk {
     this.#base = this.#bases[index] ?? 0n
     this.#minOffset = this.#base
     this.#knownTo = 0
+    this.#leftOut = undefined
+    this.#doubtedAt = -1
     this.#name = logFileName(this.#base)
     this.#file = join(this.#context.dir, this.#name)
-    const { startOffset, startIn, read } = this.#options
+    const { startOffset, startIn, read, doubtsGaps = false } = this.#options
     this.#startOffset = highest(startOffset, startIn?.(this.#openSegment()))
     if (this.#startOffset === MAX_INT64) {
       this.#position = this.#openSegment().size
       return
     }
-    // Where reading takes requests, nothing is fetched only to confirm offsets.
-    const isChecked = read === 'whole' && !this.#takesRequests
-    this.#position = this.#startPosition()
-    if (isChecked && this.#position > 0) this.#readPredecessor()
-  }
-
-  #startPosition(): number {
-    const startOffset = this.#startOffset
-    if (startOffset <= this.#base) return 0
-    const segment = this.#openSegment()
-    try {
-      const found = segment.translateOffset(startOffset)
-      // Where reading takes requests, the batches after the first are not fetched only to confirm its offsets.
-      const isBelieved =
-        found !== undefined && found.baseOffset <= startOffset && this.#takesRequests
-      if (isBelieved && found.baseOffset > this.#minOffset) this.#minOffset = found.baseOffset
-      if (found !== undefined && found.baseOffset <= startOffset) return found.position
-      if (found !== undefined && this.#options.doubtsGaps !== true)
-        return this.#options.read === 'whole'
-          ? positionAfterIntact(segment, found.position, startOffset)
-          : found.position
-      // The offset is after the last batch, or a false size has misled the search. The indexed batch before it is near.
-      const indexed = segment.offsetIndex.lookup(startOffset, true).offset
-      return segment.translateOffset(indexed)?.position ?? 0
-    } catch (error) {
-      throwIfMachineFailure(error)
-      if (error instanceof CorruptBatchError || error instanceof UnsupportedCompressionError) {
-        return 0
-      }
-      throw error
-    }
-  }
-
-  /** After a seek, the first batch is judged by the one before it, as in a walk from the start. That stays unknown if it is damaged. */
-  #readPredecessor(): void {
-    const nextOffset = offsetBefore(this.#openSegment(), this.#position, this.#startOffset)
+    this.#position = 0
+    if (this.#startOffset <= this.#base) return
+    const { position, nextOffset } = findWalkStart(this.#openSegment(), {
+      sought: this.#startOffset,
+      isChecked: read === 'whole',
+      doubtsGaps,
+      takesRequests: this.#takesRequests,
+    })
+    this.#position = position
     if (nextOffset !== undefined) this.#raiseMinOffset(nextOffset - 1n)
   }
 
@@ -336,26 +327,17 @@ export class PartitionWalk {
     const claim = claimOf(batch)
     const { lastOffset } = claim
     const isWhole = this.#options.read === 'whole'
-    const error = isWhole ? this.#offsetProblem(batch, claim, log) : undefined
-    if (lastOffset < this.#startOffset && lastOffset >= this.#minOffset) {
-      if (error === undefined) this.#raiseMinOffset(lastOffset)
-      // A batch whose offsets are too low really begins after the one before it.
-      if (
-        error === undefined ||
-        this.#minOffset + lastOffset - claim.baseOffset < this.#startOffset
-      )
-        return undefined
+    const problem = isWhole ? this.#offsetProblem(claim, log) : undefined
+    const isBelowStart = lastOffset < this.#startOffset
+    if (problem !== undefined) {
+      const isDoubt = problem.kind === 'doubt'
+      if (!isDoubt) this.#leftOut = { claim, end: log.position }
+      if (!isBelowStart || !this.#endsBeforeStart(log)) return this.#falseOffsets(problem, log)
+      if (!isDoubt) return undefined
     }
-    if (error !== undefined) {
-      return (
-        this.#withRightOffset(log.whole(batch), error, log.position) ??
-        this.#damage(
-          error,
-          { position, end: log.position },
-          batch,
-          batch.isControl ? 0 : batch.count,
-        )
-      )
+    if (isBelowStart && lastOffset >= this.#minOffset) {
+      this.#raiseMinOffset(lastOffset)
+      return undefined
     }
     this.#last = { position, minOffset: this.#minOffset }
     this.#raiseMinOffset(lastOffset)
@@ -366,6 +348,31 @@ export class PartitionWalk {
       segment: this.#name,
       position,
     }
+  }
+
+  /** Whether the batches around the current one show that it has no wanted offset, whatever it claims. */
+  #endsBeforeStart(log: LogWalk): boolean {
+    const limit = highest(this.#minOffset, this.#headers.offsetLimit(this.#placeIn(log)))
+    return limit <= this.#startOffset
+  }
+
+  #falseOffsets({ kind, text }: OffsetProblem | OffsetDoubt, log: LogWalk): WalkEvent {
+    const { batch, batchPosition: position, position: end } = log
+    const error = new CorruptBatchError(`a batch's ${text}`, {
+      ...batch.place,
+      ...advice`${kafkats('verify')} shows how much of the file is intact`,
+    })
+    if (kind !== 'doubt') {
+      return (
+        this.#withRightOffset(log.whole(batch), error, end) ??
+        this.#damage(error, { position, end }, batch, batch.isControl ? 0 : batch.count)
+      )
+    }
+    // The walk returns to the batch, so that it does not count as passed before it is delivered.
+    log.seek(position)
+    this.#position = this.#doubtedAt = position
+    this.#waiting = [{ kind: 'doubted', file: this.#file, position, batch }]
+    return { kind: 'damage', error }
   }
 
   /** @param count of records, if it is known */
@@ -399,7 +406,7 @@ export class PartitionWalk {
   #withRightOffset(batch: Batch, error: CorruptBatchError, end: number): WalkEvent | undefined {
     if (this.#options.corrects !== true) return undefined
     const place = { segment: this.#base, end }
-    const offset = this.#check?.correctOffset(batch, place, this.#minOffset)
+    const offset = this.#headers.correctOffset(batch, place, this.#minOffset)
     if (offset === undefined) return undefined
     return this.#corrected(withOffset(batch, offset, end), batch.place.position ?? 0, error)
   }
@@ -467,21 +474,28 @@ export class PartitionWalk {
     return this.#log?.whole(batch) ?? batch
   }
 
-  /** Offsets of a batch that no checksum covers, and that cannot be right. */
-  #offsetProblem(batch: Batch, claim: BatchClaim, log: LogWalk): CorruptBatchError | undefined {
-    const { fs, dir } = this.#context
-    this.#check ??= HeaderCheck.ofPartition(fs, dir)
-    const place = { segment: this.#base, end: log.position }
-    const before = { nextOffset: this.#minOffset, isAdjacent: this.#knownTo === log.batchPosition }
-    const problem =
-      this.#options.isMisplaced?.(claim, place, this.#minOffset) === true
-        ? 'offsets are false'
-        : this.#check.offsetProblem(claim, place, before)?.text
-    if (problem === undefined) return undefined
-    return new CorruptBatchError(`a batch's ${problem}`, {
-      ...batch.place,
-      ...advice`${kafkats('verify')} shows how much of the file is intact`,
-    })
+  get #headers(): HeaderCheck {
+    return (this.#check ??= HeaderCheck.ofPartition(this.#context.fs, this.#context.dir))
+  }
+
+  #placeIn(log: LogWalk): BatchPlace {
+    return { segment: this.#base, end: log.position }
+  }
+
+  /** What speaks against the offsets of a batch, which no checksum covers. */
+  #offsetProblem(claim: BatchClaim, log: LogWalk): OffsetProblem | OffsetDoubt | undefined {
+    const { isMisplaced, doubtsBelow } = this.#options
+    const { batchPosition } = log
+    const place = this.#placeIn(log)
+    const nextOffset = this.#minOffset
+    if (isMisplaced?.(claim, place, nextOffset) === true)
+      return { kind: 'contradicted', text: 'offsets are false' }
+    const leftOut = this.#leftOut?.end === batchPosition ? this.#leftOut.claim : undefined
+    const before = { nextOffset, isAdjacent: this.#knownTo === batchPosition, leftOut }
+    const found = this.#headers.offsetProblemOrDoubt(claim, place, before)
+    if (found?.kind !== 'doubt') return found
+    const isWanted = doubtsBelow !== undefined && nextOffset < doubtsBelow
+    return isWanted && batchPosition !== this.#doubtedAt ? found : undefined
   }
 
   /** The offsets that the next batch of the current segment can have. */

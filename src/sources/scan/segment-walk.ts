@@ -2,18 +2,15 @@ import { basename, dirname } from 'node:path'
 import type { KafkatsError } from '../../base/errors.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import { batchAt, offsetAfter } from '../../records/batches.ts'
-import { MAGIC_VALUE_V2, MAX_OFFSET_DELTA, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
+import { MAX_OFFSET_DELTA, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import {
   type FileSystem,
   LOG_SUFFIX,
-  type LogSegment,
   type OffsetBounds,
   offsetOfFileName,
   type OpenFile,
 } from '../../storage/index.ts'
-import { resultOf } from '../operation.ts'
 import { type DamagedBatch, LogWalk, type LogWalkOptions, type LostRange } from './log-walk.ts'
-import { claimOf } from './header-check.ts'
 
 const YIELD_EVERY_BYTES = 8 * 1024 * 1024
 
@@ -85,69 +82,6 @@ export function* walkSegmentAt(
   } finally {
     file.close()
   }
-}
-
-/**
- * The offset after the batch that ends at a position, by the headers from the index entry before it. Undefined if they do not lead
- * there, or if a gap before that batch leaves its own offsets in doubt.
- *
- * @param sought the offset whose search has led to the position
- */
-export function offsetBefore(
-  segment: LogSegment,
-  position: number,
-  sought: bigint,
-): bigint | undefined {
-  const start = indexedBefore(segment, position, sought)
-  if (start >= position) return undefined
-  let nextOffset = segment.baseOffset
-  let isConfirmed = false as boolean
-  const range = { read: 'headers', start, end: position, isFollowed: () => true } as const
-  const end = resultOf(
-    walkSegment(segment.file, range, ({ batch }) => {
-      isConfirmed = batch.magic < MAGIC_VALUE_V2 || batch.baseOffset === nextOffset
-      nextOffset = batch.lastOffset + 1n
-    }),
-  )
-  return end === undefined && isConfirmed ? nextOffset : undefined
-}
-
-/**
- * The position after the last intact batch below an offset that no header claims. A false header may have led the search for that
- * offset past its batch.
- *
- * @param position to which that search has led
- */
-export function positionAfterIntact(segment: LogSegment, position: number, sought: bigint): number {
-  let after = indexedBefore(segment, position, sought)
-  let nextOffset = segment.baseOffset
-  const walk = openWalk(segment.file, { read: 'checked', start: after, end: segment.size })
-  try {
-    for (
-      let event = walk.next();
-      event !== undefined && event.position < position;
-      event = walk.next()
-    ) {
-      if (event.kind !== 'batch') continue
-      const { baseOffset, lastOffset } = claimOf(event.batch)
-      if (baseOffset >= nextOffset && lastOffset < sought)
-        [after, nextOffset] = [walk.position, lastOffset + 1n]
-    }
-    return Math.min(after, position)
-  } finally {
-    walk.close()
-  }
-}
-
-/** The batch at the position may have an index entry itself, and the one before needs a predecessor too. */
-function indexedBefore(segment: LogSegment, position: number, sought: bigint): number {
-  let start = position
-  let offset = sought
-  for (let entries = 0; entries < 3 && start > 0; entries++) {
-    start = segment.indexedPosition(offset)
-    offset = segment.offsetIndex.lookup(offset, true).offset - 1n
-  }
-  return start
 }
 
 /** Whether no segment in the directory of a log begins above it. */

@@ -30,6 +30,7 @@ export function searchTime(
     ...range,
     read: 'whole',
     reportsGaps: true,
+    doubtsBelow: MAX_INT64,
     startIn: (segment) => {
       const isOlder = (mounts?.maxTimestampOf(segment.logPath) ?? timestamp) < timestamp
       return isOlder ? MAX_INT64 : olderBelow(segment, timestamp)
@@ -42,6 +43,7 @@ export function searchTime(
     if (event.kind === 'gap' && event.to > startOffset) gaps.push(event)
     if (event.kind === 'damage') suspected = { error: event.error, offset: walk.wantedOffset }
     if (event.kind === 'skipped' && !isOlderBatch(event.batch?.(), timestamp)) damage ??= suspected
+    if (event.kind === 'doubted' && event.batch.maxTimestamp >= timestamp) damage ??= suspected
     if (event.kind !== 'batch' || event.batch.maxTimestamp < timestamp) continue
     const { batch, claim } = event
     try {

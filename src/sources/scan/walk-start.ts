@@ -1,0 +1,124 @@
+import { lowest } from '../../base/collections/highest.ts'
+import { CorruptBatchError, UnsupportedCompressionError } from '../../base/errors.ts'
+import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import type { LogSegment } from '../../storage/index.ts'
+import { claimOf } from './header-check.ts'
+import { openWalk } from './segment-walk.ts'
+
+/** The batch that a search has found may have an index entry itself, and the one before needs a predecessor too. */
+const ENTRIES_BACK = 3
+
+/** Where in a segment a walk begins. */
+export interface WalkStart {
+  /** Byte position of the first batch. */
+  readonly position: number
+  /** The offset after the batch before, by which the first one is judged; absent if that is unknown. */
+  readonly nextOffset?: bigint | undefined
+}
+
+export interface StartSearch {
+  /** The first offset that is wanted. It is above the segment's base offset. */
+  readonly sought: bigint
+  /** The walk checks its batches, so it must not begin after one whose header is false. */
+  readonly isChecked: boolean
+  /** See `PartitionWalkOptions.doubtsGaps`. */
+  readonly doubtsGaps: boolean
+  /** The segment is read over a network, so that little is fetched only to confirm offsets. */
+  readonly takesRequests: boolean
+}
+
+/** Finds the start through the index and the headers. Where those may have misled the search, the start is an earlier one. */
+export function findWalkStart(segment: LogSegment, search: StartSearch): WalkStart {
+  const { sought, isChecked, doubtsGaps } = search
+  try {
+    let found = segment.translateOffset(sought)
+    // The offset is after the last batch, or a false size has misled the search. The indexed batch before it is near.
+    if (found === undefined || (found.baseOffset > sought && doubtsGaps))
+      found = segment.translateOffset(segment.offsetIndex.lookup(sought, true).offset)
+    const { position = 0, baseOffset = 0n } = found ?? {}
+    if (!isChecked || position === 0) return { position }
+    const start = baseOffset <= sought ? startByHeaders(segment, position, search) : undefined
+    return start ?? startAfterIntact(segment, position, sought)
+  } catch (error) {
+    throwIfMachineFailure(error)
+    if (error instanceof CorruptBatchError || error instanceof UnsupportedCompressionError) {
+      return { position: 0 }
+    }
+    throw error
+  }
+}
+
+/** The start at the batch that was found; undefined if it overlaps the one before, because either of them may be false. */
+function startByHeaders(
+  segment: LogSegment,
+  position: number,
+  { sought, takesRequests }: StartSearch,
+): WalkStart | undefined {
+  const start = Math.min(position, indexedBefore(segment, sought, takesRequests ? 1 : ENTRIES_BACK))
+  const walk = openWalk(segment.file, { read: 'headers', start, end: segment.size })
+  try {
+    let nextOffset: bigint | undefined
+    let isInOrder = true
+    while (walk.position < position && walk.advance()) {
+      const before = claimOf(walk.batch)
+      isInOrder = before.baseOffset >= (nextOffset ?? segment.baseOffset)
+      nextOffset = before.lastOffset + 1n
+    }
+    if (walk.fault !== undefined || walk.position !== position || !walk.advance())
+      return { position }
+    const { baseOffset, lastOffset } = claimOf(walk.batch)
+    // The search passes a batch that reaches the sought offset only if the index contradicts it.
+    if (nextOffset !== undefined && nextOffset > sought) return { position }
+    if (nextOffset !== undefined && nextOffset > baseOffset) return undefined
+    // The batch before is no measure if it overlaps its own predecessor.
+    if (!isInOrder) return { position }
+    // After a gap the walk would fetch many headers. The index or the next header is enough.
+    const isConfirmed =
+      takesRequests &&
+      (nextOffset === undefined || (walk.advance() && claimOf(walk.batch).baseOffset > lastOffset))
+    return { position, nextOffset: isConfirmed ? lowest(baseOffset, sought) : nextOffset }
+  } finally {
+    walk.close()
+  }
+}
+
+/**
+ * The start after the last intact batch below an offset that overlaps neither of its neighbours. A false header may have led the
+ * search for that offset past its batch.
+ *
+ * @param position to which that search has led
+ */
+function startAfterIntact(segment: LogSegment, position: number, sought: bigint): WalkStart {
+  let start: WalkStart = { position: indexedBefore(segment, sought, ENTRIES_BACK) }
+  let earlier = start
+  let nextOffset = segment.baseOffset
+  const walk = openWalk(segment.file, { read: 'checked', start: start.position, end: segment.size })
+  try {
+    while (walk.position <= position) {
+      const event = walk.next()
+      if (event === undefined) break
+      if (event.kind !== 'batch') continue
+      const { baseOffset, lastOffset } = claimOf(event.batch)
+      if (baseOffset < nextOffset) start = earlier
+      else if (lastOffset < sought && walk.position <= position) {
+        earlier = start
+        nextOffset = lastOffset + 1n
+        start = { position: walk.position, nextOffset }
+      }
+    }
+    return start.position <= position ? start : { position }
+  } finally {
+    walk.close()
+  }
+}
+
+/** The byte position of the index entry that lies so many entries before an offset. */
+function indexedBefore(segment: LogSegment, sought: bigint, entries: number): number {
+  let start = Infinity
+  let offset = sought
+  for (let count = 0; count < entries && start > 0; count++) {
+    start = segment.indexedPosition(offset)
+    offset = segment.offsetIndex.lookup(offset, true).offset - 1n
+  }
+  return start
+}
