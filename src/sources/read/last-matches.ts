@@ -3,6 +3,17 @@ import { isDamage } from './damage.ts'
 import type { SourcePass } from './record-pass.ts'
 import type { RecordSource, SourceSelection } from './record-source.ts'
 
+/** What a first pass has found of the last records that are selected. */
+export interface LastRecords {
+  /** At most `selection.last`. */
+  readonly count: number
+  /** Makes a selection begin with them, or before damage that may have hidden one. */
+  readonly start: Pick<SourceSelection, 'startAt' | 'last'>
+}
+
+/** Stands for the offset of a record that may have a false one, and that no other record precedes. */
+const UNKNOWN_OFFSET = -1n
+
 /**
  * Opens a source. With a filter or a range of time, `last` counts the records that are selected: a first pass finds the offset
  * that they begin with. Throws what opening throws.
@@ -14,15 +25,10 @@ export async function openSelected(
   if (selection.last === undefined || isWhole(selection) || source.selectsLast === true) {
     return source.open(selection)
   }
-  const offsets = await lastOffsets(source, selection)
+  const { count, start } = await findLast(source, selection)
   const isFromStart = (selection.startAt ?? 'earliest') === 'earliest'
-  const wantsEarlier = isFromStart && offsets.length < selection.last
-  return source.open({
-    ...selection,
-    last: undefined,
-    startAt: offsets[0] ?? 'latest',
-    wantsEarlier,
-  })
+  const wantsEarlier = isFromStart && count < selection.last
+  return source.open({ ...selection, ...start, wantsEarlier })
 }
 
 /** Whether all records are selected, so that a source can count the last ones by itself. */
@@ -30,16 +36,25 @@ function isWhole({ filter, startTimestamp, endTimestamp }: SourceSelection): boo
   return (filter ?? startTimestamp ?? endTimestamp) === undefined
 }
 
-/** The offsets of the last records that are selected, at most `selection.last`. */
-export async function lastOffsets(
+/** Makes the first pass. */
+export async function findLast(
   source: RecordSource,
   selection: SourceSelection,
-): Promise<readonly bigint[]> {
+): Promise<LastRecords> {
   const { last = 0, startAt = 'earliest', startTimestamp } = selection
-  if (last === 0) return []
+  if (last === 0) return beginningWith([])
   const isBackward = !isWhole(selection) && startAt === 'earliest' && startTimestamp === undefined
   const found = isBackward ? await searchBackward(source, selection, last) : undefined
-  return found ?? (await search(source, selection, last)).offsets
+  if (found !== undefined) return beginningWith(found)
+  const { offsets, hasDamage } = await search(source, selection, last)
+  if (!hasDamage || (offsets.length === last && offsets[0] !== UNKNOWN_OFFSET))
+    return beginningWith(offsets)
+  const start = { startAt: selection.startAt, last: isWhole(selection) ? last : undefined }
+  return { count: offsets.length, start }
+}
+
+function beginningWith(offsets: readonly bigint[]): LastRecords {
+  return { count: offsets.length, start: { startAt: offsets[0] ?? 'latest', last: undefined } }
 }
 
 /** Searches ever earlier ranges. Undefined if damage or a change of the log leaves it in doubt that they fit together. */
@@ -67,7 +82,7 @@ async function searchBackward(
   return rest.hasDamage ? undefined : rest.offsets.concat(found)
 }
 
-/** Finds the last selected offsets in one pass. */
+/** Finds the last selected offsets in one pass. A record whose offset may be false gets the lowest that it can have. */
 async function search(
   source: RecordSource,
   selection: SourceSelection,
@@ -77,13 +92,16 @@ async function search(
   const pass = await source.open({ ...selection, last: own, follow: false })
   const offsets: bigint[] = []
   let hasDamage = false
+  let isDoubted = false
   try {
     for (let event = await pass.next(); event !== undefined; event = await pass.next()) {
       if (event.kind === 'tail') break
       hasDamage ||= event.kind === 'damage'
+      const lowest = isDoubted ? offsetAfter(offsets.at(-1)) : undefined
+      isDoubted = event.kind === 'doubted'
       if (event.kind !== 'batch') continue
       try {
-        for (const { offset } of event.records()) offsets.push(offset)
+        for (const { offset } of event.records()) offsets.push(lowest ?? offset)
       } catch (error) {
         // The second pass comes upon it too, if it is in its range.
         if (!isDamage(error)) throw error
@@ -94,4 +112,8 @@ async function search(
     pass.close()
   }
   return { offsets: offsets.slice(-last), hasDamage }
+}
+
+function offsetAfter(offset: bigint | undefined): bigint {
+  return offset === undefined ? UNKNOWN_OFFSET : offset + 1n
 }

@@ -1,6 +1,6 @@
 import { countWhile } from '../../base/collections/count-while.ts'
 import { isDamage } from './damage.ts'
-import { lastOffsets } from './last-matches.ts'
+import { findLast } from './last-matches.ts'
 import type { ReadEvent, SelectedBatch, SourcePass } from './record-pass.ts'
 import type { RecordSource, SourceSelection } from './record-source.ts'
 import { type NextView, type RecordView, RecordViews, viewsOfRecords } from './record-view.ts'
@@ -143,9 +143,9 @@ class MergedPass implements SourcePass {
       for (const source of sources) {
         let own = selection
         if (selection.last !== undefined) {
-          const offsets = await lastOffsets(source, selection)
-          this.#surplus += offsets.length
-          own = { ...selection, last: undefined, startAt: offsets[0] ?? 'latest' }
+          const { count, start } = await findLast(source, selection)
+          this.#surplus += count
+          own = { ...selection, ...start }
         }
         const stream = new Stream(source, await source.open(own), this.#streams.length)
         this.#streams.push(stream)
