@@ -146,14 +146,14 @@ export function* dumpLog(
       if (kind === 'batch' && range !== undefined) {
         const place = { segment: base, end: walk.position }
         const before = { nextOffset: nextOffset ?? base, isAdjacent: position === nextPosition }
-        const problem = rangeCheck?.offsetProblem(claimOf(batch), place, before)
+        const problem = rangeCheck?.offsetProblemOrDoubt(claimOf(batch), place, before)
         if (problem !== undefined) {
           yield {
             kind: 'damage',
             error: new CorruptBatchError(`a batch's ${problem.text}`, batch.place),
           }
           if (!skipDamaged) return
-          continue
+          if (problem.kind !== 'doubt') continue
         }
         if (!overlaps(walk.whole(batch), range)) {
           nextOffset = batch.lastOffset + 1n
