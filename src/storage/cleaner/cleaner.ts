@@ -17,6 +17,7 @@ import { CleanedTransactions } from './cleaned-transactions.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import type { LocalLog } from '../segments/local-log.ts'
 import { OffsetMap, SLOT_BYTES } from './offset-map.ts'
+import { RewriteCheck } from './rewrite-check.ts'
 import type { ProducerState } from '../producers/state.ts'
 import type { BatchScanner } from '../segments/batch-scanner.ts'
 import { createCleanedSegment, replaceSegments, setSegmentModified } from '../segments/files.ts'
@@ -176,7 +177,7 @@ export class Cleaner {
       const next = dirty[index + 1]?.baseOffset ?? firstUncleanableOffset
       yield
       const isFull = yield* this.#mapSegment(segment, transactions, aborts)
-      // No checksum covers the offset of a batch, and the pass must not reach the active segment.
+      // The pass must not reach the first offset that is to be left alone.
       if (!isFull || this.#map.latestOffset >= next) this.#map.latestOffset = next - 1n
       if (isFull) return
     }
@@ -193,10 +194,9 @@ export class Cleaner {
     const limit = Math.floor(map.slotCount * LOAD_FACTOR)
     const start = segment.indexedPosition(firstDirtyOffset)
     const scanner = segment.scanner({ start, read: 'buffered' })
-    let end = segment.baseOffset
+    const check = new RewriteCheck(this.#local, segment)
     try {
-      for (let batch; (batch = yield* this.#next(scanner, segment)) !== undefined;) {
-        end = batch.lastOffset + 1n
+      for (let batch; (batch = yield* this.#next(scanner, check)) !== undefined;) {
         yield* aborts.catchUp(batch.lastOffset)
         if (batch.isControl) transactions.onControlBatch(batch)
         else if (!transactions.onDataBatch(batch)) {
@@ -220,31 +220,24 @@ export class Cleaner {
         }
         if (batch.lastOffset >= firstDirtyOffset) map.latestOffset = batch.lastOffset
       }
-      if (start === 0) this.#refuseLoss(segment, end)
+      if (start === 0) this.#refuseLoss(segment, check.nextOffset)
       return false
     } finally {
       scanner.close()
     }
   }
 
-  *#next(scanner: BatchScanner, { logPath: file }: LogSegment): Steps<Batch | undefined> {
+  *#next(scanner: BatchScanner, check: RewriteCheck): Steps<Batch | undefined> {
     const prefetched = this.#params.codecs && scanner.prefetch()
     if (prefetched !== undefined) yield prefetched
     const batch = scanner.nextLazy()
-    if (batch !== undefined) {
-      const whole = yield* scanner.wholeInSteps(batch)
-      // Kafka does not check. A rebuilt batch would get a valid checksum over its damage, and a
-      // damaged key in the map would remove the records of another key.
-      whole.ensureValid()
-      return whole
+    if (batch === undefined) {
+      check.ensureEnded(scanner)
+      return undefined
     }
-    if (scanner.position >= scanner.end) return undefined
-    // The copy would lack all that follows.
-    throw new CorruptBatchError('a batch reaches beyond the end of its segment', {
-      file,
-      position: scanner.position,
-      ...advice`${kafkats('verify')} shows how much of the file is intact`,
-    })
+    const whole = yield* scanner.wholeInSteps(batch)
+    check.ensureSound(whole)
+    return whole
   }
 
   /** The cleaned segment gets new indexes, after which the lost offsets from `end` on would look compacted. */
@@ -396,10 +389,9 @@ export class Cleaner {
     })
     let syncedBytes = target.size
     const scanner = source.scanner({ read: 'buffered' })
-    let end = source.baseOffset
+    const check = new RewriteCheck(this.#local, source)
     try {
-      for (let batch; (batch = yield* this.#next(scanner, source)) !== undefined;) {
-        end = batch.lastOffset + 1n
+      for (let batch; (batch = yield* this.#next(scanner, check)) !== undefined;) {
         yield* aborts.catchUp(batch.lastOffset)
         const bytes = yield* filterBatch(batch, filter, this.#params.codecs)
         if (bytes === undefined) continue
@@ -418,7 +410,7 @@ export class Cleaner {
         yield* this.#sync(target.file)
         syncedBytes = target.size
       }
-      this.#refuseLoss(source, end)
+      this.#refuseLoss(source, check.nextOffset)
     } finally {
       scanner.close()
     }

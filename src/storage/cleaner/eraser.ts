@@ -8,7 +8,7 @@ import { createCleanedSegment, replaceSegments, setSegmentModified } from '../se
 import type { LocalLog } from '../segments/local-log.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { type BatchFate, ErasedBatches, type Erasure } from './erased-batches.ts'
-import { advice, kafkats } from '../../base/text/advice.ts'
+import { RewriteCheck } from './rewrite-check.ts'
 
 interface ErasedLog {
   readonly local: LocalLog
@@ -58,12 +58,12 @@ function planSwaps(local: LocalLog, erasure: Erasure, batches: ErasedBatches): N
       continued = undefined
     if (
       !erasure.reaches(segment.baseOffset, end - 1n) &&
-      (continued === undefined || !isIntact(segment))
+      (continued === undefined || !isIntact(local, segment))
     ) {
       continued = undefined
       continue
     }
-    const fate = fateOf(segment, batches)
+    const fate = fateOf(local, segment, batches)
     if (continued === undefined && !fate.losesRecords) continue
     if (continued === undefined) swaps.push([])
     const target: NewSegment = continued ?? { baseOffset: segment.baseOffset, sources: [] }
@@ -78,9 +78,10 @@ function planSwaps(local: LocalLog, erasure: Erasure, batches: ErasedBatches): N
 }
 
 /** The last segment has no next one, so the one before it takes its empty batches. */
-function mergeBack({ segments, logEnd }: LocalLog, swaps: NewSegment[][], last: NewSegment): void {
+function mergeBack(local: LocalLog, swaps: NewSegment[][], last: NewSegment): void {
+  const { segments, logEnd } = local
   const source = segments.lower(last.baseOffset)
-  if (source === undefined || !isIntact(source)) return
+  if (source === undefined || !isIntact(local, source)) return
   const planned = swaps.flat().find(({ sources }) => sources.includes(source))
   const before = planned ?? { baseOffset: source.baseOffset, sources: [source] }
   if (logEnd.offset - before.baseOffset > MAX_OFFSET_DELTA) return
@@ -91,12 +92,13 @@ function mergeBack({ segments, logEnd }: LocalLog, swaps: NewSegment[][], last: 
 }
 
 function fateOf(
+  local: LocalLog,
   segment: LogSegment,
   batches: ErasedBatches,
 ): BatchFate & { readonly losesEnd: boolean } {
   let [losesRecords, keepsRecords, losesEnd] = [false, false, false]
   let endOffset: bigint | undefined
-  for (const batch of validBatches(segment)) {
+  for (const batch of validBatches(local, segment)) {
     const fate = batches.fateOf(batch)
     losesRecords ||= fate.losesRecords
     keepsRecords ||= fate.keepsRecords
@@ -133,7 +135,7 @@ function rewrite(
     for (const { baseOffset, sources } of swap) {
       const cleaned = createCleanedSegment(context, baseOffset)
       created.push(cleaned)
-      for (const source of sources) copyRemains(source, cleaned, batches)
+      for (const source of sources) copyRemains(local, source, cleaned, batches)
       cleaned.onBecomeInactiveSegment()
       cleaned.flush()
       // Retention goes by this time where records have none.
@@ -151,8 +153,13 @@ function rewrite(
   local.updateLogEndOffset(logEnd.offset)
 }
 
-function copyRemains(source: LogSegment, cleaned: LogSegment, batches: ErasedBatches): void {
-  for (const batch of validBatches(source)) {
+function copyRemains(
+  local: LocalLog,
+  source: LogSegment,
+  cleaned: LogSegment,
+  batches: ErasedBatches,
+): void {
+  for (const batch of validBatches(local, source)) {
     for (const left of batches.remainsOf(batch, cleaned.maxTimestamp))
       runToCompletion(cleaned.appendInSteps(left))
   }
@@ -160,9 +167,9 @@ function copyRemains(source: LogSegment, cleaned: LogSegment, batches: ErasedBat
 }
 
 /** A damaged neighbour is left alone, and does not stop the erasure. */
-function isIntact(segment: LogSegment): boolean {
+function isIntact(local: LocalLog, segment: LogSegment): boolean {
   try {
-    for (const batches = validBatches(segment); batches.next().done !== true;);
+    for (const batches = validBatches(local, segment); batches.next().done !== true;);
     return true
   } catch (error) {
     if (error instanceof CorruptBatchError) return false
@@ -170,20 +177,16 @@ function isIntact(segment: LogSegment): boolean {
   }
 }
 
-/** Each batch is good until the next. A rewritten batch gets a new checksum, which must not cover damage. */
-function* validBatches(segment: LogSegment): Generator<Batch, void> {
+/** Each batch is good until the next. */
+function* validBatches(local: LocalLog, segment: LogSegment): Generator<Batch, void> {
+  const check = new RewriteCheck(local, segment)
   const scanner = segment.scanner({ read: 'whole' })
   try {
     for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
-      batch.ensureValid()
+      check.ensureSound(batch)
       yield batch
     }
-    if (scanner.position >= scanner.end) return
-    throw new CorruptBatchError('a batch reaches beyond the end of its segment', {
-      file: segment.logPath,
-      position: scanner.position,
-      ...advice`${kafkats('verify')} shows how much of the file is intact`,
-    })
+    check.ensureEnded(scanner)
   } finally {
     scanner.close()
   }

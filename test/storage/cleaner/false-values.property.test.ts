@@ -104,13 +104,16 @@ it('a pass whose map fills at a false offset ends with that batch', () => {
   log.close()
 })
 
-it('a pass whose map fills in a batch with a damaged offset ends with that segment', () => {
+it('a pass whose map would fill in a batch that reaches into the next segment refuses it', () => {
   const log = logOf([{ keys: ['a', 'b'] }])
   const path = log.segments[0]?.file.path ?? expect.fail('no segment')
   const bytes = readFileSync(path)
   bytes.writeBigInt64BE(1000n)
   writeFileSync(path, bytes)
-  expect(log.clean(allOf(log, 2))).toMatchObject({ endOffset: 2n, segmentsBefore: 1 })
+  expect(() => log.clean(allOf(log, 2))).toThrow(
+    "a batch's offsets 1000 to 1001 reach into the next segment, which begins at 2",
+  )
+  expect(bytesOf(log)).toEqual(bytes)
   log.close()
 })
 

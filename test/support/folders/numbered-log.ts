@@ -39,12 +39,13 @@ export function numberedBatch(
   return builder.build() ?? Buffer.alloc(0)
 }
 
-/** Writes and closes a small partition whose indexes have an entry for every second batch. */
+/** Writes and closes a small partition whose indexes have by default an entry for every second batch. */
 export function writeNumberedLog(
   dir: string,
   segments: readonly (readonly NumberedBatch[])[],
+  indexIntervalBytes = 100,
 ): string {
-  const log = Log.open(dir, { config: { 'index.interval.bytes': '100' } })
+  const log = Log.open(dir, { config: { 'index.interval.bytes': String(indexIntervalBytes) } })
   let sequence = 0
   for (const [n, batches] of segments.entries()) {
     if (n > 0) log.roll()
