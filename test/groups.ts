@@ -11,6 +11,7 @@ const LONG_TESTS = [
   'commands/{backup-histories,cluster-histories,healthy-histories,small-logs}.test.ts',
   'commands/changing-log.test.ts',
   'sources/read/every-byte.test.ts',
+  'sources/read/moved-batches.test.ts',
   'operations/verify/{chunks,workers}.test.ts',
   'server/network/serve-raw.test.ts',
   // Limits and fairness, which show only with thousands of items or many megabytes.

@@ -10,6 +10,11 @@ import { openSelected } from '../../../src/sources/read/last-matches.ts'
 import { type SourceSelection, sourcesOf } from '../../../src/sources/read/record-source.ts'
 import { diskFileSystem, logFileName } from '../../../src/storage/index.ts'
 import {
+  GAPPED_SEGMENTS,
+  type PlacedBatch,
+  placedBatches,
+} from '../../support/folders/gapped-log.ts'
+import {
   FIRST_TIME,
   type NumberedBatch,
   recordsOf,
@@ -47,24 +52,54 @@ const TIMES = [11, 13, 21, 31, 32, 51, 53, 71, 81, 83].map((time) => FIRST_TIME 
 type Row = (typeof RECORDS)[number]
 type Read = readonly [string, SourceSelection, (all: readonly Row[]) => readonly Row[]]
 
-const READS: readonly Read[] = [
-  ['the start', {}, (all) => all],
-  ...[1, 3, 5, 6, 7, 10, 11, 13, 14, 15, 17].map((at): Read => [
-    `offset ${at}`,
-    { startAt: BigInt(at) },
-    (all) => all.filter(({ offset }) => offset >= at),
-  ]),
-  ...TIMES.map((at): Read => [
-    `time ${at}`,
-    { startTimestamp: BigInt(at) },
-    (all) => all.filter(({ time }) => time >= at),
-  ]),
-  ...[1, 2, 3, 7, 10, 12].map((last): Read => [
-    `the last ${last}`,
-    { last },
-    (all) => all.slice(-last),
-  ]),
-]
+interface Layout {
+  readonly segments: typeof SEGMENTS
+  /** Offsets at which reads begin. */
+  readonly starts: readonly number[]
+  /** Offsets below which reads end. */
+  readonly ends: readonly number[]
+  /** A run damages one of so many bytes. */
+  readonly step: number
+}
+
+const DENSE: Layout = {
+  segments: SEGMENTS,
+  starts: [1, 3, 5, 6, 7, 10, 11, 13, 14, 15, 17],
+  ends: [],
+  step: 41,
+}
+const SPARSE: Layout = {
+  segments: GAPPED_SEGMENTS,
+  starts: [1, 5, 8, 13, 15, 18, 23, 27, 33, 41, 46],
+  ends: [6, 14, 21, 28, 42],
+  step: 89,
+}
+
+function readsOf({ starts, ends }: Layout): readonly Read[] {
+  return [
+    ['the start', {}, (all) => all],
+    ...starts.map((at): Read => [
+      `offset ${at}`,
+      { startAt: BigInt(at) },
+      (all) => all.filter(({ offset }) => offset >= at),
+    ]),
+    ...ends.map((at): Read => [
+      `until offset ${at}`,
+      { endOffset: BigInt(at) },
+      (all) => all.filter(({ offset }) => offset < at),
+    ]),
+    ...TIMES.map((at): Read => [
+      `time ${at}`,
+      { startTimestamp: BigInt(at) },
+      (all) => all.filter(({ time }) => time >= at),
+    ]),
+    ...[1, 2, 3, 7, 10, 12].map((last): Read => [
+      `the last ${last}`,
+      { last },
+      (all) => all.slice(-last),
+    ]),
+  ]
+}
 
 /** What `read` would print, or the status with which it would end. */
 async function read(dir: string, selection: SourceSelection): Promise<string[] | number> {
@@ -105,13 +140,14 @@ async function offsetAt(
 }
 
 /** @returns the reads that gave other records than the true ones, and did not report damage */
-async function wrongReads(dir: string, n: number): Promise<string[]> {
+async function wrongReads(dir: string, layout: Layout, n: number): Promise<string[]> {
+  const batches = layout.segments.flat()
   const wrong: string[] = []
   for (const isolation of ['read_uncommitted', 'read_committed'] as const) {
-    const visible = RECORDS.filter(
+    const visible = recordsOf(batches).filter(
       ({ isCommitted }) => isCommitted || isolation === 'read_uncommitted',
     )
-    for (const [name, selection, select] of READS) {
+    for (const [name, selection, select] of readsOf(layout)) {
       const found = await read(dir, { ...selection, isolation })
       const right = select(visible).map(({ offset, time }) => `${offset} ${time} v${offset}`)
       if (found !== 3 && String(found) !== String(right))
@@ -121,7 +157,7 @@ async function wrongReads(dir: string, n: number): Promise<string[]> {
   for (const time of TIMES.filter((_, at) => (n + at) % 5 === 0)) {
     const { exitStatus, offset } = await offsetAt(dir, time)
     // Kafka finds markers too.
-    const right = SEGMENTS.flat().flatMap(({ at, times }) =>
+    const right = batches.flatMap(({ at, times }) =>
       times.flatMap((own, n) => (FIRST_TIME + own >= time ? at + n : [])),
     )[0]
     if (exitStatus !== 3 && (exitStatus !== 0 || offset !== right))
@@ -130,14 +166,26 @@ async function wrongReads(dir: string, n: number): Promise<string[]> {
   return wrong
 }
 
-const newLog = (): string => writeNumberedLog(join(temporaryFolder(), 'orders-0'), SEGMENTS)
+const newLog = ({ segments } = DENSE): string =>
+  writeNumberedLog(join(temporaryFolder(), 'orders-0'), segments)
 
-describe('a read gives the true records, or reports the damage', () => {
-  const dir = newLog()
+/** Whether a harm has only moved a batch inside the gap around it, which no reader can notice. */
+function isMovedInGap({ position, baseOffset, fitsAt }: PlacedBatch, harmed: Uint8Array): boolean {
+  if (harmed.length < position + 8) return false
+  const claimed = Buffer.from(harmed).readBigInt64BE(position)
+  return claimed !== baseOffset && fitsAt(claimed)
+}
+
+describe.each([
+  ['without gaps', DENSE],
+  ['with gaps', SPARSE],
+])('a read of a log %s gives the true records, or reports the damage', (_, layout) => {
+  const dir = newLog(layout)
+  const batches = placedBatches(dir)
 
   it('reads the intact log', async () => {
-    expect(await read(dir, {})).toHaveLength(RECORDS.length)
-    expect(await wrongReads(dir, 0)).toEqual([])
+    expect(await read(dir, {})).toHaveLength(recordsOf(layout.segments.flat()).length)
+    expect(await wrongReads(dir, layout, 0)).toEqual([])
   })
 
   it.each(readdirSync(dir).filter((name) => /\.(log|index|timeindex|txnindex)$/.test(name)))(
@@ -158,9 +206,10 @@ describe('a read gives the true records, or reports the damage', () => {
           ),
           [`cut to ${at} bytes`, intact.subarray(0, at)] as const,
         ]
-        for (const [harm, bytes] of isTaken(at, 41) ? harms : []) {
+        for (const [harm, bytes] of isTaken(at, layout.step) ? harms : []) {
+          if (batches.some((batch) => batch.path === path && isMovedInGap(batch, bytes))) continue
           writeFileSync(path, bytes)
-          wrong.push(...(await wrongReads(dir, at)).map((text) => `${harm}: ${text}`))
+          wrong.push(...(await wrongReads(dir, layout, at)).map((text) => `${harm}: ${text}`))
         }
       }
       writeFileSync(path, intact)
