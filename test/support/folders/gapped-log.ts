@@ -6,7 +6,7 @@ import type { NumberedBatch } from './numbered-log.ts'
 
 /**
  * A log as compaction leaves it in a replica. Batches and markers have a gap before them, after them, on both sides or on none, and
- * a transaction spans two segments.
+ * a transaction spans two segments. The time index names the last batch of each segment, so that its loss cannot pass for compaction.
  */
 export const GAPPED_SEGMENTS: readonly (readonly NumberedBatch[])[] = [
   [
@@ -22,7 +22,7 @@ export const GAPPED_SEGMENTS: readonly (readonly NumberedBatch[])[] = [
     { at: 26, times: [34, 36, 35] },
     { at: 30, times: [40], transaction: 'COMMIT' },
     { at: 31, times: [50, 52] },
-    { at: 33, times: [41] },
+    { at: 33, times: [54] },
   ],
   [
     { at: 36, times: [60], transaction: 'open' },
