@@ -1,6 +1,6 @@
 import { lowest } from '../../base/collections/highest.ts'
 import { CorruptBatchError, UnsupportedCompressionError } from '../../base/errors.ts'
-import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { ifReadable, throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { LogSegment } from '../../storage/index.ts'
 import { claimOf } from './header-check.ts'
 import { openWalk } from './segment-walk.ts'
@@ -48,7 +48,7 @@ export function findWalkStart(segment: LogSegment, search: StartSearch): WalkSta
   }
 }
 
-/** The start at the batch that was found; undefined if it overlaps the one before, because either of them may be false. */
+/** The start at the batch that was found; undefined if the one before may be false, and may have had the sought offset. */
 function startByHeaders(
   segment: LogSegment,
   position: number,
@@ -70,8 +70,12 @@ function startByHeaders(
     // The search passes a batch that reaches the sought offset only if the index contradicts it.
     if (nextOffset !== undefined && nextOffset > sought) return { position }
     if (nextOffset !== undefined && nextOffset > baseOffset) return undefined
-    // The batch before is no measure if it overlaps its own predecessor.
-    if (!isInOrder) return { position }
+    // The batch before is no measure if it overlaps its own predecessor, and it may have had the sought offset.
+    if (!isInOrder) {
+      // A compressed message of format 0 or 1 has its first offset inside.
+      const firstOffset = ifReadable(() => walk.whole(walk.batch).baseOffset) ?? baseOffset
+      return firstOffset <= sought ? { position } : undefined
+    }
     // After a gap the walk would fetch many headers. The index or the next header is enough.
     const isConfirmed =
       takesRequests &&

@@ -1,9 +1,10 @@
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
 import { exitStatusFor } from '../../../src/cli/errors.ts'
 import { openLog } from '../../../src/index.ts'
+import { batchesIn } from '../../../src/records/batches.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
 import { consume } from '../../../src/sources/read/consume.ts'
 import { NO_FILTER, RecordFilter } from '../../../src/sources/read/filter.ts'
@@ -11,7 +12,8 @@ import { openSelected } from '../../../src/sources/read/last-matches.ts'
 import { mergedSource } from '../../../src/sources/read/merge.ts'
 import { type SourceSelection, sourcesOf } from '../../../src/sources/read/record-source.ts'
 import { SearchThreads } from '../../../src/sources/read/search-threads.ts'
-import { diskFileSystem } from '../../../src/storage/index.ts'
+import { diskFileSystem, logFileName } from '../../../src/storage/index.ts'
+import { copyFixture } from '../../support/fixtures.ts'
 import {
   GAPPED_SEGMENTS,
   overlappingMoves,
@@ -260,6 +262,17 @@ it('without gaps, a read passes a grown batch that lies before its start', async
   const batches = [0, 3, 6, 9].map((at) => ({ at, times: [at, at, at] }))
   const dir = moved([batches], 3n, 4n)
   expect(await read(dir, { startAt: 8n, endOffset: 10n })).toBe('8=v8 9=v9')
+})
+
+it.each(['v0-gzip-0', 'v1-gzip-0'])('a read reports a shrunk message of %s', async (name) => {
+  const dir = copyFixture(`legacy/${name}`)
+  const path = join(dir, logFileName(0n))
+  const bytes = readFileSync(path)
+  // The second message has the offsets 5 to 9.
+  bytes.writeBigInt64BE(0n, [...batchesIn(bytes)][1]?.place.position)
+  writeFileSync(path, bytes)
+  expect(await read(dir, { startAt: 9n })).toBe(3)
+  expect(await read(dir, { startAt: 11n, maxRecords: 1 })).toMatch(/^11=/)
 })
 
 it('get of a writer gives the undamaged record or rejects', async () => {
