@@ -1,4 +1,4 @@
-import { basename, dirname } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import {
   CorruptBatchError,
   type KafkatsError,
@@ -10,7 +10,9 @@ import { LegacyBatch } from '../../records/legacy-message.ts'
 import {
   type FileSystem,
   KRAFT_SNAPSHOT_SUFFIX,
+  LEADER_EPOCH_CHECKPOINT_NAME,
   LOG_SUFFIX,
+  logFileName,
   type OffsetBounds,
   offsetOfFileName,
 } from '../../storage/index.ts'
@@ -106,6 +108,18 @@ export function* dumpLog(
       : undefined
   const base = basename(path).includes(KRAFT_SNAPSHOT_SUFFIX) ? 0n : (segment ?? 0n)
   const rangeCheck = range && HeaderCheck.ofLog(fs, path, base)
+  // The batch that ends a range may have grown beyond it, which only the next segment shows.
+  const problemInPartition: HeaderCheck['offsetProblem'] = (...batch) => {
+    const dir = dirname(path)
+    if (basename(path) !== logFileName(base) || !fs.exists(join(dir, LEADER_EPOCH_CHECKPOINT_NAME)))
+      return undefined
+    const around = HeaderCheck.ofPartition(fs, dir)
+    try {
+      return around.offsetProblem(...batch)
+    } finally {
+      around.close()
+    }
+  }
   const file = fs.open(path, 'read')
   const size = file.size()
   const end = Math.min(size, options.maxBytes ?? size)
@@ -146,7 +160,12 @@ export function* dumpLog(
       if (kind === 'batch' && range !== undefined) {
         const place = { segment: base, end: walk.position }
         const before = { nextOffset: nextOffset ?? base, isAdjacent: position === nextPosition }
-        const problem = rangeCheck?.offsetProblemOrDoubt(claimOf(batch), place, before)
+        const claim = claimOf(batch)
+        const problem =
+          rangeCheck?.offsetProblemOrDoubt(claim, place, before) ??
+          (claim.lastOffset >= range.endOffset
+            ? problemInPartition(claim, place, before)
+            : undefined)
         if (problem !== undefined) {
           yield {
             kind: 'damage',

@@ -2,7 +2,7 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { countUpTo } from '../../base/collections/count-while.ts'
 import { groupBy } from '../../base/collections/group-by.ts'
-import { highest } from '../../base/collections/highest.ts'
+import { highest, lowest } from '../../base/collections/highest.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import {
@@ -44,9 +44,10 @@ export interface Arrangement {
 
 /** Puts the files of one directory into the order of a log. */
 export function arrange(files: readonly SegmentFile[]): Arrangement {
+  const limitOf = limitsAmong(files)
   const all = files
     .filter((file) => looseOf(file)?.hasOffset !== false)
-    .map((file) => ({ file, from: file.segment, to: endOf(file) }))
+    .map((file) => ({ file, from: file.segment, to: lowest(endOf(file), limitOf(file)) }))
     .sort((a, b) => Number(a.from - b.from) || Number(b.to - a.to))
   const runs: PlacedFile[][] = []
   let end = 0n
@@ -61,6 +62,27 @@ export function arrange(files: readonly SegmentFile[]): Arrangement {
     overlapping: runs.flatMap((run) => (run.length > 1 ? run.map(({ file }) => file) : [])),
     unplaced: files.filter((file) => !inRuns.has(file)),
   }
+}
+
+/**
+ * Gives the base offset of the next file, if both are segments in the directory of a writer. Those are one log whatever their
+ * batches claim, so an overlap is damage, which their reader reports.
+ */
+function limitsAmong(files: readonly SegmentFile[]): (file: SegmentFile) => bigint | undefined {
+  const limits = new Map<SegmentFile, bigint | undefined>()
+  for (const [partition, own] of groupBy(files, ({ partition }) => partition)) {
+    if (own.length < 2 || !isOfWriter(partition)) continue
+    const sorted = own.toSorted((a, b) => Number(a.segment - b.segment))
+    for (const [at, file] of sorted.entries()) {
+      const next = sorted[at + 1]?.segment
+      if (next !== file.segment) limits.set(file, next)
+    }
+  }
+  return (file) => limits.get(file)
+}
+
+function isOfWriter({ fs, dir, root }: PartitionPath): boolean {
+  return root !== undefined || fs.exists(join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
 }
 
 /** Files that were named one by one. */
@@ -188,9 +210,7 @@ export class JoinedLog {
     const ordinary = files.filter((file) => looseOf(file) === undefined)
     const { partition } = ordinary[0] ?? this.placed[0].file
     if (ordinary.length === files.length || fs.mounts?.joinLogs === undefined) {
-      const isOfBroker =
-        partition.root !== undefined || fs.exists(join(partition.dir, LEADER_EPOCH_CHECKPOINT_NAME))
-      return isOfBroker ? partition : { ...partition, isChosen: true }
+      return isOfWriter(partition) ? partition : { ...partition, isChosen: true }
     }
     const bases = new Set(files.map(({ segment }) => segment))
     const unnamed = segmentBases(fs, partition.dir)

@@ -117,8 +117,6 @@ function commandsAround(dir: string, { baseOffset, path }: PlacedBatch): Way[] {
   const [partition, segment] = [shellQuoted(dir), shellQuoted(path)]
   const batches = placedBatches(dir)
   const files = [...new Set(batches.map((batch) => shellQuoted(batch.path)))].join(' ')
-  // Whoever takes the files one by one cannot tell a last batch that has grown from files that overlap.
-  const isLast = batches.findLast((batch) => batch.path === path)?.baseOffset === baseOffset
   const range = `--offset ${baseOffset} --until-offset ${baseOffset + 1n}`
   const lines = [
     `read ${partition} --count`,
@@ -126,7 +124,9 @@ function commandsAround(dir: string, { baseOffset, path }: PlacedBatch): Way[] {
     `read ${segment} --template %o=%s`,
     `read ${files} --isolation read_committed --template %o=%s`,
     `export ${partition} --format ndjson -o -`,
-    ...(isLast ? [] : [`read ${files} ${range} --template %o=%s`, `dump ${partition} ${range}`]),
+    `read ${files} ${range} --template %o=%s`,
+    `read ${files} --latest-per-key --template %o=%s`,
+    `dump ${partition} ${range}`,
     ...[13, 32, 51, 71].map(
       (time) => `offsets ${partition} --timestamp ${FIRST_TIME + time} --json`,
     ),
