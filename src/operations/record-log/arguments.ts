@@ -115,19 +115,26 @@ export function newStartOf(options: DeleteRecordsOptions): bigint {
   return integerOf(options.beforeOffset, 'the option beforeOffset')
 }
 
-/** Refuses records and options after the first argument of `append`, but not what `map` and `forEach` pass. */
-export function refuseFurther(further: readonly unknown[]): void {
+/** Refuses records and options after the first argument of `append`, but not what a caller of callbacks passes. */
+export function refuseFurther(first: unknown, further: readonly unknown[]): void {
   const [second, third] = further
   if (typeof second === 'number' || types.isMap(third) || types.isSet(third)) return
-  // Those methods of a stream pass its signal.
-  const isHarmless = (each: unknown): boolean =>
-    typeof each !== 'object' ||
-    each === null ||
-    (isPlain(each) && !('value' in each) && Object.keys(each).every((name) => name === 'signal'))
-  if (further.every(isHarmless)) return
+  if (!further.some((each) => wouldBeDropped(each, first))) return
   throw new InvalidArgumentError(`append takes one argument, but it got ${further.length + 1}`, {
     hint: 'pass several records as an array, and options to openLog',
   })
+}
+
+function wouldBeDropped(argument: unknown, first: unknown): boolean {
+  if (typeof argument !== 'object' || argument === null) return false
+  if (Array.isArray(argument)) return true
+  const prototype: unknown = Object.getPrototypeOf(argument)
+  // An object literal of another realm, as in Jest, has another `Object.prototype`.
+  const isLiteral = prototype === null || Object.getPrototypeOf(prototype) === null
+  // The methods of a stream pass its signal.
+  if (isLiteral) return Object.keys(argument).some((name) => name !== 'signal')
+  // A program's records may be instances of its own class.
+  return prototype === Object.getPrototypeOf(first ?? 0)
 }
 
 /** The other fields of the records that our readers yield. The log assigns them anew. */

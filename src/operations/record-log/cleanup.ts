@@ -9,12 +9,13 @@ import {
   type PartitionWriter,
 } from '../../storage/index.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
-import { nextTurn, performance } from '../../base/platform/timers.ts'
+import { clearTimeout, nextTurn, performance, setTimeout } from '../../base/platform/timers.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { absenceText } from '../../sources/locate/absence.ts'
 import { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
 import type { LogSettings } from './arguments.ts'
 import type { Checkpointer } from './checkpointer.ts'
+import { MAX_IDLE_MS, type ReadHold, ReadHolds } from './read-holds.ts'
 
 /** Whether a program's configs ask for retention or compaction. */
 export function asksForCleanup(config: ConfigProperties): boolean {
@@ -33,11 +34,15 @@ const LONGEST_SLICE_MS = 50
 /**
  * Runs the retention and the compaction that a program has asked for. Their failure is a note,
  * because it belongs to no append.
+ *
+ * A read may begin during a pass and end before it does. With the timer, the pass then waits for
+ * the read. Without it the read waits, because its loop may append, and appends wait for the pass.
  */
 export class Cleanup {
   readonly #writer: PartitionWriter
   readonly #checkpointer: Checkpointer
   readonly #settings: LogSettings
+  readonly #holds: ReadHolds
   /** The last pass of the cleaner. It never rejects. */
   pass: Promise<void> = Promise.resolve()
   /** The last failure. It is not noted again if the timer meets it again. */
@@ -45,11 +50,34 @@ export class Cleanup {
   #isStopped = false
   /** The log start at which damage was found. Until records are removed, a pass would only find it again. */
   #damagedAt: bigint | undefined
+  #endWait: (() => void) | undefined
 
-  constructor(writer: PartitionWriter, checkpointer: Checkpointer, settings: LogSettings) {
+  /** @param onDue asks for another {@link begin} where no timer does, because a read that has limited a pass has ended */
+  constructor(
+    writer: PartitionWriter,
+    checkpointer: Checkpointer,
+    settings: LogSettings,
+    onDue: () => void,
+  ) {
     this.#writer = writer
     this.#checkpointer = checkpointer
     this.#settings = settings
+    this.#holds = new ReadHolds(writer.log.config.deleteRetentionMs, () =>
+      this.#hasTimer ? this.#endWait?.() : onDue(),
+    )
+  }
+
+  get #hasTimer(): boolean {
+    return this.#settings.cleanupIntervalMs !== undefined
+  }
+
+  /** @returns what the read must wait for before it begins */
+  hold(hold: ReadHold): Promise<void> | undefined {
+    return this.#holds.add(hold) && !this.#hasTimer ? this.pass : undefined
+  }
+
+  release(hold: ReadHold): void {
+    this.#holds.delete(hold)
   }
 
   /** Runs retention, and begins a {@link pass} if one is due. Nothing else may change the log until it resolves. */
@@ -57,7 +85,9 @@ export class Cleanup {
     this.#isStopped = false
     try {
       const range = await this.#run(this.#prepare(now))
-      if (range !== undefined) this.pass = this.#compact(range).catch(this.#note)
+      // A read may have begun since the range was chosen.
+      if (range !== undefined && this.#holds.beginPass(range.firstUncleanableOffset, now))
+        this.pass = this.#compact(range).catch(this.#note)
     } catch (error) {
       this.#note(error)
     }
@@ -65,10 +95,15 @@ export class Cleanup {
 
   /** Ends the pass before a truncation or the close. The segments that it has replaced stay compacted. */
   async stop(): Promise<void> {
-    this.#isStopped = true
+    this.#endPass()
     await this.pass
     this.#damagedAt = undefined
   }
+
+  readonly #endPass = (): void => {
+    this.#isStopped = true
+    this.#endWait?.()
+  };
 
   *#prepare(now: bigint): Steps<CleanableRange | undefined> {
     const { log, offsets, root } = this.#writer
@@ -80,7 +115,8 @@ export class Cleanup {
     // While the cleaner moves the other batches, only one in the active segment confirms the log start.
     const hidesRecords = root === undefined && logStartOffset > (segments[0]?.baseOffset ?? 0n)
     if (hidesRecords && segments.at(-1)?.size === 0) return undefined
-    const from = { checkpoint: offsets.cleanerOffset, now }
+    const limit = this.#holds.limit(segments.at(-1)?.baseOffset ?? 0n, now)
+    const from = { checkpoint: offsets.cleanerOffset, now, limit }
     const range = cleanableRange(log, from)
     if (!(yield* isWorthCleaning(log, range, from))) return undefined
     if (!this.#settings.acceptLoss) refuseLoss(log)
@@ -93,12 +129,14 @@ export class Cleanup {
 
   async #compact(range: CleanableRange): Promise<void> {
     // With these the cleaner also leaves its syncs to other threads.
-    const codecs = this.#settings.cleanupIntervalMs === undefined ? undefined : new BatchWorkers()
+    const codecs = this.#hasTimer ? new BatchWorkers() : undefined
+    const startMs = performance.now()
     let cleanerOffset: bigint | undefined
     try {
       const result = await this.#run(this.#writer.log.cleanInSteps({ ...range, codecs }))
       cleanerOffset = result?.endOffset
     } finally {
+      this.#holds.endPass(this.#hasTimer ? 0 : performance.now() - startMs)
       codecs?.close()
       await this.#checkpointer.raiseRecoveryPoint({ cleanerOffset })
     }
@@ -114,9 +152,19 @@ export class Cleanup {
       if (step.value === undefined && pausedMs < sliceEndMs) continue
       await step.value
       await nextTurn()
+      if (this.#waitsForRead) {
+        // Retention runs only between passes, so a long read ends this one.
+        const timer = setTimeout(this.#endPass, MAX_IDLE_MS).unref()
+        while (this.#waitsForRead) await new Promise<void>((resolve) => (this.#endWait = resolve))
+        clearTimeout(timer)
+      }
       const nowMs = performance.now()
       sliceEndMs = nowMs + Math.min(Math.max(nowMs - pausedMs, SHORTEST_SLICE_MS), LONGEST_SLICE_MS)
     }
+  }
+
+  get #waitsForRead(): boolean {
+    return this.#hasTimer && !this.#isStopped && this.#holds.hasShorterRead
   }
 
   readonly #note = (error: unknown): void => {

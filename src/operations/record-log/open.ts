@@ -5,6 +5,7 @@ import { partitionPath } from '../../sources/locate/resolve-path.ts'
 import { diskFileSystem, type FileSystem } from '../../storage/index.ts'
 import { goalOf, integerOf, newStartOf, refuseFurther, settingsOf } from './arguments.ts'
 import { forOpening } from './hints.ts'
+import { RecordIterator } from './iterator.ts'
 import { LogReader, type ReadLog } from './reader.ts'
 import type {
   AppendedOffsets,
@@ -77,7 +78,7 @@ class OpenRecordLog implements RecordLog {
   ): Promise<AppendedOffsets> {
     const list = (Array.isArray(records) ? records : [records]) as readonly RecordToAppend[]
     return new Promise((resolve, reject) => {
-      if (further.length > 0) refuseFurther(further)
+      if (further.length > 0) refuseFurther(records, further)
       this.#writer().append(list, resolve, reject)
     })
   }
@@ -97,15 +98,16 @@ class OpenRecordLog implements RecordLog {
 
   async #readOne(offset: bigint): Promise<StoredRecord | undefined> {
     try {
-      for await (const record of this.read({ offset, untilOffset: offset + 1n })) return record
+      for await (const record of new LogReader(this.#log, { offset, untilOffset: offset + 1n }))
+        return record
     } catch (error) {
       if (!(error instanceof OffsetOutOfRangeError)) throw error
     }
     return undefined
   }
 
-  read(options: ReadLogOptions = {}): LogReader {
-    return new LogReader(this.#log, options)
+  read(options: ReadLogOptions = {}): RecordIterator {
+    return new RecordIterator(new LogReader(this.#log, options))
   }
 
   async truncate(options: TruncateLogOptions): Promise<void> {

@@ -1,6 +1,7 @@
 import { lowest } from '../../base/collections/highest.ts'
 import { OffsetOutOfRangeError } from '../../base/errors.ts'
 import type { Selection } from './arguments.ts'
+import { MAX_IDLE_MS } from './read-holds.ts'
 import type { StoredRecord } from './record-log.ts'
 
 /**
@@ -28,19 +29,24 @@ export class CompactionWatch {
     this.#nextOffset = next
   }
 
-  /** Segments that were only rewritten do not count, or a program that appends what it reads would never end. */
+  /** Segments that were only rewritten do not count. */
   hasRemovedBelow(endOffset: bigint): boolean {
     const lastGap = this.#nextOffset < endOffset ? endOffset - 1n : this.#lastGap
     return this.#changedFrom !== undefined && lastGap >= this.#changedFrom
   }
 }
 
-/** Throws unless the range that a program has asked for reaches the log end. */
-export function ensureReachesEnd(asked: Selection, dir: string, logEndOffset: bigint): void {
-  const { last, endOffset = logEndOffset, endTimestamp = Infinity } = asked
-  if (last === undefined && endOffset >= logEndOffset && endTimestamp > Date.now()) return
+/** Throws unless a range has all records below an offset, which may have replaced earlier ones. */
+export function ensureReaches(range: Selection, dir: string, offset: bigint): void {
+  const { last, endOffset = offset, endTimestamp = Infinity } = range
+  if (last === undefined && endOffset >= offset && endTimestamp > Date.now()) return
   throw new OffsetOutOfRangeError(
     `${dir} was compacted while it was read, so keys may be missing whose newer records lie beyond the range; read it again`,
     { file: dir },
   )
+}
+
+/** What an abandoned read says if it is continued after all. */
+export function abandonedText(dir: string): string {
+  return `${dir} was compacted while a read was asked for no record for ${MAX_IDLE_MS / 1000} seconds`
 }

@@ -1,6 +1,6 @@
 import { lowest } from '../../base/collections/highest.ts'
-import { CorruptBatchError } from '../../base/errors.ts'
-import { clearTimeout, setTimeout } from '../../base/platform/timers.ts'
+import { CorruptBatchError, OffsetOutOfRangeError } from '../../base/errors.ts'
+import { clearTimeout, performance, setTimeout } from '../../base/platform/timers.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
 import { deletedNote } from '../../sources/read/change-notes.ts'
 import { consume } from '../../sources/read/consume.ts'
@@ -10,7 +10,8 @@ import { forProgram } from './hints.ts'
 import type { ReadLogOptions, StoredRecord } from './record-log.ts'
 import type { LogChange } from './writer.ts'
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
-import { CompactionWatch, ensureReachesEnd } from './overtaken.ts'
+import { abandonedText, CompactionWatch, ensureReaches } from './overtaken.ts'
+import { ReadHold, type Unread } from './read-holds.ts'
 import type { OpenPass, StoredLog } from './stored-log.ts'
 
 /** So many records are handed out between two chances for the event loop. */
@@ -31,6 +32,9 @@ const DONE: Next = { done: true, value: undefined }
 /**
  * Hands out the records of a pass over the log's directory. It is no generator, because that takes
  * longer for a record than reading it, and cannot be ended while it waits.
+ *
+ * A writer's read keeps its end, and holds the writer's cleaner back. A read-only log cannot, so its
+ * read continues to the new log end after a compaction.
  */
 export class LogReader implements AsyncIterableIterator<StoredRecord> {
   readonly #log: ReadLog
@@ -55,6 +59,9 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
   /** The next pass continues an earlier one. */
   #isContinued = false
   #compaction = new CompactionWatch()
+  #hold: ReadHold | undefined
+  /** The writer's cleaner has taken this read for abandoned, and has gone beyond it. */
+  #isOvertaken = false
   #changeCount = 0
   #seenChanges = 0
   #unwatch: (() => void) | undefined
@@ -86,17 +93,39 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
     return Promise.resolve(DONE)
   }
 
+  /** The program cannot ask for further records, but may still wait for one. */
+  onDropped(): void {
+    const end = (): void => this.#end()
+    if (this.#pending === undefined) end()
+    else this.#pending.then(end, end)
+  }
+
   /** After `closed` a reader still yields the records that the log had, but waits for no more. */
   onChange(change: LogChange | 'closed'): void {
     if (change === 'truncated') this.#rewind(this.#rest as Selection, this.#log.stored.logEndOffset)
     if (change === 'deleted') this.#skipDeleted()
     if (change === 'closed') {
       this.#isLogClosed = true
+      if (this.#hold?.marked !== undefined && this.#unread().endOffset !== undefined)
+        this.#listAgain()
+      this.#releaseHold()
       if (!this.#isConsuming) this.#open?.pass.close()
     }
     this.#changeCount++
     this.#isAtLogEnd = false
     this.#endWait?.()
+  }
+
+  /** Whatever changes after this listing is the work of another writer, which no hold stops. */
+  #listAgain(): void {
+    this.#closePass()
+    this.#isContinued = true
+    try {
+      this.#open = this.#openPass()
+      this.#open.pass.close()
+    } catch (error) {
+      this.#error ??= error
+    }
   }
 
   #rewind(rest: Selection, end: bigint): void {
@@ -113,6 +142,8 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
       startAt: startAt === undefined ? undefined : lowest(startAt, end),
       endOffset: follow ? endOffset : lowest(end, endOffset),
     }
+    // No pass runs during a truncation, so there is nothing to wait for.
+    if (this.#hold === undefined) void this.#takeHold()
     if (follow && next > end)
       this.#log.onNote(`${this.#log.stored.dir} was truncated; reading continues at offset ${end}`)
   }
@@ -138,9 +169,10 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
 
   async #nextSlowly(): Promise<Next> {
     try {
-      if (this.#rest === undefined && !this.#hasEnded) this.#begin()
-      for (;;) {
-        await yieldToEventLoop()
+      const cleanerPass = this.#rest === undefined && !this.#hasEnded ? this.#begin() : undefined
+      for (let pause = cleanerPass; ; pause = undefined) {
+        if (this.#hold !== undefined) this.#hold.activeMs = Infinity
+        await (pause ?? yieldToEventLoop())
         if (this.#hasEnded) return DONE
         this.#signal?.throwIfAborted()
         const left = this.#records.length - this.#index
@@ -162,10 +194,12 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
   }
 
   #take(): Next {
+    if (this.#hold !== undefined) this.#hold.activeMs = performance.now()
     return { done: false, value: this.#records[this.#index++] as StoredRecord }
   }
 
-  #begin(): void {
+  /** @returns a pass of the cleaner that has to end first */
+  #begin(): Promise<void> | undefined {
     const selection = (this.#asked = selectionOf(this.#options))
     const { ensureOpen, readers, stored } = this.#log
     const { writer } = stored
@@ -180,11 +214,42 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
     this.#signal?.addEventListener('abort', this.#release)
     readers.add(this)
     if (follow) this.#unwatch = stored.watch(() => this.onChange('appended'))
+    return this.#takeHold()
+  }
+
+  #takeHold(): Promise<void> | undefined {
+    const { ownCompaction } = this.#log.stored
+    const { startAt = 0n, endOffset } = this.#rest as Selection
+    // A single offset is read before or after any change, and `get` is to wait for nothing.
+    const isSingle = endOffset !== undefined && endOffset - startAt <= 1n
+    if (ownCompaction === undefined || isSingle) return undefined
+    this.#hold = new ReadHold(this.#unread, this.#onOvertaken)
+    return ownCompaction.hold(this.#hold)
+  }
+
+  #releaseHold(): void {
+    if (this.#hold !== undefined) this.#log.stored.ownCompaction?.release(this.#hold)
+    this.#hold = undefined
+  }
+
+  readonly #unread = (): Unread => {
+    const { startAt = 0n, endOffset, endTimestamp } = this.#rest as Selection
+    const nextOffset = this.#open?.pass.nextOffset ?? startAt
+    return { nextOffset, endOffset, endsByTime: endTimestamp !== undefined }
+  }
+
+  readonly #onOvertaken = (): void => {
+    this.#isOvertaken = true
+    this.#compaction.onRemoved(this.#unread().nextOffset)
   }
 
   async #readAhead(): Promise<void> {
     const { stored, onNote } = this.#log
-    const { follow } = this.#rest as Selection
+    const { follow, endOffset } = this.#rest as Selection
+    if (this.#isOvertaken && endOffset === undefined) {
+      this.#isOvertaken = false
+      onNote(`${abandonedText(stored.dir)}, so that read may miss tombstones`)
+    }
     // Another process does not say what it has changed.
     if (stored.writer === undefined && this.#changeCount !== this.#seenChanges) this.#skipDeleted()
     this.#seenChanges = this.#changeCount
@@ -233,10 +298,10 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
     const { stored, onNote } = this.#log
     const rest = this.#withinLog(this.#rest as Selection)
     const onRemoved = (from: bigint): void => {
+      if (this.#isOnlyWriter) return
       // Another process may compact without a sign. Only a range of times leaves as many gaps.
       const isUntimed = (rest.startTimestamp ?? rest.endTimestamp) === undefined
-      if ((stored.writer === undefined && isUntimed) || stored.compactedBelow !== undefined)
-        this.#compaction.onRemoved(from)
+      if (isUntimed || stored.compactedBelow !== undefined) this.#compaction.onRemoved(from)
       if (stored.writer === undefined)
         onNote(`${stored.dir} was compacted or truncated from offset ${from} on while it was read`)
     }
@@ -246,6 +311,10 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
     // A later pass must not count from the end again.
     if (rest.last !== undefined) this.#rest = { ...rest, last: undefined, startAt: nextOffset }
     return open
+  }
+
+  get #isOnlyWriter(): boolean {
+    return this.#log.stored.writer !== undefined && !this.#isLogClosed
   }
 
   /** A pass that continues another would refuse offsets that were deleted in between. */
@@ -258,33 +327,44 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
     return { ...rest, startAt: to }
   }
 
-  /** After a compaction has overtaken the pass, another one reads up to the new log end. */
   #endPass({ pass, activeBase }: OpenPass): void {
-    const { stored, onNote } = this.#log
+    const { stored } = this.#log
     const rest = this.#rest as Selection
     const end =
       pass.endOffset === undefined ? rest.endOffset : lowest(pass.endOffset, rest.endOffset)
     this.#closePass()
+    this.#releaseHold()
     if (end === undefined || this.#error !== undefined) return
     try {
       // An active segment that was replaced may look like one that has only grown.
-      if ((stored.compactedBelow ?? 0n) > activeBase) this.#compaction.onRemoved(activeBase)
+      if (!this.#isOnlyWriter && (stored.compactedBelow ?? 0n) > activeBase)
+        this.#compaction.onRemoved(activeBase)
       if (!this.#compaction.hasRemovedBelow(end)) return
-      const asked = this.#asked as Selection
-      const { dir, logEndOffset } = stored
-      ensureReachesEnd(asked, dir, logEndOffset)
-      if (logEndOffset <= (rest.startAt ?? 0n)) return
-      if (logEndOffset > end)
-        onNote(
-          `${dir} was compacted while it was read; reading continues to offset ${logEndOffset}`,
-        )
-      this.#rest = { ...rest, endOffset: logEndOffset }
-      this.#compaction = new CompactionWatch()
-      this.#isContinued = true
-      this.#isAllRead = this.#isAtLogEnd = false
+      const { dir } = stored
+      if (this.#isOvertaken) {
+        const message = `${abandonedText(dir)}, so keys may be missing; read it again`
+        throw new OffsetOutOfRangeError(message, { file: dir })
+      }
+      if (stored.writer === undefined) this.#continueToLogEnd(rest, end)
+      else ensureReaches(rest, dir, stored.activeBase)
     } catch (error) {
       this.#error = error
     }
+  }
+
+  /** After a compaction has overtaken a pass, the newer records of its keys lie beyond its end. */
+  #continueToLogEnd(rest: Selection, end: bigint): void {
+    const { dir, logEndOffset } = this.#log.stored
+    ensureReaches(this.#asked as Selection, dir, logEndOffset)
+    if (logEndOffset <= (rest.startAt ?? 0n)) return
+    if (logEndOffset > end)
+      this.#log.onNote(
+        `${dir} was compacted while it was read; reading continues to offset ${logEndOffset}`,
+      )
+    this.#rest = { ...rest, endOffset: logEndOffset }
+    this.#compaction = new CompactionWatch()
+    this.#isContinued = true
+    this.#isAllRead = this.#isAtLogEnd = false
   }
 
   /** The timer only keeps the process alive, which the timer of `AbortSignal.timeout` does not. */
@@ -303,6 +383,7 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
   readonly #release = (): void => {
     this.#records = []
     this.#closePass()
+    this.#releaseHold()
     this.#log.readers.delete(this)
     this.#unwatch?.()
     this.#signal?.removeEventListener('abort', this.#release)

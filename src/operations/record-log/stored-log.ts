@@ -16,7 +16,7 @@ import {
   storedOffsetsOf,
 } from '../../storage/index.ts'
 import type { LogSettings, Selection } from './arguments.ts'
-import { asksForCompaction } from './cleanup.ts'
+import { asksForCompaction, type Cleanup } from './cleanup.ts'
 import { watchPartition } from './poll.ts'
 import type { LogWriter } from './writer.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
@@ -35,6 +35,10 @@ export function partitionAt(fs: FileSystem, path: string): PartitionPath {
     file: path,
     hint: 'readRecords of kafkats/operations reads segments and log directories',
   })
+}
+
+function activeBaseOf({ logNames }: PartitionPath): bigint {
+  return offsetOfFileName(logNames.at(-1) ?? '') ?? 0n
 }
 
 /** A program's log as its readers find it. Without a writer in this process, the files are asked each time. */
@@ -67,6 +71,16 @@ export class StoredLog {
     )
   }
 
+  /** The compaction of this process, which the reads hold back; undefined if there is none. */
+  get ownCompaction(): Cleanup | undefined {
+    return this.#isCleaned ? this.writer?.cleanup : undefined
+  }
+
+  /** The base offset of the active segment on the disk. No cleaner takes a record from there on. */
+  get activeBase(): bigint {
+    return activeBaseOf(partitionAt(this.#fs, this.dir))
+  }
+
   /** How far the cleaner is known to have come; undefined if nothing says that the log is compacted. */
   get compactedBelow(): bigint | undefined {
     if (this.writer !== undefined && !this.#isCleaned) return undefined
@@ -83,7 +97,7 @@ export class StoredLog {
     const partition = { ...partitionAt(this.#fs, dir), isCleaned: this.#isCleaned }
     return {
       pass: new FolderReader(partition, {}).open(selection),
-      activeBase: offsetOfFileName(partition.logNames.at(-1) ?? '') ?? 0n,
+      activeBase: activeBaseOf(partition),
       source: {
         isBeingWritten: () => writer === undefined && hasLiveWriter(this.#fs, dir, partition.root),
       },

@@ -49,13 +49,14 @@ export class LogWriter {
   readonly log: Log
   /** The offset after the last append that has finished. */
   endOffset: bigint
+  /** Undefined if the program has asked for neither retention nor compaction. */
+  readonly cleanup: Cleanup | undefined
   readonly #leader: Leader
   readonly #pool: DescriptorPool
   readonly #settings: LogSettings
   readonly #onChange: (change: LogChange) => void
   readonly #encoder: CallEncoder
   readonly #checkpointer: Checkpointer
-  readonly #cleanup: Cleanup | undefined
   #timer: NodeJS.Timeout | undefined
   readonly #jobs: Job[] = []
   #isRunning = false
@@ -85,8 +86,10 @@ export class LogWriter {
     this.#leaderEpoch = leader.latestEpoch
     this.#encoder = new CallEncoder(this.log.config, settings.compression)
     this.#checkpointer = new Checkpointer(leader.writer, settings.onNote)
-    this.#cleanup = asksForCleanup(settings.config)
-      ? new Cleanup(leader.writer, this.#checkpointer, settings)
+    this.cleanup = asksForCleanup(settings.config)
+      ? new Cleanup(leader.writer, this.#checkpointer, settings, () =>
+          this.#enqueue(() => this.#cleanUp()),
+        )
       : undefined
   }
 
@@ -187,7 +190,7 @@ export class LogWriter {
 
   /** Runs retention and compaction. With the timer, the compaction continues beside the next jobs. */
   async #cleanUp(): Promise<void> {
-    const cleanup = this.#cleanup
+    const { cleanup } = this
     const { cleanupIntervalMs } = this.#settings
     if (cleanup === undefined || !this.log.isOpen) return
     await cleanup.begin(this.#now)
@@ -206,7 +209,7 @@ export class LogWriter {
   }
 
   async #endBackgroundWork(): Promise<void> {
-    await this.#cleanup?.stop()
+    await this.cleanup?.stop()
     await this.#checkpointer.drained
     await this.#releaseIfFailed()
   }
@@ -214,7 +217,7 @@ export class LogWriter {
   /** Work that belongs to no call may have left the log unusable. */
   async #releaseIfFailed(): Promise<void> {
     while (this.log.pending !== undefined) await this.log.pending
-    if (!this.log.isOpen) await this.#fail(this.#cleanup?.failure)
+    if (!this.log.isOpen) await this.#fail(this.cleanup?.failure)
   }
 
   #inTurn(work: () => Promise<void>): Promise<void> {

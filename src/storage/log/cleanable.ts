@@ -21,22 +21,27 @@ export interface CleanableRange {
 /**
  * Finds what of a log can be cleaned.
  * @param checkpoint where the last pass ended, from `cleaner-offset-checkpoint`; one outside the log is ignored
+ * @param limit the range ends at this offset at the latest
  *
  * Kafka: storage/internals/log/LogCleanerManager.java, cleanableOffsets; LogToClean.java
  */
 export function cleanableRange(
   log: Log,
-  options: { readonly checkpoint: bigint | undefined; readonly now: bigint },
+  options: {
+    readonly checkpoint: bigint | undefined
+    readonly now: bigint
+    readonly limit?: bigint
+  },
 ): CleanableRange {
   const { segments, config } = log
-  const { checkpoint, now } = options
+  const { checkpoint, now, limit } = options
   const { firstDirtyOffset, dirty } = dirtyPart(log, checkpoint)
   const active = segments.at(-1)
   const inactive = segments.slice(0, -1)
   const lag = config.minCompactionLagMs
   const young =
     lag > 0n ? dirty.find(({ largestTimestamp }) => largestTimestamp > now - lag) : undefined
-  const bounds = [log.lastStableOffset, active?.baseOffset, young?.baseOffset]
+  const bounds = [log.lastStableOffset, active?.baseOffset, young?.baseOffset, limit]
   const bound = bounds
     .filter((offset) => offset !== undefined)
     .reduce((min, offset) => (offset < min ? offset : min))

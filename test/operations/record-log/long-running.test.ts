@@ -1,6 +1,8 @@
+import { EventEmitter } from 'node:events'
 import { linkSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
+import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
 import Compact from '../../../src/commands/compact.ts'
 import type { ReadLogOptions, RecordLog } from '../../../src/index.ts'
@@ -109,7 +111,13 @@ it('append refuses what it would drop, and not the arguments of a callback', asy
   const { log } = await opened()
   const append = log.append.bind(log) as (...args: unknown[]) => Promise<unknown>
   const record = { value: 'a' }
+  class Payment {
+    value = 'a'
+  }
   for (const args of [
+    [new Payment(), new Payment()],
+    [record, Object.assign(Object.create(null) as object, record)],
+    [record, runInNewContext('({ value: "b" })') as object],
     [record, record],
     [[record], [record]],
     [record, { sync: false }],
@@ -121,7 +129,12 @@ it('append refuses what it would drop, and not the arguments of a callback', asy
   await Promise.all([record].map(append))
   await append(record, record, new Set([record]))
   await Readable.from([record]).map(append).toArray()
-  expect(await valuesOf(log.read())).toEqual(['a', 'a', 'a'])
+  await Readable.toWeb(Readable.from([record])).pipeTo(
+    new WritableStream({ write: append as () => Promise<void> }),
+  )
+  for (const other of [new Event('data'), new EventEmitter(), new Date(), Buffer.of(1), 'utf8'])
+    await append(record, other)
+  expect(await valuesOf(log.read())).toEqual(Array(9).fill('a'))
 })
 
 describe('descriptors', () => {
@@ -174,32 +187,27 @@ it.each([
   },
 )
 
-describe('a read that compaction overtakes', () => {
+describe('a read-only read that compaction overtakes', () => {
   const config = { 'cleanup.policy': 'compact', 'segment.bytes': 200_000 }
   async function putAll(log: RecordLog) {
     for (let n = 0; n < 20; n++) await log.append({ key: `${n}`, value: Buffer.alloc(40_000) })
   }
-  async function keysOf(readOnly: boolean, options: ReadLogOptions) {
+  async function keysOf(options: ReadLogOptions) {
     const { log, dir } = await opened(newDir(), { config })
     await putAll(log)
     const keys = new Set<string>()
-    for await (const { key } of (readOnly ? (await opened(dir, { readOnly })).log : log).read(
-      options,
-    )) {
+    for await (const { key } of (await opened(dir, { readOnly: true })).log.read(options)) {
       if (keys.size === 0) await putAll(log).then(() => putAll(log))
       keys.add(String(key))
     }
     return keys.size
   }
 
-  it.each([false, true])(
-    'yields every key, or rejects if its range ends earlier; readOnly %s',
-    async (readOnly) => {
-      expect(await keysOf(readOnly, {})).toBe(20)
-      expect(await keysOf(readOnly, { untilOffset: 1000 })).toBe(20)
-      await expect(keysOf(readOnly, { untilOffset: 20 })).rejects.toThrow('keys may be missing')
-    },
-  )
+  it('yields every key, or rejects if its range ends earlier', async () => {
+    expect(await keysOf({})).toBe(20)
+    expect(await keysOf({ untilOffset: 1000 })).toBe(20)
+    await expect(keysOf({ untilOffset: 20 })).rejects.toThrow('keys may be missing')
+  })
 
   it('yields every key if a command compacts the log', async () => {
     const { log, dir } = await opened(newDir(), { config: { 'segment.bytes': 200_000 } })
@@ -213,11 +221,11 @@ describe('a read that compaction overtakes', () => {
   })
 
   it('keeps its end if it has lost no record', async () => {
-    const { log } = await opened(newDir(), {
+    const { log, dir } = await opened(newDir(), {
       config: { ...config, 'min.cleanable.dirty.ratio': 0 },
     })
     await putAll(log)
-    for await (const record of log.read()) {
+    for await (const record of (await opened(dir, { readOnly: true })).log.read()) {
       expect(record.offset).toBeLessThan(20)
       await log.append(record)
     }

@@ -193,7 +193,6 @@ it('says that it cannot locate a truncation below the batches that it remembers'
 it.each([
   ['close', { 'retention.bytes': 400_000 }, 'deleted before they were read'],
   ['truncate', { 'retention.bytes': 400_000 }, 'deleted before they were read'],
-  ['close', { 'cleanup.policy': 'compact' }, 'compacted while it was read; reading continues'],
 ] as const)(
   'tells a slow reader what it has missed before %s with %j',
   async (call, config, note) => {

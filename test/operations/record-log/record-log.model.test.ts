@@ -1,5 +1,10 @@
 import { expect, it } from 'vitest'
-import { COMPRESSION_TYPES, type RecordLog } from '../../../src/index.ts'
+import {
+  COMPRESSION_TYPES,
+  type ReadLogOptions,
+  type RecordLog,
+  type StoredRecord,
+} from '../../../src/index.ts'
 import { seededRandom } from '../../support/fault-file-system.ts'
 import { runs, SEED } from '../../support/part.ts'
 import { all, errorsOf, killedCopy, newDir, opened, valuesOf } from './opened.ts'
@@ -120,6 +125,75 @@ it.each(SEEDS)('a compacted log agrees with a map, seed %d', async (seed) => {
     expect([...notes, ...errorsOf(dir)]).toEqual([])
   }
 })
+
+it.each(
+  SEEDS.slice(0, runs(2)).flatMap((seed) => [[seed, undefined] as const, [seed, 1] as const]),
+)(
+  'the reads of a compacted log keep their end and their keys while it is appended to, seed %d, timer %s',
+  async (seed, cleanupIntervalMs) => {
+    const below = dice(seed)
+    const { log, dir, notes } = await opened(newDir(), {
+      sync: false,
+      cleanupIntervalMs,
+      config: {
+        'cleanup.policy': 'compact',
+        'min.cleanable.dirty.ratio': 0,
+        'delete.retention.ms': below(2) * 86_400_000,
+        'segment.bytes': 100_000 + below(100_000),
+      },
+    })
+    const keyCount = 5 + below(15)
+    /** By offset. Each record's timestamp is its offset too. */
+    const history: { key: string; isTombstone: boolean }[] = []
+
+    function append(key = `${below(keyCount)}`) {
+      const isTombstone = below(6) === 0
+      const timestamp = history.push({ key, isTombstone }) - 1
+      // A read takes only three such records ahead.
+      return log.append({ key, value: isTombstone ? null : Buffer.alloc(25_000), timestamp })
+    }
+
+    function stateAt(end: number) {
+      const state = new Map<string, number>()
+      for (const [offset, { key, isTombstone }] of history.slice(0, end).entries())
+        if (isTombstone) state.delete(key)
+        else state.set(key, offset)
+      return state
+    }
+
+    async function read() {
+      const logEnd = Number(log.logEndOffset)
+      const until = Math.max(0, logEnd - below(12))
+      const ranges: ReadLogOptions[] = [{}, {}, { untilOffset: until }, { untilTimestamp: until }]
+      const range = ranges[below(ranges.length)] ?? {}
+      const end = Object.keys(range).length === 0 ? logEnd : until
+      const state = new Map<string, number>()
+      const take = ({ offset, key, value }: StoredRecord) =>
+        value === null ? state.delete(String(key)) : state.set(String(key), Number(offset))
+      for await (const record of log.read(range)) {
+        expect(record.offset).toBeLessThan(end)
+        take(record)
+        if (below(60) === 0) return
+        if (history.length < 150 && below(2) === 0)
+          await Promise.all([append(String(record.key)), append()])
+      }
+      // Before the read began, records from its end on may have replaced all earlier ones of their keys.
+      const expected = stateAt(end)
+      for (const { key } of history.slice(end, logEnd)) if (!state.has(key)) expected.delete(key)
+      expect(state).toEqual(expected)
+    }
+
+    async function readOften() {
+      while (history.length < 150) await append().then(read)
+    }
+
+    for (let n = 0; n < 20; n++) await append()
+    await Promise.all(Array.from({ length: 1 + below(3) }, readOften))
+    await expect.poll(async () => (await all(log.read())).length).toBeLessThan(keyCount + 25)
+    await log.close()
+    expect([...notes, ...errorsOf(dir)]).toEqual([])
+  },
+)
 
 it.each(SEEDS.slice(0, runs(2)))(
   'a queue agrees with an array, beside the timer and across kills, seed %d',

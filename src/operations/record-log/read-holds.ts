@@ -1,0 +1,137 @@
+import { highest, lowest } from '../../base/collections/highest.ts'
+import { performance } from '../../base/platform/timers.ts'
+
+/** A read that was asked for no record for so long counts as abandoned, and holds up no pass. */
+export const MAX_IDLE_MS = 60_000
+
+/** What a read has yet to take from the disk. */
+export interface Unread {
+  readonly nextOffset: bigint
+  /** Undefined if it follows the log without an end. */
+  readonly endOffset: bigint | undefined
+  /** It also leaves out the records from a time on, whose offsets are not known. */
+  readonly endsByTime: boolean
+}
+
+/** The claim of one read on the records that it has yet to take. */
+export class ReadHold {
+  readonly unread: () => Unread
+  /** Called when a pass begins that may remove records which the read needs. */
+  readonly onOvertaken: () => void
+  /** When the program last got a record; Infinity while it waits for one. */
+  activeMs = performance.now()
+  /** The passes beside the read have marked tombstones below this offset, the first at this time. */
+  marked: { readonly below: bigint; readonly at: bigint } | undefined
+  hasLimitedPass = false
+
+  constructor(unread: () => Unread, onOvertaken: () => void) {
+    this.unread = unread
+    this.onOvertaken = onOvertaken
+  }
+
+  get isAbandoned(): boolean {
+    return performance.now() - this.activeMs > MAX_IDLE_MS
+  }
+
+  /** A record from this offset on must replace none that the read has yet to take. */
+  get end(): bigint | undefined {
+    const { nextOffset, endOffset, endsByTime } = this.unread()
+    return endsByTime ? nextOffset : endOffset
+  }
+}
+
+interface Pass {
+  readonly endOffset: bigint
+  readonly now: bigint
+  /** The reads that have begun during the pass, and end before it does. */
+  readonly shorterReads: Set<ReadHold>
+}
+
+/**
+ * Keeps a writer's cleaner from removing what the writer's own reads need.
+ *
+ * - A pass takes no record beyond the end of an open read.
+ * - A pass removes no tombstone ahead of a read that may have yielded the key's earlier value.
+ * - An abandoned read holds up nothing, and is told when a pass overtakes it.
+ */
+export class ReadHolds {
+  readonly #holds = new Set<ReadHold>()
+  readonly #deleteRetentionMs: bigint
+  readonly #onFreed: () => void
+  #pass: Pass | undefined
+
+  /** @param onFreed called at the end of a read that has limited or stopped a pass */
+  constructor(deleteRetentionMs: bigint, onFreed: () => void) {
+    this.#deleteRetentionMs = deleteRetentionMs
+    this.#onFreed = onFreed
+  }
+
+  /** The running pass and a read that ends before it does must not both continue. */
+  get hasShorterRead(): boolean {
+    return (this.#pass?.shorterReads.size ?? 0) > 0
+  }
+
+  /** @returns whether the read ends before the running pass does */
+  add(hold: ReadHold): boolean {
+    this.#holds.add(hold)
+    const pass = this.#pass
+    if (pass === undefined) return false
+    mark(hold, pass)
+    const isShorter = (hold.end ?? pass.endOffset) < pass.endOffset
+    if (isShorter) pass.shorterReads.add(hold)
+    return isShorter
+  }
+
+  delete(hold: ReadHold): void {
+    this.#holds.delete(hold)
+    if (this.#pass?.shorterReads.delete(hold) === true || hold.hasLimitedPass) this.#onFreed()
+  }
+
+  /** How far the reads let a pass go that would otherwise end at an offset. */
+  limit(endOffset: bigint, now: bigint): bigint {
+    let least = endOffset
+    for (const hold of this.#holds) {
+      const limit = this.#limitOf(hold, now)
+      if (limit === undefined || limit >= endOffset || hold.isAbandoned) continue
+      hold.hasLimitedPass = true
+      least = lowest(least, limit)
+    }
+    return least
+  }
+
+  /** @returns false if a read forbids the pass */
+  beginPass(endOffset: bigint, now: bigint): boolean {
+    if (this.limit(endOffset, now) < endOffset) return false
+    const pass = (this.#pass = { endOffset, now, shorterReads: new Set() })
+    for (const hold of this.#holds) {
+      if ((this.#limitOf(hold, now) ?? endOffset) < endOffset) hold.onOvertaken()
+      mark(hold, pass)
+    }
+    return true
+  }
+
+  /** @param stalledMs how long appends have waited for the pass, and with them the loops that append */
+  endPass(stalledMs: number): void {
+    this.#pass = undefined
+    for (const hold of this.#holds) hold.activeMs += stalledMs
+  }
+
+  #limitOf(hold: ReadHold, now: bigint): bigint | undefined {
+    const { marked, end } = hold
+    const { nextOffset } = hold.unread()
+    const hasExpiredTombstones =
+      marked !== undefined &&
+      nextOffset < marked.below &&
+      now >= marked.at + this.#deleteRetentionMs
+    return hasExpiredTombstones ? lowest(nextOffset, end) : end
+  }
+}
+
+/** A pass removes the values before a tombstone, and marks it for removal by a later pass. */
+function mark(hold: ReadHold, { endOffset, now }: Pass): void {
+  const { below = 0n, at = now } = hold.marked ?? {}
+  hold.marked = {
+    below: highest(below, endOffset),
+    at: hold.unread().nextOffset < below ? at : now,
+  }
+}
