@@ -569,7 +569,7 @@ describe('refusals', () => {
     const log = Log.open(dir)
     const run = await append(dir, [], 'x')
     expect(run.exitStatus).toBe(1)
-    expect(run.stderr).toContain('is being written by process')
+    expect(run.stderr).toContain('open for writing')
     log.close()
     expect((await append(dir, [], 'x')).exitStatus).toBe(0)
   })

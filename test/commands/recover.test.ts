@@ -258,13 +258,13 @@ describe('recover', () => {
     expect([folderBytes(root), folderBytes(join(root, deleted))]).toEqual(before)
   })
 
-  it('leaves the directory alone while another process writes there', async () => {
+  it('leaves the directory alone while another writer has it', async () => {
     const dir = copyFixture('broker-4.1.0/keyed-0')
     const log = Log.open(dir)
     const run = await runCommand(Recover, [dir, '--dry-run'])
     log.close()
     expect(run.exitStatus).toBe(1)
-    expect(run.stderr).toContain('is being written by process')
+    expect(run.stderr).toContain('open for writing')
   })
 
   it('creates an empty log in a directory that has lost all its logs, as a broker would', async () => {

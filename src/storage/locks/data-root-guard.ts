@@ -9,6 +9,7 @@ import { isInUse, openLocked } from './exclusive-open.ts'
 import { isOwnerAlive, isProcessRunning, isSameProcess } from './lock-owner.ts'
 import { type HeldFile, PARTITION_LOCK_NAME, readLockOwner } from './partition-lock.ts'
 import { isPosixLocked, tryPosixLock } from './posix-lock.ts'
+import { againIfRemoved } from './racing.ts'
 
 /** How the guard learns of OS locks; tests put their own in its place. */
 export interface LockProbe {
@@ -63,6 +64,14 @@ export function ensureNoBroker(
   root: string,
   options: { readonly brokerIsStopped?: boolean; readonly probe?: LockProbe } = {},
 ): void {
+  againIfRemoved(() => refuseBroker(fs, root, options))
+}
+
+function refuseBroker(
+  fs: FileSystem,
+  root: string,
+  options: NonNullable<Parameters<typeof ensureNoBroker>[2]>,
+): void {
   const file = join(root, ROOT_LOCK_NAME)
   switch (rootLockState(fs, root, options.probe)) {
     case 'free':
@@ -106,7 +115,7 @@ function heldError(fs: FileSystem, root: string): PartitionLockedError {
   }
   if (owner?.isBroker === false && isSameProcess(owner)) {
     return new PartitionLockedError(
-      `this process has another log of ${root} open for writing, which holds ${file}`,
+      `this process already has a log of ${root} open for writing, which holds ${file}`,
       { file, hint: 'close that log first, because a log directory has one writer at a time' },
     )
   }

@@ -16,6 +16,7 @@ import {
   thisProcess,
 } from './lock-owner.ts'
 import { isOnLocalDisk, openLockFile, openWithPosixLock, tryPosixLock } from './posix-lock.ts'
+import { againIfRemoved } from './racing.ts'
 
 /** The file in a partition directory that names its writer. A broker does not read it. */
 export const PARTITION_LOCK_NAME = '.lock'
@@ -82,6 +83,10 @@ export class PartitionLock {
 
   /** Throws PartitionLockedError if another writer has the directory. */
   static acquire(fs: FileSystem, dir: string, options: AcquireOptions = {}): PartitionLock {
+    return againIfRemoved(() => PartitionLock.#acquire(fs, dir, options))
+  }
+
+  static #acquire(fs: FileSystem, dir: string, options: AcquireOptions): PartitionLock {
     const path = join(dir, PARTITION_LOCK_NAME)
     const owner = options.owner ?? thisProcess()
     const isAlive = (holder: LockOwner): boolean | 'unknown' =>
@@ -248,8 +253,12 @@ function ensureDead(
       },
     )
   }
-  const message = `${dir} is being written by process ${holder.pid}`
-  const hint = 'wait until it is done, or stop it'
+  const [message, hint] = isSameProcess(holder)
+    ? [
+        `this process (${holder.pid}) already has ${dir} open for writing`,
+        'use the log that is open, or close it first',
+      ]
+    : [`${dir} is being written by process ${holder.pid}`, 'wait until it is done, or stop it']
   const isCertain = holder.startTime !== '' || holder.hasOsLock === true
   if (isCertain) throw new PartitionLockedError(message, { file: path, hint })
   throw new WriterMayRunError(message, {
@@ -368,7 +377,8 @@ function readLock(fs: FileSystem, path: string): Buffer {
 /** The kafkats that a lock file names; undefined for one without an owner, such as a broker's, and if there is none. */
 export function readLockOwner(fs: FileSystem, path: string): LockOwner | undefined {
   try {
-    return fs.exists(path) ? ownerIn(readLock(fs, path)) : undefined
+    const lock = lockAt(fs, path)
+    return lock && ownerIn(lock)
   } catch (error) {
     // Windows lets nobody read a file that Kafka has locked.
     if (osErrorCode(error) === 'EBUSY') return undefined

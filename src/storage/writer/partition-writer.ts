@@ -5,6 +5,7 @@ import type { LockProbe } from '../locks/data-root-guard.ts'
 import { dataRootOf, readRootState } from '../locks/data-root.ts'
 import { LOG_SUFFIX, parseFileName } from '../files/names.ts'
 import { PARTITION_LOCK_NAME, PartitionLock } from '../locks/partition-lock.ts'
+import { againIfRemoved } from '../locks/racing.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { restoreModified } from '../files/file-operations.ts'
@@ -238,7 +239,8 @@ function planned(
   options: PartitionWriterOptions,
 ): OpeningPlan | undefined {
   const { keepCutsFor } = options
-  return keepCutsFor === undefined ? undefined : planOpening(fs, path, options, keepCutsFor)
+  if (keepCutsFor === undefined) return undefined
+  return againIfRemoved(() => planOpening(fs, path, options, keepCutsFor))
 }
 
 function openLog(

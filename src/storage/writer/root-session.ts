@@ -13,6 +13,7 @@ import { replaceFile, restoreModified } from '../files/file-operations.ts'
 import { checkpointedName, isCheckpointedFolder } from '../files/names.ts'
 import { ensureNoBroker, type LockProbe } from '../locks/data-root-guard.ts'
 import { CLEAN_SHUTDOWN_NAME, readRootState, type RootState } from '../locks/data-root.ts'
+import { againIfRemoved } from '../locks/racing.ts'
 import { RootLock } from '../locks/root-lock.ts'
 
 const MAX_MARKER_BYTES = 65_536
@@ -55,7 +56,7 @@ export class RootSession {
     this.#fs = fs
     this.#options = options
     this.#mtimeMs = fs.stat(dir)?.mtimeMs
-    this.#marker = this.#readMarker()
+    this.#marker = againIfRemoved(() => this.#readMarker())
   }
 
   /** Throws PartitionLockedError if a broker has the log directory. Nothing is changed. */

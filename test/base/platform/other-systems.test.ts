@@ -65,7 +65,7 @@ describe.each(Object.entries(IMITATIONS))('on %s', (system, imitate) => {
     imitate()
     const dir = join(temporaryFolder(), 't-0')
     const log = Log.open(dir)
-    expect((await runCommand(Append, [dir], { stdin: 'a\n' })).stderr).toContain('is being written')
+    expect((await runCommand(Append, [dir], { stdin: 'a\n' })).stderr).toContain('open for writing')
     log.close()
     writeFileSync(join(dir, '.lock'), '')
     await succeeds(Append, [dir], { stdin: 'b\n' })

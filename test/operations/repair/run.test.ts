@@ -43,7 +43,7 @@ describe.each<
 ])('%s changes nothing if, after its plan, another writer', (_, repair, prepare) => {
   test.each<[string, (fs: FaultFileSystem) => unknown, string]>([
     ['appends a record', (fs) => appendRecord(fs), 'was written to'],
-    ['locks the partition', (fs) => PartitionLock.acquire(fs, DIR), 'by process'],
+    ['locks the partition', (fs) => PartitionLock.acquire(fs, DIR), 'open for writing'],
     ['locks the log directory', (fs) => RootSession.begin(fs, '/data', {}), 'process'],
   ])('%s', (_, disturb, message) => {
     const fs = closedDisk()

@@ -206,7 +206,7 @@ it('a lock that the failing disk has kept does not keep its own process out', ()
   fs.failWhen(undefined)
   store.apply(creationOf('b'))
   expect(store.image.topics.has('b')).toBe(true)
-  expect(open).toThrow('is being written by process')
+  expect(open).toThrow('open for writing')
   store.close()
 })
 

@@ -68,7 +68,7 @@ describe('a start over a root that was closed cleanly', () => {
     const { logs: manager } = openPlanned(root, planned, { logs, disk, backup: true })
     expect(manager).toBe(opened)
     expect(existsSync(join(root, MARKER))).toBe(false)
-    expect(() => plan(root)).toThrow(/is being written by|holds/)
+    expect(() => plan(root)).toThrow(/open for writing|holds/)
     manager.close()
     expect(existsSync(join(root, MARKER))).toBe(true)
   })

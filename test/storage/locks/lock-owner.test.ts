@@ -41,12 +41,12 @@ describe.each(LOCKING_SYSTEMS)('with %s', (system) => {
     })
     try {
       await once(worker, 'message')
-      expect(() => acquire(dir)).toThrow('is being written')
+      expect(() => acquire(dir)).toThrow('open for writing')
     } finally {
       await worker.terminate()
     }
     expect(acquire(dir).tookOver).toBe(true)
-    expect(() => acquire(dir)).toThrow('is being written')
+    expect(() => acquire(dir)).toThrow('open for writing')
   })
 
   test('the copy of a locked directory has no writer', () => {
@@ -74,7 +74,7 @@ describe.each(LOCKING_SYSTEMS)('with %s', (system) => {
     const dir = temporaryFolder()
     const { pid, host, startTime } = thisProcess()
     writeFileSync(join(dir, '.lock'), JSON.stringify({ pid, host, startTime }))
-    expect(() => acquire(dir)).toThrow('is being written')
+    expect(() => acquire(dir)).toThrow('open for writing')
   })
 })
 
@@ -87,11 +87,11 @@ test.each([
   const lock = acquire(dir)
   changeOwner(dir, fields)
   lock.release()
-  expect(() => acquire(dir)).toThrow('by process')
+  expect(() => acquire(dir)).toThrow(/by process|open for writing/)
 })
 
 test.each([
-  ['this process has another log of', 'writer', {}],
+  ['this process already has a log of', 'writer', {}],
   ['is being written by process', 'writer', { pid: process.ppid, startTime: '' }],
   ['by a broker or by process', 'writer', OTHER_CONTAINER],
   // Kafka locks the file of a dead writer without changing it.
