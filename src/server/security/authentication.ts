@@ -77,9 +77,11 @@ export function authenticationOf(
     ...(takesPlain ? (['PLAIN'] as const) : []),
     ...(['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const),
   ]
+  const isEnabled = (each: SaslMechanism): boolean => sasl.mechanisms?.includes(each) ?? true
   return new Authentication({
     users: new Users(sasl.users, users()),
-    mechanisms: safe.filter((each) => sasl.mechanisms?.includes(each) ?? true),
+    mechanisms: safe.filter(isEnabled),
+    plainLacksTls: !takesPlain && isEnabled('PLAIN'),
     maxFrameBytes,
     onFailure,
   })
@@ -94,6 +96,7 @@ export function authenticationOf(
 export class Authentication implements RequestGate {
   readonly mechanisms: readonly SaslMechanism[]
   readonly #users: Users
+  readonly #plainLacksTls: boolean
   readonly #maxFrameBytes: number
   readonly #onFailure: ((error: unknown, connection: Connection) => void) | undefined
   readonly #states = new WeakMap<Connection, State>()
@@ -103,6 +106,8 @@ export class Authentication implements RequestGate {
   constructor(options: {
     readonly users: Users
     readonly mechanisms: readonly SaslMechanism[]
+    /** PLAIN is left out only because its passwords could be read on the network. */
+    readonly plainLacksTls?: boolean
     /** Of those who have authenticated. */
     readonly maxFrameBytes: number
     readonly onFailure?: ((error: unknown, connection: Connection) => void) | undefined
@@ -113,6 +118,7 @@ export class Authentication implements RequestGate {
     this.#attempts = options.attempts ?? new AuthenticationAttempts()
     this.#users = options.users
     this.mechanisms = options.mechanisms
+    this.#plainLacksTls = options.plainLacksTls ?? false
     this.#maxFrameBytes = options.maxFrameBytes
     this.#onFailure = options.onFailure
   }
@@ -149,7 +155,11 @@ export class Authentication implements RequestGate {
     if (this.#stateOf(connection).phase !== 'handshake') return ERROR_CODES.ILLEGAL_SASL_STATE
     const known = this.mechanisms.find((each) => each === mechanism)
     if (known === undefined) {
-      this.#tell(`the SASL mechanism ${quoted(mechanism)} is not supported`, connection)
+      const why =
+        mechanism === 'PLAIN' && this.#plainLacksTls
+          ? 'needs TLS, or else --allow-cleartext-passwords (allowCleartextPasswords in a program)'
+          : 'is not supported'
+      this.#tell(`the SASL mechanism ${quoted(mechanism)} ${why}`, connection)
       return pause(FAILURE_DELAY_MS).then(() => ERROR_CODES.UNSUPPORTED_SASL_MECHANISM)
     }
     this.#states.set(connection, {

@@ -169,6 +169,25 @@ describe('PLAIN', () => {
     })
     expect(await client.receive()).toBeUndefined()
   })
+
+  it.each([
+    ['PLAIN', undefined, true],
+    ['PLAIN', ['PLAIN'], true],
+    ['PLAIN', ['SCRAM-SHA-256'], false],
+    ['GSSAPI', undefined, false],
+  ] as const)(
+    'names the flag only if that would allow %s among %j',
+    async (mechanism, mechanisms, isNamed) => {
+      const told: string[] = []
+      const broker = await startBroker({
+        sasl: { users: parseUsers('alice:secret', 'users'), mechanisms },
+        onFailure: (error) => told.push(String(error)),
+      })
+      opened.push(() => broker.close())
+      await (await connected(broker)).call(HANDSHAKE, 1, { mechanism })
+      expect(told.map((text) => text.includes('--allow-cleartext-passwords'))).toEqual([isNamed])
+    },
+  )
 })
 
 describe.each(['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const)('%s', (mechanism) => {
