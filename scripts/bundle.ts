@@ -105,7 +105,10 @@ export async function bundle(folder = ROOT): Promise<Metafile> {
   for (const { path, text } of [...main.outputFiles, ...workers.outputFiles]) {
     mkdirSync(dirname(path), { recursive: true })
     const first = /\b__require=/.test(text) ? REQUIRE : ''
-    writeFileSync(path, path.endsWith('.js') ? first + withClassNames(text) : text)
+    writeFileSync(
+      path,
+      path.endsWith('.js') ? first + hiddenFromWebpack(withClassNames(text)) : text,
+    )
   }
   const all: Metafile = { inputs: {}, outputs: {} }
   for (const { metafile } of [seldom, main, workers]) {
@@ -125,6 +128,11 @@ function withClassNames(text: string): string {
   return text.replace(/(?<![\w$])_([A-Z][\w$]*)/g, (whole, name: string) =>
     names.has(name) ? ` ${name}` : whole,
   )
+}
+
+/** webpack would warn of each import of a computed path, such as a user's decoder, and make it fail. esbuild drops this comment from a source. */
+function hiddenFromWebpack(text: string): string {
+  return text.replace(/(?<=await import\()(?=[\w(])/g, '/*webpackIgnore:true*/')
 }
 
 const seldomFile = (name: string): string => `seldom-${name}`

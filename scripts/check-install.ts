@@ -4,6 +4,7 @@
  *   npx tsx scripts/check-install.ts tarball|git [project|global …]
  *
  * `git` installs the last commit, not the work tree. With NODE_BINARY the jobs run under that Node too.
+ * A project that has installed the tarball is also compiled as CommonJS, and bundled.
  */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
@@ -15,6 +16,7 @@ import { useDummyAws } from '../test/support/remote/dummy-aws.ts'
 import { zipEntriesOf, zipOf } from '../test/support/remote/made-zip.ts'
 import { S3_SERVER_CODE } from '../test/support/remote/s3-server.ts'
 import { SBOM } from './bundle-sbom.ts'
+import { checkBundlers } from './check-bundlers.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const MAX_INSTALLED_BYTES = 40e6
@@ -184,22 +186,40 @@ function checkTypes(modules: string): void {
     // @ts-expect-error it is a boolean
     export const ok: string = (await verify('data')).ok`
   fs.writeFileSync(file, program)
-  const options = [
-    '--noEmit',
-    '--strict',
-    '--module',
-    'nodenext',
-    '--target',
-    'es2023',
-    '--types',
-    'node',
-  ]
-  const [tsc, types] = [
-    join(ROOT, 'node_modules/typescript/bin/tsc'),
-    join(ROOT, 'node_modules/@types'),
-  ]
-  execFileSync(process.execPath, [tsc, ...options, '--typeRoots', types, file], {
-    cwd: dirname(modules),
+  tsc(file, '--noEmit', '--module', 'nodenext')
+}
+
+/** Under `node16`, TypeScript lets CommonJS import no ES module. The compiled program also runs. */
+function useCommonJsTypes(modules: string): void {
+  const project = dirname(modules)
+  const program = `
+    import { KafkatsError, openLog, type RecordLog } from 'kafkats'
+    import { verify } from 'kafkats/operations'
+    import { startBroker } from 'kafkats/server'
+    async function main(): Promise<void> {
+      const log: RecordLog = await openLog('typed-0')
+      await log.close()
+      // @ts-expect-error it is a bigint
+      const end: string = log.logEndOffset
+      // @ts-expect-error it is a boolean
+      const ok: string = (await verify('typed-0')).ok
+      // @ts-expect-error there is no such option
+      const refusal = await startBroker({ brokers: 3 }).catch((error: unknown) => error)
+      console.log(end, ok, refusal instanceof KafkatsError)
+    }
+    void main()`
+  fs.writeFileSync(join(project, 'typed.cts'), program)
+  tsc(join(project, 'typed.cts'), '--module', 'node16')
+  const printed = execFileSync(process.execPath, ['typed.cjs'], { cwd: project, encoding: 'utf8' })
+  assert.equal(printed, '0n true true\n')
+}
+
+/** It checks the installed declarations too, because `skipLibCheck` is off by default. */
+function tsc(file: string, ...options: string[]): void {
+  const types = ['--types', 'node', '--typeRoots', join(ROOT, 'node_modules/@types')]
+  const argv = ['--strict', '--target', 'es2023', ...types, ...options, file]
+  execFileSync(process.execPath, [join(ROOT, 'node_modules/typescript/bin/tsc'), ...argv], {
+    cwd: dirname(file),
     stdio: 'inherit',
   })
 }
@@ -258,6 +278,10 @@ try {
     }
     checkTypes(modules)
     checkFiles(modules)
+    // The other installations have the same files.
+    if (source !== 'tarball' || how !== 'project') continue
+    useCommonJsTypes(modules)
+    await checkBundlers(dirname(modules), work)
   }
 } finally {
   fs.rmSync(work, { recursive: true })

@@ -1,5 +1,5 @@
-import { fileURLToPath } from 'node:url'
-import { HERE, IS_BUNDLED, warnIfMoved } from './packaged-files.ts'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { HERE, IS_BUNDLED, nodeRequire, warnIfMoved } from './packaged-files.ts'
 
 /** The modules that worker threads and child processes run, below `src` and without their extension. */
 export const WORKERS = {
@@ -43,7 +43,7 @@ export function threadEntry(file: URL): URL {
   const load = `await import(${JSON.stringify(file.href)})`
   if (file.pathname.endsWith('.ts')) {
     // A thread does not inherit the TypeScript loader of its process.
-    const loader = JSON.stringify(import.meta.resolve('tsx/esm/api'))
+    const loader = JSON.stringify(loaderUrl('tsx/esm/api'))
     return moduleOf(`import { register } from ${loader}; register(); ${load}`)
   }
   // A thread inherits --input-type from a program such as `node --input-type=module -e`, and then refuses to start from a file.
@@ -53,7 +53,13 @@ export function threadEntry(file: URL): URL {
 /** The arguments with which Node runs a worker as a child process. */
 export function workerArguments(name: WorkerName): string[] {
   const path = fileURLToPath(workerFiles.locate(name))
-  return path.endsWith('.ts') ? ['--import', import.meta.resolve('tsx'), path] : [path]
+  return path.endsWith('.ts') ? ['--import', loaderUrl('tsx'), path] : [path]
+}
+
+/** Only the sources need tsx. A program's bundler would look for it if `import.meta.resolve` named it. */
+function loaderUrl(name: string): string {
+  // The CommonJS build of its API cannot register the loader.
+  return pathToFileURL(nodeRequire.resolve(name).replace(/\.cjs$/, '.mjs')).href
 }
 
 function moduleOf(code: string): URL {

@@ -1,0 +1,2 @@
+// @ts-ignore With `module: node16`, TypeScript does not know that load.cjs can load an ES module.
+export * from '../dist/operations/index.js'
