@@ -1,8 +1,10 @@
-import { spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it, test } from 'vitest'
 import { COMMAND_GROUPS } from '../../src/cli/help-groups.ts'
+import { openLog } from '../../src/index.ts'
 import {
   blocksOf,
   commandNames,
@@ -13,6 +15,7 @@ import {
   shownCommands,
 } from '../support/shown-commands.ts'
 import { bundledScript } from '../support/folders/bundled-script.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 
 const WITH_EXAMPLE_DATA = [
@@ -155,6 +158,23 @@ test.each([
     status: 0,
   })
   expect(stdout.replaceAll(/:\d+/g, ':PORT')).toBe(printed)
+})
+
+// Above 1,024 lines, readline pauses its input, and resumes it even after it was closed.
+it.each([0, 1100])('the outbox stops cleanly on SIGTERM with %d jobs waiting', async (waiting) => {
+  needLinux()
+  const [outfile, cwd] = [await bundledScript('docs/examples/outbox.ts'), temporaryFolder()]
+  const jobs = Array.from({ length: 1 + waiting }, (_, n) => `${n}\n`)
+  const child = spawn(process.execPath, [outfile], { cwd })
+  child.stdout.once('data', () => child.kill('SIGTERM'))
+  let printed = ''
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (printed += text))
+  child.stdin.write(jobs.join(''))
+  expect(await once(child, 'close')).toEqual([0, null])
+  expect(readdirSync(join(cwd, 'outbox'))).not.toContain('.lock')
+  const left = await openLog(join(cwd, 'outbox'), { readOnly: true })
+  for await (const { value } of left.read()) printed += `sending ${String(value)}\n`
+  expect(printed).toBe(jobs.map((job) => `sending ${job}`).join(''))
 })
 
 it.each(['backup.ts', 'cursor.ts'])('docs/examples/%s reads a key from a backup', async (name) => {
