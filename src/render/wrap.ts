@@ -3,7 +3,7 @@ import { escapeLine } from '../base/text/escape.ts'
 /** An absolute path in which directories have blanks, up to three in a name. Names with a slash that follow another path look the same. */
 const PATH = /["(]?\/\S*(?:(?<![:;,)"])(?: [^\s/:;,)"]+){1,4}\/\S*)+/
 /** A command that a message names: its first line alone may do something else. */
-const COMMAND = /"kafkats (?: "[^"]*"|[^"])*"\S*/
+const COMMAND = /"(?:\w+ -dc [^"|]+\| )?kafkats (?: "[^"]*"|[^"])*"\S*/
 /** A word, with all that a shell takes in quotes. */
 const WORD = /(?:(?<![^\s"('])'[^']*'|\S)+/
 const UNBROKEN = new RegExp(`(?:^ +)?(?:${COMMAND.source}|${PATH.source}|${WORD.source})`, 'g')

@@ -353,6 +353,16 @@ test('what kafkats cannot look into is named with the reason', async () => {
   expect((await followed(note)).stdout).toContain(HIDDEN)
 })
 
+test.each([
+  ['orders-0/seg.log.zst', 1],
+  ['450.log.zst', 1],
+  ['server.log.zst', 0],
+])('%s is judged by its name, and its command stays on one line', async (name, count) => {
+  const dir = put(temporaryFolder(), { ...ORDERS, [name]: Buffer.from('28b52ffd0000', 'hex') })
+  const { stderr } = await runCommand(await commandNamed('read'), [dir], { columns: 30 })
+  expect(stderr.match(/"zstd -dc .* \| kafkats read -"/g) ?? []).toHaveLength(count)
+})
+
 test.each(['suspect.log', `${FIRST}.gz`])(
   '%s does not hide a log directory further down, but may lie beside a backup',
   async (name) => {

@@ -29,15 +29,25 @@ const ZIP_DEFLATED = 8
 
 /**
  * Undefined for any other file, and for an empty segment. Throws StorageIoError.
- * @param name that of the file, or of the link to it
+ * @param options.name that of the file, or of the link to it
  */
-export function findLikeness(fs: FileSystem, path: string, name: string): Likeness | undefined {
+export function findLikeness(
+  fs: FileSystem,
+  path: string,
+  { name, isInPartition }: { readonly name: string; readonly isInPartition: boolean },
+): Likeness | undefined {
   const file = fs.open(path, 'read')
   try {
     const stored = bytesAt(file, 0, HEAD_BYTES)
     const head = decompressed(stored)
     const packer = packerOf(head)
-    if (OTHER_ARCHIVE.test(name) || (packer !== undefined && isNamedLikeSegment(name)))
+    // A broker's packed server.log looks the same, but lies in no partition.
+    const mayBeSegment =
+      splitName(name).suffix === '.log' && (isInPartition || /^\d+[. ]/.test(name))
+    if (
+      OTHER_ARCHIVE.test(name) ||
+      (packer !== undefined && (mayBeSegment || isNamedLikeSegment(name)))
+    )
       return { kind: 'packed', packer }
     if (isArchive(head)) return likenessOfArchive(file, head)
     // Nothing can be decompressed of a file whose beginning is damaged.

@@ -154,12 +154,13 @@ export class PassedOverSearch {
   }
 
   #addFile(path: string, real: string, around: PartitionPath | undefined): void {
-    const looked = ifReadable(() => ({ likeness: findLikeness(this.#fs, real, basename(path)) }))
-    if (looked === undefined && isNamedLikeSegment(basename(path))) this.#add(path, 'unreadable')
+    const name = basename(path)
+    const place = { name, isInPartition: around !== undefined }
+    const looked = ifReadable(() => ({ likeness: findLikeness(this.#fs, real, place) }))
+    if (looked === undefined && isNamedLikeSegment(name)) this.#add(path, 'unreadable')
     const likeness = looked?.likeness
     if (likeness === undefined) return
-    if (around !== undefined && ifReadable(() => isCopyOfSegment(around, basename(path), likeness)))
-      return
+    if (around !== undefined && ifReadable(() => isCopyOfSegment(around, name, likeness))) return
     this.#add(path, likeness.kind, likeness.kind === 'packed' ? likeness.packer : undefined)
   }
 
