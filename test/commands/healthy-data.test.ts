@@ -15,7 +15,9 @@ it('serve refuses a directory of ZooKeeper without the status of damage', async 
 it('a dry run of recover tells the indexes of a restarted broker from damaged ones', async () => {
   const root = copyFixture('broker-4.1.0')
   const healthy = await runCommand(Recover, [root, '--dry-run'])
-  expect(healthy.stdout).toContain('when it recovers a healthy log')
+  expect(healthy.stdout).toContain('17 partitions: 17 healthy')
+  const { stdout } = await runCommand(Recover, [root, '--dry-run', '--verbose'])
+  expect(stdout).toContain('when it recovers a healthy log')
   expect(healthy.exitStatus).toBe(0)
   writeFileSync(join(root, '__transaction_state-0/00000000000000000000.index'), Buffer.alloc(8, 1))
   expect((await runCommand(Recover, [root, '--dry-run'])).exitStatus).toBe(3)

@@ -73,7 +73,7 @@ describe('every command that a hint names works when it is followed', () => {
 
 it('a marker of a clean stop stays if a broker could not recover the log without it', async () => {
   const root = copyFixture('cases/first-batch-below-its-segment')
-  const { stdout } = await runCommand(Verify, [root])
+  const { stdout } = await runCommand(Verify, [root, '--verbose'])
   const [, hint] = /K9-not-clean.*\n.*\n +Hint: (.*)/.exec(stdout) ?? []
   expect(hint).toBe(
     `"kafkats recover ${shellQuoted(join(root, 't-0'))} --salvage DIR" copies the valid batches to a new directory`,

@@ -15,11 +15,14 @@ import {
   logFileName,
   type OffsetBounds,
   offsetOfFileName,
+  segmentBases,
 } from '../../storage/index.ts'
+import type { BatchClaim } from '../../sources/scan/false-offsets.ts'
 import {
   claimOf,
   type BatchPlace,
   HeaderCheck,
+  type OffsetProblem,
   type Predecessor,
 } from '../../sources/scan/header-check.ts'
 import { type DamagedBatch, LogWalk, type LostRange } from '../../sources/scan/log-walk.ts'
@@ -108,18 +111,6 @@ export function* dumpLog(
       : undefined
   const base = basename(path).includes(KRAFT_SNAPSHOT_SUFFIX) ? 0n : (segment ?? 0n)
   const rangeCheck = range && HeaderCheck.ofLog(fs, path, base)
-  // The batch that ends a range may have grown beyond it, which only the next segment shows.
-  const problemInPartition: HeaderCheck['offsetProblem'] = (...batch) => {
-    const dir = dirname(path)
-    if (basename(path) !== logFileName(base) || !fs.exists(join(dir, LEADER_EPOCH_CHECKPOINT_NAME)))
-      return undefined
-    const around = HeaderCheck.ofPartition(fs, dir)
-    try {
-      return around.offsetProblem(...batch)
-    } finally {
-      around.close()
-    }
-  }
   const file = fs.open(path, 'read')
   const size = file.size()
   const end = Math.min(size, options.maxBytes ?? size)
@@ -163,9 +154,7 @@ export function* dumpLog(
         const claim = claimOf(batch)
         const problem =
           rangeCheck?.offsetProblemOrDoubt(claim, place, before) ??
-          (claim.lastOffset >= range.endOffset
-            ? problemInPartition(claim, place, before)
-            : undefined)
+          (claim.lastOffset >= range.endOffset ? grownProblem(fs, path, claim) : undefined)
         if (problem !== undefined) {
           yield {
             kind: 'damage',
@@ -240,4 +229,19 @@ function codecProblem(batch: Batch): UnsupportedCompressionError | undefined {
     if (error instanceof UnsupportedCompressionError) return error
     throw error
   }
+}
+
+/** The batch that ends a range may have grown beyond it, which only the next segment of a writer's directory shows. */
+function grownProblem(
+  fs: FileSystem,
+  path: string,
+  { baseOffset, lastOffset }: BatchClaim,
+): OffsetProblem | undefined {
+  const [dir, base = 0n] = [dirname(path), offsetOfFileName(basename(path))]
+  if (basename(path) !== logFileName(base) || !fs.exists(join(dir, LEADER_EPOCH_CHECKPOINT_NAME)))
+    return undefined
+  const next = segmentBases(fs, dir).find((each) => each > base)
+  if (next === undefined || lastOffset < next) return undefined
+  const text = `offsets ${baseOffset} to ${lastOffset} reach into the next segment, which begins at ${next}`
+  return { kind: 'next-segment', text }
 }
