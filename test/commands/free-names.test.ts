@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { NotAPartitionError } from '../../src/base/errors.ts'
 import BenchWrite from '../../src/commands/bench/write.ts'
 import { Broker } from '../../src/server/index.ts'
-import { Log } from '../../src/storage/index.ts'
+import { dataRootOf, diskFileSystem, Log } from '../../src/storage/index.ts'
 import { opened, valuesOf } from '../operations/record-log/opened.ts'
 import { lookingLines } from '../support/command-lines.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
@@ -215,6 +215,7 @@ test("a renamed copy of a partition opens a broker's log directory to no new nam
     ...[SEGMENT, 'leader-epoch-checkpoint', 'partition.metadata'].map((name) => `a-0.bak/${name}`),
   )
   expect((await kafkats(['append', join(data, 'a')], 'x')).exitStatus).toBe(2)
+  expect(dataRootOf(diskFileSystem, join(data, 'a-0.bak'))).toBe(data)
 })
 
 test.each<[what: string, files: string[], destination: string]>([

@@ -50,7 +50,7 @@ export class DirectoryView {
 
   /** What is recorded about the partition directory of a name; undefined if it belongs to no log directory. */
   stateOf(folder: string): RootState | undefined {
-    if (!this.isDataRoot || !belongsToRoot(folder)) return undefined
+    if (!this.isDataRoot || !belongsToRoot(this.#fs, this.#root, folder)) return undefined
     const name = checkpointedName(folder)
     return {
       root: this.#root,

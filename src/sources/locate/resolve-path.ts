@@ -339,7 +339,8 @@ export function partitionPath(
   const name = basename(dir)
   const folder = parsePartitionFolder(name)
   const parent = dirname(dir)
-  const root = belongsToRoot(name) && ofRoot.viewOf(parent).isDataRoot ? parent : undefined
+  const root =
+    ofRoot.viewOf(parent).isDataRoot && belongsToRoot(fs, parent, name) ? parent : undefined
   let listed = names && listedIn(names)
   const list = (): Listed => {
     const found = listedIn(namesIn(fs, dir))

@@ -1,5 +1,6 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { checkpointedName, parsePartitionFolder } from '../files/names.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { checkpointedName, parsePartitionFolder, PARTITION_METADATA_NAME } from '../files/names.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { META_PROPERTIES_NAME } from '../checkpoints/meta-properties.ts'
 import {
@@ -41,17 +42,21 @@ export function isDataRoot(fs: FileSystem, dir: string): boolean {
 }
 
 /**
- * Whether the lock and the checkpoints of a log directory apply to a directory in it. No broker opens a log with a free name, so
- * that is the same log wherever it lies.
+ * Whether the lock and the checkpoints of a log directory apply to a directory in it. No broker opens a program's log with a free
+ * name, so that is the same log wherever it lies. The renamed copy of a broker's partition has a topic id.
  */
-export function belongsToRoot(folder: string): boolean {
-  return parsePartitionFolder(folder) !== undefined
+export function belongsToRoot(fs: FileSystem, root: string, folder: string): boolean {
+  return (
+    parsePartitionFolder(folder) !== undefined ||
+    ifReadable(() => fs.exists(join(root, folder, PARTITION_METADATA_NAME))) === true
+  )
 }
 
 /** The log directory of a partition directory, which need not exist; undefined for a directory that belongs to none. */
 export function dataRootOf(fs: FileSystem, partitionDir: string): string | undefined {
   const dir = resolve(partitionDir)
-  return belongsToRoot(basename(dir)) && isDataRoot(fs, dirname(dir)) ? dirname(dir) : undefined
+  const root = dirname(dir)
+  return isDataRoot(fs, root) && belongsToRoot(fs, root, basename(dir)) ? root : undefined
 }
 
 /**

@@ -9,7 +9,6 @@ import {
   OWN_CHECKPOINT_NAME,
   parseFileName,
   parsePartitionFolder,
-  PARTITION_METADATA_NAME,
 } from '../files/names.ts'
 import { segmentBases } from '../files/segment-bases.ts'
 import { belongsToRoot, isDataRoot } from '../locks/data-root.ts'
@@ -82,18 +81,14 @@ export function freeLogsIn(
 ): string[] {
   return names.filter(
     (name) =>
-      !belongsToRoot(name) && ifReadable(() => isLogFolder(fs, resolve(dir, name))) === true,
+      parsePartitionFolder(name) === undefined &&
+      ifReadable(() => isLogFolder(fs, resolve(dir, name))) === true,
   )
 }
 
-/**
- * Whether a log directory is also that of a program, as after `serve` was started on it. Kafka does not start with it anyway. The
- * renamed copy of a broker's partition has a topic id, and does not count.
- */
+/** Whether a log directory is also that of a program, as after `serve` was started on it. Kafka does not start with it anyway. */
 export function holdsProgramLogs(fs: FileSystem, root: string): boolean {
-  return freeLogsIn(fs, root).some(
-    (name) => !fs.exists(resolve(root, name, PARTITION_METADATA_NAME)),
-  )
+  return freeLogsIn(fs, root).some((name) => !belongsToRoot(fs, root, name))
 }
 
 function existingParent(fs: FileSystem, dir: string): string {
