@@ -380,7 +380,9 @@ test.each(['suspect.log', `${FIRST}.gz`])(
 
 test('a healthy log directory is searched without a call of the file system', () => {
   const counting = new CountingFileSystem()
-  const source = new Source(counting.fs, [join(FIXTURES, 'broker-4.1.0')], { onNote: expect.fail })
+  const source = new Source(counting.fs, [join(FIXTURES, 'broker-4.1.0')], {
+    onNote: (text) => expect.fail(text),
+  })
   source.logs()
   const before = counting.calls.length
   source.notePassedOver()
