@@ -8,8 +8,9 @@ export interface RecordPlace {
 
 /** Places in {@link ConditionFindings.known}. One for each field follows them, and then two for each suspicion. */
 const UNPARSED = 0
-const PARSED = 1
-const FIELDS = 2
+const SELECTED = 1
+const PARSED = 2
+const FIELDS = 3
 
 interface PlacedSuspicion extends Suspicion {
   readonly raisedAt: number
@@ -35,7 +36,6 @@ export class ConditionFindings {
   #open: readonly PlacedSuspicion[]
   readonly #late: readonly LateSuspicion[]
   readonly #noted = new Set<string>()
-  #hasSelected = false
   #hasAllFields = false
   #firstUnparsed: RecordPlace | undefined
   #example = 'null'
@@ -60,7 +60,7 @@ export class ConditionFindings {
   }
 
   get hasSelected(): boolean {
-    return this.#hasSelected
+    return this.known[SELECTED] === 1
   }
 
   hasAllFields(): boolean {
@@ -94,7 +94,7 @@ export class ConditionFindings {
 
   /** Takes in the value that was just read. */
   add(value: Buffer, isSelected: boolean): void {
-    this.#hasSelected ||= isSelected
+    if (isSelected && !this.hasSelected) this.known[SELECTED] = 1
     if (!this.isNew()) return
     if (value.length <= MAX_EXAMPLE_BYTES) this.#example = value.toString()
     this.known[PARSED] = 1
@@ -131,7 +131,7 @@ export class ConditionFindings {
     const { known } = this
     return [
       ...this.#open.filter((it) => known[it.raisedAt] === 1 && known[it.clearedAt] === 0),
-      ...this.#late.filter((it) => !this.#hasSelected && it.isRaisedBy(Buffer.from(this.#example))),
+      ...this.#late.filter((it) => !this.hasSelected && it.isRaisedBy(Buffer.from(this.#example))),
     ]
   }
 
