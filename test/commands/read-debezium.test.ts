@@ -295,6 +295,16 @@ describe('the decoder debezium', () => {
     expect(found).toEqual([3, 4])
   })
 
+  test.each([
+    ['{"after":null,"op":"d"}', 0],
+    ['{"source":{"connector":"mysql"},"op":"d"}', 0],
+    ['{"after":{"id":1},"source":{"connector":"mysql"},"op":"u"}', 1],
+    ['{"after":"lunch","source":"web","op":"d"}', 1],
+  ])('leaves of %s, which has no before, %d rows', async (value, rows) => {
+    const dir = await logOf([`1|${value}`], '-K|')
+    expect(await succeeds(Read, dir, DEBEZIUM, '--latest-per-key', '--count')).toBe(`${rows}\n`)
+  })
+
   test('tells of a value that an update has left out', async () => {
     const dir = await logOf(['1|{"note":"__debezium_unavailable_value"}'], '-K|')
     expect(await succeeds(Read, dir, DEBEZIUM, '--latest-per-key')).toContain('did not change')

@@ -48,11 +48,16 @@ function deletionTest(): (json: Buffer) => boolean {
   const root = new JsonField()
   const operation = root.fieldAt(['op'])
   const before = root.fieldAt(['before'])
+  const after = root.fieldAt(['after'])
+  const connector = root.fieldAt(['source', 'connector'])
   const mark = root.fieldAt(['__deleted'])
+  // A transform may have dropped parts of an envelope, and an unwrapped row may have a column `op`.
+  const isEnvelope = (): boolean =>
+    before.kind !== 'missing' || after.kind === 'null' || connector.kind === 'string'
   return (json) =>
     root.read(json, 0, json.length) &&
     (root.kind === 'null' ||
-      (before.kind !== 'missing' && operation.kind === 'string' && operation.text() === 'd') ||
+      (isEnvelope() && operation.kind === 'string' && operation.text() === 'd') ||
       (mark.kind !== 'missing' && mark.text() === 'true'))
 }
 
