@@ -210,6 +210,31 @@ describe('a Parquet column', () => {
     }
   })
 
+  const MICRO_TIME = time('int64', 'MicroTime')
+  const micros = (...counts: bigint[]): Field[] => counts.map((it) => [MICRO_TIME, it])
+  const LATE = [...Array<bigint>(5001).fill(1n), 135_000_000_000n]
+
+  test.each<[string, Field[], unknown[]]>([
+    ['before midnight', micros(1n, -1n, 2n), [1n, -1n, 2n]],
+    ['after the sample', micros(...LATE), LATE],
+    ['in milliseconds', [[time('int32', 'Time'), 86_400_001]], [86_400_001]],
+    ['before a finer unit', [[time('int32', 'Time'), -1], ...micros(1n)], [-1000n, 1n]],
+    ['after a finer unit', [...micros(1n), [time('int32', 'Time'), -1]], [1n, -1000n]],
+    ['in a list', [[{ type: 'array', items: MICRO_TIME }, '[1,-1]']], [[1n, -1n]]],
+  ])('has numbers for a time outside one day %s', async (_, fields, expected) => {
+    const { output, column, values } = await exported(await connectLog(...fields), DEBEZIUM)
+    expect(values).toEqual(expected)
+    expect(JSON.stringify(column)).not.toContain('TIME')
+    expect(output).toContain('has a time outside one day')
+  })
+
+  test('has numbers for such a time in Avro too', async () => {
+    const log = await avroLog([avroTime('MicroTime'), 1], [logical('long', 'time-micros'), -1])
+    const { column, values } = await exported(...log, DEBEZIUM)
+    expect(values).toEqual([1n, 1n, -1n, -1n])
+    expect(JSON.stringify(column)).not.toContain('TIME')
+  })
+
   test('is converted in a record of more than 300 fields too', async () => {
     const nulls = (value: unknown): object =>
       Object.fromEntries(Array.from({ length: 300 }, (_, i) => [`f${i}`, value]))
@@ -237,6 +262,7 @@ describe('a Parquet column', () => {
     [MICROS, -9223372036832400000n, '"TIMESTAMP"', 1n - 2n ** 63n],
     [time('int64', 'NanoTimestamp'), 5, '"NANOS"', 5n],
     [time('int32', 'Time'), 5, '"TIME"', 5],
+    [time('int32', 'Time'), 86_400_000, '"TIME"', 86_400_000],
     [ZONED, '"infinity"', '"TIMESTAMP"', 2n ** 63n - 1n],
     [ZONED, '"2026-01-01T00:00:00.000001Z"', '"isAdjustedToUTC":true', MS * 1000n + 1n],
     [ZONED, '"2026-01-01T00:00:00.0000001Z"', '"UTF8"', '2026-01-01T00:00:00.0000001Z'],

@@ -12,6 +12,8 @@ interface ColumnOrigin extends Pick<FieldType, 'time' | 'needsDebezium'> {
   readonly needsConversion?: boolean
   /** The schema does not say how many digits a value has, so each value may widen the type. */
   readonly isVariable?: boolean
+  /** A time of day lies outside one day, as MySQL's TIME can, so the column has plain numbers. */
+  readonly isDuration?: boolean
 }
 
 type ColumnShape =
@@ -144,7 +146,8 @@ function findFinerTime(a: ColumnType, b: ColumnType): ColumnType | undefined {
   if (!a.time || !b.time || a.kind === 'string' || b.kind === 'string') return undefined
   if ((a.time.kind === 'time') !== (b.time.kind === 'time')) return undefined
   if (a.time.unit === b.time.unit && !a.units && !a.needsConversion) return undefined
-  const finer = UNIT_NANOS[b.time.unit] < UNIT_NANOS[a.time.unit] ? b : a
+  let finer = UNIT_NANOS[b.time.unit] < UNIT_NANOS[a.time.unit] ? b : a
+  if (a.isDuration && !finer.isDuration) finer = { ...finer, isDuration: true }
   const isUtc = [a, b].some((type) => 'isUtc' in type && type.isUtc)
   if ('isUtc' in finer && finer.isUtc !== isUtc) return { ...finer, isUtc, units: 'converted' }
   return finer.units ? finer : { ...finer, units: 'converted' }
@@ -192,6 +195,17 @@ export function recordType(fields: Map<string, ColumnType>): ColumnType {
     fields.set(widest, TOO_WIDE_TYPE)
   }
   return { kind: 'record', fields }
+}
+
+/** Returns a test of whether any column of a type passes `test`. It looks into each record type once. */
+export function anyColumnTest(test: (type: ColumnType) => boolean): (type: ColumnType) => boolean {
+  const records = new WeakMap<ColumnType, boolean>()
+  return function hasAny(type: ColumnType): boolean {
+    if (type.kind !== 'record') return type.kind === 'list' ? hasAny(type.item) : test(type)
+    let has = records.get(type)
+    if (has === undefined) records.set(type, (has = [...type.fields.values()].some(hasAny)))
+    return has
+  }
 }
 
 const columnCounts = new WeakMap<RecordType, number>()

@@ -12,7 +12,11 @@ interface Field {
 /** What the user should know about the columns of decoded keys or values. */
 export function columnNotes(root: ColumnType, part: 'key' | 'value'): string[] {
   const fields = [...fieldsOf(root, part)]
-  const notes = [...widthNotes(fields, part), ...fields.flatMap(unitNotes)]
+  const notes = [
+    ...widthNotes(fields, part),
+    ...fields.flatMap(unitNotes),
+    ...fields.flatMap(durationNotes),
+  ]
   const untyped = fields.find(({ type }) => type.needsDebezium)
   if (untyped !== undefined) {
     notes.push(
@@ -28,6 +32,13 @@ function unitNotes({ path, type: { units, time } }: Field): string[] {
   return time === undefined
     ? [`${cause}, and its values stay as they are stored, so their units may differ`]
     : [`${cause}, so all its values are converted to ${unitName(time.unit)}`]
+}
+
+function durationNotes({ path, type: { isDuration, time } }: Field): string[] {
+  if (!isDuration || time === undefined) return []
+  return [
+    `the column ${JSON.stringify(path)} has a time outside one day, which Parquet's TIME cannot hold, so it has numbers of ${unitName(time.unit)}`,
+  ]
 }
 
 /** Tells of fields that stay JSON because of their width, and of a list whose width makes the export slow. */

@@ -1,11 +1,17 @@
 import { isUtf8 } from 'node:buffer'
 import { LETTER_N } from '../../base/text/json-scan.ts'
-import { type ColumnType, TypedValue, typeOfValue, unifiedType } from '../decode/column-type.ts'
+import {
+  anyColumnTest,
+  type ColumnType,
+  TypedValue,
+  typeOfValue,
+  unifiedType,
+} from '../decode/column-type.ts'
 import { findJsonRange, JsonValue } from '../decode/json-text.ts'
 import { typeWithJson } from '../decode/json-type.ts'
 import type { RecordView } from '../../sources/read/record-view.ts'
 import { INFINITE_NANOS, parseNanos, UNIT_NANOS } from '../../sources/read/time-type.ts'
-import { hasConverted, typeWithoutOverflow } from './time-conversion.ts'
+import { mayOverflow, typeWithoutOverflow } from './time-conversion.ts'
 
 export type Part = 'key' | 'value'
 
@@ -58,7 +64,7 @@ export function typesWith(known: DecodedTypes, view: RecordView, part: Part): De
       : { ...known, undecoded: [...known.undecoded, part] }
   const decoded = view.record?.decoded?.[part]
   let type = typeWith(known[part], decoded)
-  if (decoded instanceof TypedValue && hasConverted(type))
+  if (decoded instanceof TypedValue && mayOverflow(type))
     type = typeWithoutOverflow(decoded.value, decoded.type, type)
   return type === known[part] ? known : { ...known, [part]: type }
 }
@@ -69,17 +75,8 @@ export function typesWithStoredKey(known: DecodedTypes, view: RecordView): Decod
   return key === null || isUtf8(key) ? known : { ...known, hasBinaryKeys: true }
 }
 
-const variableRecords = new WeakMap<ColumnType, boolean>()
-
 /** Whether the values of a schema can differ in their types. */
-export function hasVariable(type: ColumnType): boolean {
-  if (type.kind !== 'record')
-    return type.kind === 'list' ? hasVariable(type.item) : type.isVariable === true
-  let has = variableRecords.get(type)
-  if (has === undefined)
-    variableRecords.set(type, (has = [...type.fields.values()].some(hasVariable)))
-  return has
-}
+export const hasVariable = anyColumnTest(({ isVariable }) => isVariable === true)
 
 /** The type of a value's schema, with room for the digits that the schema leaves open. */
 function widened(type: ColumnType, value: unknown): ColumnType {

@@ -132,8 +132,9 @@ export function leafType(type: ColumnType): LeafType {
 
 type TimeColumn = Extract<ColumnType, { unit: string }>
 
-function timeOfDayType({ unit, isUtc }: TimeColumn): LeafType {
+function timeOfDayType({ unit, isUtc, isDuration }: TimeColumn): LeafType {
   const { element, add } = unit === 'MILLIS' ? INT : LONG
+  if (isDuration) return { element, add }
   return {
     element: { ...element, logical_type: { type: 'TIME', isAdjustedToUTC: isUtc, unit } },
     add,

@@ -5,7 +5,7 @@ import {
   type TimeType,
   UNIT_NANOS,
 } from '../../sources/read/time-type.ts'
-import type { ColumnType, RecordType } from '../decode/column-type.ts'
+import { anyColumnTest, type ColumnType, type RecordType } from '../decode/column-type.ts'
 import { doesNotFit } from './leaf-types.ts'
 
 /** Takes a value that is not null, and returns a copy. Throws InvalidInputError. */
@@ -38,16 +38,17 @@ export function findConversion(
   }
   if (from.time === undefined || to?.time === undefined || to.kind === 'string') return undefined
   return from.needsConversion || to.units === 'converted'
-    ? timeConversion(from.time, to.time)
+    ? timeConversion(from.time, to.time, isTimeOfDay(to))
     : undefined
 }
 
-function timeConversion(from: TimeType, to: TimeType): Conversion {
+function timeConversion(from: TimeType, to: TimeType, needsOneDay: boolean): Conversion {
   const { kind, unit } = to
   const isInt32 = kind === 'date' || (kind === 'time' && unit === 'MILLIS')
   return (value) => {
     const count = findCount(value, from, to)
-    if (count === undefined) throw doesNotFit(String(value), `a ${kind} in ${unitName(unit)}`)
+    if (count === undefined || (needsOneDay && !isInOneDay(count, to)))
+      throw doesNotFit(String(value), `a ${kind} in ${unitName(unit)}`)
     return isInt32 ? Number(count) : count
   }
 }
@@ -65,21 +66,24 @@ function findCount(value: unknown, from: TimeType, { kind, unit }: TimeType): bi
   return count === BigInt.asIntN(64, count) ? count : undefined
 }
 
-const convertedRecords = new WeakMap<ColumnType, boolean>()
-
-/** Whether a column gives the times of some schema another unit. */
-export function hasConverted(type: ColumnType): boolean {
-  if (type.kind !== 'record')
-    return type.kind === 'list' ? hasConverted(type.item) : type.units === 'converted'
-  let has = convertedRecords.get(type)
-  if (has === undefined)
-    convertedRecords.set(type, (has = [...type.fields.values()].some(hasConverted)))
-  return has
+function isTimeOfDay({ kind, isDuration }: ColumnType): boolean {
+  return kind === 'time' && isDuration !== true
 }
 
-/** The type `to`, except that a column keeps the stored times if this value overflows its unit. */
+/** PostgreSQL and DuckDB take 24:00 for the end of the day. */
+function isInOneDay(count: bigint, { unit }: TimeType): boolean {
+  return count >= 0n && count * UNIT_NANOS[unit] <= UNIT_NANOS.DAYS
+}
+
+/** Whether a column gives the times of some schema another unit. */
+export const hasConverted = anyColumnTest(({ units }) => units === 'converted')
+
+/** Whether a column may be too narrow for a time that its schemas allow. */
+export const mayOverflow = anyColumnTest((type) => hasConverted(type) || isTimeOfDay(type))
+
+/** The type `to`, except that a column keeps the stored times if this value overflows its unit, and has numbers if it overflows a day. */
 export function typeWithoutOverflow(value: unknown, from: ColumnType, to: ColumnType): ColumnType {
-  if (value === null || value === undefined || !hasConverted(to)) return to
+  if (value === null || value === undefined || !mayOverflow(to)) return to
   if (from.kind === 'list' && to.kind === 'list') {
     let { item } = to
     for (const each of value as unknown[]) item = typeWithoutOverflow(each, from.item, item)
@@ -87,7 +91,10 @@ export function typeWithoutOverflow(value: unknown, from: ColumnType, to: Column
   }
   if (from.kind === 'record' && to.kind === 'record')
     return recordWithoutOverflow(value as Record<string, unknown>, from, to)
-  if (!from.time || !to.time || findCount(value, from.time, to.time) !== undefined) return to
+  if (!from.time || !to.time) return to
+  const count = findCount(value, from.time, to.time)
+  if (count !== undefined)
+    return isTimeOfDay(to) && !isInOneDay(count, to.time) ? { ...to, isDuration: true } : to
   const areNumbers = [from, to].every(({ kind }) => kind === 'int' || kind === 'long')
   return { kind: areNumbers ? 'long' : 'json', units: 'mixed' }
 }
