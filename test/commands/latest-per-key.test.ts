@@ -75,10 +75,23 @@ test('a directory and a cluster give the same table', async () => {
   }
 })
 
-test('each partition has its own keys', async () => {
-  const dirs = [await partition(), await partition('t-1')]
-  expect(await succeeds(Read, ...dirs, '--latest-per-key', '--count')).toBe('6\n')
-  expect(await succeeds(Read, ...dirs, ...TABLE, '--merge=offset', '--last=3')).toBe('a5 b6 b6 ')
+test('each partition has its own keys, and one note tells of those that a topic has in several', async () => {
+  const dirs = [await partition(), await partition('t-1'), await partition('t-2')]
+  const stderr: unknown = expect.stringMatching(
+    /^Note: some keys of t occur in several partitions.*\n$/,
+  )
+  expect(await runCommand(Read, [...dirs, '--latest-per-key', '--count'])).toMatchObject({
+    stdout: '9\n',
+    stderr,
+    exitStatus: 0,
+  })
+  expect(await runCommand(Read, [...dirs, ...TABLE, '--merge=offset', '--last=4'])).toMatchObject({
+    stdout: 'a5 b6 b6 b6 ',
+    stderr,
+    exitStatus: 0,
+  })
+  const topics = [await partition(), await partition('u-1')]
+  expect(await succeeds(Read, ...topics, '--latest-per-key', '--count')).toBe('6\n')
 })
 
 test('an export that reads twice does not bring a deleted key back', async () => {

@@ -1,11 +1,13 @@
-import { hash, randomFillSync } from 'node:crypto'
+import { createHash, hash, randomFillSync } from 'node:crypto'
 import { freeBuffer } from '../../base/bytes/free-buffer.ts'
+import { type KeySample, LowestKeys } from './latest-key-sample.ts'
 
 /** A slot has three words of the key's hash, of which the first is never 0, and two of the offset. */
 const SLOT_WORDS = 5
 const OFFSET_WORD = 3
 /** The tables grow one at a time and in small steps, so that little memory is held twice or unused. */
-const TABLE_COUNT = 16
+const TABLE_BITS = 4
+const TABLE_COUNT = 1 << TABLE_BITS
 const GROWTH = 1.25
 const MAX_LOAD = 0.85
 const FIRST_SLOTS = 16
@@ -17,7 +19,20 @@ const DIGEST_BYTES = 32
  * Four random words for each value of a byte at each position, and then for those of a digest. A key's hash is the XOR of the words
  * of its bytes (tabulation hashing). Keys are other people's input, but any two collide only as often as two random numbers do.
  */
-const RANDOM = randomFillSync(new Int32Array((MAX_TABULATED_BYTES + DIGEST_BYTES) * 256 * 4))
+const RANDOM = withRanks(
+  randomFillSync(new Int32Array((MAX_TABULATED_BYTES + DIGEST_BYTES) * 256 * 4)),
+)
+
+/** The lowest bits of the fourth word choose a table. The others get fixed values, and so give a key's rank in the sample for free. */
+function withRanks(words: Int32Array): Int32Array {
+  const fixed = new Int32Array(words.length / 4)
+  new Uint8Array(fixed.buffer).set(
+    createHash('shake128', { outputLength: fixed.byteLength }).digest(),
+  )
+  for (let i = 0, at = 3; i < fixed.length; i++, at += 4)
+    words[at] = ((fixed[i] ?? 0) << TABLE_BITS) | ((words[at] ?? 0) & (TABLE_COUNT - 1))
+  return words
+}
 
 /**
  * The last offset of each key, in under 30 bytes for a key of any length. Like the cleaner's `OffsetMap`, it keeps a hash in place
@@ -27,6 +42,12 @@ export class LatestOffsets {
   readonly #tables = Array.from({ length: TABLE_COUNT }, () => new Table())
   readonly #slot = new Int32Array(SLOT_WORDS)
   readonly #digest = Buffer.alloc(DIGEST_BYTES)
+  readonly #sample = new LowestKeys()
+
+  /** Some of the keys, including those that were left out. It depends only on the keys that were put. */
+  get sample(): KeySample {
+    return this.#sample.keys
+  }
 
   /**
    * Notes the key that lies from `start` to `end`.
@@ -60,7 +81,10 @@ export class LatestOffsets {
     slot[0] = a | 1
     slot[1] = b
     slot[2] = c
-    this.#tables[d & (TABLE_COUNT - 1)]?.put(slot, 0)
+    const isNew = this.#tables[d & (TABLE_COUNT - 1)]?.put(slot, 0)
+    const rank = d >>> TABLE_BITS
+    if (isNew === true && rank < this.#sample.limit)
+      this.#sample.add(bytes.toString('latin1', start, end), { rank })
   }
 
   /** Returns the offsets in rising order, and gives back all other memory. */
@@ -86,8 +110,8 @@ class Table {
   words = new Int32Array(FIRST_SLOTS * SLOT_WORDS)
   size = 0
 
-  /** Copies the slot that begins at `from`. */
-  put(source: Int32Array, from: number): void {
+  /** Copies the slot that begins at `from`, and returns whether its key is new. */
+  put(source: Int32Array, from: number): boolean {
     const { words } = this
     const slots = words.length / SLOT_WORDS
     const first = source[from] ?? 0
@@ -103,9 +127,11 @@ class Table {
       at += SLOT_WORDS
       if (at === words.length) at = 0
     }
-    if (words[at] === 0) this.size++
+    const isNew = words[at] === 0
+    if (isNew) this.size++
     for (let i = 0; i < SLOT_WORDS; i++) words[at + i] = source[from + i] ?? 0
     if (this.size > slots * MAX_LOAD) this.#grow(Math.ceil(slots * GROWTH))
+    return isNew
   }
 
   #grow(slots: number): void {

@@ -3,6 +3,7 @@ import { yieldToEventLoop } from '../operation.ts'
 import { consume } from './consume.ts'
 import type { RecordFilter } from './filter.ts'
 import { KeySchemas } from './key-schemas.ts'
+import { SharedKeys } from './latest-key-sample.ts'
 import type { ReadEvent, SourcePass } from './record-pass.ts'
 import { derivedSource, type RecordSource, type SourceSelection } from './record-source.ts'
 import { ChosenOffsets, countBelow } from './chosen-offsets.ts'
@@ -24,6 +25,12 @@ export interface LatestOptions {
   readonly signal?: AbortSignal | undefined
 }
 
+/** What the first passes over the partitions of one topic learn about its keys. */
+interface TopicKeys {
+  readonly keySchemas: KeySchemas
+  readonly sharedKeys: SharedKeys
+}
+
 /** The result of the first pass. */
 interface Choice {
   /** In rising order. */
@@ -42,7 +49,10 @@ export function latestSources(
   options: LatestOptions,
   keyDecoder?: string,
 ): RecordSource[] {
-  const keySchemasOf = memoized((topic: string) => new KeySchemas(topic, keyDecoder))
+  const keysOf = memoized((topic: string): TopicKeys => ({
+    keySchemas: new KeySchemas(topic, keyDecoder),
+    sharedKeys: new SharedKeys(topic),
+  }))
   const byLog = groupBy(sources, ({ joined }) => joined?.reader)
   const choices = new Map<JoinedReader | RecordSource, Promise<Choice>>()
   return sources.map((source) => {
@@ -56,7 +66,7 @@ export function latestSources(
       // The first file reports the damage, and the others then have no records.
       if (known !== undefined) return joined ? known.catch(withoutRecords) : known
       const all = joined ? wholeLog(joined.reader, byLog.get(joined.reader) ?? [], options) : source
-      const choice = choose(all, filter, options, keySchemasOf(source.topic), isWanted)
+      const choice = choose(all, filter, options, keysOf(source.topic), isWanted)
       choices.set(log, choice)
       return choice
     }
@@ -99,7 +109,7 @@ async function choose(
   source: RecordSource,
   filter: RecordFilter | undefined,
   { selection, skipDamaged, onNote, signal }: LatestOptions,
-  keySchemas: KeySchemas,
+  { keySchemas, sharedKeys }: TopicKeys,
   isWanted: () => boolean,
 ): Promise<Choice> {
   const { LatestOffsets } = await import('./latest-offsets.ts')
@@ -139,8 +149,8 @@ async function choose(
     const records = keylessCount === 1 ? 'a record' : `${keylessCount} records`
     onNote(`--latest-per-key left out ${records} without a key in ${source.name}`, false)
   }
-  const note = keySchemas.takeNote()
-  if (note !== undefined) onNote(note, false)
+  for (const note of [keySchemas.takeNote(), sharedKeys.add(source.partition, latest.sample)])
+    if (note !== undefined) onNote(note, false)
   return { offsets: latest.finish(), hasNotedDamage }
 }
 
