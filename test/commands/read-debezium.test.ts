@@ -116,6 +116,7 @@ describe('a condition on a time', () => {
   test.each<[string, ...Field]>([
     ["at = '08:00:01.5'", time('int64', 'MicroTime'), 28_801_500_000],
     ["at = '01:00+02'", time('string', 'ZonedTime'), '"23:00:00Z"'],
+    ["NOT at = '2026-01-01 01:00:00'", ZONED, '"2026-01-01T01:00:00+01:00"'],
     ["at = '2026-01-01'", time('string', 'IsoDate'), '"2026-01-01Z"'],
     ["at = '1969-12-31 23:59:59.999999'", MICROS, -1],
     ["at > '9999-12-31'", ZONED, '"+10000-01-01T00:00:00Z"'],

@@ -20,6 +20,7 @@ import {
   QUOTE,
   stringAt,
 } from './json-scan.ts'
+import type { JsonTimestamp } from './json-timestamp.ts'
 
 export type JsonKind = 'missing' | 'null' | 'true' | 'false' | 'number' | 'string' | 'nested'
 
@@ -144,6 +145,11 @@ export class JsonField {
 
   is(wanted: WantedString): boolean {
     return this.kind === 'string' && wanted.isAt(this.#bytes, this.#start, this.#end)
+  }
+
+  /** Returns false unless the field is a string with a date and a time of day. */
+  readTimestamp(into: JsonTimestamp): boolean {
+    return this.kind === 'string' && into.read(this.#bytes, this.#start, this.#end)
   }
 
   /** The double that is nearest to a number. */

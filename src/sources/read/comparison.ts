@@ -1,5 +1,7 @@
+import { groupBy } from '../../base/collections/group-by.ts'
 import { compareDecimals, type Decimal, parseDecimal } from '../../base/text/decimal-order.ts'
 import { type JsonField, WantedString } from '../../base/text/json-fields.ts'
+import { JsonTimestamp } from '../../base/text/json-timestamp.ts'
 import type { Comparison, Operand } from './condition-syntax.ts'
 import type { CurrentType } from './field-type.ts'
 import { nanosOfCount, parseNanos, type TimeType } from './time-type.ts'
@@ -66,17 +68,53 @@ export function comparisonTest(
   comparison: Comparison,
   field: JsonField,
   ignoreCase: boolean,
-  type?: CurrentType,
+  type: CurrentType = () => undefined,
 ): () => boolean {
   const asJson = jsonTest(comparison, field, ignoreCase)
-  if (type === undefined || !operandsOf(comparison).some(isTime)) return asJson
+  if (!operandsOf(comparison).some(isTime)) return asJson
+  const withoutSchema = timestampTest(comparison, field, asJson)
   const asTimeOfDay = findTimeTest(comparison, 'time', asJson)
   const asTimestamp = findTimeTest(comparison, 'timestamp', asJson)
   return () => {
     const time = type()?.time
-    const nanos = time && findNanos(field, time)
-    const asTime = time?.kind === 'time' ? asTimeOfDay : asTimestamp
+    if (time === undefined) return withoutSchema()
+    const nanos = findNanos(field, time)
+    const asTime = time.kind === 'time' ? asTimeOfDay : asTimestamp
     return nanos === undefined || asTime === undefined ? asJson() : asTime(nanos)
+  }
+}
+
+/** Compares a string with an operand as times if both have a date and a time of day. */
+function timestampTest(
+  comparison: Comparison,
+  field: JsonField,
+  asJson: () => boolean,
+): () => boolean {
+  const all = operandsOf(comparison).flatMap(({ text }) => JsonTimestamp.find(text) ?? [])
+  const [wanted] = all
+  if (wanted === undefined) return asJson
+  const held = new JsonTimestamp()
+  const { kind } = comparison
+  if (kind === 'in') {
+    const byClock = groupBy(all, (it) => it.clockSeconds)
+    const byUtc = groupBy(
+      all.filter((it) => !Number.isNaN(it.utcSeconds)),
+      (it) => it.utcSeconds,
+    )
+    const has = (candidates: readonly JsonTimestamp[] | undefined): boolean =>
+      candidates?.some((it) => held.compare(it) === 0) === true
+    return () =>
+      field.readTimestamp(held)
+        ? has(byClock.get(held.clockSeconds)) || has(byUtc.get(held.utcSeconds))
+        : asJson()
+  }
+  const ifEarlier = kind === '<' || kind === '<=' || kind === '!='
+  const ifLater = kind === '>' || kind === '>=' || kind === '!='
+  const ifEqual = kind === '=' || kind === '<=' || kind === '>='
+  return () => {
+    if (!field.readTimestamp(held)) return asJson()
+    const order = held.compare(wanted)
+    return order === 0 ? ifEqual : order < 0 ? ifEarlier : ifLater
   }
 }
 

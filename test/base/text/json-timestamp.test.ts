@@ -1,0 +1,75 @@
+import { expect, test } from 'vitest'
+import { parseDateTime } from '../../../src/base/text/date-time.ts'
+import { JsonTimestamp } from '../../../src/base/text/json-timestamp.ts'
+
+const DATES = [
+  '2026-01-02',
+  '2026/1/2',
+  '20260102',
+  '0001-12-31',
+  '2024-02-29',
+  '2026-02-29',
+  '0000-00-00',
+  '26-01-02',
+  '2026-0102',
+]
+const TIMES = [
+  '03:04',
+  '3:04:05',
+  '03:04:05',
+  '030405',
+  '03:04:05.678',
+  '030405,6789012345',
+  '24:00:00',
+  '24:00:00.1',
+  '03:60:00',
+  '03:04:60',
+  '03:04:05.',
+  '03:04.5',
+  '03:4',
+  '03',
+  '0x:04:05',
+]
+const ZONES = [
+  '',
+  'Z',
+  'z',
+  '+01',
+  '-0530',
+  '+01:00[Europe/Paris]',
+  ' UTC',
+  ' +0100 CET',
+  '-00:00:30',
+  '+25:00',
+  ':00',
+  '0',
+  ' PM',
+  '"',
+  '\\',
+]
+
+function read(json: string): [clock: number, utc: number] | undefined {
+  const timestamp = new JsonTimestamp()
+  const isRead = timestamp.read(Buffer.from(`1${json}1`), 1, json.length + 1)
+  return isRead ? [timestamp.clockSeconds, timestamp.utcSeconds] : undefined
+}
+
+test('reads the same texts as parseDateTime, with the same seconds', () => {
+  const texts = [DATES, ['T', 't', ' ', '  ', '_', ''], TIMES, ZONES].reduce((heads, tails) =>
+    heads.flatMap((head) => tails.map((tail) => head + tail)),
+  )
+  const differing = texts.filter((text) => {
+    const seconds = read(JSON.stringify(text))?.findLast((it) => !Number.isNaN(it))
+    const ms = parseDateTime(text)
+    return seconds !== (ms && Math.floor(ms / 1000))
+  })
+  expect(differing).toEqual([])
+})
+
+test('any character may be an escape', () => {
+  const text = '1970-01-01T01:00:05.25+01:00'
+  for (let at = 0; at < text.length; at++) {
+    const escape = `\\u00${text.charCodeAt(at).toString(16)}`
+    expect(read(`"${text.slice(0, at)}${escape}${text.slice(at + 1)}"`)).toEqual([3605, 5])
+  }
+})
