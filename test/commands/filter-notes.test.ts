@@ -67,6 +67,44 @@ test('large values are selected and noted like small ones', async () => {
   expect(await succeeds(Read, ...read, '--where=s = sent')).toBe('')
 })
 
+describe('a field of another kind than its value', () => {
+  const DECIMALS = 'decimal.handling.mode'
+
+  test.each<[string, unknown[], string | undefined]>([
+    ['f != true', [null, 1, 0], 'f is a number such as 1; compare it with 1'],
+    ['?f = true', [1, 'Y'], 'f is a number such as 1 or a text such as "Y"'],
+    ['f = true', ['True'], 'a text such as "True"'],
+    ['f = 0', [true], 'compare it with false'],
+    ['f >= true', [true], 'no order'],
+    ["f IN (4, '5')", [5], 'compare it with 5, without quotes'],
+    ['f = paid', [null, 5], 'f is a number'],
+    ['f > 10', ['96Ty', 'AQOT', '12/4'], DECIMALS],
+    ['f = 19.99', ['1234', 'B88=', '1e10'], DECIMALS],
+    ['f > 1', [{ scale: 2, value: 'B88=' }], DECIMALS],
+    ['f > 1767225600000', ['2026-01-01T00:00:00Z'], 'f is a text'],
+    ['f = 2026', ['2026-01-01'], 'f is a text'],
+    ['f < 2026-01-01', ['12/31/2026'], 'compared with a date'],
+    ['f < 08:30', ['2026-01-01T00:00:00Z'], 'compared with a time of day'],
+    ['f < 2026-01-01', ['2025-01-01', 5], 'in some searched records f is a number'],
+    ['f = paid', [5, 'open'], undefined],
+    ['f = 5', [null], undefined],
+    ['f = 5', ['NULL', '1234'], undefined],
+    ['f = 5', ['1234', 'B88=', '9.50'], undefined],
+    ['f IN (null, 5)', [6], undefined],
+    ['f = True', ['False'], undefined],
+    ['f = +4930', ['+49 30'], undefined],
+    ['f > 2025', ['2026/1/2'], undefined],
+    ['f > 1.2', ['1.3.0'], undefined],
+  ])('%s on %j has the note %j, in small and large values', async (where, fields, note) => {
+    for (const pad of ['', 'x'.repeat(300)]) {
+      const dirs = await partitionsOf(fields.map((f) => JSON.stringify({ f, pad })))
+      const { stderr } = await runCommand(Read, [...dirs, '--where', where, '--count'])
+      expect(stderr).toEqual(note === undefined ? '' : expect.stringContaining(note))
+      expect(stderr.includes(DECIMALS)).toBe(note === DECIMALS)
+    }
+  })
+})
+
 describe('a condition that may be a slip', () => {
   const values = [
     '{"price":9,"status":"open","tags":null,"url":"/"}',

@@ -143,6 +143,11 @@ export class JsonField {
       : this.#bytes.toString('utf8', this.#start, this.#end)
   }
 
+  /** A byte of the value as it is written, with its quotes. A negative index counts from the end. */
+  byteAt(index: number): number {
+    return this.#bytes[(index < 0 ? this.#end : this.#start) + index] ?? 0
+  }
+
   is(wanted: WantedString): boolean {
     return this.kind === 'string' && wanted.isAt(this.#bytes, this.#start, this.#end)
   }

@@ -8,7 +8,7 @@ import { nanosOfCount, parseNanos, type TimeType } from './time-type.ts'
 
 export const DATE_OR_VERSION = /^\d+(?:[-/:T_]|\.\d+[.-])/
 /** JSON writes no number like this, so the zeros of `0042` and the plus of `+4930` are part of an id. */
-const NUMERIC_ID = /^(?:\+|-?0\d)/
+export const NUMERIC_ID = /^(?:\+|-?0\d)/
 const INTEGER = /^-?\d+$/
 const PROTOBUF_TIMESTAMP = /^\{(?:"seconds":(-?\d+),?)?(?:"nanos":(-?\d+))?\}$/
 const WORDS = ['true', 'false', 'null'] as const

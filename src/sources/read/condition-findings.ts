@@ -1,4 +1,6 @@
 import type { JsonField } from '../../base/text/json-fields.ts'
+import { KIND_CHECK_BYTES, type KindCheck, type Mismatch } from './condition-kinds.ts'
+import { mismatchText } from './condition-mismatch.ts'
 import type { LateSuspicion, Suspicion } from './condition-suspicions.ts'
 
 export interface RecordPlace {
@@ -6,7 +8,7 @@ export interface RecordPlace {
   readonly partition: string | undefined
 }
 
-/** Places in {@link ConditionFindings.known}. One for each field follows them, and then two for each suspicion. */
+/** Places in {@link ConditionFindings.known}. One for each field follows them, then two for each suspicion, and then those of the checks of kinds. */
 const UNPARSED = 0
 const SELECTED = 1
 const PARSED = 2
@@ -22,7 +24,7 @@ const MAX_EXAMPLE_NAMES = 8
 const MAX_NAME_LENGTH = 40
 
 /**
- * Why conditions may not select what was meant: values that are not JSON, fields that no value has, and suspicions.
+ * Why conditions may not select what was meant: values that are not JSON, fields that no value has, mismatched kinds, and suspicions.
  *
  * Only the pass adds findings, because threads also see records outside the selection. A thread leaves each batch to the pass that
  * shows something new, so the notes do not depend on the number of threads.
@@ -32,16 +34,20 @@ export class ConditionFindings {
   readonly known: Uint8Array
   readonly #fields: readonly JsonField[]
   readonly #paths: readonly string[]
+  /** The checks that no value has ended yet. */
+  #checks: readonly KindCheck[]
   /** The suspicions that no value has cleared yet. */
   #open: readonly PlacedSuspicion[]
   readonly #late: readonly LateSuspicion[]
   readonly #noted = new Set<string>()
   #hasAllFields = false
+  #hasAllKinds = false
   #firstUnparsed: RecordPlace | undefined
   #example = 'null'
 
   constructor(
     fields: ReadonlyMap<JsonField, string>,
+    checks: readonly KindCheck[],
     suspicions: readonly (Suspicion | LateSuspicion)[],
     known?: Uint8Array,
   ) {
@@ -52,7 +58,10 @@ export class ConditionFindings {
       .filter((it) => 'isRaised' in it)
       .map((it) => ({ ...it, raisedAt: size++, clearedAt: size++ }))
     this.#late = suspicions.filter((it) => 'isRaisedBy' in it)
-    this.known = known ?? new Uint8Array(new SharedArrayBuffer(size))
+    this.known =
+      known ?? new Uint8Array(new SharedArrayBuffer(size + checks.length * KIND_CHECK_BYTES))
+    this.#checks = checks
+    for (const check of checks) check.seen = this.known.subarray(size, (size += KIND_CHECK_BYTES))
   }
 
   get hasUnparsed(): boolean {
@@ -69,9 +78,33 @@ export class ConditionFindings {
     return (this.#hasAllFields = unseen === -1 || unseen >= FIELDS + this.#fields.length)
   }
 
+  /** Whether each field was seen, and with the kind that it is compared with. Until then, no value may be passed over unread. */
+  hasAllKinds(): boolean {
+    return (this.#hasAllKinds ||= this.hasAllFields() && this.#checks.every((it) => it.hasFitted))
+  }
+
+  mismatches(): Mismatch[] {
+    return this.#checks.flatMap((it) => it.findMismatch() ?? [])
+  }
+
   /** Whether the value that was just read would change the findings. */
   isNew(): boolean {
-    return this.#hasNewField() || (this.#open.length > 0 && this.#changesSuspicion())
+    return (
+      this.#hasNewField() ||
+      (this.#checks.length > 0 && this.#hasNewKind()) ||
+      (this.#open.length > 0 && this.#changesSuspicion())
+    )
+  }
+
+  #hasNewKind(): boolean {
+    const checks = this.#checks
+    // This can run for each record, where an index costs less than an iterator.
+    for (let i = 0; i < checks.length; i++) {
+      const each = checks[i] as KindCheck
+      if (each.isDone) this.#checks = this.#checks.filter((it) => !it.isDone)
+      else if (each.isNew()) return true
+    }
+    return false
   }
 
   #changesSuspicion(): boolean {
@@ -101,6 +134,7 @@ export class ConditionFindings {
     for (const [index, { kind }] of this.#fields.entries()) {
       if (kind !== 'missing') this.known[FIELDS + index] = 1
     }
+    for (const check of this.#checks) check.add()
     for (const { isRaised, isCleared, raisedAt, clearedAt } of this.#open) {
       if (isRaised()) this.known[raisedAt] = 1
       if (isCleared()) this.known[clearedAt] = 1
@@ -121,7 +155,13 @@ export class ConditionFindings {
       this.#noted.add(kind)
       onNote(text)
     }
-    for (const { text } of this.#standingSuspicions()) {
+    const suspicions = this.#standingSuspicions()
+    // In `price < cost`, the mismatch only follows from taking a field's name for a text.
+    const mismatches = this.mismatches().filter(
+      ({ comparison, kind }) =>
+        kind !== 'text' || !suspicions.some((it) => it.comparison === comparison),
+    )
+    for (const text of [...mismatches.map(mismatchText), ...suspicions.map((it) => it.text)]) {
       if (!this.#noted.has(text)) onNote(text)
       this.#noted.add(text)
     }

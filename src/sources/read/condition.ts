@@ -3,6 +3,7 @@ import type { ByteWindow } from '../../base/text/json-loop.ts'
 import { BACKSLASH, CLOSE_OBJECT, OPEN_OBJECT } from '../../base/text/json-scan.ts'
 import { comparisonTest, isOnlyText, isTime } from './comparison.ts'
 import { ConditionFindings, type RecordPlace } from './condition-findings.ts'
+import { type KindCheck, kindChecksOf } from './condition-kinds.ts'
 import { termsOf } from './condition-slips.ts'
 import { suspicionsOf } from './condition-suspicions.ts'
 import type { Condition, Expression } from './condition-syntax.ts'
@@ -20,6 +21,7 @@ export class ConditionTest {
   readonly #root = new JsonField()
   /** The fields that some record should have, with their paths as they were written. */
   readonly #fields = new Map<JsonField, string>()
+  readonly #checks: KindCheck[] = []
   readonly #holds: () => boolean
   readonly #hasTexts: (value: Buffer) => boolean
   #hasMatch = false
@@ -37,7 +39,7 @@ export class ConditionTest {
         suspicionsOf(term, this.#root, this.#currentType, ignoreCase),
       ),
     )
-    this.findings = new ConditionFindings(this.#fields, suspicions, known)
+    this.findings = new ConditionFindings(this.#fields, this.#checks, suspicions, known)
   }
 
   /** False if {@link holds} would be false for the value in this range, and would find nothing new in it. */
@@ -76,7 +78,7 @@ export class ConditionTest {
   /** An object that lacks a wanted text cannot match, whether it is valid or not. */
   #lacksTexts(bytes: Buffer, start: number, end: number): boolean {
     if (end - start < TEXT_SEARCH_FROM_BYTES || this.#hasTexts === ANY_TEXT) return false
-    if (!this.findings.hasAllFields()) return false
+    if (!this.findings.hasAllKinds()) return false
     if (bytes[start] !== OPEN_OBJECT || bytes[end - 1] !== CLOSE_OBJECT) return false
     const value = bytes.subarray(start, end)
     // JSON can write any character of a text as an escape, which a search for the text would miss.
@@ -87,12 +89,9 @@ export class ConditionTest {
     if ('path' in expression) {
       const field = this.#root.fieldAt(expression.path.names)
       if (!expression.path.isOptional) this.#fields.set(field, expression.path.text)
-      return comparisonTest(
-        expression,
-        field,
-        ignoreCase,
-        typeAt(this.#currentType, expression.path.names),
-      )
+      const type = typeAt(this.#currentType, expression.path.names)
+      this.#checks.push(...kindChecksOf({ comparison: expression, field, type, ignoreCase }))
+      return comparisonTest(expression, field, ignoreCase, type)
     }
     if (expression.kind === 'not') {
       const test = this.#compile(expression.part, ignoreCase)

@@ -1,0 +1,233 @@
+import { groupBy } from '../../base/collections/group-by.ts'
+import { parseDecimal } from '../../base/text/decimal-order.ts'
+import { type JsonField, WantedString } from '../../base/text/json-fields.ts'
+import {
+  DATE_OR_VERSION,
+  isNumber,
+  isOnlyText,
+  isTime,
+  NUMERIC_ID,
+  operandsOf,
+} from './comparison.ts'
+import type { Comparison, Operand } from './condition-syntax.ts'
+import type { CurrentType } from './field-type.ts'
+import { parseNanos } from './time-type.ts'
+
+/** What a field is compared with. A date may have a time, and `time` is a time of day alone. */
+export type ValueKind = 'boolean' | 'number' | 'text' | 'date' | 'time' | 'pattern'
+
+/** What a field holds, by its place in {@link KindCheck.seen}. Only a schema makes it one of the first four. */
+const HELD = {
+  date: 2,
+  time: 3,
+  timestamp: 4,
+  decimal: 5,
+  boolean: 6,
+  number: 7,
+  text: 8,
+  base64: 9,
+  nested: 10,
+} as const
+export type HeldKind = keyof typeof HELD
+
+/** The field had the kind of the value, which ends the check. */
+const FITS = 0
+/** The same, but a later record can still call for a note: 1234 may be base64, and a time may lose its schema. */
+const FITS_SO_FAR = 1
+const NOTHING_NEW = -1
+export const KIND_CHECK_BYTES = Math.max(...Object.values(HELD)) + 1
+
+const BASE64 = /^[A-Za-z\d+/]+={0,2}$/
+const EQUALS_SIGN = 0x3d
+const VERSION = /^\d+\.\d+[.-]/
+const YEAR_FIRST = /^(?:[+-]\d{4,}-|\d{4}(?!\d)|\d{8}T|-?infinity$)/i
+const HOUR_FIRST = /^\d\d?:/
+const BOOLEAN_SPELLINGS = [
+  ['true', 'false'],
+  ['True', 'False'],
+  ['TRUE', 'FALSE'],
+]
+const MAX_EXAMPLE_LENGTH = 200
+
+/** A field was compared with values of another kind than it has. */
+export interface Mismatch {
+  readonly comparison: Comparison
+  readonly kind: ValueKind
+  /** Those of the comparison that have this kind. */
+  readonly operands: readonly Operand[]
+  readonly held: readonly HeldKind[]
+  /** The beginning of one value of the field for each kind in `held`. */
+  readonly examples: Readonly<Partial<Record<HeldKind, string>>>
+  /** Other records did have the kind of the value. */
+  readonly isPartial: boolean
+}
+
+/** Undefined for null, which any field can be. */
+export function kindOfOperand(operand: Operand): ValueKind | undefined {
+  if (isNumber(operand)) return 'number'
+  if (!isOnlyText(operand)) return operand.text.toLowerCase() === 'null' ? undefined : 'boolean'
+  if (!isTime(operand)) return 'text'
+  return parseNanos(operand.text, 'time') === undefined ? 'date' : 'time'
+}
+
+export function isOrder({ kind }: Comparison): boolean {
+  return /[<>]/.test(kind)
+}
+
+export function isBase64(text: string): boolean {
+  return text.length % 4 === 0 && BASE64.test(text)
+}
+
+/** A field of the value that a search reads, with its comparison. */
+interface ComparedField {
+  readonly comparison: Comparison
+  readonly field: JsonField
+  readonly type: CurrentType
+  readonly ignoreCase: boolean
+}
+
+/** One check for each kind of value in the comparison. */
+export function kindChecksOf(compared: ComparedField): KindCheck[] {
+  if (compared.comparison.kind === '~') return [new KindCheck(compared, 'pattern', [])]
+  return [...groupBy(operandsOf(compared.comparison), kindOfOperand)].flatMap(([kind, operands]) =>
+    kind === undefined ? [] : new KindCheck(compared, kind, operands),
+  )
+}
+
+/** Watches whether a field ever has the kind of the values that it is compared with. */
+export class KindCheck {
+  /** A 1 for each thing that was seen. The findings put a part of their own array here. */
+  seen: Uint8Array = new Uint8Array(KIND_CHECK_BYTES)
+  readonly #subject: Pick<Mismatch, 'comparison' | 'kind' | 'operands'>
+  readonly #kind: ValueKind
+  readonly #field: JsonField
+  readonly #type: CurrentType
+  readonly #isOrder: boolean
+  readonly #fitsString: () => boolean
+  readonly #examples: Partial<Record<HeldKind, string>> = {}
+
+  constructor(compared: ComparedField, kind: ValueKind, operands: readonly Operand[]) {
+    const { comparison } = compared
+    this.#subject = { comparison, kind, operands }
+    this.#kind = kind
+    this.#field = compared.field
+    this.#type = compared.type
+    this.#isOrder = isOrder(comparison)
+    this.#fitsString = stringTest(compared, kind, operands)
+  }
+
+  get isDone(): boolean {
+    return this.seen[FITS] === 1
+  }
+
+  get hasFitted(): boolean {
+    return this.isDone || this.seen[FITS_SO_FAR] === 1
+  }
+
+  /** Whether {@link add} would change {@link seen}. */
+  isNew(): boolean {
+    const place = this.#place()
+    return place !== NOTHING_NEW && this.seen[place] === 0
+  }
+
+  /** Takes in the value that was just read. */
+  add(): void {
+    if (!this.isNew()) return
+    const place = this.#place()
+    this.seen[place] = 1
+    const held = heldKinds().find((it) => HELD[it] === place)
+    if (held !== undefined) this.#examples[held] = this.#field.text().slice(0, MAX_EXAMPLE_LENGTH)
+  }
+
+  findMismatch(): Mismatch | undefined {
+    const doubt = this.#kind === 'number' ? 'base64' : 'number'
+    const held = heldKinds().filter(
+      (it) => this.seen[HELD[it]] === 1 && (!this.hasFitted || it === doubt),
+    )
+    if (this.isDone || held.length === 0) return undefined
+    const isPartial = this.hasFitted && doubt === 'number'
+    return { ...this.#subject, held, examples: this.#examples, isPartial }
+  }
+
+  /** Where the value that was just read counts in {@link seen}. */
+  #place(): number {
+    const kind = this.#kind
+    const held = this.#field.kind
+    if (held === 'string') return this.#placeOfString()
+    if (held === 'missing' || held === 'null') return NOTHING_NEW
+    if (held === 'true' || held === 'false')
+      return kind === 'pattern' || (kind === 'boolean' && !this.#isOrder) ? FITS : HELD.boolean
+    if (held === 'number' && (kind === 'number' || kind === 'pattern')) return FITS
+    const type = this.#type()
+    const time = type?.time?.kind
+    if (time !== undefined)
+      return kind === (time === 'time' ? 'time' : 'date') ? FITS_SO_FAR : HELD[time]
+    if (held === 'number') return HELD.number
+    return type?.needsDebezium ? HELD.decimal : HELD.nested
+  }
+
+  #placeOfString(): number {
+    const { seen } = this
+    const kind = this.#kind
+    if (kind === 'date' || kind === 'time')
+      return seen[FITS_SO_FAR] === 1 || this.#fitsString() ? FITS_SO_FAR : HELD.text
+    if (kind !== 'number') return this.#fitsString() ? FITS : HELD.text
+    const field = this.#field
+    if (field.byteAt(-2) === EQUALS_SIGN)
+      return seen[HELD.base64] === 1 || isBase64(field.text()) ? HELD.base64 : HELD.text
+    // Ids of eight digits all look like base64, and a closer look at each would slow their search.
+    if (seen[FITS_SO_FAR] === 1 && seen[HELD.base64] === 0) return NOTHING_NEW
+    if (!this.#fitsString()) return HELD.text
+    return isBase64(field.text()) ? FITS_SO_FAR : FITS
+  }
+}
+
+function heldKinds(): HeldKind[] {
+  return Object.keys(HELD) as HeldKind[]
+}
+
+/** Returns a test of whether the string in the field stands for a value of this kind. */
+function stringTest(
+  { comparison, field, ignoreCase }: ComparedField,
+  kind: ValueKind,
+  operands: readonly Operand[],
+): () => boolean {
+  const texts = operands.map(({ text }) => text)
+  const [first = ''] = texts
+  const isOrdered = isOrder(comparison)
+  if (kind === 'boolean') {
+    const pairs = BOOLEAN_SPELLINGS.filter(
+      (pair) => ignoreCase || pair.some((it) => texts.includes(it)),
+    )
+    const words = [...new Set([...texts, ...pairs.flat()])].map((it) => new WantedString(it))
+    return () => words.some((word) => field.is(word))
+  }
+  if (kind === 'number' && (isOrdered || !texts.some((it) => NUMERIC_ID.test(it)))) {
+    return () => {
+      if (isLetter(field.byteAt(1))) return false
+      const text = field.text()
+      return (
+        parseDecimal(text) !== undefined ||
+        VERSION.test(text) ||
+        (isOrdered && beginsLike(text, first))
+      )
+    }
+  }
+  // Any text can equal a time, but "01/02/2026" has no order among dates.
+  if (isOrdered && kind === 'date') return () => YEAR_FIRST.test(field.text())
+  if (isOrdered && kind === 'time') return () => HOUR_FIRST.test(field.text())
+  return () => true
+}
+
+/** As a text, a date is in order with a number such as its year, but not with the milliseconds since 1970. */
+function beginsLike(text: string, number: string): boolean {
+  return (
+    DATE_OR_VERSION.test(text) &&
+    text.search(/\D/) === number.length &&
+    (YEAR_FIRST.test(text) || !isBase64(text))
+  )
+}
+
+function isLetter(byte: number): boolean {
+  return (byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x7a
+}

@@ -1,0 +1,86 @@
+import { parseDecimal } from '../../base/text/decimal-order.ts'
+import {
+  type HeldKind,
+  isBase64,
+  kindOfOperand,
+  type Mismatch,
+  type ValueKind,
+} from './condition-kinds.ts'
+import { nestedRemedy } from './condition-slips.ts'
+import type { Operand } from './condition-syntax.ts'
+
+const NAMES: Readonly<Record<HeldKind | ValueKind, string>> = {
+  boolean: 'true or false',
+  number: 'a number',
+  text: 'a text',
+  base64: 'a text',
+  pattern: 'a regular expression',
+  nested: 'a list or an object',
+  date: 'a date',
+  time: 'a time of day',
+  timestamp: 'a timestamp',
+  decimal: 'a decimal of Debezium',
+}
+const TIME_EXAMPLES: Readonly<Partial<Record<HeldKind, string>>> = {
+  date: '2026-01-31',
+  time: '13:05:00',
+  timestamp: '2026-01-31 13:05:00',
+}
+/** "paid" is base64 too. The capital A is a byte near zero, with which many decimals begin. */
+const WORD = /^[B-Za-z][a-z]+$/
+const VARIABLE_DECIMAL = /^\{\s*"scale"\s*:\s*-?\d+\s*,\s*"value"\s*:\s*"/
+const MAX_SHOWN_LENGTH = 40
+
+/** Says what the field holds, and what to write instead. */
+export function mismatchText(mismatch: Mismatch): string {
+  const { comparison, kind, held, isPartial } = mismatch
+  const path = comparison.path.text
+  if (kind === 'boolean' && held.includes('boolean'))
+    return `${path} is true or false, and those have no order; compare it with = or !=`
+  const names = new Set(held.map((it) => NAMES[it] + exampleText(it, mismatch)))
+  const where = isPartial ? 'some' : 'the'
+  const cause = `${path} is compared with ${NAMES[kind]}, but in ${where} searched records ${path} is ${[...names].join(' or ')}`
+  const remedy = findRemedy(mismatch)
+  return remedy === undefined ? cause : `${cause}; ${remedy}`
+}
+
+function exampleText(held: HeldKind, { examples }: Mismatch): string {
+  const isText = held === 'text' || held === 'base64'
+  const example = isText ? (examples.base64 ?? examples.text) : examples[held]
+  if (example === undefined || !(isText || held === 'number')) return ''
+  const shown =
+    example.length > MAX_SHOWN_LENGTH ? `${example.slice(0, MAX_SHOWN_LENGTH)}…` : example
+  return ` such as ${isText ? JSON.stringify(shown) : shown}`
+}
+
+function findRemedy(mismatch: Mismatch): string | undefined {
+  const { comparison, kind, held, operands } = mismatch
+  if (held.includes('decimal'))
+    return '--value-decoder debezium reads its scale and bytes as a number'
+  if (kind === 'number' && mayBeDecimal(mismatch))
+    return "if that is a decimal of Kafka Connect, it needs its schema and --value-decoder debezium, or the connector's decimal.handling.mode=string"
+  if (held.includes('nested')) return nestedRemedy(comparison.path.text)
+  const [time] = held.flatMap((it) => TIME_EXAMPLES[it] ?? [])
+  if (time !== undefined) return `write one such as '${time}'`
+  if (held.includes('number') && (kind === 'date' || kind === 'time'))
+    return 'no schema gives its unit, so compare it with a number'
+  const [meant] = operands.flatMap((it) => counterpartsOf(it, held))
+  return meant && `compare it with ${meant.text}${kind === 'text' ? ', without quotes' : ''}`
+}
+
+function mayBeDecimal({ held, examples: { text = '', nested = '' } }: Mismatch): boolean {
+  return (
+    held.includes('base64') || (isBase64(text) && !WORD.test(text)) || VARIABLE_DECIMAL.test(nested)
+  )
+}
+
+/** The values of the held kinds that an operand probably stands for, such as 1 for true, or 5 for '5'. */
+export function counterpartsOf({ text }: Operand, held: readonly HeldKind[]): Operand[] {
+  const same = [
+    ['true', '1'],
+    ['false', '0'],
+  ].find((pair) => pair.includes(text.toLowerCase()))
+  return (same ?? (parseDecimal(text) ? [text] : []))
+    .map((it): Operand => ({ text: it, isQuoted: false }))
+    .filter((it) => held.some((kind) => kind === kindOfOperand(it)))
+}
