@@ -3,6 +3,7 @@ import type { Batch } from '../../records/batch.ts'
 import type { RecordTable } from '../../records/record-table.ts'
 import type { LogRecord, RecordHeader } from '../../records/record.ts'
 import { ConditionTest } from './condition.ts'
+import type { Mismatch } from './condition-kinds.ts'
 import type { Condition } from './condition-syntax.ts'
 import { keyFormHint } from './key-form.ts'
 import type { FieldType } from './field-type.ts'
@@ -173,6 +174,11 @@ export class RecordFilter {
   noteFindings(onNote: (text: string) => void): void {
     this.#test?.findings.note(onNote)
     this.noteHint(onNote)
+  }
+
+  /** @internal */
+  mismatches(): readonly Mismatch[] {
+    return this.#test?.findings.mismatches() ?? []
   }
 
   /** Names a decoder to try if nothing was selected. It is part of {@link noteFindings}. */
