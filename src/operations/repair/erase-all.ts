@@ -3,9 +3,8 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   isAboutNull,
   nestedRemedy,
-  nestedText,
   selectsAbsence,
-  type Term,
+  sparing,
   termsOf,
   withComparisons,
 } from '../../sources/read/condition-slips.ts'
@@ -55,25 +54,22 @@ async function refuseNestedFields(
   const terms = conditions
     .flatMap(({ expression }) => termsOf(expression))
     .filter((term) => selectsAbsence(term) && !isAboutNull(term.comparison))
-  const withoutNested = new Map(terms.map((term) => [term.comparison, falseIfNested(term)]))
+  const withoutNested = new Map(
+    terms.map((term) => [term.comparison, sparing(term, isNested(term.comparison))]),
+  )
   for (const { expression, ignoreCase } of conditions) {
     const spared = not(withComparisons(expression, (each) => withoutNested.get(each) ?? each))
     for (const { comparison } of terms) {
       if (!(await holds(filterOf([spared, isNested(comparison)], ignoreCase)))) continue
       const path = comparison.path.text
       throw new InvalidArgumentError(
-        `--where selects every record, so nothing was changed: ${nestedText(path)}`,
-        { hint: nestedRemedy(path) },
+        `--where selects every record, so nothing was changed: ${path} is a list or an object, and --where does not look inside it`,
+        {
+          hint: `${nestedRemedy(path)}; if every record with that field is meant, write ${path} IS NOT NULL`,
+        },
       )
     }
   }
-}
-
-/** What takes the place of the comparison, so that the term is false for a list or an object. */
-function falseIfNested({ comparison, isNegated }: Term): Expression {
-  return isNegated
-    ? { kind: 'or', parts: [comparison, isNested(comparison)] }
-    : { kind: 'and', parts: [comparison, not(isNested(comparison))] }
 }
 
 /** The empty pattern matches each value that is neither null, nor a list or an object. */

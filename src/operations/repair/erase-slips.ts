@@ -14,6 +14,7 @@ import {
 import type { Condition, Expression } from '../../sources/read/condition-syntax.ts'
 import { NO_FILTER, RecordFilter } from '../../sources/read/filter.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
+import { type Corrections, mismatchCorrections } from './erase-mismatches.ts'
 import { type EraseSelection, hasMatch } from './erase-search.ts'
 
 /** What the records show to be a probable mistake in one condition. */
@@ -26,8 +27,8 @@ interface Slips {
 }
 
 /**
- * Throws InvalidArgumentError for conditions such as `stauts != paid` and `shipped < ordered`, which would erase what nobody meant.
- * All records of all sources can prove a name or a word right, even those that the other filters leave out.
+ * Throws InvalidArgumentError for conditions such as `stauts != paid`, `shipped < ordered` and `id != '5'`, which would erase what nobody meant.
+ * All records of all sources can prove a name, a word or a kind right, even those that the other filters leave out.
  *
  * @param hasMatches whether the selection has any record
  */
@@ -39,11 +40,22 @@ export async function refuseSlips(
   const all: Slips[] = []
   for (const condition of selection.filter?.options.conditions ?? [])
     all.push(await slipsOf(condition, sources, hasMatches))
-  const onPurpose = all.map((slips) => `--where ${shellQuoted(spelledOnPurpose(slips))}`).join(' ')
-  const paths = new Set(all.flatMap(({ absent }) => absent.map((it) => it.comparison.path.text)))
-  if (paths.size > 0 && (await hasMatch(sources, selectedByAbsence(selection, all)))) {
+  const { filter } = selection
+  const mismatched: Corrections =
+    hasMatches && filter ? await mismatchCorrections(sources, filter) : new Map()
+  // Each of these terms is true of every record, so its opposite is false.
+  const absent: Corrections = new Map(
+    all
+      .flatMap((it) => it.absent)
+      .map(({ comparison }) => [comparison, { kind: 'not', part: comparison }]),
+  )
+  const both = new Map([...absent, ...mismatched])
+  const onPurpose = all
+    .map((slips) => `--where ${shellQuoted(spelledOnPurpose(slips, both))}`)
+    .join(' ')
+  if (absent.size > 0 && (await hasMatch(sources, selectedByMistake(selection, absent)))) {
     throw new InvalidArgumentError(
-      `--where selects records that lack the field ${[...paths].join(' or ')}, but all of them lack it, so nothing was changed`,
+      `--where selects records that lack the field ${pathsText(absent)}, but all of them lack it, so nothing was changed`,
       { hint: `correct the name, or if no record needs to have it, give ${onPurpose}` },
     )
   }
@@ -52,6 +64,12 @@ export async function refuseSlips(
     throw new InvalidArgumentError(`${bareWordText(word)}, so nothing was changed`, {
       hint: `if the text is meant, give ${onPurpose}`,
     })
+  }
+  if (mismatched.size > 0 && (await hasMatch(sources, selectedByMistake(selection, both)))) {
+    throw new InvalidArgumentError(
+      `--where selects records only because ${pathsText(mismatched)} never has the kind of value that it is compared with, so nothing was changed`,
+      { hint: `correct the value, or if no record needs to have its kind, give ${onPurpose}` },
+    )
   }
 }
 
@@ -100,10 +118,12 @@ function presence(paths: BareWord['paths']): Expression {
   return { kind: 'or', parts }
 }
 
-/** The selected records that would not be selected if the terms on absent fields were false. */
-function selectedByAbsence(selection: EraseSelection, all: readonly Slips[]): EraseSelection {
+/** The selected records that would not be selected with these corrections. */
+function selectedByMistake(selection: EraseSelection, corrections: Corrections): EraseSelection {
   const options = selection.filter?.options ?? NO_FILTER
-  const parts = all.map(({ condition, absent }) => withFalseTerms(condition.expression, absent))
+  const parts = options.conditions.map(({ expression }) =>
+    withComparisons(expression, (it) => corrections.get(it) ?? it),
+  )
   const otherwiseSpared: Condition = {
     expression: { kind: 'not', part: { kind: 'and', parts } },
     ignoreCase: options.conditions.some(({ ignoreCase }) => ignoreCase),
@@ -112,17 +132,18 @@ function selectedByAbsence(selection: EraseSelection, all: readonly Slips[]): Er
   return { ...selection, filter: new RecordFilter({ ...options, conditions }) }
 }
 
-/** Each of these terms is true of every record, so its opposite is false. */
-function withFalseTerms(expression: Expression, terms: readonly Term[]): Expression {
-  return withComparisons(expression, (part) =>
-    terms.some(({ comparison }) => comparison === part) ? { kind: 'not', part } : part,
-  )
+function pathsText(corrections: Corrections): string {
+  return [...new Set([...corrections.keys()].map(({ path }) => path.text))].join(' or ')
 }
 
-/** The text of the condition with a question mark before each absent field, and with each word in quotes. */
-function spelledOnPurpose({ condition: { text = '' }, absent, words }: Slips): string {
+/** The text of the condition with a question mark before each corrected comparison, and with each word in quotes. */
+function spelledOnPurpose(
+  { condition: { text = '', expression }, words }: Slips,
+  corrections: Corrections,
+): string {
+  const marked = termsOf(expression).filter(({ comparison }) => corrections.has(comparison))
   const edits = [
-    ...absent.map(({ comparison: { path } }) => ({ ...path, meant: `?${path.text}` })),
+    ...marked.map(({ comparison: { path } }) => ({ ...path, meant: `?${path.text}` })),
     ...words.map((word) => ({ ...word, meant: JSON.stringify(word.text) })),
   ]
   return edits

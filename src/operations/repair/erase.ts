@@ -121,8 +121,8 @@ export async function prepareErasures(
   if (isAllUnparsed) filter?.noteHint(onNote)
   else search.noteFindings()
   const hasMatches = [...selected.values()].some(({ runCount }) => runCount > 0)
-  await refuseSlips(sources, selection, hasMatches)
   const note = hasMatches ? await checkSelectingAll(selected, selection) : undefined
+  await refuseSlips(sources, selection, hasMatches)
   if (note !== undefined) onNote(note)
   return erasures
 }

@@ -40,6 +40,13 @@ export function withComparisons(
     : { ...expression, parts: expression.parts.map((part) => withComparisons(part, replace)) }
 }
 
+/** What takes the place of the comparison, so that the term is false for each value that meets `spared`. */
+export function sparing({ comparison, isNegated }: Term, spared: Expression): Expression {
+  return isNegated
+    ? { kind: 'or', parts: [comparison, spared] }
+    : { kind: 'and', parts: [comparison, { kind: 'not', part: spared }] }
+}
+
 /** Whether a record that lacks the field meets the term. With a mistyped name, all records do. */
 export function selectsAbsence({ comparison: { kind }, isNegated }: Term): boolean {
   return isNegated !== (kind === 'null' || kind === '!=')
@@ -75,10 +82,6 @@ export function bareWordsOf(comparison: Comparison): BareWord[] {
 
 export function bareWordText({ text }: BareWord): string {
   return `--where takes ${text} for a text and not for a field, because it cannot compare two fields`
-}
-
-export function nestedText(path: string): string {
-  return `${path} is a list or an object, and --where does not look inside it`
 }
 
 export function nestedRemedy(path: string): string {

@@ -60,8 +60,8 @@ it('notes a condition that leaves only what is not JSON', async () => {
 
 it.each([
   [['--where', 'tags[0] != a']],
-  [['--where', 'tags != a AND n = 2']],
-  [['--where', 'tags != a', '--key', 'b']],
+  [['--where', '?tags != a AND n = 2']],
+  [['--where', '?tags != a', '--key', 'b']],
   [['--where', 'n > 0', '--offset', '1']],
 ])('says nothing of all records for %j, which leaves one', async (flags) => {
   const { exitStatus, stderr, left } = await erase(flags)

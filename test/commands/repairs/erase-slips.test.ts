@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
 import Append from '../../../src/commands/append.ts'
 import Erase from '../../../src/commands/erase.ts'
 import Read from '../../../src/commands/read.ts'
@@ -39,13 +40,22 @@ it.each([
   ['stay.to < stay.from', 'stay.to < "stay.from"', 'ac'],
   ['stay.to < from', 'stay.to < "from"', 'ac'],
   ['$.shipped > $.orderd', '$.shipped > "$.orderd"', 'a'],
+  ['n != true', '?n != true', ''],
+  ["n > 1 AND NOT n = '2'", "n > 1 AND NOT ?n = '2'", 'a'],
+  ["n NOT IN (1, '2')", "?n NOT IN (1, '2')", 'a'],
+  ['n NOT IN (null, x)', '?n NOT IN (null, x)', ''],
+  ['NOT n < 2026-01-01', 'NOT ?n < 2026-01-01', ''],
+  ['shipped > 1767225600000', '?shipped > 1767225600000', 'a'],
+  ['stay != 5 AND n = 2', '?stay != 5 AND n = 2', 'ac'],
+  ['n != paid', '?n != "paid"', ''],
+  ['n != true OR hold != true', '?n != true OR ?hold != true', ''],
 ])('refuses %s, and takes %s from its hint', async (slip, meant, left) => {
   const dirs = await topic()
   const before = dirs.map((dir) => folderState(dir))
   for (const flag of ['--yes', '--dry-run']) {
     const run = await runCommand(Erase, [...dirs, '--where', slip, flag])
     expect(run.exitStatus).toBe(2)
-    expect(run.stderr).toContain(`--where '${meant}'`)
+    expect(run.stderr).toContain(`--where ${shellQuoted(meant)}`)
   }
   expect(dirs.map((dir) => folderState(dir))).toEqual(before)
   await succeeds(Erase, ...dirs, '--where', meant)
@@ -67,12 +77,28 @@ it.each([
   [['n = 1 OR (n = 7 AND nowhere != 1)'], 'bc'],
   [['n = 1 OR nowhere != 1', '--where=n < 2'], 'bc'],
   [['nowhere != 1', '--header=absent'], 'abc'],
+  [['stay.to = 5'], 'ac'],
+  [['stay.to != 5'], 'b'],
+  [['shipped > 2025'], 'a'],
+  [['n = true'], 'abc'],
+  [['n = 1 OR status > 5'], 'bc'],
+  [['n NOT IN (1, true, none)'], 'a'],
+  [['n != true', '--where=n != 1'], 'a'],
+  [['paid != true', '--key=a'], 'bc'],
+  [['gone != true'], ''],
 ])('erases by %j, also a second time', async (flags, left) => {
   const dirs = await topic()
   for (let run = 0; run < 2; run++) {
     await succeeds(Erase, ...dirs, '--where', ...flags)
     expect(await keysOf(dirs)).toBe(left)
   }
+})
+
+it('lets a record that the other filters leave out prove a kind', async () => {
+  const dir = join(temporaryFolder(), 't-0')
+  await runCommand(Append, [dir, '-K|'], { stdin: 'a|{"n":"none"}\nb|{"n":5}' })
+  await succeeds(Erase, dir, '--where=n != 5', '--key=a')
+  expect(await keysOf([dir])).toBe('b')
 })
 
 it('repeats an erasure that has removed each record with its word', async () => {
