@@ -1,9 +1,12 @@
 import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import Append from '../../src/commands/append.ts'
 import Read from '../../src/commands/read.ts'
+import { readRecords } from '../../src/operations/index.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { COMPRESSION_TYPES } from '../../src/records/compression.ts'
 import { Log } from '../../src/storage/log/log.ts'
@@ -158,7 +161,7 @@ function writeLogs(root: string): string {
   return `CREATE TABLE records AS SELECT *, if(json_valid(v), ${exact}, NULL) AS doc FROM (VALUES ${rows.join()}) AS given(p, o, t, k, v)`
 }
 
-function duckDb(statements: readonly string[]): string[][] {
+function duckDb(statements: readonly (string | string[])[]): string[][] {
   const setup = [
     join(folder, 'clients/setup-python.sh'),
     '',
@@ -208,4 +211,98 @@ test('200 conditions select the same records of 20 logs, and of their latest rec
     const { stdout, exitStatus } = await runCommand(Read, [root, '--template=%p:%o ', ...flags])
     expect([exitStatus, stdout], flags.join(' ')).toEqual([0, expected[index]?.join('')])
   }
+})
+
+/** Each kind of field, with the type that its writer had in mind. */
+const COLUMNS: Record<string, readonly [type: string, ...values: unknown[]]> = {
+  flag: ['BOOLEAN', true, true, false],
+  flagText: ['BOOLEAN', 'true', 'true', 'false'],
+  tiny: ['TINYINT', 1, 1, 0],
+  amount: ['DOUBLE', 5, 19.99, 250],
+  amountText: ['DOUBLE', '5', '19.99', '250.00'],
+  base64: ['VARCHAR', 'Yag=', 'AQOT', '96Ty'],
+  word: ['VARCHAR', 'paid', 'open', ''],
+  version: ['VARCHAR', '1.2.3', '5.0.1', '10.0.0'],
+  day: ['DATE', '2025-12-31', '2026-01-01', '2026-01-02'],
+  clock: ['TIME', '08:00:00', '12:00:00', '13:30:00'],
+  local: ['TIMESTAMP', '2026-01-01T00:00:00', '2026-01-01 12:00:00.000', '2026-01-01T12:00:00.5'],
+  zoned: [
+    'TIMESTAMPTZ',
+    '2026-01-01T09:58:31Z',
+    '2026-01-01T13:00:00+01:00',
+    '2026-01-01 08:00:00-05',
+  ],
+  list: ['JSON', [5], ['paid'], []],
+  object: ['JSON', { a: 5 }, { a: true }, {}],
+  nothing: ['VARCHAR', null, null, null],
+}
+const VALUES = {
+  boolean: ['true', 'false'],
+  number: ['1', '19.99', '1767268800000'],
+  text: ["'paid'", "'5'", "'true'"],
+  date: ["'2026-01-01'"],
+  time: ["'12:00:00'"],
+  local: ["'2026-01-01 12:00:00'", "'2026-01-01T00:00:00.000'"],
+  zoned: ["'2026-01-01T12:00:00Z'", "'2026-01-01 13:00:00+01'"],
+  null: ['null'],
+}
+/** The pairs of a field and a value that may differ from DuckDB without a note, and the words of the reference that say why. */
+const DIFFERENCES: readonly (readonly [RegExp, string])[] = [
+  [/ null$/, 'Unlike in SQL, `null` is a value'],
+  [/^nothing /, 'it equals a null and the string `"null"`, and differs from all else'],
+  [/^version number$/, 'holds a date or a version, the two are compared as texts'],
+  [
+    /^(day (local|zoned)|(local|zoned) date|clock (local|zoned))$/,
+    'A date or a time of day alone is compared as a text',
+  ],
+  [/^(local zoned|zoned local)$/, 'Otherwise their clock times count'],
+  [/^amountText text$/, 'Texts are ordered by their characters'],
+]
+
+test('each kind of field, value and operator has the count of DuckDB, a note, or a stated difference', async () => {
+  const dir = join(temporaryFolder(), 't-0')
+  const columns = Object.entries(COLUMNS)
+  const rows = [1, 2, 3].map((row) =>
+    JSON.stringify(Object.fromEntries(columns.map(([name, column]) => [name, column[row]]))),
+  )
+  await runCommand(Append, [dir], { stdin: rows.join('\n') })
+  const cases = columns.flatMap(([name, [type]]) =>
+    Object.entries(VALUES).flatMap(([kind, values]) =>
+      values.flatMap((value) =>
+        ['=', '!=', '<', '<=', '>', '>=', 'IN', 'NOT IN', '~'].map((operator) => {
+          const raw = `(doc ->> '${name}')`
+          const rest = `${operator} ${operator.endsWith('IN') ? `(${value})` : value}`
+          // If DuckDB cannot convert the value to the column's type, it compares the field's text.
+          const tests =
+            operator === '~'
+              ? [`regexp_matches(${raw}, '${value.replaceAll("'", '')}')`]
+              : [`CAST(${raw} AS ${type}) ${rest}`, `${raw} ${rest}`]
+          const sql = [...tests.map((it) => `SELECT count(*) FROM docs WHERE ${it}`), 'SELECT -1']
+          return { pair: `${name} ${kind}`, where: `${name} ${rest}`, sql }
+        }),
+      ),
+    ),
+  )
+  const [, , ...counts] = duckDb([
+    "SET TimeZone = 'UTC'",
+    `CREATE TABLE docs AS SELECT unnest([${rows.map(quoted).join()}]) AS doc`,
+    ...cases.map(({ sql }) => sql),
+  ])
+  const stated = new Set<string>()
+  const silent: string[] = []
+  for (const [index, { pair, where }] of cases.entries()) {
+    const notes: string[] = []
+    const selected: unknown[] = []
+    for await (const it of readRecords(dir, { where, onNote: (text) => notes.push(text) }))
+      selected.push(it)
+    if (selected.length === Number(counts[index]) || notes.length > 0) continue
+    const words = DIFFERENCES.find(([pairs]) => pairs.test(pair))?.[1]
+    if (words === undefined)
+      silent.push(`${where}: ${selected.length}, not ${counts[index]?.join()}`)
+    else stated.add(words)
+  }
+  expect(silent).toEqual([])
+  expect(stated).toEqual(new Set(DIFFERENCES.map(([, words]) => words)))
+  const reference = readFileSync(join(folder, '../../docs/reference/conditions.md'), 'utf8')
+  for (const words of stated) expect(reference).toContain(words)
 })
