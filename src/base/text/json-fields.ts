@@ -157,6 +157,10 @@ export class JsonField {
     return this.kind === 'string' && into.read(this.#bytes, this.#start, this.#end)
   }
 
+  plainlyDiffersFrom(timestamp: JsonTimestamp): boolean {
+    return this.kind === 'string' && timestamp.plainlyDiffers(this.#bytes, this.#start, this.#end)
+  }
+
   /** The double that is nearest to a number. */
   number(): number {
     return Number.isNaN(this.#number) ? numberAt(this.#bytes, this.#start, this.#end) : this.#number

@@ -14,6 +14,10 @@ const MAX_ZONE_BYTES = 64
 /** The fraction of a second counts in this unit, which a double holds exactly. */
 const SECOND = 1e15
 const MAX_REMEMBERED = 50_000
+const NOTHING = Buffer.alloc(0)
+const HOURS_END = '"2026-01-02T03'.length
+const MINUTES_END = '"2026-01-02T03:04'.length
+const SECONDS_END = '"2026-01-02T03:04:05'.length
 
 /** The days since 1970 by a date's digits; NaN for a day that does not exist. */
 const days = new Map<number, number>()
@@ -31,11 +35,31 @@ export class JsonTimestamp {
   utcSeconds = Number.NaN
   #fraction = 0
   #at = 0
+  /** Only {@link find} sets them: the clock as a JSON string in ISO 8601, and the zone as it is written. */
+  #iso = NOTHING
+  #zone = NOTHING
 
   static find(text: string): JsonTimestamp | undefined {
     const json = Buffer.from(JSON.stringify(text))
     const timestamp = new JsonTimestamp()
-    return timestamp.read(json, 0, json.length) ? timestamp : undefined
+    if (!timestamp.read(json, 0, json.length)) return undefined
+    timestamp.#iso = Buffer.from(JSON.stringify(new Date(timestamp.clockSeconds * 1000)))
+    timestamp.#zone = json.subarray(timestamp.#at, -1)
+    return timestamp
+  }
+
+  /** Whether one digit shows that a checked string is not this time, which spares a search for it from reading most strings. */
+  plainlyDiffers(bytes: Buffer, start: number, end: number): boolean {
+    const iso = this.#iso
+    const zoneStart = end - 1 - this.#zone.length
+    if (zoneStart < start + SECONDS_END || iso[HOURS_END] !== COLON) return false
+    if (bytes[start + HOURS_END] !== COLON || bytes[start + MINUTES_END] !== COLON) return false
+    if (!isAt(bytes, zoneStart, this.#zone)) return false
+    let at = SECONDS_END - 1
+    while (at > 0 && bytes[start + at] === iso[at]) at--
+    const digit = digitAt(bytes, start + at)
+    // 24:00 is 00:00 of the next day.
+    return digit <= 9 && digitAt(iso, at) <= 9 && !(at === HOURS_END - 1 && digit === 4)
   }
 
   /** Negative if this one is earlier. Two with zones are instants, and otherwise the clocks count. */

@@ -112,6 +112,7 @@ function timestampTest(
   const ifLater = kind === '>' || kind === '>=' || kind === '!='
   const ifEqual = kind === '=' || kind === '<=' || kind === '>='
   return () => {
+    if (ifEarlier === ifLater && field.plainlyDiffersFrom(wanted)) return ifEarlier
     if (!field.readTimestamp(held)) return asJson()
     const order = held.compare(wanted)
     return order === 0 ? ifEqual : order < 0 ? ifEarlier : ifLater

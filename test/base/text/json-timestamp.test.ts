@@ -73,3 +73,28 @@ test('any character may be an escape', () => {
     expect(read(`"${text.slice(0, at)}${escape}${text.slice(at + 1)}"`)).toEqual([3605, 5])
   }
 })
+
+test('no spelling of a time plainly differs from another', () => {
+  const clocks = [
+    '2026-01-02T00:00:00',
+    '2026-01-01T24:00:00',
+    '2026/1/2   00:00:00',
+    '2026-01-02  0:00:00.0',
+    '2026-01-02 00:00',
+    '20260102T000000',
+    '2026-01-02T01:00:00',
+    '2026-01-02T00:19:32',
+  ]
+  const texts = clocks.flatMap((it) =>
+    ['', 'Z', ' UTC', '+01:00', '+00:19:32'].map((zone) => it + zone),
+  )
+  const orders = texts.flatMap((a) =>
+    texts.flatMap((b) => {
+      const [wanted, held] = [JsonTimestamp.find(a), JsonTimestamp.find(b)]
+      return held && wanted?.plainlyDiffers(Buffer.from(`"${b}"`), 0, b.length + 2)
+        ? held.compare(wanted)
+        : []
+    }),
+  )
+  expect(new Set(orders.map(Math.sign))).toEqual(new Set([-1, 1]))
+})
