@@ -76,7 +76,7 @@ class DecodedPass implements SourcePass {
 
   /** Decoding may have to wait or to give a note, so the stored window comes as the next events. */
   nextWindow(): undefined {
-    const stored = this.#hasRest ? undefined : this.#pass.nextWindow?.()
+    const stored = this.#hasRest ? undefined : this.#pass.nextWindow()
     if (stored === undefined) return
     this.#windowOver(stored)
     this.#hasRest = true

@@ -84,6 +84,8 @@ function tableSource(source: RecordSource, isSelected: RowTest): RecordSource {
           const event = pass.next()
           return event instanceof Promise ? event.then(rowsOf) : rowsOf(event)
         },
+        // A window would have the deleted rows too.
+        nextWindow: () => undefined,
         refresh: () => pass.refresh(),
         close: () => pass.close(),
       }

@@ -53,6 +53,9 @@ export class SelectionEnds {
             const event = pass.next()
             return event instanceof Promise ? event.then(judged) : judged(event)
           },
+          // With an end offset, each batch has to be judged.
+          nextWindow: () =>
+            hasEnded || this.#endOffset !== undefined ? undefined : pass.nextWindow(),
           refresh: () => pass.refresh(),
           close: () => pass.close(),
         }

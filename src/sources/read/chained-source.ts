@@ -29,8 +29,8 @@ class ChainedPass implements SourcePass {
     return event instanceof Promise ? event.then((it) => this.#orNext(it)) : this.#orNext(event)
   }
 
-  nextWindow(): ReturnType<NonNullable<SourcePass['nextWindow']>> {
-    return this.#pass.nextWindow?.()
+  nextWindow(): ReturnType<SourcePass['nextWindow']> {
+    return this.#pass.nextWindow()
   }
 
   refresh(): void {

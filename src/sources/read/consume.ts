@@ -52,7 +52,7 @@ export async function consume(
   let isAfterBatch = false
   for (;;) {
     const window: RecordWindow | undefined =
-      isAfterBatch && takeWindow !== undefined ? pass.nextWindow?.() : undefined
+      isAfterBatch && takeWindow !== undefined ? pass.nextWindow() : undefined
     const found: ReturnType<SourcePass['next']> = window ? { kind: 'window', window } : pass.next()
     // A directory is read without waiting.
     const event: ReadEvent | undefined =

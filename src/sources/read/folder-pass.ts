@@ -24,7 +24,6 @@ export interface ListedPass extends SourcePass {
   /** A pass that continues this one ends below it. */
   readonly endOffset: bigint | undefined
   next(): ReadEvent | undefined
-  nextWindow(): RecordWindow | undefined
 }
 
 /** Where a pass continues another one. Its start is moved into the log as it is then. */

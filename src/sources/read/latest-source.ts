@@ -201,7 +201,7 @@ class LatestPass implements SourcePass {
   }
 
   nextWindow(): RecordWindow | undefined {
-    return this.#pass?.nextWindow?.()
+    return this.#pass?.nextWindow()
   }
 
   /** What the first pass has reported is not reported again. */

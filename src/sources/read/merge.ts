@@ -222,6 +222,11 @@ class MergedPass implements SourcePass {
     return own.index < other.index ? key <= limit : key < limit
   }
 
+  /** The records of a window would not be in the merged order. */
+  nextWindow(): undefined {
+    return undefined
+  }
+
   refresh(): void {
     this.#unopened = [...this.#unopened, ...this.#added()]
     for (const stream of this.#streams) {

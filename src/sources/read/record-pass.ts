@@ -111,7 +111,7 @@ export interface SourcePass {
    * Right after a batch or a window: the following batches that are in memory already, in place of their events. Undefined if
    * {@link next} has to continue. The first transactional batch always comes as an event, so that a watcher sees it.
    */
-  nextWindow?(): RecordWindow | undefined
+  nextWindow(): RecordWindow | undefined
   /** Sees what was appended. */
   refresh(): void
   close(): void

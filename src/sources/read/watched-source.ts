@@ -28,7 +28,7 @@ export function watchedSource(
           return event instanceof Promise ? event.then(shown) : shown(event)
         },
         nextWindow: () => {
-          const window = pass.nextWindow?.()
+          const window = pass.nextWindow()
           if (window !== undefined) void onEvent({ kind: 'passed', bytes: window.sizeInBytes })
           return window
         },
