@@ -44,6 +44,8 @@ export interface LeafOptions {
  * A leaf of the schema, whose values go straight into its pages. The library would need an object for each value, and pass over them
  * many times. The `repetition` of a value is 0 where it begins a row, and otherwise the depth of the list that it continues.
  *
+ * A page ends before the first row that finds it full, however the rows are added. So each thread makes the same pages of them.
+ *
  * Format: https://parquet.apache.org/docs/file-format/data-pages/
  */
 export class LeafColumn {
@@ -158,6 +160,30 @@ export class LeafColumn {
    * @param plain the values; a boolean takes a byte, and a decimal is an int64
    */
   addRows(levels: DataView, plain: Buffer): void {
+    const end = this.#findPageEnd(levels, plain)
+    if (end === undefined) return this.#addToPage(levels, plain)
+    const { buffer, byteOffset, byteLength } = levels
+    this.#addToPage(new DataView(buffer, byteOffset, end.levels), plain.subarray(0, end.plain))
+    this.endPage()
+    const rest = new DataView(buffer, byteOffset + end.levels, byteLength - end.levels)
+    this.addRows(rest, plain.subarray(end.plain))
+  }
+
+  /** Where the first of these rows begins that finds the page full. */
+  #findPageEnd(levels: DataView, plain: Buffer): { levels: number; plain: number } | undefined {
+    const size = this.#type === 'FIXED_LEN_BYTE_ARRAY' ? 8 : this.#valueBytes
+    const room = ((PAGE_BYTES - this.#length) * (size ?? 1)) / (this.#valueBytes ?? 1)
+    if (this.#type === 'BOOLEAN' || plain.length < room) return undefined
+    const values = asDataView(plain)
+    for (let at = 0, used = 0, end = levels.byteLength; at < end; at += 4) {
+      const both = levels.getInt32(at, true)
+      if (used >= room && (both & 0xffff) === 0) return { levels: at, plain: used }
+      if (both >> 16 === this.#present) used += size ?? 4 + values.getInt32(used, true)
+    }
+    return undefined
+  }
+
+  #addToPage(levels: DataView, plain: Buffer): void {
     for (let at = 0, end = levels.byteLength; at < end;) {
       const start = at
       const both = levels.getInt32(at, true)
@@ -185,15 +211,26 @@ export class LeafColumn {
     }
   }
 
-  /** Adds the last value or null so many more times, to the same page. It must be a whole row. */
+  /** Adds the last value or null so many more times. It must be a whole row. */
   repeat(count: number): void {
-    this.#runCount += count
-    if (this.#definition < this.#present) return
-    if (this.#type === 'BOOLEAN') return this.#booleans.repeat(count)
-    const start = this.#lastAt
-    const end = this.#reserve(count * (this.#length - start))
-    for (let at = end; at < this.#length; at += at - start)
-      this.#values.copyWithin(at, start, Math.min(at, start + this.#length - at))
+    const isNull = this.#definition < this.#present
+    if (isNull || this.#type === 'BOOLEAN') {
+      this.#runCount += count
+      if (!isNull) this.#booleans.repeat(count)
+      return
+    }
+    const size = this.#length - this.#lastAt
+    for (let left = count; left > 0;) {
+      if (this.#length >= PAGE_BYTES) this.endPage()
+      const fitting = Math.min(left, Math.ceil((PAGE_BYTES - this.#length) / size))
+      const start = this.#reserve(fitting * size)
+      this.#values.copyWithin(start, this.#lastAt, this.#lastAt + size)
+      for (let at = start + size; at < this.#length; at += at - start)
+        this.#values.copyWithin(at, start, Math.min(at, start + this.#length - at))
+      this.#lastAt = this.#length - size
+      this.#runCount += fitting
+      left -= fitting
+    }
   }
 
   /** Writes the chunk of a row group after {@link endPage}, and begins again. */
@@ -268,12 +305,12 @@ export class LeafColumn {
 
   #reserve(size: number): number {
     const at = this.#length
-    if ((this.#length += size) > this.#values.length) this.#grow(at)
+    if ((this.#length += size) > this.#values.length) this.#grow()
     return at
   }
 
-  #grow(usedBytes: number): void {
-    this.#values = grownBuffer(this.#values, usedBytes, this.#length)
+  #grow(): void {
+    this.#values = grownBuffer(this.#values, this.#values.length, this.#length)
     this.#view = asDataView(this.#values)
   }
 

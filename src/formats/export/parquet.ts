@@ -46,8 +46,6 @@ const BATCH_COLUMNS: readonly string[] = [
   'isControl',
   'controlType',
 ] satisfies Column[]
-/** Repeated values go into one page, which must not grow much beyond its size. */
-const MAX_REPEATS = 1024
 
 const required = { repetition_type: 'REQUIRED' } as const
 const optional = { repetition_type: 'OPTIONAL' } as const
@@ -138,7 +136,7 @@ class BatchColumns {
   }
 
   add(view: RecordView, from: PartitionColumns | undefined): void {
-    if (view.context === this.#context && from === this.#from && this.#repeats < MAX_REPEATS) {
+    if (view.context === this.#context && from === this.#from) {
       this.#repeats++
       return
     }
