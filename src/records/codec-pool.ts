@@ -1,5 +1,5 @@
-import type { CodecTask } from './codec-tasks.ts'
-import { compress, type CompressionType } from './compression.ts'
+import { type CodecTask, compressFor } from './codec-tasks.ts'
+import type { CompressionType } from './compression.ts'
 import type { RecordBatch } from './record-batch.ts'
 
 /** Fewer bytes are compressed sooner than a worker wakes up. */
@@ -43,7 +43,7 @@ class CodecPool {
     if (isSlow) this.#count(bytes.length)
     const threads = this.#threads
     if (threads && (isSlow || threads.hasWaiting)) threads.compress(task, bytes, take)
-    else take(compress(task.codec, bytes, task))
+    else take(compressFor(task, bytes))
   }
 
   get hasWaiting(): boolean {

@@ -15,6 +15,7 @@ const LEVEL = 3
 const IS_BATCHES = 4
 const INPUT_BYTES = 5
 const RESULT_BYTES = 6
+const IS_GZIP_PART = 7
 const SLOT_WORDS = 16
 /** This word counts the jobs, and idle workers wait on it. */
 const GIVEN = SLOTS * SLOT_WORDS
@@ -52,6 +53,7 @@ export class CodecSlots {
       words[at + CODEC] = compressionTypeId(task.codec)
       words[at + LEVEL] = task.level ?? NO_LEVEL
       words[at + IS_BATCHES] = task.isBatches === true ? 1 : 0
+      words[at + IS_GZIP_PART] = task.isGzipPart === true ? 1 : 0
       words[at + INPUT_BYTES] = input.length
       copyShared(input, this.inputOf(slot), 0)
       Atomics.store(words, at + STATE, WAITING)
@@ -123,6 +125,7 @@ export class CodecSlots {
       codec: compressionTypeForId(this.#word(slot, CODEC)),
       level: level === NO_LEVEL ? undefined : level,
       isBatches: this.#word(slot, IS_BATCHES) === 1,
+      isGzipPart: this.#word(slot, IS_GZIP_PART) === 1,
     }
     const input = this.inputOf(slot)
     const output = this.#part(slot, input.length, SLOT_BYTES - input.length)

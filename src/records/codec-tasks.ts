@@ -1,4 +1,5 @@
 import { compress, compressionTypeForId, decompress, type CompressionType } from './compression.ts'
+import { writeGzipPart } from './gzip.ts'
 import {
   COMPRESSION_MASK,
   LOG_OVERHEAD_BYTES,
@@ -15,6 +16,13 @@ export interface CodecTask {
   readonly level?: number | undefined
   /** The input is a series of v2 batches. The result has the records of each in the codec, after an int32 with their size. */
   readonly isBatches?: boolean
+  /** The result is a part of a gzip member's body. */
+  readonly isGzipPart?: boolean
+}
+
+/** The result of a task that is not on batches. */
+export function compressFor(task: CodecTask, input: Buffer): Buffer {
+  return task.isGzipPart === true ? writeGzipPart(input) : compress(task.codec, input, task)
 }
 
 export const RESULT_SIZE_BYTES = 4
@@ -25,7 +33,7 @@ const SMALL_BYTES = 8 * 1024
 export function runTask(task: CodecTask, input: Buffer, output: Buffer): number {
   let length = 0
   try {
-    if (task.isBatches !== true) return copyShared(compress(task.codec, input, task), output, 0)
+    if (task.isBatches !== true) return copyShared(compressFor(task, input), output, 0)
     for (let at = 0, end = 0; at < input.length; at = end) {
       end = at + LOG_OVERHEAD_BYTES + input.readInt32BE(at + SIZE_POSITION)
       const payload = payloadOf(input.subarray(at, end), task, output.length - length)

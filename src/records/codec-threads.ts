@@ -3,8 +3,8 @@ import { startOptionalWorker } from '../base/platform/optional-workers.ts'
 import { workerEntry } from '../base/platform/worker-entry.ts'
 import { BatchLookahead } from './batch-lookahead.ts'
 import { CodecSlots, SLOT_BYTES } from './codec-slots.ts'
-import type { CodecTask } from './codec-tasks.ts'
-import { compress, type CompressionType } from './compression.ts'
+import { type CodecTask, compressFor } from './codec-tasks.ts'
+import type { CompressionType } from './compression.ts'
 import type { RecordBatch } from './record-batch.ts'
 import { codecPool, type PoolThreads } from './codec-pool.ts'
 
@@ -66,7 +66,7 @@ export class CodecThreads implements PoolThreads {
     while (this.#waiting[0] && this.#slots.isDone(this.#waiting[0].slot)) this.#finishOldest()
     let slot = this.#slots.give(task, bytes)
     while (slot === undefined && this.#finishOldest()) slot = this.#slots.give(task, bytes)
-    if (slot === undefined) take(compress(task.codec, bytes, task))
+    if (slot === undefined) take(compressFor(task, bytes))
     else this.#waiting.push({ slot, task, take })
   }
 
@@ -89,7 +89,7 @@ export class CodecThreads implements PoolThreads {
     if (oldest === undefined) return false
     const { slot, task, take } = oldest
     const result = this.#slots.resultOf(slot)
-    take(result.length > 0 ? result : compress(task.codec, this.#slots.inputOf(slot), task))
+    take(result.length > 0 ? result : compressFor(task, this.#slots.inputOf(slot)))
     this.#waiting.shift()
     this.#slots.release(slot)
     return true

@@ -1,4 +1,4 @@
-import { deflateRawSync, inflateRawSync } from 'node:zlib'
+import { constants, deflateRawSync, inflateRawSync } from 'node:zlib'
 import { crc32 } from '../base/bytes/checksum.ts'
 import { errorCodeOf } from '../base/platform/system-errors.ts'
 import type { DecompressedOutput } from './decompressed-output.ts'
@@ -20,7 +20,7 @@ import type { DecompressedOutput } from './decompressed-output.ts'
  *
  * Kafka: common/compress/GzipCompression.java; reading follows java.util.zip.GZIPInputStream.
  */
-const HEADER = Buffer.from('1f8b08000000000000ff', 'hex')
+export const GZIP_HEADER = Buffer.from('1f8b08000000000000ff', 'hex')
 const TRAILER_BYTES = 8
 const METHOD_DEFLATE = 8
 const FLAG_HEADER_CRC = 0x02
@@ -39,12 +39,32 @@ const FEW_MEMBERS = 100
 
 export const GZIP_LEVELS = { min: 1, max: 9, default: -1 } as const
 
+/** What the trailer says of the decompressed bytes. */
+export interface GzipSum {
+  readonly crc: number
+  readonly size: number
+}
+
 export function writeGzip(bytes: Buffer, level: number): Buffer {
-  const body = deflateRawSync(bytes, { level })
+  const trailer = trailerOf({ crc: crc32(bytes), size: bytes.length })
+  return Buffer.concat([GZIP_HEADER, deflateRawSync(bytes, { level }), trailer])
+}
+
+/** A part of a body. It ends on a whole byte and refers to nothing before it, so parts can be made apart and joined. */
+export function writeGzipPart(bytes: Buffer): Buffer {
+  return deflateRawSync(bytes, { finishFlush: constants.Z_SYNC_FLUSH })
+}
+
+/** What follows the last part: an empty final block, and the trailer. */
+export function writeGzipEnd(sum: GzipSum): Buffer {
+  return Buffer.concat([deflateRawSync(Buffer.alloc(0)), trailerOf(sum)])
+}
+
+function trailerOf({ crc, size }: GzipSum): Buffer {
   const trailer = Buffer.allocUnsafe(TRAILER_BYTES)
-  trailer.writeUInt32LE(crc32(bytes), 0)
-  trailer.writeUInt32LE(bytes.length >>> 0, 4)
-  return Buffer.concat([HEADER, body, trailer])
+  trailer.writeUInt32LE(crc, 0)
+  trailer.writeUInt32LE(size >>> 0, 4)
+  return trailer
 }
 
 /** Concatenated members are one stream; what follows a member and is not a gzip header is ignored. */
@@ -126,12 +146,12 @@ function firstChunkBytes(bytes: Buffer, output: DecompressedOutput): number {
 
 /** The index after the gzip header at `at`, or undefined when there is none. */
 function endOfHeader(bytes: Buffer, at: number): number | undefined {
-  if (bytes.length - at < HEADER.length) return undefined
+  if (bytes.length - at < GZIP_HEADER.length) return undefined
   if (bytes[at] !== 0x1f || bytes[at + 1] !== 0x8b || bytes[at + 2] !== METHOD_DEFLATE) {
     return undefined
   }
   const flags = bytes[at + 3] ?? 0
-  let end = at + HEADER.length
+  let end = at + GZIP_HEADER.length
   if ((flags & FLAG_EXTRA) !== 0) {
     if (end + 2 > bytes.length) return undefined
     end += 2 + bytes.readUInt16LE(end)

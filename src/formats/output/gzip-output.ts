@@ -1,35 +1,83 @@
+import { crc32 } from '../../base/bytes/checksum.ts'
+import { joinedCrc32 } from '../../base/bytes/joined-crc.ts'
 import { codecPool } from '../../records/codec-pool.ts'
+import { GZIP_HEADER, type GzipSum, writeGzipEnd } from '../../records/gzip.ts'
 import type { OutputFile } from './output-path.ts'
 
-/** Writes each piece as a gzip member of its own. Members one after the other are one stream to every program. */
+const PART_BYTES = 256 * 1024
+
+/** The body of a gzip member. Its parts have one size however the bytes are written, and several threads can compress them. */
+export class GzipBody {
+  /** Of all parts that have ended. */
+  sum: GzipSum = { crc: 0, size: 0 }
+  readonly #take: (part: Buffer) => void
+  readonly #plain = Buffer.allocUnsafeSlow(PART_BYTES)
+  #length = 0
+
+  /** @param take has to copy what it keeps */
+  constructor(take: (part: Buffer) => void) {
+    this.#take = take
+  }
+
+  write(bytes: Uint8Array): void {
+    for (let at = 0; at < bytes.length;) {
+      const fitting = bytes.subarray(at, (at += PART_BYTES - this.#length))
+      this.#plain.set(fitting, this.#length)
+      if ((this.#length += fitting.length) === PART_BYTES) this.endPart()
+    }
+  }
+
+  endPart(): void {
+    if (this.#length === 0) return
+    const bytes = this.#plain.subarray(0, this.#length)
+    this.#length = 0
+    this.sum = { crc: crc32(bytes, this.sum.crc), size: this.sum.size + bytes.length }
+    codecPool.compress({ codec: 'gzip', isGzipPart: true }, bytes, this.#take)
+  }
+
+  /** Passes on all that was written. */
+  flush(): void {
+    this.endPart()
+    codecPool.finish()
+  }
+}
+
+/** Writes a file as one gzip member, because some readers stop after the first. */
 export class GzipOutput {
-  readonly #file: OutputFile
-  readonly #members: Buffer[] = []
+  readonly #file: Pick<OutputFile, 'write'>
+  readonly #waiting: Uint8Array[] = [GZIP_HEADER]
+  readonly body = new GzipBody((part) => this.#waiting.push(Buffer.from(part)))
   #hasFailed = false
 
-  constructor(file: OutputFile) {
+  constructor(file: Pick<OutputFile, 'write'>) {
     this.#file = file
   }
 
-  write({ buffer, byteOffset, length }: Uint8Array): Promise<void> {
-    const bytes = Buffer.from(buffer, byteOffset, length)
-    codecPool.compress({ codec: 'gzip' }, bytes, (member) =>
-      this.#members.push(Buffer.from(member)),
-    )
-    return this.#writeMembers()
+  write(bytes: Uint8Array): Promise<void> {
+    this.body.write(bytes)
+    return this.#writeWaiting()
   }
 
-  /** Writes what the pool still has. */
+  /** Adds what another {@link GzipBody} has made. */
+  join(parts: Uint8Array, sum: GzipSum): Promise<void> {
+    const { body } = this
+    body.flush()
+    body.sum = { crc: joinedCrc32(body.sum.crc, sum), size: body.sum.size + sum.size }
+    this.#waiting.push(parts)
+    return this.#writeWaiting()
+  }
+
   finish(): Promise<void> {
-    codecPool.finish()
-    return this.#writeMembers()
+    this.body.flush()
+    this.#waiting.push(writeGzipEnd(this.body.sum))
+    return this.#writeWaiting()
   }
 
   /** Nothing is written after a failure, because the file would then have a gap. */
-  async #writeMembers(): Promise<void> {
+  async #writeWaiting(): Promise<void> {
     if (this.#hasFailed) return
     this.#hasFailed = true
-    for (const member of this.#members.splice(0)) await this.#file.write(member)
+    for (const bytes of this.#waiting.splice(0)) await this.#file.write(bytes)
     this.#hasFailed = false
   }
 }
