@@ -55,7 +55,8 @@ export function transactionNotes(
     )
   if (notes.length === 0) return undefined
   return (event) => {
-    if (event.kind === 'batch' && event.batch.isTransactional)
+    const isPassed = event.kind === 'passed' && event.hasTransaction === true
+    if (isPassed || (event.kind === 'batch' && event.batch.isTransactional))
       for (const note of notes) tools.noteOnce(note)
   }
 }

@@ -1,6 +1,5 @@
 import { fstatSync } from 'node:fs'
-import type { SourcesWrapper } from '../sources/read/record-search.ts'
-import { sizeOfSources } from '../sources/read/record-source.ts'
+import { sizeOfSources, type SourcesWrapper } from '../sources/read/record-source.ts'
 import { watchedSource } from '../sources/read/watched-source.ts'
 import { isWholeRange } from './flags/range.ts'
 import {

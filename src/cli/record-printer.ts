@@ -3,9 +3,15 @@ import type { KafkatsError } from '../base/errors.ts'
 import { consume } from '../sources/read/consume.ts'
 import { isDamage } from '../sources/read/damage.ts'
 import { openSelected } from '../sources/read/last-matches.ts'
+import type { PieceOutput } from '../sources/read/pieces/cut.ts'
 import type { PartitionName, SourcePass } from '../sources/read/record-pass.ts'
 import type { RecordSource, SourceSelection } from '../sources/read/record-source.ts'
-import { isFull, type RecordFormat, type WriteSome } from '../render/record-format.ts'
+import {
+  isFull,
+  type PrintJob,
+  type RecordFormat,
+  type WriteSome,
+} from '../render/record-format.ts'
 import { Output, type OutputContent } from './output.ts'
 import { yieldToEventLoop } from './progress.ts'
 import { isReaderGone } from './reader-gone.ts'
@@ -28,6 +34,8 @@ export interface RecordPrinterOptions {
   /** Waits for more records to follow, for `ms` at most. By default it always takes that long. */
   readonly wait?: ((ms: number) => Promise<void>) | undefined
   readonly formatOf: (source: PartitionName) => RecordFormat
+  /** The same format for workers. They make no output for a merge or a read that follows. */
+  readonly job: PrintJob
   /** Is given damage that ends a partition. */
   readonly onError: (error: KafkatsError) => void
   readonly onNote: (text: string, isDamage: boolean) => void
@@ -52,13 +60,18 @@ export class RecordPrinter {
   }
 
   async print(sources: readonly RecordSource[]): Promise<void> {
-    const { selection, headings, maxRecords, maxTotal, onError } = this.#options
+    const { selection, headings, maxRecords, maxTotal, onError, job } = this.#options
+    const output: PieceOutput = {
+      isText: true,
+      job: () => job,
+      accepts: ({ records }) => records < this.#left,
+    }
     for (const source of sources) {
       this.#heading = headings ? `==> ${escapeLine(source.name)} <==\n` : ''
       // A search names only the partitions in which it finds something.
       if (selection.filter === undefined) await this.#writeHeading()
       this.#left = Math.min(maxRecords, maxTotal - this.#printed)
-      const pass = await openSelected(source, selection)
+      const pass = await openSelected(source, { ...selection, output })
       try {
         if (selection.follow === true) await this.#follow(pass, source)
         else await this.#toEnd(pass, source)
@@ -95,6 +108,14 @@ export class RecordPrinter {
         return this.#take(own.ofBatch(selected))
       },
       takeWindow: ofWindow && ((window) => this.#take(ofWindow(window))),
+      takePiece: async ({ bytes, records }) => {
+        if (records > 0) await this.#writeHeading()
+        await this.#passOn()
+        await this.#output.write(bytes)
+        this.#left -= records
+        this.#printed += records
+        return !this.#output.closed
+      },
       onNote: async (text, isOfDamage) => {
         await this.#flush()
         onNote(text, isOfDamage)
@@ -121,7 +142,7 @@ export class RecordPrinter {
     return format
   }
 
-  /** Whether more records are wanted. It returns a promise only if a piece is full, because waiting costs more than a small batch. */
+  /** Whether more records are wanted. It returns a promise only if the text is full, because waiting costs more than a small batch. */
   #take(writeSome: WriteSome): boolean | Promise<boolean> {
     return this.#fill(writeSome) ? this.#takeRest(writeSome) : this.#left > 0
   }
@@ -135,7 +156,7 @@ export class RecordPrinter {
     return this.#left > 0
   }
 
-  /** Writes records until none is left or wanted. Returns true if it stops earlier, because the piece is full or its heading is due. */
+  /** Writes records until none is left or wanted. Returns true if it stops earlier, because the text is full or its heading is due. */
   #fill(writeSome: WriteSome): boolean {
     const hasHeading = this.#heading !== ''
     const count = writeSome(this.#text, hasHeading ? Math.min(1, this.#left) : this.#left)

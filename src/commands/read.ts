@@ -17,7 +17,7 @@ import { mergedSource } from '../sources/read/merge.ts'
 import type { PartitionName } from '../sources/read/record-pass.ts'
 import type { RecordSource } from '../sources/read/record-source.ts'
 import { watchedSource } from '../sources/read/watched-source.ts'
-import { RECORD_FORMATS, recordFormat, type RecordFormat } from '../render/record-format.ts'
+import { partitionFormat, type PrintJob, RECORD_FORMATS } from '../render/record-format.ts'
 import { replicaFlags } from '../cli/flags/topic.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
 import { decoderNotes } from '../sources/read/internal-hint.ts'
@@ -116,12 +116,13 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       flags['latest-per-key'] ||
       (selection.filter ?? flags.timestamp ?? flags['until-timestamp']) !== undefined
     const decoder = internalChoiceOf(flags.decoder)
-    const formatOf = (place: PartitionName, label?: string): RecordFormat => {
-      const own = withDecoder(encodings, decoder, place.topic)
-      return recordFormat(format, flags.template, { place, encodings: own, label, isFiltered })
+    const job: PrintJob = {
+      kind: 'print',
+      ...{ format, template: flags.template, encodings, decoder, isFiltered },
+      isLabelled: format !== 'text' && named.isList,
     }
     // An invalid template is refused before anything is opened.
-    formatOf({ name: '', topic: target?.topic ?? '', partition: 0 })
+    partitionFormat(job, { name: '', topic: target?.topic ?? '', partition: 0 })
     const options = {
       ...request.options,
       onError: (error: KafkatsError): void => {
@@ -161,13 +162,14 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       } else {
         const headings = !isOne && !isMerged && format === 'text'
         const isLabelled = ({ name }: PartitionName): boolean =>
-          format === 'text' ? isMerged || (mayGrow && name !== sources[0]?.name) : named.isList
+          format === 'text' ? isMerged || (mayGrow && name !== sources[0]?.name) : job.isLabelled
         const printer = new RecordPrinter({
           ...options,
           content: format === 'text' ? 'text' : format === 'template' ? 'raw' : 'data',
           headings,
+          job,
           wait: changes && ((ms) => changes.wait(ms)),
-          formatOf: (source) => formatOf(source, isLabelled(source) ? source.name : undefined),
+          formatOf: (source) => partitionFormat({ ...job, isLabelled: isLabelled(source) }, source),
         })
         await printer.print(inOrder)
       }

@@ -7,7 +7,9 @@ import {
   writeRecordJson,
   type Encodings,
 } from '../sources/read/record-json.ts'
-import type { SelectedBatch } from '../sources/read/record-pass.ts'
+import { type DecoderChoice, withDecoder } from '../sources/read/decoder-choice.ts'
+import type { OutputJob } from '../sources/read/pieces/cut.ts'
+import type { PartitionName, SelectedBatch } from '../sources/read/record-pass.ts'
 import { compileTemplate, loopFormatOf, type TemplatePlace } from './record-template.ts'
 import { writeRecordText } from './record-text.ts'
 import { type LoopFormat, printRows, recordsInLoop } from '../sources/read/print-loop.ts'
@@ -68,6 +70,26 @@ export function recordFormat(
     case 'batches':
       return batchFormat(options)
   }
+}
+
+/** How `read` prints records. */
+export interface PrintJob extends OutputJob {
+  readonly kind: 'print'
+  readonly format: (typeof RECORD_FORMATS)[number]
+  readonly template: string | undefined
+  readonly encodings: Encodings
+  readonly decoder: DecoderChoice
+  readonly isFiltered: boolean
+  /** Each line names its partition. */
+  readonly isLabelled: boolean
+}
+
+/** {@link recordFormat} for the records of one partition. */
+export function partitionFormat(job: PrintJob, place: PartitionName): RecordFormat {
+  const { format, template, isFiltered } = job
+  const encodings = withDecoder(job.encodings, job.decoder, place.topic)
+  const label = job.isLabelled ? place.name : undefined
+  return recordFormat(format, template, { place, encodings, label, isFiltered })
 }
 
 const NEWLINE = 0x0a

@@ -223,7 +223,7 @@ describe('a worker thread', () => {
     for (const [thread, own] of [
       ['worker-verify.js', 'src/operations/verify/worker.ts'],
       ['worker-stats.js', 'src/operations/summary/stats-worker.ts'],
-      ['worker-search.js', 'src/sources/read/search-worker.ts'],
+      ['worker-piece.js', 'src/cli/piece-worker.ts'],
     ] as const) {
       const inputs = inputsOf(thread)
       expect(inputs).toContain(own)

@@ -15,6 +15,7 @@ import {
 import { FIRST_TIME } from '../support/folders/numbered-log.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { isTaken } from '../support/part.ts'
+import { withPieces } from '../support/pieces.ts'
 import { commandNamed } from '../support/readers.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { Source } from '../../src/sources/locate/source.ts'
@@ -31,6 +32,7 @@ interface Line {
   readonly offsetsOf?: (run: CommandRun, out: string) => number[] | Promise<number[]>
   /** Which records it selects; all by default. */
   readonly selects?: (record: Row) => boolean
+  readonly pieceBytes?: number
 }
 
 /** A record that has taken the place of a truncated one counts with a half, so that it is in order and is none of `RECORDS`. */
@@ -60,6 +62,14 @@ const LINES: readonly Line[] = [
   read('--last 21', ({ offset }) => offset >= 6),
   read('--last 21 --value-regex v', ({ offset }) => offset >= 6),
   read('--latest-per-key', ({ isCommitted }) => isCommitted),
+  ...[
+    read('--threads 4'),
+    read('--threads 4 --latest-per-key', ({ isCommitted }) => isCommitted),
+    read(
+      '--threads 4 --isolation read_committed --value-regex .',
+      ({ isCommitted }) => isCommitted,
+    ),
+  ].map((line) => ({ ...line, pieceBytes: 1000 })),
   { words: `read ROOTS --topic ${TOPIC} --count` },
   { words: `export ROOTS --topic ${TOPIC}`, offsetsOf: printed },
   { words: `export ROOTS --topic ${TOPIC} -o OUT.parquet` },
@@ -234,7 +244,7 @@ describe.each(Object.entries(CHANGES))('while a broker %s', (name, changeOf) => 
 
   it.each(LINES.map((line) => [line.words, line] as const))(
     '%s',
-    async (_, { words, offsetsOf, selects }) => {
+    async (_, { words, offsetsOf, selects, pieceBytes }) => {
       const [command = '', ...argv] = words
         .trim()
         .split(' ')
@@ -245,7 +255,8 @@ describe.each(Object.entries(CHANGES))('while a broker %s', (name, changeOf) => 
         )
       const commandClass = await commandNamed(command)
       await expectRightAtEveryCall(async () => {
-        const run = await runCommand(commandClass, argv)
+        const work = () => runCommand(commandClass, argv)
+        const run = pieceBytes ? (await withPieces(pieceBytes, 'ahead', work)).result : await work()
         return async () => {
           // The topic was gone when the command began.
           if (

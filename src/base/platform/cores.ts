@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { availableParallelism } from 'node:os'
+import { availableParallelism, freemem } from 'node:os'
 import { join } from 'node:path'
 
 /** How many threads a command uses by default. Node 20 does not count a container's limit on CPU. */
@@ -17,6 +17,23 @@ export function usableCores(root = '/'): number {
 /** How many threads to use for work that one thread can do alone, if the user may have asked for a number. */
 export function usableThreads(asked: number | undefined, root = '/'): number {
   return asked === undefined || limitsAddressSpace(root) ? usableCores(root) : asked
+}
+
+/**
+ * The memory that the machine and a container's limit leave. Node's own figure counts the page cache as used, with which a broker
+ * fills any limit.
+ */
+export function freeMemoryBytes(root = '/'): number {
+  const read = (v2: string, v1: string): string =>
+    readSystemFile(root, `sys/fs/cgroup/memory.${v2}`) ||
+    readSystemFile(root, `sys/fs/cgroup/memory/memory.${v1}`)
+  const stat = read('stat', 'stat')
+  const cached = (name: string): number =>
+    Number([...stat.matchAll(new RegExp(`^(?:total_)?${name} (\\d+)`, 'gm'))].at(-1)?.[1] ?? 0)
+  const used =
+    Number(read('current', 'usage_in_bytes')) - cached('active_file') - cached('inactive_file')
+  const limit = Number(read('max', 'limit_in_bytes')) || Infinity
+  return Math.max(0, Math.min(freemem(), limit - used))
 }
 
 /** Under such a limit a new thread may be unable to reserve its memory, and V8 then aborts the process. */

@@ -5,10 +5,10 @@ import { HERE, IS_BUNDLED, nodeRequire, warnIfMoved } from './packaged-files.ts'
 export const WORKERS = {
   codec: 'records/codec-worker',
   pattern: 'server/groups/consumer/pattern-worker',
+  piece: 'cli/piece-worker',
   preparation: 'storage/append/preparation-worker',
   registry: 'server/registry/worker',
   s3: 'sources/objects/s3-worker',
-  search: 'sources/read/search-worker',
   sendfile: 'storage/transfer/sendfile-worker',
   snapshot: 'server/metadata/snapshot-worker',
   stats: 'operations/summary/stats-worker',

@@ -1,12 +1,9 @@
-import { findDecoderModule } from './decoder.ts'
-import type { DecodingOptions } from './decoding.ts'
+import { decoderModules, type DecodingOptions } from './decoding.ts'
 
 /** The modules and schemas on the disk that decoders may read. */
 export async function decoderFiles(options: DecodingOptions): Promise<string[]> {
-  const { keyDecoder, valueDecoder, headerDecoders, keySchema, valueSchema } = options
-  const modules = [keyDecoder, valueDecoder, ...Object.values(headerDecoders ?? {})]
-    .filter((name) => typeof name === 'string')
-    .flatMap((name) => findDecoderModule(name) ?? [])
+  const { keySchema, valueSchema } = options
+  const modules = decoderModules(options)
   const schemas = [keySchema, valueSchema].filter((path) => typeof path === 'string')
   if (schemas.length === 0) return modules
   const { schemaFiles } = await import('./schemas.ts')

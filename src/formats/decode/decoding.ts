@@ -1,7 +1,8 @@
 import { findFile } from '../../base/platform/file-identity.ts'
-import type { Decoding } from '../../sources/read/record-search.ts'
-import { decoderOf } from './decoder.ts'
+import type { Decoding, DecodingMessage } from '../../sources/read/decoding.ts'
+import { decoderOf, findDecoderModule } from './decoder.ts'
 import { decoderHint } from './decoder-hint.ts'
+import { DecoderFindings } from './findings.ts'
 import { MIRROR_MAKER_DECODERS } from './mirror-maker.ts'
 import { decodedSource, type DecoderFactory } from './source.ts'
 import type { Decoders } from './record-decoder.ts'
@@ -48,22 +49,34 @@ export function withPartDecoders<O extends DecodingOptions>(options: O): O {
 export type DecodersOf = (source: Parameters<DecoderFactory>[0]) => Decoders
 
 /** Undefined if none is named. Throws InvalidArgumentError for a decoder or schema that is missing. */
-export async function loadDecoders(
+export function loadDecoders(
   options: DecodingOptions,
   onNote: (text: string) => void,
 ): Promise<DecodersOf | undefined> {
+  return decodersWith(options, new DecoderFindings(onNote))
+}
+
+async function decodersWith(
+  options: DecodingOptions,
+  findings: DecoderFindings,
+): Promise<DecodersOf | undefined> {
   const create = (
+    part: string,
     name: string | undefined,
     schema: string | undefined,
   ): Promise<DecoderFactory> | undefined =>
     typeof name !== 'string'
       ? undefined
-      : decoderOf(name, { schema, registry: options.schemaRegistry, onNote })
-  const key = await create(options.keyDecoder, options.keySchema ?? findSharedSchemas(options))
-  const value = await create(options.valueDecoder, options.valueSchema)
+      : decoderOf(name, { schema, registry: options.schemaRegistry, findings: findings.of(part) })
+  const key = await create(
+    'key',
+    options.keyDecoder,
+    options.keySchema ?? findSharedSchemas(options),
+  )
+  const value = await create('value', options.valueDecoder, options.valueSchema)
   const headers: [string, DecoderFactory][] = []
   for (const [name, decoder] of Object.entries(options.headerDecoders ?? {})) {
-    const factory = await create(decoder, undefined)
+    const factory = await create(`header ${name}`, decoder, undefined)
     if (factory !== undefined) headers.push([name, factory])
   }
   if (key === undefined && value === undefined && headers.length === 0) return undefined
@@ -86,16 +99,46 @@ function findSharedSchemas({
 }
 
 /** {@link loadDecoders} for sources of records. */
-export async function decodingOf(
+export function decodingOf(
   options: DecodingOptions,
   onNote: (text: string) => void,
 ): Promise<Decoding> {
-  const decodersOf = await loadDecoders(options, onNote)
+  return decodingWith(options, new DecoderFindings(onNote))
+}
+
+/** The decoders of a worker. */
+export function copiedDecoding({ options, findings }: DecodingMessage): Promise<Decoding> {
+  return decodingWith(options, new DecoderFindings(undefined, findings))
+}
+
+/** The paths of the user's own decoders. */
+export function decoderModules({
+  keyDecoder,
+  valueDecoder,
+  headerDecoders,
+}: DecodingOptions): string[] {
+  return [keyDecoder, valueDecoder, ...Object.values(headerDecoders ?? {})]
+    .filter((name) => typeof name === 'string')
+    .flatMap((name) => findDecoderModule(name) ?? [])
+}
+
+async function decodingWith(
+  options: DecodingOptions,
+  findings: DecoderFindings,
+): Promise<Decoding> {
+  const decodersOf = await decodersWith(options, findings)
+  const { keyDecoder, valueDecoder, headerDecoders, keySchema, valueSchema, schemaRegistry } =
+    options
+  const plain = { keyDecoder, valueDecoder, headerDecoders, keySchema, valueSchema, schemaRegistry }
   return {
-    keyDecoder: options.keyDecoder,
+    message:
+      decoderModules(options).length > 0
+        ? undefined
+        : { options: plain, findings: findings.entries },
+    keyDecoder,
     decoded: (sources) =>
       decodersOf ? sources.map((source) => decodedSource(source, decodersOf(source))) : sources,
-    withoutDeleted: findTableSources(options.valueDecoder, onNote),
+    withoutDeleted: findTableSources(valueDecoder, findings.note),
     hintFor: (record, filter) => decoderHint(record, filter, options),
   }
 }

@@ -3,6 +3,7 @@ import { InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { entryName } from '../../schema-types/protobuf/model.ts'
 import type { Schema } from '../../schema-types/schema.ts'
+import type { NoteOnce } from './findings.ts'
 import type { FramedBytes } from './framing.ts'
 import { protobufDecoder } from './protobuf.ts'
 import { LOWEST_TAG, readIndexes } from './protobuf-indexes.ts'
@@ -19,7 +20,7 @@ const FIRST: Path = [0]
 export async function framedProtobufDecoder(
   schema: Schema,
   message: string | undefined,
-  onNote: ((text: string) => void) | undefined,
+  onNote: NoteOnce,
 ): Promise<(framed: FramedBytes, whole: Buffer) => unknown> {
   const decode = await protobufDecoder(schema, message, onNote)
   const { messages, isWholeMessage } = decode
@@ -43,7 +44,7 @@ export async function framedProtobufDecoder(
       if (!mayLackIndexes(bytes)) throw error
     }
     if (guessed !== undefined) {
-      onNote?.(
+      onNote(
         `records without message indexes are read as ${nameOf(guessed)}; to choose another message, give the schema as FILE#MESSAGE`,
       )
     }

@@ -6,6 +6,7 @@ import type { ColumnType, TypedValue } from './column-type.ts'
 import { decimalText } from './decimal-text.ts'
 import { CONFLUENT_DECIMAL } from '../../schema-types/protobuf/imports.ts'
 import { isOutermost, nameOf, ProtobufMessages } from './protobuf-messages.ts'
+import type { NoteOnce } from './findings.ts'
 import { PlannedValue, type PlanNode } from './plan.ts'
 import { protobufPlan } from './protobuf-plan.ts'
 import { protobufColumnType } from './protobuf-type.ts'
@@ -27,7 +28,7 @@ export interface ProtobufDecoder {
 export async function protobufDecoder(
   schema: Schema,
   message: string | undefined,
-  onNote?: (text: string) => void,
+  onNote?: NoteOnce,
 ): Promise<ProtobufDecoder> {
   const { default: library } = await import('protobufjs')
   Object.assign(library.wrappers, { [CONFLUENT_DECIMAL]: DECIMAL_AS_TEXT })
@@ -68,7 +69,10 @@ export async function protobufDecoder(
     const unknown = isUnknownNoted ? undefined : findUnknownField(parsed)
     if (unknown !== undefined) {
       isUnknownNoted = true
-      onNote?.(unknownFieldNote(unknown.type, library.Reader.create(unknown.bytes).uint32() >>> 3))
+      onNote?.(
+        unknownFieldNote(unknown.type, library.Reader.create(unknown.bytes).uint32() >>> 3),
+        'unknown field',
+      )
     }
     return new PlannedValue(protobufValue(type, parsed), planOf(type), bytes.length)
   }

@@ -1,4 +1,5 @@
 import { statSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
@@ -6,7 +7,9 @@ import { messageOf } from '../../base/platform/system-errors.ts'
 import { diskFileSystem, type FileSystem } from '../../storage/index.ts'
 import { shownOn } from '../../sources/locate/resolve-path.ts'
 import { refuseStore } from '../../sources/mount/store-paths.ts'
+import { giveUp } from '../../sources/read/pieces/job.ts'
 import { avroDecoder } from './avro.ts'
+import type { DecoderFindings, NoteOnce } from './findings.ts'
 import { type FramedBytes, isGuid, unframe } from './framing.ts'
 import { hasGlueHeader, unframeGlue } from './glue.ts'
 import type { Dialect } from './logical-types.ts'
@@ -24,12 +27,12 @@ export interface DecoderOptions {
   readonly schema: string | undefined
   readonly registry: string | undefined
   readonly dialect?: Dialect
-  readonly onNote?: ((text: string) => void) | undefined
+  readonly findings: DecoderFindings
 }
 
 /** Decodes a key or value that is written with one schema. */
 type Decode = (framed: FramedBytes, whole: Buffer) => unknown
-type Compile = (schema: Schema) => Promise<Decode>
+type Compile = (schema: Schema, onNote: NoteOnce) => Promise<Decode>
 
 /**
  * The decoders of Avro or Protobuf. Schemas come from the path that is given, or else from the registry, or else from the topic
@@ -37,19 +40,21 @@ type Compile = (schema: Schema) => Promise<Decode>
  */
 export async function schemaDecoders(
   format: 'avro' | 'protobuf',
-  { schema, registry, onNote, dialect }: DecoderOptions,
+  { schema, registry, findings, dialect }: DecoderOptions,
 ): Promise<DecoderFactory> {
   const [path, message] = format === 'protobuf' ? (schema?.split('#') ?? []) : [schema]
-  const compile: Compile = (found) => {
+  const compile: Compile = (found, onNote) => {
     if (found.type !== undefined && found.type !== format.toUpperCase()) {
       throw new InvalidInputError(`its schema is ${found.type}, and the decoder is ${format}`)
     }
     return format === 'avro' ? avro(found, dialect) : framedProtobufDecoder(found, message, onNote)
   }
+  const onNote = findings.note
   const ofTopic = new Map<string, Decoder>()
   const inTopic = (fs: FileSystem, dir: string): Decoder => {
     const decoder =
-      ofTopic.get(dir) ?? decoderWith(schemasInTopic(fs, shownOn(fs, dir), onNote), compile)
+      ofTopic.get(dir) ??
+      decoderWith(schemasInTopic(fs, shownOn(fs, dir), onNote), compile, findings.of(dir))
     ofTopic.set(dir, decoder)
     return decoder
   }
@@ -57,20 +62,24 @@ export async function schemaDecoders(
   if (path !== undefined) {
     refuseStore(path)
     const source = schemasIn(path, onNote, message)
-    if (!statSync(path).isDirectory()) decoder = await decoderOfFile(path, source, compile, onNote)
+    if (!statSync(path).isDirectory())
+      decoder = await decoderOfFile(path, source, compile, findings)
     else {
       const partition = findSchemasPartition(path)
       decoder =
         partition === undefined
-          ? decoderWith(source, compile, { readsGlue: true })
+          ? decoderWith(source, compile, findings, { readsGlue: true })
           : inTopic(diskFileSystem, partition)
     }
   } else if (registry !== undefined) {
-    decoder = decoderWith((await import('./registry.ts')).schemasAt(registry, { onNote }), compile)
+    const source = findings.isCopy
+      ? giveUp
+      : (await import('./registry.ts')).schemasAt(registry, { onNote })
+    decoder = decoderWith(source, compile, findings)
   }
   const decoderFor: DecoderFactory = ({ folder }) => {
     if (decoder !== undefined) return decoder
-    const partition = folder && schemasBeside(folder)
+    const partition = folder && findings.first(dirname(folder.dir), () => schemasBeside(folder))
     if (folder !== undefined && partition !== undefined) return inTopic(folder.fs, partition)
     throw new NoSchemasError(`the decoder ${dialect ?? format} needs a schema`, {
       hint: `give --value-schema or --key-schema with a file or a directory, or --schema-registry URL; a log directory that holds ${SCHEMAS_PARTITION} needs neither`,
@@ -90,10 +99,16 @@ async function avro(schema: Schema, dialect: Dialect | undefined): Promise<Decod
 }
 
 /** Compiles the schema of each id once. Failures are kept too, so that a registry is not asked again for each record. */
-function decoderWith(source: SchemaSource, compile: Compile, { readsGlue = false } = {}): Decoder {
+function decoderWith(
+  source: SchemaSource,
+  compile: Compile,
+  findings: DecoderFindings,
+  { readsGlue = false } = {},
+): Decoder {
   const compiled = new Map<string, Decode | Promise<Decode>>()
   const load = async (key: string, id: string | undefined, subject: string): Promise<Decode> => {
-    const decode = await compile(await source(id, subject))
+    const own = findings.of(key)
+    const decode = await compile(await own.schema(() => source(id, subject)), own.note)
     // Later records need not wait.
     compiled.set(key, decode)
     return decode
@@ -129,11 +144,11 @@ async function decoderOfFile(
   file: string,
   source: SchemaSource,
   compile: Compile,
-  onNote: DecoderOptions['onNote'],
+  findings: DecoderFindings,
 ): Promise<Decoder> {
   let decode: Decode
   try {
-    decode = await compile(await source(undefined, ''))
+    decode = await compile(await findings.schema(() => source(undefined, '')), findings.note)
   } catch (cause) {
     throwIfMachineFailure(cause)
     throw new InvalidArgumentError(`${file} cannot be used as a schema: ${messageOf(cause)}`, {
@@ -155,7 +170,7 @@ async function decoderOfFile(
       if (asBare === undefined) return read(unframeGlue(bytes, limit))
       if (!isDoubtNoted && tried(() => decode(unframeGlue(bytes, limit), bytes)) !== undefined) {
         isDoubtNoted = true
-        onNote?.(
+        findings.note(
           `a ${part} fits ${file} both with and without the header of AWS Glue, and is read without it; for Glue, give --${part}-schema a directory of files that are named by UUID`,
         )
       }
@@ -177,7 +192,7 @@ async function decoderOfFile(
       }
     }
   }
-  const noteSecondId = secondIdNoter(file, onNote)
+  const noteSecondId = secondIdNoter(file, findings)
   return (bytes, context, limit) => {
     try {
       return decodeByTrial(bytes, context, limit)

@@ -1,3 +1,4 @@
+import type { DecoderFindings } from './findings.ts'
 import { isGuid } from './framing.ts'
 
 type Part = 'key' | 'value'
@@ -13,18 +14,20 @@ export function schemaIdJson(part: Part, id: string | undefined): string | undef
  */
 export function secondIdNoter(
   file: string,
-  onNote: ((text: string) => void) | undefined,
+  findings: DecoderFindings,
 ): (part: Part, id: string | undefined) => void {
   // One schema has both an id and a GUID, so each is compared only with its own kind.
   const firsts: { id?: string; guid?: string } = {}
   let isNoted = false
   return (part, id) => {
     if (isNoted || id === undefined) return
-    const first = (firsts[isGuid(id) ? 'guid' : 'id'] ??= id)
+    const kind = isGuid(id) ? 'guid' : 'id'
+    const first = (firsts[kind] ??= findings.first(kind, () => id))
     if (id === first) return
     isNoted = true
-    onNote?.(
+    findings.note(
       `the ${part}s have the schema ids ${first} and ${id}, but all are decoded with ${file}, so some may come out wrong; give --${part}-schema DIR with a file for each id, or --schema-registry URL instead`,
+      'second id',
     )
   }
 }

@@ -3,8 +3,12 @@ import type { LogRecord } from '../../records/record.ts'
 import { NO_FILTER, RecordFilter } from '../../sources/read/filter.ts'
 import { openSelected } from '../../sources/read/last-matches.ts'
 import type { ReadEvent } from '../../sources/read/record-pass.ts'
-import type { SourcesWrapper } from '../../sources/read/record-search.ts'
-import { derivedSource, type RecordSource } from '../../sources/read/record-source.ts'
+import {
+  derivedSource,
+  type RecordSource,
+  type SourcesWrapper,
+} from '../../sources/read/record-source.ts'
+import type { NoteOnce } from './findings.ts'
 
 const UNAVAILABLE = '__debezium_unavailable_value'
 
@@ -16,16 +20,11 @@ type RowTest = (record: LogRecord, wantsDeleted: boolean) => boolean
  */
 export function findTableSources(
   valueDecoder: string | undefined,
-  onNote: (text: string) => void,
+  noteOnce: NoteOnce,
 ): SourcesWrapper | undefined {
   const decoder = String(valueDecoder).toLowerCase()
   if (decoder !== 'debezium' && decoder !== 'connect') return undefined
   const isDeletion = deletionTest()
-  const noted = new Set<string>()
-  const noteOnce = (text: string): void => {
-    if (!noted.has(text)) onNote(text)
-    noted.add(text)
-  }
   const isSelected: RowTest = ({ value }, wantsDeleted) => {
     if (value === null) return wantsDeleted
     if (isDeletion(value)) {

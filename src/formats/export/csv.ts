@@ -13,7 +13,7 @@ import {
   type PartitionColumns,
 } from '../../sources/read/record-json.ts'
 import { ByteRange, type RecordContext, type RecordView } from '../../sources/read/record-view.ts'
-import { columnsOf, textWriter, type ExportWriter } from './row.ts'
+import { columnsOf, textWriter, type ExportWriter, type WriterPieces } from './row.ts'
 
 /** Between the fields of a row: a comma in csv, a tab in tsv. */
 export type Delimiter = ',' | '\t'
@@ -48,7 +48,10 @@ export function csvHeader(hasLabel: boolean, delimiter: Delimiter): Buffer {
   return Buffer.from(`${[...columnsOf(hasLabel), ...ENCODING_COLUMNS].join(delimiter)}\n`)
 }
 
-export function csvWriter(delimiter: Delimiter, options: CsvOptions): ExportWriter {
+export function csvWriter(
+  delimiter: Delimiter,
+  options: CsvOptions,
+): ExportWriter & { readonly formulas: Pick<WriterPieces, 'takeFacts' | 'join'> } {
   const rows = new CsvRows(delimiter, options)
   const writer = textWriter({
     begin: csvHeader(options.isLabelled, delimiter).toString(),
@@ -56,6 +59,14 @@ export function csvWriter(delimiter: Delimiter, options: CsvOptions): ExportWrit
   })
   return {
     ...writer,
+    formulas: {
+      takeFacts: () => {
+        const { formulas } = rows
+        rows.formulas = 0
+        return formulas
+      },
+      join: ({ facts }) => void (rows.formulas += facts as number),
+    },
     end: () => {
       const { formulas } = rows
       if (formulas > 0 && options.escapeFormulas !== true)

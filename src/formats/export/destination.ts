@@ -4,13 +4,12 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
 import type { OutputFile, OutputPath } from '../output/output-path.ts'
 import { PartialFile } from '../output/partial-file.ts'
-import { csvHeader, csvWriter, type CsvOptions, type Delimiter } from './csv.ts'
-import { jsonListWriter, ndjsonWriter } from './ndjson.ts'
+import { csvHeader, type CsvOptions, type Delimiter } from './csv.ts'
 import { exportParquet } from './parquet-passes.ts'
 import type { ParquetOptions } from './parquet.ts'
 import { ExportedRows } from './exported-rows.ts'
 import { resumedSources } from './resume.ts'
-import type { ExportWriter } from './row.ts'
+import { writerFor } from './text-writers.ts'
 import {
   exportRecords,
   type ExportedPartition,
@@ -116,7 +115,9 @@ export async function exportToFile(
     const { partitions, isComplete, uncommittedRecords, lastName }: FileOutcome = await (format ===
     'parquet'
       ? exportParquet(sources, file, options)
-      : exportText(sources, file, { ...options, format, write }).finally(() => gzip?.finish()))
+      : exportText(sources, file, { ...options, format, write, gzip }).finally(() =>
+          gzip?.finish(),
+        ))
     const records = partitions.reduce((sum, each) => sum + each.records, 0)
     // As in earlier releases, the partitions that the file had finished are not listed, unless they have new records.
     const resumedAt = partitions.findIndex(({ partition }) => partition === lastName)
@@ -128,7 +129,7 @@ export async function exportToFile(
     return result
   } finally {
     if (!file.isClosed) {
-      const hasRecords = writtenBytes > headerBytes
+      const hasRecords = Math.max(writtenBytes, gzip?.body.sum.size ?? 0) > headerBytes
       if (!(file instanceof PartialFile) || reason !== undefined || (file.isNew && !hasRecords))
         file.discard()
       else if (hasRecords) onNote(keptText(file, isResumable), false)
@@ -167,7 +168,7 @@ async function exportText(
   sources: readonly RecordSource[],
   file: OutputFile,
   options: ExportFileOptions &
-    Pick<ExportOptions, 'write'> & { readonly format: Exclude<ExportFormat, 'parquet'> },
+    Pick<ExportOptions, 'write' | 'gzip'> & { readonly format: Exclude<ExportFormat, 'parquet'> },
 ): Promise<FileOutcome> {
   const { format, isLabelled, signal } = options
   const writer = writerFor(format, options)
@@ -188,18 +189,4 @@ async function exportText(
   const { hasFirstLayout, lastName } = rows
   const continued = { ...options, writer, isContinued: file.size > 0, hasFirstLayout }
   return { ...(await exportRecords(from, continued)), lastName }
-}
-
-function writerFor(format: Exclude<ExportFormat, 'parquet'>, options: CsvOptions): ExportWriter {
-  const { encodings } = options
-  switch (format) {
-    case 'ndjson':
-      return ndjsonWriter(encodings)
-    case 'json':
-      return jsonListWriter(encodings)
-    case 'csv':
-      return csvWriter(',', options)
-    case 'tsv':
-      return csvWriter('\t', options)
-  }
 }

@@ -22,6 +22,8 @@ export class ParquetFile {
   readonly #groups: Uint8Array[] = []
   /** How many bytes of a footer without rows come before the first row group, and after the last. */
   readonly #around: { readonly before: number; readonly after: number }
+  readonly #unlisted: RowGroup[] = []
+  #isOfPieces = false
   #rows = 0n
 
   constructor(schema: readonly SchemaElement[]) {
@@ -40,9 +42,36 @@ export class ParquetFile {
     const columns = leaves.map((leaf) => leaf.write(this.#bytes))
     const sizes = columns.map(({ meta_data: chunk }) => chunk?.total_uncompressed_size ?? 0n)
     const total_byte_size = sizes.reduce((sum, size) => sum + size, 0n)
-    const footer = this.#footer(0n, [{ columns, num_rows: BigInt(rows), total_byte_size }])
-    this.#groups.push(footer.slice(this.#around.before, -this.#around.after))
-    this.#rows += BigInt(rows)
+    this.#unlisted.push({ columns, num_rows: BigInt(rows), total_byte_size })
+    if (!this.#isOfPieces) this.#list()
+  }
+
+  /** For the file of a worker: returns the row groups of a piece. The positions of the next one count from its own start. */
+  takeGroups(): RowGroup[] {
+    this.#isOfPieces = true
+    this.#bytes.offset = 0
+    return this.#unlisted.splice(0)
+  }
+
+  /** Adds the row groups of a piece, whose bytes the caller writes next. */
+  join(groups: readonly RowGroup[], sizeInBytes: number): void {
+    const start = BigInt(this.#bytes.offset)
+    for (const chunk of groups.flatMap(({ columns }) => columns)) {
+      const { meta_data: pages } = chunk
+      chunk.file_offset += start
+      if (pages !== undefined) pages.data_page_offset += start
+      if (pages?.dictionary_page_offset !== undefined) pages.dictionary_page_offset += start
+    }
+    this.#bytes.offset += sizeInBytes
+    this.#unlisted.push(...groups)
+    this.#list()
+  }
+
+  #list(): void {
+    for (const group of this.#unlisted.splice(0)) {
+      this.#groups.push(this.#footer(0n, [group]).slice(this.#around.before, -this.#around.after))
+      this.#rows += group.num_rows
+    }
   }
 
   finish(metadata: KeyValue[]): void {

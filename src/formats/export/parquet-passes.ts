@@ -18,8 +18,8 @@ import {
 } from './decoded-types.ts'
 import type { OutputFile } from '../output/output-path.ts'
 import { PartialFile } from '../output/partial-file.ts'
-import { type ParquetOptions, parquetWriter } from './parquet.ts'
-import type { ExportWriter } from './row.ts'
+import { type ParquetJob, type ParquetOptions, parquetWriter } from './parquet.ts'
+import type { ExportWriter, WriterPieces } from './row.ts'
 import {
   type ExportOptions,
   type ExportOutcome,
@@ -110,6 +110,22 @@ function decodedParts(parquet: ParquetOptions): readonly Part[] {
   return (['key', 'value'] as const).filter((part) => parquet[part] === 'decoded')
 }
 
+/** The job of a worker that writes nothing, and only confirms that the records of a piece have these types. */
+export interface TypesJob extends Omit<ParquetJob, 'format'> {
+  readonly format: 'types'
+}
+
+/** The types that take a record too. */
+export function typesWithRecord(
+  known: DecodedTypes,
+  view: RecordView,
+  options: ParquetOptions,
+): DecodedTypes {
+  let types = options.mayKeysBeBytes === true ? typesWithStoredKey(known, view) : known
+  if (options.key === 'decoded') types = typesWith(types, view, 'key')
+  return options.value === 'decoded' ? typesWith(types, view, 'value') : types
+}
+
 function isNarrowed({ selection, maxRecords, maxTotal }: ExportSelection): boolean {
   return selection.filter !== undefined || Math.min(maxRecords, maxTotal) < Infinity
 }
@@ -124,8 +140,9 @@ class TypePass implements ExportWriter {
   types: DecodedTypes
   /** The progress so far. Bytes that will be read again count half. */
   shownBytes = 0
-  readonly #parts: readonly Part[]
-  readonly #mayKeysBeBytes: boolean
+  /** A sample has none. */
+  readonly pieces: WriterPieces | undefined
+  readonly #options: ParquetOptions
   #writer: ExportWriter | undefined
   /** What a sample may still take. */
   readonly #left: { records: number; bytes: number } | undefined
@@ -139,11 +156,30 @@ class TypePass implements ExportWriter {
 
   /** @param writer gets the records as long as they fit its types; a pass without one reads the sample */
   constructor(parquet: ParquetOptions, types: DecodedTypes, writer?: ExportWriter) {
-    this.#parts = decodedParts(parquet)
-    this.#mayKeysBeBytes = parquet.mayKeysBeBytes === true
+    this.#options = parquet
+    this.pieces = writer && this.#newPieces()
     this.types = types
     this.#writer = writer
     this.#left = writer ? undefined : { records: SAMPLE_RECORDS, bytes: SAMPLE_BYTES }
+  }
+
+  #newPieces(): WriterPieces {
+    let job: TypesJob | undefined
+    return {
+      isText: false,
+      job: () => {
+        if (this.#writer !== undefined) return this.#writer.pieces?.job()
+        if (job?.types !== this.types)
+          job = { format: 'types', options: this.#options, types: this.types }
+        return job
+      },
+      cut: () => this.#writer?.pieces?.cut() ?? NOTHING,
+      accepts: (facts, isLast) => this.#writer?.pieces?.accepts?.(facts, isLast) !== false,
+      join: (piece) => {
+        if (piece.lastOffset !== null) this.#seeOffset(piece.lastOffset, piece.from)
+        this.#writer?.pieces?.join?.(piece)
+      },
+    }
   }
 
   get isSampleFull(): boolean {
@@ -212,23 +248,29 @@ class TypePass implements ExportWriter {
     return this.#writer?.begin() ?? NOTHING
   }
 
-  add(view: RecordView, from: PartitionColumns | undefined): ReturnType<ExportWriter['add']> {
+  #seeOffset(offset: number | bigint, from: PartitionColumns | undefined): void {
     if (this.#last === undefined || this.#last.from !== from) {
       this.#last = { from, offset: -1 }
       this.#lastRecords.set(from && partitionNameOf(from.topic, from.partition), this.#last)
     }
-    this.#last.offset = view.offset
+    this.#last.offset = offset
+  }
+
+  add(view: RecordView, from: PartitionColumns | undefined): ReturnType<ExportWriter['add']> {
+    this.#seeOffset(view.offset, from)
     try {
       if (this.#writer !== undefined) return this.#writer.add(view, from)
     } catch (error) {
       // The last pass throws it again, unless wider types take the record.
       if (!(error instanceof InvalidInputError)) throw error
-      if (this.#parts.length === 0 && typesWithStoredKey(this.types, view) === this.types)
+      if (
+        decodedParts(this.#options).length === 0 &&
+        typesWithStoredKey(this.types, view) === this.types
+      )
         throw error
       this.#writer = undefined
     }
-    if (this.#mayKeysBeBytes) this.types = typesWithStoredKey(this.types, view)
-    for (const part of this.#parts) this.types = typesWith(this.types, view, part)
+    this.types = typesWithRecord(this.types, view, this.#options)
     if (this.#left === undefined) return undefined
     this.#left.records--
     this.#left.bytes -= view.key.length + view.value.length

@@ -1,6 +1,7 @@
-import type { SchemaElement } from 'hyparquet'
+import type { RowGroup, SchemaElement } from 'hyparquet'
 import { isUtf8 } from 'node:buffer'
 import { InvalidInputError } from '../../base/errors.ts'
+import { pieceSize } from '../../sources/read/pieces/cut.ts'
 import type { PartitionColumns } from '../../sources/read/record-json.ts'
 import { ByteRange, type RecordContext, type RecordView } from '../../sources/read/record-view.ts'
 import { type DecodedTypes, isUndecoded, NO_TYPES } from './decoded-types.ts'
@@ -9,7 +10,7 @@ import { timestampElement } from './leaf-types.ts'
 import type { LeafColumn } from './parquet-column.ts'
 import type * as Library from './parquet-file.ts'
 import { columnsOf, type Column, type ExportWriter, UNDECODED } from './row.ts'
-import { TypedColumn } from './typed-column.ts'
+import { type FieldNulls, TypedColumn } from './typed-column.ts'
 
 /** What keys or values are in a Parquet file: `json` is text, and `decoded` has the type that its values have. */
 export const COLUMN_KINDS = ['bytes', 'utf8', 'json', 'decoded'] as const
@@ -29,10 +30,26 @@ export interface ParquetOptions {
   readonly codec: (typeof PARQUET_CODECS)[number]
 }
 
+export interface ParquetJob {
+  readonly format: 'parquet'
+  readonly options: ParquetOptions
+  readonly types: DecodedTypes
+}
+
+/** What a worker reports with the row groups of a piece. */
+interface ParquetFacts {
+  readonly groups: readonly RowGroup[]
+  readonly rowBytes: number
+  /** For each typed column. */
+  readonly nulls: readonly FieldNulls[][]
+}
+
 /** A row group is held in memory until it is written, so all of these bound it. */
 const GROUP_ROWS = 50_000
 const GROUP_BYTES = 16 * 1024 * 1024
 const GROUP_LIST_LEVELS = 50_000_000
+/** A piece ends its row group if its rows have this share of its size. A search that selects few records still gets large groups. */
+const FULL_PIECE_SHARE = 1 / 8
 
 /** These have one value for all records of a batch. */
 const BATCH_COLUMNS: readonly string[] = [
@@ -91,6 +108,16 @@ export async function parquetWriter(
   const ofRecord = columns.filter((column) => !isOfBatch(column))
   let rows = 0
   let size = 0
+  /** The size of the rows since the last cut, without those that `size` counts. */
+  let pieceBytes = 0
+  const takePieceBytes = (): number => {
+    const bytes = pieceBytes + size + table.headerBytes
+    pieceBytes -= bytes
+    return bytes
+  }
+  const isFull = (bytes: number): boolean => bytes >= FULL_PIECE_SHARE * pieceSize.bytes
+  const typed = Object.values(table.typed)
+  const job: ParquetJob = { format: 'parquet', options, types }
   const writeGroup = (): Uint8Array => {
     ofBatch.flush()
     if (rows > 0)
@@ -99,6 +126,7 @@ export async function parquetWriter(
         rows,
       )
     rows = 0
+    pieceBytes += size + table.headerBytes
     size = table.headerBytes = 0
     return file.take()
   }
@@ -115,6 +143,25 @@ export async function parquetWriter(
       return hasRoom ? undefined : [writeGroup()]
     },
     flush: writeGroup,
+    pieces: {
+      isText: false,
+      job: () => (rows === 0 ? job : undefined),
+      cut: () => (isFull(takePieceBytes()) ? writeGroup() : file.take()),
+      takeFacts: (): ParquetFacts => ({
+        groups: file.takeGroups(),
+        rowBytes: takePieceBytes(),
+        nulls: typed.map((column) => column.takeNulls()),
+      }),
+      accepts: (facts, isLast) => {
+        const { rowBytes } = facts as ParquetFacts
+        return isLast || rowBytes === 0 || isFull(rowBytes)
+      },
+      join: ({ facts, sizeInBytes }) => {
+        const { groups, nulls } = facts as ParquetFacts
+        file.join(groups, sizeInBytes)
+        typed.forEach((column, index) => column.addNulls(nulls[index] ?? []))
+      },
+    },
     end: () => {
       file.finish(writeDescription(options, table.typed))
       return file.take()

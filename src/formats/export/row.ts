@@ -54,6 +54,34 @@ export interface ExportWriter {
   flush(): Uint8Array
   /** The end of the file, after what {@link flush} returned. */
   end(): Uint8Array
+  /** Present if other writers can make parts of the file. */
+  readonly pieces?: WriterPieces | undefined
+}
+
+/** Says how to make a writer, as plain data. */
+export interface WriterJob {
+  readonly format: string
+}
+
+/** How a writer takes what a worker's writer has made of a piece. */
+export interface WriterPieces {
+  readonly isText: boolean
+  /** Returns the same object for as long as the job holds, and undefined while the writer needs the records. */
+  job(): WriterJob | undefined
+  /** Ends a piece, whichever thread has read it, and returns what has to be written before the next one. */
+  cut(): Uint8Array
+  /** In a worker, after the flush that ends a piece. */
+  takeFacts?(): unknown
+  accepts?(facts: unknown, isLast: boolean): boolean
+  /** The caller writes the bytes of the piece next. */
+  join?(piece: JoinedPiece): void
+}
+
+export interface JoinedPiece {
+  readonly facts: unknown
+  readonly sizeInBytes: number
+  readonly from: PartitionColumns | undefined
+  readonly lastOffset: bigint | null
 }
 
 /** Bytes that come together before they are written. */

@@ -5,7 +5,10 @@ import type { SelectedBatch } from '../../sources/read/record-pass.ts'
 import { openSelected } from '../../sources/read/last-matches.ts'
 import { mergedSource, type MergeOrder } from '../../sources/read/merge.ts'
 import type { RecordSource, SourceSelection } from '../../sources/read/record-source.ts'
-import type { ExportWriter } from './row.ts'
+import type { GzipSum } from '../../records/gzip.ts'
+import type { MadePiece, OutputJob, PieceOutput } from '../../sources/read/pieces/cut.ts'
+import type { GzipOutput } from '../output/gzip-output.ts'
+import type { ExportWriter, WriterJob } from './row.ts'
 import {
   type NextView,
   type RecordContext,
@@ -50,6 +53,8 @@ export interface ExportOptions extends ExportSelection {
   readonly writer: ExportWriter
   /** Takes the bytes of the file; false if its reader has gone. */
   readonly write: (bytes: Uint8Array) => boolean | Promise<boolean>
+  /** Where `write` leads if the file is compressed, which workers then do too. */
+  readonly gzip?: GzipOutput | undefined
   /** The beginning of the file has been written. */
   readonly isContinued?: boolean | undefined
   /** One field names a record's partition, as in the first release. */
@@ -64,6 +69,19 @@ export interface ExportOutcome {
   readonly uncommittedRecords: number | null
 }
 
+export interface ExportJob extends OutputJob, Pick<ExportOptions, 'isLabelled' | 'hasFirstLayout'> {
+  readonly kind: 'export'
+  readonly writer: WriterJob
+  readonly isGzip: boolean
+}
+
+/** What a worker reports with the bytes of a piece. */
+export interface ExportFacts extends Pick<ExportedPartition, 'firstOffset' | 'lastOffset'> {
+  readonly uncommittedRecords: number
+  readonly ofWriter: unknown
+  readonly gzipSum: GzipSum | undefined
+}
+
 /** Writes the records of partitions in turn. Throws the first damage unless that is to be skipped. */
 export async function exportRecords(
   sources: readonly RecordSource[],
@@ -76,13 +94,15 @@ export async function exportRecords(
   const { merge } = options
   const inOrder =
     sources.length > 1 && merge !== undefined ? [mergedSource(sources, merge)] : sources
+  let run: PartitionExport | undefined
+  const output = outputOf(options, () => run?.recordsLeft ?? 0)
   for (const source of inOrder) {
     const names = inOrder === sources ? [source.name] : sources.map(({ name }) => name)
     const maxRecords = Math.min(options.maxRecords, options.maxTotal - progress.records)
-    const run = new PartitionExport(source, { ...options, maxRecords }, names, progress)
+    run = new PartitionExport(source, { ...options, maxRecords }, names, progress)
     let isComplete: boolean
     try {
-      isComplete = await run.readAll(selection)
+      isComplete = await run.readAll({ ...selection, output })
     } finally {
       // What comes before damage is in the file, too.
       await write(writer.flush())
@@ -93,6 +113,32 @@ export async function exportRecords(
   }
   await write(writer.end())
   return { partitions, isComplete: true, uncommittedRecords: progress.uncommittedRecords }
+}
+
+function outputOf(
+  { writer: { pieces }, isLabelled, hasFirstLayout, gzip }: ExportOptions,
+  recordsLeft: () => number,
+): PieceOutput | undefined {
+  if (pieces === undefined) return undefined
+  let job: ExportJob | undefined
+  return {
+    isText: pieces.isText,
+    job: () => {
+      const writer = pieces.job()
+      if (job?.writer !== writer)
+        job = writer && {
+          kind: 'export',
+          writer,
+          isLabelled,
+          hasFirstLayout,
+          isGzip: gzip !== undefined,
+        }
+      return job
+    },
+    accepts: ({ records, facts }, isLast) =>
+      records < recordsLeft() &&
+      pieces.accepts?.((facts as ExportFacts).ofWriter, isLast) !== false,
+  }
 }
 
 /** What all partitions have given so far. */
@@ -147,6 +193,10 @@ class PartitionExport {
     return tally
   }
 
+  get recordsLeft(): number {
+    return this.#options.maxRecords - this.#records
+  }
+
   get totals(): ExportedPartition[] {
     return [...this.#tallies].map(([partition, { firstOffset, lastOffset, records }]) => ({
       partition,
@@ -186,11 +236,49 @@ class PartitionExport {
         return signal?.aborted !== true
       }
       const options = { skipDamaged, take, takeWindow, onPassed, onNote, signal, yieldToEventLoop }
-      const end = await consume(pass, this.#source, options)
+      const end = await consume(pass, this.#source, {
+        ...options,
+        onCut: () => this.#cut(),
+        takePiece: (made) => this.#join(made),
+      })
       return end !== 'stopped' || this.#records >= maxRecords
     } finally {
       pass.close()
     }
+  }
+
+  async #cut(): Promise<boolean> {
+    const { writer, write, gzip } = this.#options
+    const isRead = writer.pieces === undefined || (await write(writer.pieces.cut()))
+    gzip?.body.endPart()
+    return isRead
+  }
+
+  async #join({ bytes, records, facts }: MadePiece): Promise<boolean> {
+    const { writer, write, gzip } = this.#options
+    const { firstOffset, lastOffset, uncommittedRecords, ofWriter, gzipSum } = facts as ExportFacts
+    const from = this.#columnsOf(this.#source.name)
+    writer.pieces?.join?.({ facts: ofWriter, sizeInBytes: bytes.length, from, lastOffset })
+    const tally = this.#tally(this.#source.name)
+    tally.firstOffset ??= firstOffset
+    this.#records += records
+    this.#count(tally, records, lastOffset, uncommittedRecords)
+    if (gzipSum === undefined) return write(bytes)
+    await gzip?.join(bytes, gzipSum)
+    return true
+  }
+
+  #count(
+    tally: Tally,
+    records: number,
+    lastOffset: number | bigint | null,
+    uncommitted: number,
+  ): void {
+    const progress = this.#progress
+    tally.records += records
+    progress.records += records
+    if (lastOffset !== null) tally.lastOffset = BigInt(lastOffset)
+    if (progress.uncommittedRecords !== null) progress.uncommittedRecords += uncommitted
   }
 
   #progressBy(bytes: number): void {
@@ -245,12 +333,7 @@ class PartitionExport {
       }
     } finally {
       // Records before damage count, too.
-      const count = this.#records - before
-      const progress = this.#progress
-      tally.records += count
-      progress.records += count
-      if (lastOffset !== undefined) tally.lastOffset = BigInt(lastOffset)
-      if (progress.uncommittedRecords !== null) progress.uncommittedRecords += uncommitted
+      this.#count(tally, this.#records - before, lastOffset ?? null, uncommitted)
     }
     this.#progressBy(sizeInBytes)
     return isRead && this.#records < maxRecords && signal?.aborted !== true

@@ -21,6 +21,8 @@ const optional = { repetition_type: 'OPTIONAL' } as const
 
 type Path = readonly SchemaElement[]
 
+export type FieldNulls = LoopField['nulls']
+
 /** The column of decoded keys or values. */
 export class TypedColumn {
   readonly schema: SchemaElement[] = []
@@ -123,6 +125,23 @@ export class TypedColumn {
     this.#root.flush()
     this.listLevels = 0
     return this.#leaves
+  }
+
+  /** Returns which kinds of nulls each field has had, and forgets them. */
+  takeNulls(): FieldNulls[] {
+    return Array.from(this.#members.keys(), (field) => {
+      const { wasAbsent, wasNull } = field
+      field.wasAbsent = field.wasNull = false
+      return { wasAbsent, wasNull }
+    })
+  }
+
+  /** Takes what {@link takeNulls} has returned for another column of the same type. */
+  addNulls(nulls: readonly FieldNulls[]): void {
+    for (const [index, field] of [...this.#members.keys()].entries()) {
+      field.wasAbsent ||= nulls[index]?.wasAbsent === true
+      field.wasNull ||= nulls[index]?.wasNull === true
+    }
   }
 
   /** The paths of the fields whose nulls all stand for a field that its object lacks. */

@@ -68,7 +68,7 @@ export class ReplicaCursor {
         case 'gap':
         case 'corrected': // not asked for
         case 'doubted': // not asked for
-        case 'passed': // only in a search
+        case 'stop': // not asked for
           break
       }
     }

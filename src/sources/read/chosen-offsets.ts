@@ -4,7 +4,7 @@ import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 
 /** The offsets of the only records that a pass selects. */
 export class ChosenOffsets {
-  readonly #offsets: BigInt64Array
+  #offsets: BigInt64Array
   /** The first offset that is not below the one that was asked for last, and its index. */
   #next: number | bigint = Infinity
   #index = 0
@@ -13,6 +13,14 @@ export class ChosenOffsets {
   /** @param offsets in rising order */
   constructor(offsets: BigInt64Array) {
     this.#offsets = offsets
+  }
+
+  /** The offsets in memory that other threads can read. */
+  shared(): BigInt64Array {
+    if (this.#offsets.buffer instanceof SharedArrayBuffer) return this.#offsets
+    const shared = new BigInt64Array(new SharedArrayBuffer(this.#offsets.byteLength))
+    shared.set(this.#offsets)
+    return (this.#offsets = shared)
   }
 
   mayBeIn(batch: Batch): boolean {

@@ -2,6 +2,7 @@ import { unlessAborted } from '../../base/concurrency/unless-aborted.ts'
 import { whileWaiting } from '../../base/concurrency/while-waiting.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import { isDamage } from './damage.ts'
+import type { Cut, MadePiece } from './pieces/cut.ts'
 import type { ReadEvent, SelectedBatch, SourcePass } from './record-pass.ts'
 import type { RecordSource } from './record-source.ts'
 import type { RecordWindow } from './record-window.ts'
@@ -21,6 +22,10 @@ export interface ConsumeOptions {
   readonly take: (selected: SelectedBatch) => boolean | Promise<boolean>
   /** Takes many intact batches at once, where the pass has them; false ends the pass. */
   readonly takeWindow?: ((window: RecordWindow) => boolean | Promise<boolean>) | undefined
+  /** Called before each piece of a pass that has an `output`, whichever thread reads it; false ends the pass. */
+  readonly onCut?: ((cut: Cut) => boolean | Promise<boolean>) | undefined
+  /** Takes what a worker has made of a piece; false ends the pass. */
+  readonly takePiece?: ((made: MadePiece) => boolean | Promise<boolean>) | undefined
   /** Called with the bytes that a search has passed; false ends the pass. */
   readonly onPassed?: ((bytes: number) => boolean) | undefined
   /** Called with what was left out, and for a log that ends inside a batch that is being written. */
@@ -78,6 +83,12 @@ export async function consume(
         }
         unyieldedBytes += event.batch.sizeInBytes
         if (unyieldedBytes < YIELD_AFTER_BYTES) continue
+        break
+      case 'cut':
+        if ((await options.onCut?.(event)) === false) return 'stopped'
+        break
+      case 'piece':
+        if ((await options.takePiece?.(event)) !== true) return 'stopped'
         break
       case 'passed':
         if (onPassed?.(event.bytes) === false) return 'stopped'

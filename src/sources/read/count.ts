@@ -3,8 +3,11 @@ import type { LogRecord } from '../../records/record.ts'
 import { consume, type ConsumeOptions } from './consume.ts'
 import { isDamage } from './damage.ts'
 import { openSelected } from './last-matches.ts'
+import type { OutputJob, PieceOutput } from './pieces/cut.ts'
 import type { RecordSource, SourceSelection } from './record-source.ts'
 import { windowOf } from './selected-records.ts'
+
+const COUNT_JOB: OutputJob = { kind: 'count' }
 
 /**
  * Counts the selected records of all sources. Batches that are selected whole are counted by their headers, after their
@@ -24,16 +27,22 @@ export async function countRecords(
   },
 ): Promise<number> {
   const { selection, maxTotal, onError } = options
-  let total = 0
+  let [total, count, maxRecords] = [0, 0, 0]
+  const output: PieceOutput = {
+    isText: false,
+    job: () => COUNT_JOB,
+    accepts: ({ records }) => count + records < maxRecords,
+  }
   for (const source of sources) {
     if (total >= maxTotal) break
-    const maxRecords = Math.min(options.maxRecords, maxTotal - total)
-    let count = 0
-    const pass = await openSelected(source, selection)
+    maxRecords = Math.min(options.maxRecords, maxTotal - total)
+    count = 0
+    const pass = await openSelected(source, { ...selection, output })
     try {
       await consume(pass, source, {
         ...options,
         take: (selected) => (count += selected.count ?? countOf(selected.records())) < maxRecords,
+        takePiece: ({ records }) => (count += records) < maxRecords,
         takeWindow:
           selection.filter &&
           ((window) => (count += window.count(maxRecords - count)) < maxRecords),

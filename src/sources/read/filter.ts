@@ -50,6 +50,7 @@ const ANY_VALUE = { valuePattern: undefined, conditions: [] }
 /** A filter for another thread. */
 export interface FilterMessage extends FilterOptions {
   readonly known: Uint8Array | undefined
+  readonly outcome: Outcome
 }
 
 /** A record of an internal topic as `read` prints it. A key or a pattern may match any of these forms, or the stored bytes. */
@@ -119,12 +120,23 @@ export class RecordFilter {
     return selectsAll(options) ? undefined : new RecordFilter(options)
   }
 
-  static of({ known, ...options }: FilterMessage): RecordFilter {
-    return new RecordFilter(options, new ConditionTest(options.conditions, known))
+  static of({ known, outcome, ...options }: FilterMessage): RecordFilter {
+    return new RecordFilter(
+      options,
+      new ConditionTest(options.conditions, known),
+      undefined,
+      outcome,
+    )
   }
 
   get message(): FilterMessage {
-    return { ...this.#stored, known: this.#test?.findings.known }
+    return { ...this.options, known: this.#test?.findings.known, outcome: this.outcome }
+  }
+
+  /** It changes whenever a record shows something that the notes depend on. */
+  get version(): string {
+    const { hasSelected, keyHint } = this.outcome
+    return `${hasSelected || keyHint} ${this.#test?.findings.known.join('')}`
   }
 
   inPartition(partition: FilteredPartition): RecordFilter {

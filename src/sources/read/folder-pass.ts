@@ -10,6 +10,7 @@ import {
 import { sideFilesOf } from '../locate/resolve-path.ts'
 import { logNamesIn } from '../scan/partition-listing.ts'
 import { FollowedBatches } from './followed-batches.ts'
+import type { Cut } from './pieces/cut.ts'
 import type { ReadEvent, SourcePass, SourceSelection } from './record-pass.ts'
 import type { RecordWindow } from './record-window.ts'
 import { changeNote, deletedNote, removedNote } from './change-notes.ts'
@@ -86,7 +87,7 @@ export class FolderPass implements SourcePass {
     return this.#current?.pass.isDone ?? this.#followed === undefined
   }
 
-  next(): ReadEvent | undefined | Promise<ReadEvent> {
+  next(): ReadEvent | undefined {
     for (;;) {
       if (this.#notes.length > 0 || this.#current === undefined) return this.#notes.shift()
       const { listed, pass } = this.#current
@@ -97,6 +98,7 @@ export class FolderPass implements SourcePass {
         this.#reopenAfter(listed, error)
         continue
       }
+      if (event?.kind === 'cut' && !listed.fs.isOutdated) return this.#cut(event, pass)
       if (this.#mustRepeat(listed, event)) {
         this.#reopen()
         continue
@@ -115,7 +117,20 @@ export class FolderPass implements SourcePass {
         this.#partition.renew()
         this.#drop()
         this.#reopen()
-      } else if (!this.#isSaid(event)) return letIn(event)
+      } else if (!this.#isSaid(event)) return event
+    }
+  }
+
+  /** What keeps a range from being checked is met again when it is read. */
+  #cut(cut: Cut, pass: ListedPass): Cut {
+    return {
+      ...cut,
+      pass: (range) => {
+        if (ifReadable(() => cut.pass(range)) !== true) return false
+        this.#nextOffset = pass.nextOffset
+        this.#isAfterDamage = false
+        return true
+      },
     }
   }
 
@@ -148,7 +163,7 @@ export class FolderPass implements SourcePass {
     }
   }
 
-  /** Closes the files. A pass without search threads opens them again if it is continued. */
+  /** Closes the files. The pass opens them again if it is continued. */
   close(): void {
     this.#current?.pass.close()
   }
@@ -297,12 +312,4 @@ function hasLostBytes({ fs }: ListedPartition, from: bigint, to: bigint | undefi
   return names.some(
     (name, at) => baseAt(at + 1) > from && baseAt(at) < (to ?? MAX_INT64) && fs.hasLostBytes(name),
   )
-}
-
-/** While the walk waits for a thread, so that its end is noticed. */
-function letIn(event: ReadEvent | undefined): ReadEvent | undefined | Promise<ReadEvent> {
-  if (event?.kind !== 'passed' || event.bytes > 0) return event
-  return new Promise((resolve) => {
-    setImmediate(resolve, event)
-  })
 }

@@ -17,7 +17,6 @@ import { type Continuation, FolderPass, type ListedPass } from './folder-pass.ts
 import { LossWatch, type ReplicaHint } from './loss-watch.ts'
 import type { ReadEvent, RecordPass, SourceSelection } from './record-pass.ts'
 import { RecordReader } from './record-reader.ts'
-import type { SearchThreads } from './search-threads.ts'
 import { storedStartOf } from '../locate/log-start.ts'
 import type { JoinedPart } from './joined-reader.ts'
 
@@ -25,7 +24,6 @@ export interface FolderOptions {
   /** Base offset of the one segment to read. */
   readonly segment?: bigint | undefined
   readonly joined?: JoinedPart | undefined
-  readonly threads?: SearchThreads | undefined
   readonly replicaHint?: ReplicaHint | undefined
 }
 
@@ -170,7 +168,6 @@ export class FolderReader {
       highWatermark: highWatermark?.() ?? state.highWatermark,
       segment,
       corrects: corrects === true && follow !== true,
-      threads: this.#options.threads,
     })
   }
 }

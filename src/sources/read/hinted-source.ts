@@ -23,6 +23,14 @@ export function hintedSource(
   let left = SAMPLE_RECORDS
   return watchedSource(source, (event) => {
     if (left === 0 || outcome.hasSelected || outcome.hint !== undefined) return
+    if (event.kind === 'cut') {
+      // The sample ends with its piece, so that it does not depend on which thread reads the next one.
+      if (left < SAMPLE_RECORDS) left = 0
+      else {
+        const { pass } = event
+        event.pass = (range) => !range.hasBatches && pass(range)
+      }
+    }
     if (event.kind !== 'batch' || event.batch.isControl) return
     try {
       for (const record of event.batch.records({ maxDecompressedBytes })) {

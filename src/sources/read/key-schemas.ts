@@ -16,6 +16,8 @@ const LONG_BYTES = 8
  * its id, so the same primary key has other bytes after a change, and maybe another partition.
  */
 export class KeySchemas {
+  /** The keys that have shown something new. They stand for all that it has seen. */
+  readonly telling: Uint8Array[] = []
   readonly #topic: string
   /** Without a decoder that says so, the keys count as having schemas only if all of them seem to. */
   readonly #isKnown: boolean
@@ -33,6 +35,18 @@ export class KeySchemas {
   /** Takes a stored key that is not null. It allocates nothing for a schema that it has seen. */
   see(bytes: Buffer, start = 0, length = bytes.length): void {
     if (this.#isDone) return
+    const before = this.#changeCount
+    this.#see(bytes, start, length)
+    if (this.#changeCount !== before)
+      this.telling.push(new Uint8Array(bytes.subarray(start, start + length)))
+  }
+
+  get #changeCount(): number {
+    if (this.#isDone) return -1
+    return this.#prefixes.length + Number(!this.#areAllLongs) + Number(!this.#areAllVarints)
+  }
+
+  #see(bytes: Buffer, start: number, length: number): void {
     if (length !== LONG_BYTES) this.#areAllLongs = false
     else this.#areAllVarints &&= (bytes.readInt32BE(start + 4) & 0x808080) === 0x808000
     for (const prefix of this.#prefixes)

@@ -89,7 +89,7 @@ async function search(
   last: number,
 ): Promise<{ readonly offsets: readonly bigint[]; readonly hasDamage: boolean }> {
   const own = isWhole(selection) ? last : undefined
-  const pass = await source.open({ ...selection, last: own, follow: false })
+  const pass = await source.open({ ...selection, last: own, follow: false, output: undefined })
   const offsets: bigint[] = []
   let hasDamage = false
   let isDoubted = false

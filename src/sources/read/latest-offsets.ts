@@ -49,6 +49,10 @@ export class LatestOffsets {
     return this.#sample.keys
   }
 
+  get keyCount(): number {
+    return this.#tables.reduce((sum, { size }) => sum + size, 0)
+  }
+
   /**
    * Notes the key that lies from `start` to `end`.
    * @param offset -1 leaves the key out, unless it is put again
@@ -89,7 +93,7 @@ export class LatestOffsets {
 
   /** Returns the offsets in rising order, and gives back all other memory. */
   finish(): BigInt64Array {
-    const offsets = new BigInt64Array(this.#tables.reduce((sum, { size }) => sum + size, 0))
+    const offsets = new BigInt64Array(this.keyCount)
     const halves = new DataView(new ArrayBuffer(8))
     let count = 0
     for (const { words } of this.#tables.splice(0)) {

@@ -1,15 +1,14 @@
 import assert from 'node:assert/strict'
 import { yieldToEventLoop } from '../operation.ts'
-import { consume } from './consume.ts'
 import type { RecordFilter } from './filter.ts'
 import { KeySchemas } from './key-schemas.ts'
 import { SharedKeys } from './latest-key-sample.ts'
 import type { ReadEvent, SourcePass } from './record-pass.ts'
 import { derivedSource, type RecordSource, type SourceSelection } from './record-source.ts'
 import { ChosenOffsets, countBelow } from './chosen-offsets.ts'
-import type { NextView } from './record-view.ts'
+import type { LatestJob } from './latest-keys.ts'
+import type { OutputJob } from './pieces/cut.ts'
 import type { RecordWindow } from './record-window.ts'
-import { viewsOf } from './selected-records.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { groupBy } from '../../base/collections/group-by.ts'
 import { chainedSource } from './chained-source.ts'
@@ -43,19 +42,25 @@ interface Choice {
  * for tombstones. A first pass finds the offsets, and all later passes read the same ones.
  *
  * Without `skipDamaged`, damage is thrown before the first record, because any record may have a successor behind it.
+ *
+ * @param inPieces lets workers make the first passes
  */
 export function latestSources(
   sources: readonly RecordSource[],
   options: LatestOptions,
   keyDecoder?: string,
+  inPieces?: (sources: readonly RecordSource[], job: OutputJob) => readonly RecordSource[],
 ): RecordSource[] {
+  const keepsTombstones = options.selection.filter?.options.tombstones === true
+  const job: LatestJob = { kind: 'latest', keepsTombstones, keyDecoder }
+  const forFirstPass = inPieces?.(sources, job)
   const keysOf = memoized((topic: string): TopicKeys => ({
     keySchemas: new KeySchemas(topic, keyDecoder),
     sharedKeys: new SharedKeys(topic),
   }))
   const byLog = groupBy(sources, ({ joined }) => joined?.reader)
   const choices = new Map<JoinedReader | RecordSource, Promise<Choice>>()
-  return sources.map((source) => {
+  return sources.map((source, index) => {
     const { joined } = source
     const log = joined?.reader ?? source
     const chooseOnce = (
@@ -65,8 +70,10 @@ export function latestSources(
       const known = choices.get(log)
       // The first file reports the damage, and the others then have no records.
       if (known !== undefined) return joined ? known.catch(withoutRecords) : known
-      const all = joined ? wholeLog(joined.reader, byLog.get(joined.reader) ?? [], options) : source
-      const choice = choose(all, filter, options, keysOf(source.topic), isWanted)
+      const all = joined
+        ? wholeLog(joined.reader, byLog.get(joined.reader) ?? [], options)
+        : (forFirstPass?.[index] ?? source)
+      const choice = choose(all, filter, { ...options, job }, keysOf(source.topic), isWanted)
       choices.set(log, choice)
       return choice
     }
@@ -108,50 +115,31 @@ function withoutRecords(error: unknown): Choice {
 async function choose(
   source: RecordSource,
   filter: RecordFilter | undefined,
-  { selection, skipDamaged, onNote, signal }: LatestOptions,
+  { selection, skipDamaged, onNote, signal, job }: LatestOptions & { readonly job: LatestJob },
   { keySchemas, sharedKeys }: TopicKeys,
   isWanted: () => boolean,
 ): Promise<Choice> {
-  const { LatestOffsets } = await import('./latest-offsets.ts')
-  const latest = new LatestOffsets()
-  const wantsTombstones = selection.filter?.options.tombstones === true
-  let keylessCount = 0
+  const { readLatestKeys } = await import('./latest-keys.ts')
   let hasNotedDamage = false
-  const take = (next: NextView): boolean => {
-    for (let view = next(); view !== undefined; view = next()) {
-      const { key, value, offset } = view
-      if (key.length < 0) keylessCount++
-      else {
-        const isKept = value.length >= 0 || wantsTombstones
-        keySchemas.see(key.source, key.start, key.length)
-        latest.put(key.source, key.start, key.end, isKept ? offset : -1)
-      }
-    }
-    return isWanted()
-  }
   const pass = await source.open({ ...selection, last: undefined, filter: filter?.ofKeys() })
-  try {
-    const end = await consume(pass, source, {
-      ...{ skipDamaged, signal, yieldToEventLoop, onPassed: isWanted },
-      take: (selected) => take(viewsOf(selected)),
-      takeWindow: (window) => take(window.next),
-      onNote: (text, isDamage) => {
-        hasNotedDamage ||= isDamage
-        onNote(text, isDamage)
-      },
-    })
-    signal?.throwIfAborted()
-    if (end === 'stopped') return { offsets: new BigInt64Array(), hasNotedDamage }
-  } finally {
-    pass.close()
-  }
+  const keys = await readLatestKeys(pass, source, job, {
+    ...{ skipDamaged, signal, yieldToEventLoop, isWanted },
+    onNote: (text, isDamage) => {
+      hasNotedDamage ||= isDamage
+      onNote(text, isDamage)
+    },
+  })
+  signal?.throwIfAborted()
+  if (keys === undefined) return { offsets: new BigInt64Array(), hasNotedDamage }
+  const { offsets, keylessCount, tellingKeys, sample } = keys
+  for (const key of tellingKeys) keySchemas.see(Buffer.from(key))
   if (keylessCount > 0) {
     const records = keylessCount === 1 ? 'a record' : `${keylessCount} records`
     onNote(`--latest-per-key left out ${records} without a key in ${source.name}`, false)
   }
-  for (const note of [keySchemas.takeNote(), sharedKeys.add(source.partition, latest.sample)])
+  for (const note of [keySchemas.takeNote(), sharedKeys.add(source.partition, sample)])
     if (note !== undefined) onNote(note, false)
-  return { offsets: latest.finish(), hasNotedDamage }
+  return { offsets, hasNotedDamage }
 }
 
 /** The first pass runs inside the first `next`, and not in `open`, so that `close` can end it. */
@@ -206,7 +194,7 @@ class LatestPass implements SourcePass {
 
   /** What the first pass has reported is not reported again. */
   #unlessReported(event: ReadEvent | undefined): ReadEvent | undefined {
-    if (event === undefined || event.kind === 'passed' || event.kind === 'batch') return event
+    if (event === undefined || ['batch', 'cut', 'passed'].includes(event.kind)) return event
     if (event.kind === 'note' ? event.isOfChange : !this.#choice.hasNotedDamage) return event
     return event.kind === 'tail' ? undefined : { kind: 'passed', bytes: 0 }
   }

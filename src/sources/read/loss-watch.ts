@@ -43,11 +43,18 @@ export class LossWatch {
       for (const absence of absences) waiting.push(this.#eventOf(absence, pass.isPastEndTime))
     }
     report(this.#before(pass.startOffset, selection).flatMap((each) => reportedPart(each, { to })))
+    const absentIn = (gap: { readonly from: bigint; readonly to: bigint }): Absence[] =>
+      reportedPart(this.#missing.between(gap), { from, to })
     let isEndJudged = (startAt === 'latest' && !wantsEarlier) || selection.last === 0
     return () => {
       while (waiting.length === 0) {
         const event = pass.next()
-        if (event?.kind === 'gap') report(reportedPart(this.#missing.between(event), { from, to }))
+        if (event?.kind === 'cut')
+          return {
+            ...event,
+            pass: (it) => it.gaps.flatMap(absentIn).length === 0 && event.pass(it),
+          }
+        if (event?.kind === 'gap') report(absentIn(event))
         else if (isEndJudged || (event !== undefined && event.kind !== 'tail')) return event
         else {
           isEndJudged = true

@@ -28,7 +28,8 @@ export function mergedSource(
     name: first?.topic ?? '',
     topic: first?.topic ?? '',
     partition: -1,
-    open: (selection) => new MergedPass(selection, order, added).open(sources),
+    open: (selection) =>
+      new MergedPass({ ...selection, output: undefined }, order, added).open(sources),
     isBeingWritten: () => sources.every((source) => source.isBeingWritten()),
     sizeInBytes: undefined,
     selectsLast: true,

@@ -1,3 +1,4 @@
+import { lowest } from '../../base/collections/highest.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
@@ -10,7 +11,7 @@ import type { RecordFilter } from './filter.ts'
 import { type RecordRange, RecordWindow } from './record-window.ts'
 import { mayHoldSelected, SelectedRecords, wholeCountOf } from './selected-records.ts'
 import type { TimeRange } from './time-range.ts'
-import type { LogSearch } from './search-threads.ts'
+import type { Cut, MadePiece, PieceOutput, ReadRange } from './pieces/cut.ts'
 import type { TransactionView } from './transaction-view.ts'
 import type { ChosenOffsets } from './chosen-offsets.ts'
 
@@ -47,6 +48,11 @@ export interface Selection extends TimeRange {
    * @internal
    */
   readonly chosen?: ChosenOffsets | undefined
+  /**
+   * A pass over files begins with a `cut`.
+   * @internal
+   */
+  readonly hasCuts?: boolean | undefined
 }
 
 /** What is to be read of a partition; `startAt` in place of an offset that may not be known yet. */
@@ -63,6 +69,11 @@ export interface SourceSelection extends Omit<Selection, 'startOffset'> {
    * @internal
    */
   readonly onRemoved?: ((from: bigint) => void) | undefined
+  /**
+   * The reader takes the events `cut` and `piece`.
+   * @internal
+   */
+  readonly output?: PieceOutput | undefined
 }
 
 /** Names a partition. */
@@ -94,7 +105,11 @@ export type ReadEvent =
   | SelectedBatch
   /** It comes only after a call of `nextWindow`, from a pass that could not return it at once. */
   | { readonly kind: 'window'; readonly window: RecordWindow }
-  | Exclude<WalkEvent, { kind: 'batch' | 'damage' }>
+  | Exclude<WalkEvent, { kind: 'batch' | 'damage' | 'stop' }>
+  | Cut
+  | MadePiece
+  /** Batches that do not come as events, because none is selected or a worker has read them. */
+  | { readonly kind: 'passed'; readonly bytes: number; readonly hasTransaction?: boolean }
   | { readonly kind: 'damage'; readonly error: KafkatsError }
   /** Offsets of the selection are proven to be lost. Reading continues. */
   | { readonly kind: 'lost'; readonly error: KafkatsError }
@@ -117,6 +132,9 @@ export interface SourcePass {
   close(): void
 }
 
+/** What a pass has to know of transactions. */
+export type Transactions = Pick<TransactionView, keyof TransactionView>
+
 /** One walk over the selected records; see {@link RecordReader.read}. */
 export class RecordPass {
   /** Offset that reading begins with. */
@@ -125,14 +143,15 @@ export class RecordPass {
   readonly #endOffset: bigint | undefined
   readonly #selection: Selection
   /** Leaves out what is not committed. */
-  readonly #transactions: TransactionView | undefined
-  readonly #viewTransactions: () => TransactionView
-  #viewed: TransactionView | undefined
+  readonly #transactions: Transactions | undefined
+  readonly #viewTransactions: () => Transactions
+  #viewed: Transactions | undefined
   readonly #range: RecordRange
-  readonly #search: LogSearch | undefined
   readonly #window: RecordWindow
   #hasShownTransaction = false
   #namedDoubts = 0
+  #cutCount = 0
+  #passed: ReadEvent | undefined
   #isDone = false
   /** The batch that was read last has reached the end of the selected time. */
   isPastEndTime = false
@@ -142,10 +161,11 @@ export class RecordPass {
     readonly startOffset: bigint
     readonly endOffset: bigint | undefined
     readonly selection: Selection
-    readonly transactions: TransactionView | undefined
+    readonly transactions: Transactions | undefined
     /** Asked once, when it has to be known whether a batch is committed. */
-    readonly viewTransactions: () => TransactionView
-    readonly search: LogSearch | undefined
+    readonly viewTransactions: () => Transactions
+    /** See {@link RecordWindow.usesPool}. */
+    readonly usesPool: boolean
   }) {
     this.startOffset = params.startOffset
     this.#walker = params.walker
@@ -153,7 +173,6 @@ export class RecordPass {
     this.#selection = params.selection
     this.#transactions = params.transactions
     this.#viewTransactions = params.viewTransactions
-    this.#search = params.search
     const { startTimestamp, endTimestamp, maxDecompressedBytes, filter, chosen } = params.selection
     this.#range = {
       startOffset: params.startOffset,
@@ -173,6 +192,8 @@ export class RecordPass {
         baseOffset: BigInt(offset),
       }),
     )
+    this.#window.usesPool = params.usesPool
+    if (params.selection.hasCuts === true) this.#walker.stopAt(this.#walker.at)
   }
 
   /** The selection has ended: nothing that is appended can belong to it. */
@@ -189,8 +210,9 @@ export class RecordPass {
   next(): ReadEvent | undefined {
     const { follow, highWatermark } = this.#selection
     const endOffset = this.#endOffset
-    // The threads of a search use the cores already.
-    this.#window.usesPool = this.#search?.hasEnded !== false
+    const passed = this.#passed
+    this.#passed = undefined
+    if (passed !== undefined) return passed
     let passedBytes = 0
     while (!this.#isDone) {
       if (passedBytes >= PASSED_BYTES) return { kind: 'passed', bytes: passedBytes }
@@ -198,7 +220,7 @@ export class RecordPass {
       this.#isDone = follow === true && endOffset !== undefined && this.nextOffset >= endOffset
       if (this.#isDone || (highWatermark && this.nextOffset >= highWatermark())) break
       const event = this.#walker.next()
-      if (event?.kind !== 'batch') return event
+      if (event?.kind !== 'batch') return event?.kind === 'stop' ? this.#cut(passedBytes) : event
       const { batch, claim } = event
       const stable = this.#transactions?.lastStableOffset ?? highWatermark?.()
       if (stable !== undefined && claim.lastOffset >= stable) {
@@ -232,10 +254,50 @@ export class RecordPass {
     return undefined
   }
 
+  #cut(passedBytes: number): ReadEvent {
+    const walker = this.#walker
+    if (passedBytes > 0) {
+      walker.stopAt(walker.at)
+      return { kind: 'passed', bytes: passedBytes }
+    }
+    return {
+      kind: 'cut',
+      at: walker.at,
+      isFirst: this.#cutCount++ === 0,
+      startOffset: this.startOffset,
+      endOffset: this.#decidedEnd,
+      chosen: this.#selection.chosen,
+      stopAt: (position) => walker.stopAt(position),
+      pass: (range) => this.#pass(range),
+    }
+  }
+
+  get #decidedEnd(): bigint | undefined {
+    const stable = this.#transactions?.lastStableOffset
+    return stable === undefined ? this.#endOffset : lowest(stable, this.#endOffset)
+  }
+
+  #pass(range: ReadRange): boolean {
+    const { transactions, nextOffset, sizeInBytes, hasTransaction } = range
+    for (let at = 0; at < transactions.length; at += 3) {
+      const [producerId, baseOffset] = [transactions[at] ?? 0n, transactions[at + 1] ?? 0n]
+      const batch = { isTransactional: true, isControl: false, producerId, baseOffset }
+      const isAborted = this.#transactions?.isAborted(batch) ?? !this.#isCommitted(batch)
+      if (isAborted !== (transactions[at + 2] === 1n)) return false
+    }
+    if (nextOffset > (this.#decidedEnd ?? nextOffset)) return false
+    const last = this.#walker.pass(range)
+    if (last === undefined) return false
+    this.#seeTime(last)
+    this.#passed = { kind: 'passed', bytes: sizeInBytes, hasTransaction }
+    // The workers use the cores already.
+    this.#window.usesPool = false
+    return true
+  }
+
   /** See {@link SourcePass.nextWindow}. */
   nextWindow(): RecordWindow | undefined {
-    // A window would run into the ranges that threads have searched already.
-    if (this.#isDone || this.#search?.hasEnded === false) return undefined
+    if (this.#isDone) return undefined
     const stable = Number(
       this.#transactions?.lastStableOffset ?? this.#selection.highWatermark?.() ?? Infinity,
     )
@@ -251,9 +313,13 @@ export class RecordPass {
 
   /** Whether the next batch may hold selected records. */
   #selects(batch: Batch): boolean {
+    this.#seeTime(batch)
+    return mayHoldSelected(batch, this.#selection) && this.#transactions?.isAborted(batch) !== true
+  }
+
+  #seeTime(batch: Batch): void {
     const { endTimestamp } = this.#selection
     if (endTimestamp !== undefined) this.isPastEndTime = batch.maxTimestamp >= endTimestamp
-    return mayHoldSelected(batch, this.#selection) && this.#transactions?.isAborted(batch) !== true
   }
 
   #isCommitted(batch: TransactionPart): boolean {
@@ -285,7 +351,6 @@ export class RecordPass {
   }
 
   close(): void {
-    this.#search?.close()
     this.#walker.close()
     this.#transactions?.close()
     this.#viewed?.close()

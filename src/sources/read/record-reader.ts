@@ -8,12 +8,10 @@ import {
 } from '../../base/errors.ts'
 import {
   type FileSystem,
-  logFileName,
   offsetOfFileName,
   parseFileName,
   readSnapshotFile,
   type RemotePart,
-  RenamingFileSystem,
   segmentBases,
   type SegmentContext,
   SNAPSHOT_SUFFIX,
@@ -30,7 +28,6 @@ import { backwardStarts, type ListedLog } from './backward-starts.ts'
 import { IndexedAborts } from './indexed-aborts.ts'
 import { startOfLastRecords } from './last-records.ts'
 import { RecordPass, type Selection } from './record-pass.ts'
-import type { LogSearch, SearchThreads } from './search-threads.ts'
 import { TransactionView } from './transaction-view.ts'
 import { endOfSegmentAt } from '../scan/segment-end.ts'
 import { PartitionListing } from '../scan/partition-listing.ts'
@@ -52,8 +49,6 @@ export interface RecordReaderOptions {
   readonly segment?: bigint | undefined
   /** Segments that were renamed count by their batches; for those who skip damage. */
   readonly corrects?: boolean | undefined
-  /** Search ahead when there is a filter. */
-  readonly threads?: SearchThreads | undefined
 }
 
 /**
@@ -211,8 +206,6 @@ export class RecordReader {
     // Without it reading would run after a writer for ever.
     const isOpen = follow || selection.corrects === true // the log end may be what is damaged
     const endOffset = smallest(selection.endOffset, isOpen ? undefined : logEndOffset)
-    const decidedTo = smallest(endOffset, transactions?.lastStableOffset)
-    const search = follow ? undefined : this.#search(start, decidedTo ?? logEndOffset, selection)
     try {
       return new RecordPass({
         walker: new PartitionWalk(this.#context, {
@@ -222,45 +215,18 @@ export class RecordReader {
           corrects: selection.corrects === true && !follow,
           reportsGaps: true,
           doubtsBelow: selection.endOffset ?? MAX_INT64,
-          passes: search && ((path, position) => search.quietAt(path, position)),
         }),
         startOffset: start,
         endOffset,
         selection,
         transactions,
         viewTransactions,
-        search,
+        usesPool: true,
       })
     } catch (error) {
       transactions?.close()
-      search?.close()
       throw error
     }
-  }
-
-  /** Threads that look for the selected records ahead of the walk. */
-  #search(startOffset: bigint, endOffset: bigint, selection: Selection): LogSearch | undefined {
-    const { threads } = this.#options
-    const { filter, startTimestamp, endTimestamp, control, maxDecompressedBytes } = selection
-    if (threads === undefined || filter === undefined) return undefined
-    // Threads open files by their names on the disk.
-    if (this.#context.fs instanceof RenamingFileSystem) return undefined
-    const bases = this.#bases
-    const first = bases.findLast((base) => base <= startOffset) ?? 0n
-    const logs = bases
-      .filter((base) => base >= first && base < endOffset)
-      .map((baseOffset) => {
-        const path = join(this.dir, logFileName(baseOffset))
-        return { path, baseOffset, size: this.#context.fs.stat(path)?.size ?? 0 }
-      })
-    return threads.search(logs, {
-      filter: filter.message,
-      startTimestamp,
-      endTimestamp,
-      control: control === true,
-      maxDecompressedBytes,
-      endOffset,
-    })
   }
 
   #listed(): ListedLog {

@@ -2,33 +2,31 @@ import { decoderOfTopic, type InternalDecoder } from '../../internal-topics/inte
 import type { Source } from '../locate/source.ts'
 import { yieldToEventLoop } from '../operation.ts'
 import { countRecords } from './count.ts'
-import { type FilteredPartition, NO_FILTER, RecordFilter } from './filter.ts'
-import { hintedSource, type HintFor } from './hinted-source.ts'
+import type { Decoding } from './decoding.ts'
+import { NO_FILTER, RecordFilter } from './filter.ts'
+import { filteredSource, type InternalForm } from './filtered-source.ts'
+import { hintedSource } from './hinted-source.ts'
 import { type LatestOptions, latestSources } from './latest-source.ts'
+import { pieceSize } from './pieces/cut.ts'
+import type { Pieces, PiecesOptions } from './pieces/pieces.ts'
 import {
-  derivedSource,
-  type RecordSource,
-  sizeOfSources,
-  sourcesOf,
   type OpenedRecords,
+  type RecordSource,
+  sourcesOf,
+  type SourcesWrapper,
 } from './record-source.ts'
 
-export type SourcesWrapper = (sources: readonly RecordSource[]) => readonly RecordSource[]
-
-export interface Decoding {
-  /** Makes the records of partitions come decoded. */
-  readonly decoded: SourcesWrapper
-  /** Leaves out the latest records whose decoded values say that their keys are deleted. */
-  readonly withoutDeleted?: SourcesWrapper | undefined
-  readonly hintFor: HintFor
-  readonly keyDecoder?: string | undefined
-}
+/** Without a search, fewer records of a partition are read sooner than a worker starts. */
+const PIECES_FROM_RECORDS = 100_000
 
 export interface SearchOptions extends LatestOptions {
   readonly decoding: Decoding
   /** Wraps the stored partitions, so it sees every pass over them. */
   readonly watched?: SourcesWrapper | undefined
   readonly latestPerKey?: boolean | undefined
+  /** The reader takes at most so many records of each partition, and of all together. */
+  readonly maxRecords?: number
+  readonly maxTotal?: number
   /** The decoder with which the records of a topic are printed. Only `read` has one. */
   readonly printedWith?: ((topic: string) => InternalDecoder | undefined) | undefined
 }
@@ -39,23 +37,40 @@ export interface SearchOptions extends LatestOptions {
  */
 export class RecordSearch {
   readonly #options: SearchOptions
+  #pieces: Pieces | undefined
   #settled: Promise<void> | undefined
 
   constructor(options: SearchOptions) {
     this.#options = options
   }
 
-  /** Opens the selected records in the files of a source. With a filter, they are searched with several threads. */
-  async openFiles(source: Source, threadCount?: number): Promise<OpenedRecords> {
-    if (this.#options.selection.filter === undefined || !source.allowsThreads)
-      return this.open({ sources: sourcesOf(source), close: () => Promise.resolve() })
-    const { SearchThreads } = await import('./search-threads.ts')
-    const threads = new SearchThreads({
-      threads: threadCount,
-      totalBytes: () => sizeOfSources(sources) ?? 0,
-    })
-    const sources = sourcesOf(source, threads)
-    return this.open({ sources, close: () => threads.close() })
+  /** Opens the selected records in the files of a source. Large logs are read in pieces, on several threads. */
+  async openFiles(
+    source: Source,
+    options: Pick<PiecesOptions, 'threads' | 'loadMakers'>,
+  ): Promise<OpenedRecords> {
+    const sources = sourcesOf(source)
+    if (source.allowsThreads && this.#mayReadMuch(sources)) {
+      const { Pieces } = await import('./pieces/pieces.ts')
+      const { endOffset } = this.#options.selection
+      this.#pieces = new Pieces({ ...options, sources, endOffset, formOf: this.#formOf })
+    }
+    return this.open({ sources, close: async () => this.#pieces?.close() })
+  }
+
+  /** The answer must not depend on the threads, because Parquet's row groups end where pieces do. */
+  #mayReadMuch(sources: readonly RecordSource[]): boolean {
+    const { selection, latestPerKey, maxRecords = Infinity, maxTotal = Infinity } = this.#options
+    const { follow, filter, last = Infinity } = selection
+    const isFew = Math.min(last, maxRecords, maxTotal) < PIECES_FROM_RECORDS
+    if (follow === true || (isFew && filter === undefined && latestPerKey !== true)) return false
+    let bytes = 0
+    return sources.some(({ sizeInBytes = 0 }) => (bytes += sizeInBytes) > pieceSize.bytes)
+  }
+
+  readonly #formOf = ({ topic }: RecordSource): InternalForm => {
+    const { printedWith } = this.#options
+    return { decoder: (printedWith ?? decoderOfTopic)(topic), isPrinted: printedWith !== undefined }
   }
 
   /** Opens the selected records of `stored`, which is closed with the result, or at once if this fails. */
@@ -81,18 +96,29 @@ export class RecordSearch {
     const options = this.#options
     const { decoding, latestPerKey } = options
     const { filter } = options.selection
-    const stored = (options.watched?.(partitions) ?? partitions).map((it) =>
-      hintedSource(it, options.selection, decoding.hintFor),
+    const pieces = this.#pieces
+    const hinted: SourcesWrapper = (all) =>
+      all.map((it) => hintedSource(it, options.selection, decoding.hintFor))
+    const searched: SourcesWrapper = (all) => pieces?.searched(all) ?? all
+    const inPieces: SourcesWrapper = (all) => pieces?.selected(all, decoding.message) ?? all
+    const filtered = (all: readonly RecordSource[], before?: () => Promise<void>): RecordSource[] =>
+      all.map((source) => filteredSource(source, this.#formOf(source), before))
+
+    const watched = options.watched?.(partitions) ?? partitions
+    const stored = searched(hinted(watched))
+    const latest = (): readonly RecordSource[] => {
+      // A search for keys may end with its first pass, which then has to give the hint.
+      if (filter?.ofKeys() !== undefined) return latestSources(stored, options, decoding.keyDecoder)
+      return searched(hinted(latestSources(watched, options, decoding.keyDecoder, pieces?.whole)))
+    }
+    const decoded = decoding.decoded(latestPerKey === true ? latest() : stored)
+    const sources = inPieces(
+      (latestPerKey === true && decoding.withoutDeleted?.(decoded)) || decoded,
     )
-    const decoded = decoding.decoded(
-      latestPerKey === true ? latestSources(stored, options, decoding.keyDecoder) : stored,
-    )
-    const sources = (latestPerKey === true && decoding.withoutDeleted?.(decoded)) || decoded
     if (filter === undefined) return sources
     noteStoredBytes(stored, filter, options)
-    const settle = (): Promise<void> =>
-      (this.#settled ??= settleDoubts(() => decoding.decoded(stored), filter, options))
-    return sources.map((source) => filteredSource(source, options, settle))
+    const all = (): RecordSource[] => filtered(inPieces(decoding.decoded(stored)))
+    return filtered(sources, () => (this.#settled ??= settleDoubts(all, filter, options)))
   }
 
   /** Issues the final notes, such as that no record had a field. They would mislead after a search that has failed. */
@@ -100,36 +126,6 @@ export class RecordSearch {
     const { selection, onNote } = this.#options
     selection.filter?.noteFindings((text) => onNote(text, false))
   }
-}
-
-function filteredSource(
-  source: RecordSource,
-  options: SearchOptions,
-  before?: () => Promise<void>,
-): RecordSource {
-  return derivedSource(source, {
-    open: async (selection) => {
-      await before?.()
-      const filter = selection.filter?.inPartition(await partitionOf(source, options))
-      return source.open({ ...selection, filter })
-    },
-  })
-}
-
-async function partitionOf(
-  { name, topic }: RecordSource,
-  { printedWith, selection }: SearchOptions,
-): Promise<FilteredPartition> {
-  const decoder = (printedWith ?? decoderOfTopic)(topic)
-  const isPrinted = printedWith !== undefined
-  const { keys = [], keyPattern, valuePattern, conditions } = selection.filter?.options ?? NO_FILTER
-  // Decoding is slow, and each printed key has a brace.
-  const needsTexts =
-    (keyPattern ?? valuePattern) !== undefined || keys.some((key) => Buffer.from(key).includes('{'))
-  if (decoder === undefined || !(conditions.length > 0 || (isPrinted && needsTexts)))
-    return { name }
-  const { printedRecord } = await import('./printed-record.ts')
-  return { name, printed: (record) => printedRecord(record, decoder, isPrinted) }
 }
 
 /** A pattern such as `group` matches the name of a field in each decoded key, so `erase` would remove all commits for it. */
@@ -159,15 +155,12 @@ async function settleDoubts(
       ...NO_FILTER,
       conditions: [{ expression: doubt.proof, ignoreCase }],
     })
-    const count = await countRecords(
-      sources().map((source) => filteredSource(source, options)),
-      {
-        selection: { filter: proof, maxDecompressedBytes, includesDeleted },
-        ...{ maxRecords: 1, maxTotal: 1, signal, yieldToEventLoop },
-        // The search itself reports damage.
-        ...{ skipDamaged: true, onNote: () => undefined, onError: () => undefined },
-      },
-    )
+    const count = await countRecords(sources(), {
+      selection: { filter: proof, maxDecompressedBytes, includesDeleted },
+      ...{ maxRecords: 1, maxTotal: 1, signal, yieldToEventLoop },
+      // The search itself reports damage.
+      ...{ skipDamaged: true, onNote: () => undefined, onError: () => undefined },
+    })
     signal?.throwIfAborted()
     if (count === 0) throw doubt.error
   }

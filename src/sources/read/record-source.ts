@@ -4,7 +4,6 @@ import { logBytesOf, type PartitionPath } from '../locate/resolve-path.ts'
 import type { NamedLog, Source } from '../locate/source.ts'
 import type { PartitionName, SourcePass, SourceSelection } from './record-pass.ts'
 import type { ReplicaHint } from './loss-watch.ts'
-import type { SearchThreads } from './search-threads.ts'
 import { FolderReader } from './folder-reader.ts'
 import type { ListedPartition } from '../locate/live-partition.ts'
 import { memoized } from '../../base/collections/memoized.ts'
@@ -34,6 +33,8 @@ export interface RecordSource extends PartitionName {
   readonly joined?: JoinedPart | undefined
 }
 
+export type SourcesWrapper = (sources: readonly RecordSource[]) => readonly RecordSource[]
+
 /** What a cluster tells a reader that follows a topic. */
 export interface TopicChanges {
   /** The partitions that have appeared since the last call, for a reader of the whole topic. Throws if the topic was replaced. */
@@ -55,9 +56,9 @@ export function derivedSource(
   from: RecordSource,
   own: Pick<RecordSource, 'open' | 'selectsLast'>,
 ): RecordSource {
-  const { name, topic, partition, folder, backwardStarts, joined } = from
+  const { name, topic, partition, folder, backwardStarts, segment, joined } = from
   return {
-    ...{ name, topic, partition, folder, backwardStarts, joined },
+    ...{ name, topic, partition, folder, backwardStarts, segment, joined },
     isBeingWritten: () => from.isBeingWritten(),
     // In a bucket, the size can take many requests.
     get sizeInBytes() {
@@ -67,10 +68,10 @@ export function derivedSource(
   }
 }
 
-/** The records of each chosen partition or segment, after notes on what the source lacks. @param threads for searches in them */
-export function sourcesOf(source: Source, threads?: SearchThreads): RecordSource[] {
+/** The records of each chosen partition or segment, after notes on what the source lacks. */
+export function sourcesOf(source: Source): RecordSource[] {
   source.reportLacks('records')
-  return sourcesOfLogs(source, source.logs(), threads)
+  return sourcesOfLogs(source, source.logs())
 }
 
 /** {@link sourcesOf} with one source for all named files of a log. */
@@ -79,18 +80,13 @@ export function wholeSourcesOf(source: Source): RecordSource[] {
   return sourcesOfLogs(source, source.wholeLogs())
 }
 
-function sourcesOfLogs(
-  source: Source,
-  logs: readonly NamedLog[],
-  threads?: SearchThreads,
-): RecordSource[] {
+function sourcesOfLogs(source: Source, logs: readonly NamedLog[]): RecordSource[] {
   const readerOf = memoized((log: JoinedLog) => new JoinedReader(log))
   const replicaHint: ReplicaHint = (error) => source.replicaHint(error)
   return logs.map(({ partition, segment, joined }) =>
     folderSource(
       partition,
       segment,
-      threads,
       replicaHint,
       joined && { reader: readerOf(joined.log), file: joined.file },
     ),
@@ -101,12 +97,11 @@ function sourcesOfLogs(
 export function folderSource(
   partition: PartitionPath,
   segment?: bigint,
-  threads?: SearchThreads,
   replicaHint?: ReplicaHint,
   joined?: JoinedPart,
 ): RecordSource {
   const { fs, dir, root } = partition
-  const reader = new FolderReader(partition, { segment, threads, replicaHint, joined })
+  const reader = new FolderReader(partition, { segment, replicaHint, joined })
   return {
     name: partition.name,
     topic: partition.topic,
@@ -115,7 +110,7 @@ export function folderSource(
     backwardStarts: (selection) => reader.backwardStarts(selection),
     isBeingWritten: () => hasLiveWriter(fs, dir, root),
     folder: partition,
-    onListing: (listed) => folderSource(listed, segment, threads, replicaHint, joined),
+    onListing: (listed) => folderSource(listed, segment, replicaHint, joined),
     segment,
     joined,
     get sizeInBytes() {

@@ -134,6 +134,11 @@ export class LogWalk {
     return this.#scanner.position
   }
 
+  /** Damage has used up the budget, so the rest of the file counts as lost. */
+  get hasGivenUp(): boolean {
+    return this.#budget.bytes < 0
+  }
+
   /** Continues at another position, at which a batch must begin. */
   seek(position: number): void {
     this.#scanner.seek(position)
@@ -169,7 +174,7 @@ export class LogWalk {
 
   /** Passes intact batches that were read already, as long as `take` returns true. {@link advance} judges whatever stops it. */
   passBuffered(take: (batch: RecordBatch) => boolean): void {
-    if (this.#budget.bytes >= 0) this.#scanner.passBuffered(take)
+    if (!this.hasGivenUp) this.#scanner.passBuffered(take)
   }
 
   /** The batch that {@link advance} has found. It is valid until the walk continues. */
@@ -194,7 +199,7 @@ export class LogWalk {
   }
 
   #faultAt(position: number): DamagedBatch | LostRange | undefined {
-    if (this.#budget.bytes < 0) return this.#giveUp(position)
+    if (this.hasGivenUp) return this.#giveUp(position)
     const scanner = this.#scanner
     let isComplete: boolean
     try {

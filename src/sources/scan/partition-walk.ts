@@ -9,6 +9,7 @@ import {
   logFileName,
   LogSegment,
   type OffsetBounds,
+  type OpenFile,
   readingContext,
   segmentBases,
   type SegmentContext,
@@ -26,17 +27,15 @@ import { type CorrectedBatch, withOffset, withRightSize } from './header-correct
 import { type DamagedBatch, LogWalk, type LostRange } from './log-walk.ts'
 import { countUnproven, type DamagedRange } from './unproven-batches.ts'
 import { findWalkStart } from './walk-start.ts'
+import {
+  comparePositions,
+  findLastHeader,
+  headerAt,
+  type LogPosition,
+  type WalkedRange,
+} from './walked-range.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
-
-/** Intact batches of one log that may be passed together: each has higher offsets than the one before. */
-export interface PassedRange {
-  /** Byte position after them. */
-  readonly end: number
-  readonly firstOffset: bigint
-  /** Included. */
-  readonly lastOffset: bigint
-}
 
 /** What a walk finds. A batch is valid until the walk continues. */
 export type WalkEvent =
@@ -76,8 +75,8 @@ export type WalkEvent =
       readonly position: number
       readonly batch: Batch
     }
-  /** Batches that {@link PartitionWalkOptions.passes} let the walk pass; 0 bytes while that is not known yet. */
-  | { readonly kind: 'passed'; readonly bytes: number }
+  /** The walk has reached the position of {@link PartitionWalk.stopAt}. */
+  | { readonly kind: 'stop' }
   /** The offsets between the last batch of a segment and the next segment, with {@link PartitionWalkOptions.reportsGaps}. */
   | { readonly kind: 'gap'; readonly from: bigint; readonly to: bigint }
   /** The last segment ends inside a batch, or in zeros: what a writer leaves that died, or is still writing. */
@@ -109,9 +108,8 @@ export interface PartitionWalkOptions {
   readonly fromSegment?: bigint | undefined
   /** Segments from this base offset on are left out. */
   readonly toSegment?: bigint | undefined
-  /** Asked at each position of a log whether the batches from there on may be passed unseen. */
-  readonly passes?:
-    ((path: string, position: number) => PassedRange | 'pending' | undefined) | undefined
+  /** Sees each batch that is delivered, and the offset after it. A large batch has only its header yet. */
+  readonly onBatch?: ((batch: Batch, at: LogPosition, nextOffset: number) => void) | undefined
   /**
    * After damage return the batch if only its size or its base offset was false, and one value fits. The log must not be followed.
    */
@@ -163,6 +161,9 @@ export class PartitionWalk {
   #waiting: WalkEvent[] = []
   /** The zeros that the file ended with when it was last checked. */
   #zeros: { readonly end: number; readonly event: WalkEvent } | undefined
+  #stop: LogPosition | undefined
+  /** Where that is in the current segment. */
+  #stopPosition = Infinity
 
   /** Throws NotAPartitionError for a directory without segments. */
   constructor(context: SegmentContext, options: PartitionWalkOptions) {
@@ -198,6 +199,7 @@ export class PartitionWalk {
     this.#knownTo = 0
     this.#leftOut = undefined
     this.#doubtedAt = -1
+    this.stopAt(this.#stop)
     this.#name = logFileName(this.#base)
     this.#file = join(this.#context.dir, this.#name)
     const { startOffset, startIn, read, doubtsGaps = false } = this.#options
@@ -248,8 +250,10 @@ export class PartitionWalk {
       if (this.#waiting.length > 0) return this.#waiting.shift()
       const zeros = this.#knownZeros()
       if (zeros !== undefined) return zeros
-      const passed = this.#passed()
-      if (passed !== undefined) return passed
+      if (this.#position >= this.#stopPosition) {
+        this.stopAt(undefined)
+        return { kind: 'stop' }
+      }
       const log = this.#openLog()
       if (log.advance()) {
         const found = this.#batch(log)
@@ -283,10 +287,15 @@ export class PartitionWalk {
     const limit = Math.min(endOffset, nextSegment, Number.MAX_SAFE_INTEGER)
     const { position } = log
     let expected = Number(this.#minOffset)
+    let at = position
+    const { onBatch } = this.#options
     log.passBuffered((batch) => {
+      if (at >= this.#stopPosition) return false
       const next = expected + batch.lastOffsetDelta + 1
       if (batch.int64Number(OFFSET_POSITION) !== expected) return false
       if (next <= expected || next > limit || !take(batch)) return false
+      onBatch?.(batch, { segment: this.#base, position: at }, next)
+      at += batch.end - batch.start
       expected = next
       return true
     })
@@ -307,17 +316,50 @@ export class PartitionWalk {
     }
   }
 
-  #passed(): WalkEvent | undefined {
-    const position = this.#position
-    const range = this.#options.passes?.(this.#file, position)
-    if (range === undefined || range === 'pending') return range && { kind: 'passed', bytes: 0 }
-    const { end, firstOffset, lastOffset } = range
-    const { first, last } = this.#bounds()
-    if (firstOffset < first || lastOffset > last) return undefined
-    this.#log?.seek(end)
-    this.#position = end
-    this.#raiseMinOffset(lastOffset)
-    return { kind: 'passed', bytes: end - position }
+  /** Makes the walk return `stop` once, between two batches, as soon as it is at this position or beyond it. */
+  stopAt(stop: LogPosition | undefined): void {
+    this.#stop = stop
+    if (stop === undefined || stop.segment > this.#base) this.#stopPosition = Infinity
+    else this.#stopPosition = stop.segment === this.#base ? stop.position : 0
+  }
+
+  /** Passes a range that begins here, and returns the header of its last batch. Undefined if this walk might find more in it. */
+  pass(range: WalkedRange): Batch | undefined {
+    const { files, last, nextOffset } = range
+    const { toSegment = MAX_INT64 } = this.#options
+    const fits =
+      comparePositions(range.from, this.at) === 0 &&
+      highest(range.startOffset, this.#minOffset) === this.wantedOffset &&
+      files.every(({ segment }, n) => segment === this.#bases[this.#index + n]) &&
+      last.segment < toSegment &&
+      nextOffset <= (this.#bases[this.#index + files.length] ?? MAX_INT64) &&
+      this.#log?.hasGivenUp !== true
+    const { file, size } = this.#openSegment()
+    if (!fits || (files.length === 1 && last.position >= size)) return undefined
+    const header = findLastHeader(this.#context, file, range)
+    if (header === undefined || !this.#isNextInOrder(file)) return undefined
+    this.moveTo({ ...last, position: last.position + header.sizeInBytes }, nextOffset)
+    return header
+  }
+
+  /** A walk that has begun at the next batch could not compare it with the one before. */
+  #isNextInOrder(file: OpenFile): boolean {
+    const batchPosition = this.#position
+    if (batchPosition === 0) return true
+    const header = headerAt(file, batchPosition)
+    const position = batchPosition + header.sizeInBytes
+    return this.#offsetProblem(claimOf(header), { batchPosition, position }) === undefined
+  }
+
+  /** Continues at a later batch. @param nextOffset the offset after the batch before it */
+  moveTo({ segment, position }: LogPosition, nextOffset: bigint): void {
+    if (segment !== this.#base) {
+      this.#closeSegment()
+      this.#enter(this.#bases.indexOf(segment, this.#index))
+    }
+    this.#log?.seek(position)
+    this.#position = position
+    this.#raiseMinOffset(nextOffset - 1n)
   }
 
   /** The event for a batch; undefined if it ends below the start. */
@@ -341,6 +383,7 @@ export class PartitionWalk {
     }
     this.#last = { position, minOffset: this.#minOffset }
     this.#raiseMinOffset(lastOffset)
+    this.#options.onBatch?.(batch, { segment: this.#base, position }, Number(this.#minOffset))
     return {
       kind: 'batch',
       batch: isWhole ? log.whole(batch) : batch,
@@ -451,6 +494,10 @@ export class PartitionWalk {
     return this.#position
   }
 
+  get at(): LogPosition {
+    return { segment: this.#base, position: this.#position }
+  }
+
   /** The offset after the last batch that was passed. */
   get nextOffset(): bigint {
     return this.#minOffset
@@ -478,12 +525,15 @@ export class PartitionWalk {
     return (this.#check ??= HeaderCheck.ofPartition(this.#context.fs, this.#context.dir))
   }
 
-  #placeIn(log: LogWalk): BatchPlace {
+  #placeIn(log: Pick<LogWalk, 'position'>): BatchPlace {
     return { segment: this.#base, end: log.position }
   }
 
   /** What speaks against the offsets of a batch, which no checksum covers. */
-  #offsetProblem(claim: BatchClaim, log: LogWalk): OffsetProblem | OffsetDoubt | undefined {
+  #offsetProblem(
+    claim: BatchClaim,
+    log: Pick<LogWalk, 'batchPosition' | 'position'>,
+  ): OffsetProblem | OffsetDoubt | undefined {
     const { isMisplaced, doubtsBelow } = this.#options
     const { batchPosition } = log
     const place = this.#placeIn(log)

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { afterAll, describe, expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
 import { exitStatusFor } from '../../../src/cli/errors.ts'
 import { openLog } from '../../../src/index.ts'
@@ -11,7 +11,6 @@ import { NO_FILTER, RecordFilter } from '../../../src/sources/read/filter.ts'
 import { openSelected } from '../../../src/sources/read/last-matches.ts'
 import { mergedSource } from '../../../src/sources/read/merge.ts'
 import { type SourceSelection, sourcesOf } from '../../../src/sources/read/record-source.ts'
-import { SearchThreads } from '../../../src/sources/read/search-threads.ts'
 import { diskFileSystem, logFileName } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import {
@@ -27,6 +26,7 @@ import {
 } from '../../support/folders/numbered-log.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { part } from '../../support/part.ts'
+import { withPieces } from '../../support/pieces.ts'
 import { runLine } from '../../support/readers.ts'
 
 /** An answer, or the status with which a command would end. */
@@ -36,20 +36,12 @@ type Way = readonly [name: string, read: () => Promise<Answer>]
 interface Reading extends SourceSelection {
   readonly maxRecords?: number
   readonly isMerged?: boolean
-  readonly hasThreads?: boolean
 }
-
-// The thread does nothing, so the walk searches all chunks itself.
-const threads = new SearchThreads({
-  ...{ totalBytes: () => 1, fromBytes: 0, threads: 2, chunkBytes: 4096 },
-  workerEntry: new URL('data:text/javascript,'),
-})
-afterAll(() => threads.close())
 
 /** What `read` would print. With `corrects` it skips damage, and a note on that follows the records. */
 async function recordsIn(dir: string, reading: Reading): Promise<string[]> {
-  const { maxRecords = Infinity, isMerged, hasThreads, ...selection } = reading
-  const sources = sourcesOf(new Source(diskFileSystem, [dir]), hasThreads ? threads : undefined)
+  const { maxRecords = Infinity, isMerged, ...selection } = reading
+  const sources = sourcesOf(new Source(diskFileSystem, [dir]))
   const rows: string[] = []
   const notes: string[] = []
   for (const source of isMerged ? [mergedSource(sources, 'offset')] : sources) {
@@ -90,8 +82,8 @@ function passesAround(dir: string, { baseOffset }: PlacedBatch): Way[] {
     time: { startTimestamp: time },
     'first of a time': { startTimestamp: time, maxRecords: 1 },
     'until a time': { endTimestamp: time + 1n },
-    search: { filter: filterFor(baseOffset), hasThreads: true, maxRecords: 1 },
-    'search until': { filter: filterFor(baseOffset), hasThreads: true, endOffset: baseOffset + 1n },
+    search: { filter: filterFor(baseOffset), maxRecords: 1 },
+    'search until': { filter: filterFor(baseOffset), endOffset: baseOffset + 1n },
     'last match': { filter: filterFor(baseOffset), last: 1 },
     'last of two matches': { filter: filterFor(0n, baseOffset), last: 1 },
     'last matches': { filter: filterFor(baseOffset, 46n), last: 2 },
@@ -153,6 +145,14 @@ function commandsAround(dir: string, { baseOffset, path }: PlacedBatch): Way[] {
   }
   return [
     ...lines.map((line): Way => [line, () => run(line)]),
+    ...[
+      `--key k${baseOffset} -n 1`,
+      `--key k${baseOffset} --until-offset ${baseOffset + 1n}`,
+      '--count',
+    ].map((flags): Way => [
+      `${flags}, in pieces`,
+      async () => (await withPieces(1000, 'ahead', () => run(`read ${partition} ${flags}`))).result,
+    ]),
     ['copy', copy],
     ['get', () => get().catch(exitStatusFor)],
   ]

@@ -1,0 +1,58 @@
+import { giveUp } from '../../sources/read/pieces/job.ts'
+import type { MakeOutput, Makers } from '../../sources/read/pieces/maker.ts'
+import { copiedDecoding } from '../decode/decoding.ts'
+import { GzipBody } from '../output/gzip-output.ts'
+import { type ParquetJob, parquetWriter } from './parquet.ts'
+import { type TypesJob, typesWithRecord } from './parquet-passes.ts'
+import type { ExportWriter } from './row.ts'
+import { type ExportFacts, type ExportJob, exportRecords } from './run.ts'
+import { type TextJob, writerFor } from './text-writers.ts'
+
+const nothing = (): Uint8Array => new Uint8Array()
+
+/** The code for the jobs of an export. */
+export const EXPORT_MAKERS: Makers = {
+  decodingOf: copiedDecoding,
+  outputOf: (job) => exportMaker(job as ExportJob),
+}
+
+async function exportMaker(job: ExportJob): Promise<MakeOutput> {
+  const writer = { ...(await writerOf(job)), end: nothing }
+  // The command writes the beginning of the file.
+  writer.begin()
+  writer.pieces?.takeFacts?.()
+  return async (source, reading) => {
+    const gzip = job.isGzip ? new GzipBody(reading.write) : undefined
+    const write = (bytes: Uint8Array): true => {
+      const to = gzip ?? reading
+      to.write(bytes)
+      return true
+    }
+    const outcome = await exportRecords([source], {
+      ...reading,
+      ...job,
+      writer,
+      write,
+      isContinued: true,
+    })
+    gzip?.flush()
+    const { records, firstOffset, lastOffset } = outcome.partitions[0] ?? giveUp()
+    const facts: ExportFacts = {
+      ...{ firstOffset, lastOffset, gzipSum: gzip?.sum },
+      uncommittedRecords: outcome.uncommittedRecords ?? giveUp(),
+      ofWriter: writer.pieces?.takeFacts?.(),
+    }
+    return { records, facts }
+  }
+}
+
+async function writerOf({ writer, isLabelled }: ExportJob): Promise<ExportWriter> {
+  const job = writer as ParquetJob | TypesJob | TextJob
+  if (job.format === 'parquet') return parquetWriter(isLabelled, job.options, job.types)
+  if (job.format !== 'types') return writerFor(job.format, { ...job, onNote: giveUp })
+  return {
+    ...{ begin: nothing, flush: nothing, end: nothing },
+    add: (view) =>
+      typesWithRecord(job.types, view, job.options) === job.types ? undefined : giveUp(),
+  }
+}

@@ -1,0 +1,20 @@
+import { type CsvOptions, csvWriter } from './csv.ts'
+import { jsonListWriter, ndjsonWriter } from './ndjson.ts'
+import type { ExportWriter } from './row.ts'
+
+export interface TextJob extends Omit<CsvOptions, 'onNote'> {
+  readonly format: 'csv' | 'tsv' | 'json' | 'ndjson'
+}
+
+export function writerFor(format: TextJob['format'], options: CsvOptions): ExportWriter {
+  const { encodings, isLabelled, escapeFormulas } = options
+  // The first object of a list has no comma before it, so a worker could not write one without knowing the pieces before.
+  if (format === 'json') return jsonListWriter(encodings)
+  const csv = format === 'ndjson' ? undefined : csvWriter(format === 'csv' ? ',' : '\t', options)
+  const writer = csv ?? ndjsonWriter(encodings)
+  const job: TextJob = { format, encodings, isLabelled, escapeFormulas }
+  return {
+    ...writer,
+    pieces: { ...csv?.formulas, isText: true, job: () => job, cut: () => writer.flush() },
+  }
+}

@@ -1,0 +1,43 @@
+import { escapeLines } from '../base/text/escape.ts'
+import { TextBuffer } from '../base/text/text-buffer.ts'
+import { copiedDecoding } from '../formats/decode/decoding.ts'
+import { consume } from '../sources/read/consume.ts'
+import type { MakeOutput, Makers } from '../sources/read/pieces/maker.ts'
+import { isFull, partitionFormat, type PrintJob, type WriteSome } from './record-format.ts'
+
+/** The code for the jobs of `read`, and for those of `export`. */
+export const PIECE_MAKERS: Makers = {
+  decodingOf: copiedDecoding,
+  outputOf: async (job) =>
+    job.kind === 'print'
+      ? printMaker(job as PrintJob)
+      : (await import('../formats/export/exported-pieces.ts')).EXPORT_MAKERS.outputOf(job),
+}
+
+function printMaker(job: PrintJob): MakeOutput {
+  const text = new TextBuffer()
+  return async (source, { write, selection, ...reading }) => {
+    const { ofBatch, ofWindow } = partitionFormat(job, source)
+    let records = 0
+    const passOn = (): void => {
+      for (const part of text.parts()) {
+        if (typeof part !== 'string') write(part)
+        else write(Buffer.from(job.format === 'text' ? escapeLines(part) : part))
+      }
+      text.clear()
+    }
+    const take = (writeSome: WriteSome): true => {
+      for (; ; passOn()) {
+        records += writeSome(text, Infinity)
+        if (!isFull(text)) return true
+      }
+    }
+    await consume(await source.open(selection), source, {
+      ...reading,
+      take: (selected) => take(ofBatch(selected)),
+      takeWindow: ofWindow && ((window) => take(ofWindow(window))),
+    })
+    passOn()
+    return { records }
+  }
+}

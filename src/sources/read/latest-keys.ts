@@ -1,0 +1,72 @@
+import { consume, type ConsumeOptions } from './consume.ts'
+import { KeySchemas } from './key-schemas.ts'
+import type { KeySample } from './latest-key-sample.ts'
+import { LatestOffsets } from './latest-offsets.ts'
+import type { OutputJob } from './pieces/cut.ts'
+import type { SourcePass } from './record-pass.ts'
+import type { RecordSource } from './record-source.ts'
+import type { NextView } from './record-view.ts'
+import { viewsOf } from './selected-records.ts'
+
+export interface LatestJob extends OutputJob {
+  readonly kind: 'latest'
+  readonly keepsTombstones: boolean
+  readonly keyDecoder: string | undefined
+}
+
+/** What the first pass of `--latest-per-key` finds in a partition, as plain data. */
+export interface LatestKeys {
+  /** In rising order. */
+  readonly offsets: BigInt64Array
+  readonly keylessCount: number
+  /** See {@link KeySchemas.telling}. */
+  readonly tellingKeys: readonly Uint8Array[]
+  readonly sample: KeySample
+}
+
+/** Reads a first pass, and closes it. Returns undefined if the signal or `isWanted` has ended it. */
+export async function readLatestKeys(
+  pass: SourcePass,
+  source: RecordSource,
+  { keepsTombstones, keyDecoder }: LatestJob,
+  {
+    isWanted,
+    ...options
+  }: Omit<ConsumeOptions, 'take'> & { readonly isWanted: (latest: LatestOffsets) => boolean },
+): Promise<LatestKeys | undefined> {
+  const latest = new LatestOffsets()
+  const keySchemas = new KeySchemas(source.topic, keyDecoder)
+  let keylessCount = 0
+  let made: LatestKeys | undefined
+  const take = (next: NextView): boolean => {
+    // A worker has read the whole selection, so these records have become stable only since.
+    if (made !== undefined) return false
+    for (let view = next(); view !== undefined; view = next()) {
+      const { key, value, offset } = view
+      if (key.length < 0) keylessCount++
+      else {
+        const isKept = value.length >= 0 || keepsTombstones
+        keySchemas.see(key.source, key.start, key.length)
+        latest.put(key.source, key.start, key.end, isKept ? offset : -1)
+      }
+    }
+    return isWanted(latest)
+  }
+  const end = await consume(pass, source, {
+    ...options,
+    onPassed: () => isWanted(latest),
+    take: (selected) => take(viewsOf(selected)),
+    takeWindow: (window) => take(window.next),
+    takePiece: ({ facts }) => {
+      made = facts as LatestKeys
+      return true
+    },
+  }).finally(() => pass.close())
+  if (made !== undefined || end === 'stopped') return made
+  return {
+    offsets: latest.finish(),
+    keylessCount,
+    tellingKeys: keySchemas.telling,
+    sample: latest.sample,
+  }
+}

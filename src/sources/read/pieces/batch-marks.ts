@@ -1,0 +1,101 @@
+import type { Batch } from '../../../records/batch.ts'
+import type { LogPosition, WalkedFile, WalkedRange } from '../../scan/walked-range.ts'
+import type { ReadEvent } from '../record-pass.ts'
+import type { ReadRange } from './cut.ts'
+import { giveUp } from './job.ts'
+
+/** It bounds the memory for a piece that is a whole partition. */
+const MAX_TRANSACTIONAL_BATCHES = 250_000
+
+/** A batch of a piece. */
+interface Mark {
+  readonly at: LogPosition
+  readonly crc: number
+  readonly nextOffset: number
+  /** These two count the piece up to the end of the batch. */
+  readonly bytes: number
+  readonly transactionsLength: number
+}
+
+export interface MarksOptions extends Pick<WalkedRange, 'from' | 'startOffset'> {
+  /** Only {@link BatchMarks.rangesWithout} needs every batch. */
+  readonly keepsAll: boolean
+  readonly filesOf: (first: bigint, last: bigint) => WalkedFile[]
+}
+
+/** Remembers the batches of a piece, and describes ranges of them for the command's pass. */
+export class BatchMarks {
+  readonly #options: MarksOptions
+  readonly #all: Mark[] = []
+  readonly #transactions: bigint[] = []
+  readonly #gaps: WalkedRange['gaps'][number][] = []
+  #last: Mark | undefined
+  #hasBatches = false
+  #firstTransaction: Mark | undefined
+
+  constructor(options: MarksOptions) {
+    this.#options = options
+  }
+
+  /** @param isAborted undefined if the batch has no transaction that matters */
+  add(batch: Batch, at: LogPosition, nextOffset: number, isAborted: boolean | undefined): void {
+    const transactions = this.#transactions
+    if (isAborted !== undefined) {
+      if (transactions.length === 3 * MAX_TRANSACTIONAL_BATCHES) giveUp()
+      transactions.push(batch.producerId, batch.baseOffset, isAborted ? 1n : 0n)
+    }
+    const bytes = (this.#last?.bytes ?? 0) + batch.sizeInBytes
+    this.#last = { at, crc: batch.crc, nextOffset, bytes, transactionsLength: transactions.length }
+    if (this.#options.keepsAll) this.#all.push(this.#last)
+  }
+
+  see(event: ReadEvent): void {
+    if (event.kind === 'gap') this.#gaps.push(event)
+    if (event.kind !== 'batch') return
+    this.#hasBatches = true
+    if (event.batch.isTransactional) this.#firstTransaction ??= this.#last
+  }
+
+  whole(): ReadRange {
+    return this.#range(this.#options.from, undefined, this.#last ?? giveUp())
+  }
+
+  /** The ranges between the batches that hold some rising offsets, as far as they have so many bytes. */
+  rangesWithout(offsets: readonly number[], leastBytes: number): ReadRange[] {
+    const all = this.#all
+    const ranges: ReadRange[] = []
+    let first = 0
+    const endBefore = (index: number): void => {
+      const [before, from, last] = [all[first - 1], all[first], all[index - 1]]
+      if (from && last && last.bytes - (before?.bytes ?? 0) > leastBytes)
+        ranges.push(this.#range(before ? from.at : this.#options.from, before, last))
+      first = index + 1
+    }
+    let index = 0
+    for (const offset of offsets) {
+      while ((all[index]?.nextOffset ?? giveUp()) <= offset) index++
+      if (index >= first) endBefore(index)
+    }
+    endBefore(all.length)
+    return ranges
+  }
+
+  #range(from: LogPosition, before: Mark | undefined, last: Mark): ReadRange {
+    const { bytes = 0, transactionsLength = 0 } = before ?? {}
+    const transactionAt = this.#firstTransaction?.bytes ?? Infinity
+    return {
+      from,
+      last: { ...last.at, crc: last.crc },
+      nextOffset: BigInt(last.nextOffset),
+      startOffset: this.#options.startOffset,
+      files: this.#options.filesOf(from.segment, last.at.segment),
+      gaps: this.#gaps.filter(({ to }) => to > from.segment && to <= last.at.segment),
+      sizeInBytes: last.bytes - bytes,
+      transactions: BigInt64Array.from(
+        this.#transactions.slice(transactionsLength, last.transactionsLength),
+      ),
+      hasBatches: this.#hasBatches,
+      hasTransaction: transactionAt > bytes && transactionAt <= last.bytes,
+    }
+  }
+}

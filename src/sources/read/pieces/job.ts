@@ -1,0 +1,65 @@
+/** What the command and its workers exchange. All of it is plain data. */
+import type { LogPosition } from '../../scan/walked-range.ts'
+import type { DecodingMessage } from '../decoding.ts'
+import type { FilterMessage } from '../filter.ts'
+import type { InternalForm } from '../filtered-source.ts'
+import type { PartitionName, Selection } from '../record-pass.ts'
+import type { OutputJob, ReadRange } from './cut.ts'
+
+/** What holds for many pieces. */
+export interface PieceJob {
+  readonly selection: Selection
+  readonly filter: FilterMessage | undefined
+  readonly decoding: DecodingMessage | undefined
+  /** Without it, the job is to find the ranges that hold no selected record. */
+  readonly output: OutputJob | undefined
+}
+
+/** The batches of a partition that begin from one position on, and before another. */
+export interface Piece {
+  readonly partition: PartitionName & { readonly dir: string; readonly form: InternalForm }
+  readonly from: LogPosition
+  readonly to: LogPosition | undefined
+  /** The offsets of the pass, if the piece is all of it. */
+  readonly startOffset?: bigint
+  readonly endOffset?: bigint | undefined
+  readonly chosen?: BigInt64Array | undefined
+}
+
+/** A job that is serialized once, because its schemas and types can be large. */
+export interface SharedJob {
+  readonly id: number
+  readonly kind: OutputJob['kind'] | 'search'
+  readonly bytes: Uint8Array
+}
+
+/** Every worker gets each order, and the first that is free claims it. */
+export interface OrderMessage {
+  readonly id: number
+  readonly job: SharedJob
+  readonly piece: Piece
+  /** That of `pieceSize` in the command's thread. */
+  readonly pieceBytes: number
+  /** It holds 0, then the owner's number, and its negative once the result is sent. */
+  readonly owner: Int32Array
+  /** The output goes here. Memory that changes its thread would make V8 collect garbage after every few pieces. */
+  readonly memory: SharedArrayBuffer | undefined
+}
+
+export interface PieceResult {
+  /** A job with output has one range. */
+  readonly ranges: readonly ReadRange[]
+  readonly outputBytes: number
+  readonly records: number
+  readonly facts?: unknown
+}
+
+/** Returns false if another thread has claimed the order. */
+export function claim({ owner }: OrderMessage, number: number): boolean {
+  return Atomics.compareExchange(owner, 0, 0, number) === 0
+}
+
+/** Ends the work on a piece, which the command then reads itself. */
+export function giveUp(): never {
+  throw new RangeError('the piece is left to the command')
+}

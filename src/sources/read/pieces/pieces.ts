@@ -1,0 +1,203 @@
+import type { DecodingMessage } from '../decoding.ts'
+import type { InternalForm } from '../filtered-source.ts'
+import type { SourcePass, SourceSelection } from '../record-pass.ts'
+import { derivedSource, type RecordSource, sizeOfSources } from '../record-source.ts'
+import { type Cut, type OutputJob, type PieceOutput, pieceSize } from './cut.ts'
+import type { Piece, SharedJob } from './job.ts'
+import { findingsVersion } from './maker.ts'
+import { PiecedPass } from './pieced-pass.ts'
+import { type PlannedPiece, planPieces } from './plan.ts'
+import { PiecePool, type PoolOptions } from './pool.ts'
+import { PieceQueue } from './queue.ts'
+import { WholePartitions } from './whole-partitions.ts'
+
+/** The share of a large piece that one of text has. */
+const TEXT_SHARE = 1 / 4
+/** A limit, a range or a closed pipe may end a job early, so it counts as at most so many times the part that is done. */
+const EXPECTED_FACTOR = 32
+
+export interface PiecesOptions extends PoolOptions {
+  /** All stored partitions. */
+  readonly sources: readonly RecordSource[]
+  /** That of the command's selection. */
+  readonly endOffset: bigint | undefined
+  readonly formOf: (source: RecordSource) => InternalForm
+}
+
+/** What the passes of one reader share. */
+interface Reader {
+  readonly output: PieceOutput | undefined
+  readonly queue: PieceQueue
+  job?: {
+    readonly shared: SharedJob
+    readonly output: OutputJob | undefined
+    readonly version: string
+  }
+}
+
+/** Wraps the sources of a search so that workers read ahead of their passes. Close it. */
+export class Pieces {
+  readonly #options: PiecesOptions
+  readonly #pool: PiecePool
+  readonly #done = { sizeInBytes: 0, recordBytes: 0 }
+  #totalBytes: number | undefined
+  #reader: Reader | undefined
+  #whole: WholePartitions | undefined
+
+  constructor(options: PiecesOptions) {
+    this.#options = options
+    this.#pool = new PiecePool(options)
+  }
+
+  /** For decoded sources. The workers make the reader's output, or else find the ranges that its filter can pass. */
+  selected(
+    sources: readonly RecordSource[],
+    decoding: DecodingMessage | undefined,
+  ): readonly RecordSource[] {
+    return decoding === undefined ? sources : this.#wrap(sources, decoding)
+  }
+
+  /** For stored sources. The workers find the ranges that a filter can pass, where {@link selected} is not at work. */
+  searched(sources: readonly RecordSource[]): readonly RecordSource[] {
+    return this.#wrap(sources, undefined)
+  }
+
+  /** For stored sources, each of which is one piece of a job. */
+  readonly whole = (
+    sources: readonly RecordSource[],
+    output: OutputJob,
+  ): readonly RecordSource[] => {
+    if (sources.length < 2 || sources.some(({ segment }) => segment !== undefined)) return sources
+    let job: SharedJob | undefined
+    const whole = (this.#whole = new WholePartitions(
+      sources,
+      this.#pool,
+      (source, selection, cut) => {
+        const { at: from, startOffset, endOffset } = cut
+        const piece = {
+          partition: this.#partitionOf(source),
+          from,
+          to: undefined,
+          startOffset,
+          endOffset,
+        }
+        return this.#pool.order((job ??= this.#share(selection, undefined, output)), piece)
+      },
+    ))
+    return sources.map((source, index) =>
+      derivedSource(source, {
+        open: async (selection) => {
+          const [first] = planPieces(source, undefined, {
+            recordBytes: Infinity,
+            beginsSmall: false,
+          })
+          this.#grow(isFromStart(selection) ? first : undefined)
+          return (await whole.open(index, selection)) ?? source.open(selection)
+        },
+      }),
+    )
+  }
+
+  close(): Promise<void> {
+    this.#whole?.close()
+    return this.#pool.close()
+  }
+
+  #wrap(sources: readonly RecordSource[], decoding: DecodingMessage | undefined): RecordSource[] {
+    return sources.map((source, index) =>
+      derivedSource(source, {
+        open: async ({ output: given, ...selection }): Promise<SourcePass> => {
+          const output = decoding && given
+          if (selection.hasCuts === true || (output ?? selection.filter) === undefined)
+            return source.open(selection)
+          const pass = await source.open({ ...selection, hasCuts: true })
+          const reader = this.#readerOf(output)
+          const { queue } = reader
+          this.#grow()
+          return new PiecedPass(pass, {
+            ...{ pool: this.#pool, queue, output, endOffset: this.#options.endOffset },
+            advance: (cut) =>
+              queue.advance(source, cut, () =>
+                piecesFrom(sources, index, cut, { ...selection, output }),
+              ),
+            order: ({ chosen }) =>
+              queue.order(
+                this.#jobOf(reader, selection, decoding),
+                ({ source: its, from, to }) => ({
+                  ...{ partition: this.#partitionOf(its), from, to },
+                  chosen: chosen?.shared(),
+                }),
+              ),
+            onDone: (piece) => this.#grow(piece),
+          })
+        },
+      }),
+    )
+  }
+
+  /** An output takes one partition after the other, whereas other passes may be open at the same time. */
+  #readerOf(output: PieceOutput | undefined): Reader {
+    if (output === undefined) return { output, queue: new PieceQueue(this.#pool) }
+    if (this.#reader?.output === output) return this.#reader
+    this.#reader?.queue.close()
+    return (this.#reader = { output, queue: new PieceQueue(this.#pool) })
+  }
+
+  #jobOf(
+    reader: Reader,
+    selection: SourceSelection,
+    decoding: DecodingMessage | undefined,
+  ): SharedJob | undefined {
+    const output = reader.output?.job()
+    if ((output ?? selection.filter) === undefined) return undefined
+    const version = findingsVersion(selection.filter, decoding)
+    if (reader.job?.version !== version || reader.job.output !== output)
+      reader.job = { shared: this.#share(selection, decoding, output), output, version }
+    return reader.job.shared
+  }
+
+  #share(
+    all: SourceSelection,
+    decoding: DecodingMessage | undefined,
+    output: OutputJob | undefined,
+  ): SharedJob {
+    const { startTimestamp, endTimestamp, isolation, control, maxDecompressedBytes, filter } = all
+    const selection = { startTimestamp, endTimestamp, isolation, control, maxDecompressedBytes }
+    return this.#pool.share({ selection, filter: filter?.message, decoding, output })
+  }
+
+  #partitionOf(source: RecordSource): Piece['partition'] {
+    const { name, topic, partition, folder } = source
+    return { name, topic, partition, dir: folder?.dir ?? '', form: this.#options.formOf(source) }
+  }
+
+  #grow(piece?: PlannedPiece): void {
+    const done = this.#done
+    done.sizeInBytes += piece?.sizeInBytes ?? 0
+    done.recordBytes += piece?.recordBytes ?? 0
+    if (done.recordBytes < pieceSize.bytes) return this.#pool.growFor(0)
+    this.#totalBytes ??= sizeOfSources(this.#options.sources) ?? 0
+    this.#pool.growFor(
+      done.recordBytes * Math.min(EXPECTED_FACTOR, this.#totalBytes / done.sizeInBytes),
+    )
+  }
+}
+
+/** The pieces from a cut on, and those of the later partitions if it is known where their passes will begin. */
+function* piecesFrom(
+  sources: readonly RecordSource[],
+  index: number,
+  cut: Cut,
+  selection: SourceSelection,
+): Generator<PlannedPiece, void, void> {
+  const { output, filter } = selection
+  const recordBytes = pieceSize.bytes * (output?.isText === true ? TEXT_SHARE : 1)
+  const options = { recordBytes, beginsSmall: filter !== undefined }
+  const continues = output !== undefined && cut.chosen === undefined && isFromStart(selection)
+  for (let at = index, source; (source = sources[at]) && (continues || at === index); at++)
+    yield* planPieces(source, at === index ? cut.at : undefined, options)
+}
+
+function isFromStart({ startAt = 'earliest', startTimestamp, last }: SourceSelection): boolean {
+  return startAt === 'earliest' && (startTimestamp ?? last) === undefined
+}

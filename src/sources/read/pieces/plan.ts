@@ -1,0 +1,140 @@
+/** Divides a partition into pieces. The cuts depend on the files alone, and a badly placed one costs only time. */
+import { join } from 'node:path'
+import { memoized } from '../../../base/collections/memoized.ts'
+import { KafkatsError } from '../../../base/errors.ts'
+import { RecordBatch } from '../../../records/record-batch.ts'
+import {
+  BatchScanner,
+  type FileSystem,
+  logFileName,
+  offsetOfFileName,
+  type OpenFile,
+} from '../../../storage/index.ts'
+import { findStart } from '../../parallel/prefix.ts'
+import { unlisted } from '../../scan/partition-listing.ts'
+import type { LogPosition } from '../../scan/walked-range.ts'
+import type { RecordSource } from '../record-source.ts'
+import { pieceSize } from './cut.ts'
+
+/** A record counts at least so many bytes, so that a large piece fits into one row group of Parquet. */
+const RECORD_BYTES = 180
+const SAMPLE_BYTES = 32 * 1024
+/** One sample stands for so many bytes of a segment. */
+const SAMPLED_BYTES = 64 * 1024 * 1024
+const MAX_SAMPLE_BYTES = 16 * 1024 * 1024
+/** Less than this share of a large piece is read sooner than it is handed over. */
+const SMALL_SHARE = 1 / 128
+
+export interface PlannedPiece {
+  readonly source: RecordSource
+  readonly from: LogPosition
+  readonly to: LogPosition
+  readonly isLast: boolean
+  readonly isSmall: boolean
+  /** As it is stored. */
+  readonly sizeInBytes: number
+  /** About how many bytes its records have. */
+  readonly recordBytes: number
+}
+
+export interface PlanOptions {
+  readonly recordBytes: number
+  /** The first piece is a small one, because the notes of a search need the first records. */
+  readonly beginsSmall: boolean
+}
+
+/** The pieces from a position on, or from the first segment. Small segments share one. */
+export function* planPieces(
+  source: RecordSource,
+  start: LogPosition | undefined,
+  options: PlanOptions,
+): Generator<PlannedPiece, void, void> {
+  if (source.folder === undefined) return
+  const fs = unlisted(source.folder.fs)
+  const logs = logsOf(source, start?.segment ?? 0n)
+  let index = 0
+  let position = start !== undefined && logs[0]?.segment === start.segment ? start.position : 0
+  let from = start ?? { segment: logs[0]?.segment ?? 0n, position }
+  let leftBytes = logs.reduce((sum, { size }) => sum + size, -position)
+  const samplesOf = memoized((log: LogFile) => memoized((n: number) => sampleOf(fs, log, n)))
+  const smallBytes = Math.ceil(pieceSize.bytes * SMALL_SHARE)
+  for (let isSmall = options.beginsSmall; leftBytes > 0; isSmall = false) {
+    isSmall ||= leftBytes <= smallBytes
+    const log = logs.find(({ size }, at) => at >= index && size > 0)
+    const { growth, batchBytes } =
+      isSmall || log === undefined
+        ? NO_SAMPLE
+        : samplesOf(log)(Math.floor(position / SAMPLED_BYTES))
+    const most = Math.max(options.recordBytes / growth, batchBytes)
+    const sizeInBytes = Math.min(leftBytes, isSmall ? smallBytes : Math.ceil(most))
+    leftBytes -= sizeInBytes
+    position += sizeInBytes
+    while (index < logs.length - 1 && position >= (logs[index]?.size ?? 0))
+      position -= logs[index++]?.size ?? 0
+    const to = { segment: logs[index]?.segment ?? 0n, position }
+    const recordBytes = sizeInBytes * growth
+    yield { source, from, to, isLast: leftBytes === 0, isSmall, sizeInBytes, recordBytes }
+    from = to
+  }
+}
+
+interface LogFile {
+  readonly segment: bigint
+  readonly path: string
+  readonly size: number
+}
+
+function logsOf({ folder, segment: only }: RecordSource, from: bigint): LogFile[] {
+  if (folder === undefined) return []
+  const segments = only === undefined ? new Set(folder.logNames.map(offsetOfFileName)) : [only]
+  return [...segments].flatMap((segment) => {
+    if (segment === undefined || segment < from) return []
+    const path = join(folder.dir, logFileName(segment))
+    return { segment, path, size: unlisted(folder.fs).stat(path)?.size ?? 0 }
+  })
+}
+
+interface Sample {
+  /** How many bytes of records a stored byte holds. */
+  readonly growth: number
+  readonly batchBytes: number
+}
+
+const NO_SAMPLE: Sample = { growth: 1, batchBytes: 0 }
+
+/** The sample lies in the middle of the nth part of a segment, because a producer's first batches are smaller than its later ones. */
+function sampleOf(fs: FileSystem, { segment, path, size }: LogFile, n: number): Sample {
+  const to = Math.min(size, (n + 1) * SAMPLED_BYTES)
+  const from = Math.floor((n * SAMPLED_BYTES + to) / 2)
+  let file: OpenFile | undefined
+  try {
+    file = fs.open(path, 'read')
+    return sampleAt(file, findStart(file, segment, { from, to, end: size }) ?? 0)
+  } catch (error) {
+    // The pass reports what cannot be read, if it gets there.
+    if (error instanceof KafkatsError) return NO_SAMPLE
+    throw error
+  } finally {
+    file?.close()
+  }
+}
+
+function sampleAt(file: OpenFile, start: number): Sample {
+  const end = Math.min(file.size(), start + MAX_SAMPLE_BYTES)
+  const scanner = new BatchScanner(file, { read: 'whole', start, end })
+  let [count, storedBytes, recordBytes] = [0, 0, 0]
+  try {
+    for (; storedBytes < SAMPLE_BYTES && recordBytes < MAX_SAMPLE_BYTES; count++) {
+      const batch = scanner.next()
+      if (!(batch instanceof RecordBatch) || !batch.isValid()) break
+      const { length } = batch.payload({ maxDecompressedBytes: MAX_SAMPLE_BYTES })
+      storedBytes += batch.sizeInBytes
+      recordBytes += Math.max(length, batch.sizeInBytes, batch.count * RECORD_BYTES)
+    }
+  } finally {
+    scanner.close()
+  }
+  return count === 0
+    ? NO_SAMPLE
+    : { growth: recordBytes / storedBytes, batchBytes: storedBytes / count }
+}

@@ -1,0 +1,110 @@
+import { comparePositions } from '../../scan/walked-range.ts'
+import type { RecordSource } from '../record-source.ts'
+import type { Cut } from './cut.ts'
+import type { Piece, SharedJob } from './job.ts'
+import type { PlannedPiece } from './plan.ts'
+import type { Order, PiecePool } from './pool.ts'
+
+/** After so many useless results in a row, only one piece in {@link TRIAL_INTERVAL} is ordered. */
+const MAX_MISSES = 8
+const TRIAL_INTERVAL = 16
+/** Pieces without an order may make the queue so many times as long. */
+const MAX_LENGTH_FACTOR = 4
+
+interface Entry {
+  readonly piece: PlannedPiece
+  readonly isWanted: boolean
+  order?: Order | undefined
+}
+
+/** The piece that a reader is in, and the following ones, which the workers were asked for. */
+export class PieceQueue {
+  readonly #pool: PiecePool
+  readonly #entries: Entry[] = []
+  #plan: Iterator<PlannedPiece, void> | undefined
+  #job: SharedJob | undefined
+  #plannedCount = 0
+  #missCount = 0
+
+  constructor(pool: PiecePool) {
+    this.#pool = pool
+  }
+
+  /**
+   * Moves on to the piece that a cut lies in; undefined beyond the last one.
+   * @param plan gives the pieces from that cut on, if they were not foreseen
+   */
+  advance(
+    source: RecordSource,
+    cut: Cut,
+    plan: () => Iterator<PlannedPiece, void>,
+  ): PlannedPiece | undefined {
+    const entries = this.#entries
+    if (cut.isFirst) {
+      const index = entries.findIndex(
+        ({ piece }) => piece.source === source && comparePositions(piece.from, cut.at) === 0,
+      )
+      this.#drop(index < 0 ? Infinity : index)
+      if (index < 0) this.#plan = plan()
+    }
+    for (; ; this.#drop(1)) {
+      const piece = (entries[0] ?? this.#add())?.piece
+      if (piece?.source !== source) return undefined
+      if (comparePositions(cut.at, piece.to) < 0) return piece
+    }
+  }
+
+  /** Orders what the threads have room for, and takes back the orders of another job. */
+  order(
+    job: SharedJob | undefined,
+    pieceOf: (planned: PlannedPiece) => Piece,
+  ): { current: Order | undefined; later: Order[] } {
+    const entries = this.#entries
+    if (job !== this.#job) for (const entry of entries) this.#release(entry)
+    this.#job = job
+    const { capacity } = this.#pool
+    for (
+      let at = 0, count = 0;
+      job && count < capacity && at < MAX_LENGTH_FACTOR * capacity;
+      at++
+    ) {
+      const entry = entries[at] ?? this.#add()
+      if (entry === undefined) break
+      if (!entry.isWanted) continue
+      entry.order ??= this.#pool.order(job, pieceOf(entry.piece))
+      count++
+    }
+    return {
+      current: entries[0]?.order,
+      later: entries.slice(1).flatMap(({ order }) => order ?? []),
+    }
+  }
+
+  /** Tells whether a worker's result has saved the reader its work. */
+  count(isUseful: boolean): void {
+    this.#missCount = isUseful ? 0 : this.#missCount + 1
+  }
+
+  close(): void {
+    this.#drop(Infinity)
+  }
+
+  #add(): Entry | undefined {
+    const piece = this.#plan?.next().value
+    if (piece === undefined) return undefined
+    const isWanted =
+      !piece.isSmall &&
+      (this.#missCount < MAX_MISSES || ++this.#plannedCount % TRIAL_INTERVAL === 0)
+    this.#entries.push({ piece, isWanted })
+    return this.#entries.at(-1)
+  }
+
+  #drop(count: number): void {
+    for (const entry of this.#entries.splice(0, count)) this.#release(entry)
+  }
+
+  #release(entry: Entry): void {
+    if (entry.order !== undefined) this.#pool.release(entry.order)
+    entry.order = undefined
+  }
+}

@@ -1,0 +1,168 @@
+import { join } from 'node:path'
+import { MAX_INT64 } from '../../../base/bytes/limits.ts'
+import type { Batch } from '../../../records/batch.ts'
+import { MAGIC_VALUE_V2 } from '../../../records/layout.ts'
+import {
+  diskFileSystem,
+  logFileName,
+  segmentBases,
+  type SegmentContext,
+} from '../../../storage/index.ts'
+import type { PartitionPath } from '../../locate/resolve-path.ts'
+import { findStart, MAX_CHUNK_BATCH_BYTES } from '../../parallel/prefix.ts'
+import { claimOf } from '../../scan/header-check.ts'
+import { PartitionListing } from '../../scan/partition-listing.ts'
+import { PartitionWalk, readOnlyContext } from '../../scan/partition-walk.ts'
+import {
+  comparePositions,
+  headerAt,
+  type LogPosition,
+  type WalkedFile,
+} from '../../scan/walked-range.ts'
+import { IndexedAborts } from '../indexed-aborts.ts'
+import { RecordPass, type Selection, type SourcePass, type Transactions } from '../record-pass.ts'
+import type { RecordSource } from '../record-source.ts'
+import { BatchMarks } from './batch-marks.ts'
+import { giveUp, type Piece } from './job.ts'
+
+/**
+ * Reads pieces of one partition in rising order, with the walk and the pass that the command uses. It keeps the walk, because a new
+ * one costs time for each file of the directory. Close it, at the latest after an error.
+ */
+export class PieceReader {
+  readonly #folder: PartitionPath
+  readonly #listing: PartitionListing
+  readonly #context: SegmentContext
+  readonly #bases: readonly bigint[]
+  readonly #walk: PartitionWalk
+  #aborts: IndexedAborts | undefined
+  #piece: Piece
+  #marks: BatchMarks | undefined
+  #needsOutcomes = false
+  /** The transaction indexes give a guess, which the command checks for each batch. */
+  readonly #transactions: Transactions = {
+    lastStableOffset: MAX_INT64,
+    doubts: [],
+    isAborted: (batch) =>
+      batch.isTransactional &&
+      (this.#aborts ??= new IndexedAborts(this.#context, MAX_INT64)).isAborted(batch),
+    isCommitted: (batch) => !this.#transactions.isAborted(batch),
+    refresh: () => undefined,
+    close: () => undefined,
+  }
+
+  constructor(folder: PartitionPath, first: Piece) {
+    const { dir } = (this.#folder = folder)
+    this.#piece = first
+    this.#listing = new PartitionListing(diskFileSystem, dir)
+    this.#context = readOnlyContext(this.#listing, dir)
+    this.#bases = segmentBases(this.#context.fs, dir)
+    this.#walk = new PartitionWalk(this.#context, {
+      read: 'whole',
+      startOffset: first.startOffset ?? 0n,
+      bases: this.#bases,
+      fromSegment: first.from.segment,
+      reportsGaps: true,
+      doubtsBelow: MAX_INT64,
+      onBatch: (batch, at, nextOffset) => this.#add(batch, at, nextOffset),
+    })
+  }
+
+  canContinueWith({ partition, from, startOffset }: Piece): boolean {
+    const { to } = this.#piece
+    const isLater = to !== undefined && comparePositions(from, to) >= 0
+    return partition.dir === this.#folder.dir && isLater && startOffset === undefined
+  }
+
+  /** The source can be opened once, and the marks then get its batches. */
+  read(piece: Piece, keepsAll: boolean): { source: RecordSource; marks: BatchMarks } {
+    this.#piece = piece
+    if (piece.startOffset === undefined) this.#moveTo(piece)
+    this.#walk.stopAt(piece.to)
+    const marks = (this.#marks = new BatchMarks({
+      from: this.#walk.at,
+      startOffset: piece.startOffset ?? 0n,
+      keepsAll,
+      filesOf: (first, last) =>
+        this.#bases.filter((it) => it >= first && it <= last).map((it) => this.#fileOf(it)),
+    }))
+    const source: RecordSource = {
+      ...piece.partition,
+      folder: this.#folder,
+      sizeInBytes: undefined,
+      isBeingWritten: () => false,
+      open: (selection) => this.#open(selection, marks),
+    }
+    return { source, marks }
+  }
+
+  close(): void {
+    this.#walk.close()
+  }
+
+  #moveTo({ from: { segment, position: from }, to }: Piece): void {
+    if (!this.#bases.includes(segment)) giveUp()
+    if (from === 0) return this.#walk.moveTo({ segment, position: 0 }, segment)
+    const file = this.#context.fs.open(this.#pathOf(segment), 'read')
+    try {
+      const end = file.size()
+      const range = { from, to: to?.segment === segment ? to.position : end, end }
+      const position = findStart(file, segment, range) ?? giveUp()
+      this.#walk.moveTo({ segment, position }, claimOf(headerAt(file, position)).baseOffset)
+    } finally {
+      file.close()
+    }
+  }
+
+  #open(selection: Selection, marks: BatchMarks): SourcePass {
+    const isCommittedOnly = selection.isolation === 'read_committed'
+    this.#needsOutcomes = isCommittedOnly || selection.asksCommitted === true
+    const pass = new RecordPass({
+      walker: this.#walk,
+      startOffset: this.#piece.startOffset ?? 0n,
+      endOffset: this.#piece.endOffset,
+      selection,
+      transactions: isCommittedOnly ? this.#transactions : undefined,
+      viewTransactions: () => this.#transactions,
+      usesPool: false,
+    })
+    return {
+      isDone: false,
+      next: () => {
+        const event = pass.next()
+        if (event === undefined || event.kind === 'cut') return undefined
+        marks.see(event)
+        return event
+      },
+      nextWindow: () => pass.nextWindow(),
+      refresh: () => undefined,
+      close: () => undefined,
+    }
+  }
+
+  #add(batch: Batch, at: LogPosition, nextOffset: number): void {
+    if (batch.sizeInBytes > MAX_CHUNK_BATCH_BYTES || !Number.isSafeInteger(nextOffset)) giveUp()
+    const { endOffset } = this.#piece
+    if (endOffset !== undefined && nextOffset > endOffset) {
+      // The command can pass only whole batches.
+      if (batch.magic < MAGIC_VALUE_V2 || batch.baseOffset < endOffset) giveUp()
+      return
+    }
+    const hasOutcome = this.#needsOutcomes && batch.isTransactional && !batch.isControl
+    this.#marks?.add(
+      batch,
+      at,
+      nextOffset,
+      hasOutcome ? this.#transactions.isAborted(batch) : undefined,
+    )
+  }
+
+  #fileOf(segment: bigint): WalkedFile {
+    const { inode, size } = this.#context.fs.stat(this.#pathOf(segment)) ?? giveUp()
+    return this.#listing.isOutdated ? giveUp() : { segment, inode, size }
+  }
+
+  #pathOf(segment: bigint): string {
+    return join(this.#folder.dir, logFileName(segment))
+  }
+}

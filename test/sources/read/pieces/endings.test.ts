@@ -1,0 +1,109 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { Worker } from 'node:worker_threads'
+import { afterEach, expect, test, vi } from 'vitest'
+import { workerFiles } from '../../../../src/base/platform/worker-entry.ts'
+import { Output } from '../../../../src/cli/output.ts'
+import Export from '../../../../src/commands/export.ts'
+import Read from '../../../../src/commands/read.ts'
+import { PartialFile } from '../../../../src/formats/output/partial-file.ts'
+import { exportRecords } from '../../../../src/operations/index.ts'
+import { pieceSize } from '../../../../src/sources/read/pieces/cut.ts'
+import { PiecePool } from '../../../../src/sources/read/pieces/pool.ts'
+import { seededTopic } from '../../../support/folders/seeded-topic.ts'
+import { temporaryFolder } from '../../../support/folders/temporary.ts'
+import { withPieces } from '../../../support/pieces.ts'
+import { runCommand } from '../../../support/run-command.ts'
+
+const root = seededTopic(1)
+const PIECE_BYTES = 16_000
+const { bytes } = pieceSize
+
+afterEach(() => {
+  vi.restoreAllMocks()
+  pieceSize.bytes = bytes
+})
+
+function useWorker(code: string): void {
+  const text = `import { parentPort, threadId } from 'node:worker_threads'; ${code}`
+  vi.spyOn(workerFiles, 'locate').mockReturnValue(
+    new URL(`data:text/javascript,${encodeURIComponent(text)}`),
+  )
+}
+
+test.each(['process.exit(1)', 'throw new Error()'])(
+  'a worker that ends by %s in a piece leaves it to the command',
+  async (end) => {
+    const expected = await runCommand(Read, [root])
+    useWorker(
+      `parentPort.on('message', ({ owner }) => { Atomics.store(owner, 0, threadId); ${end} })`,
+    )
+    const { result } = await withPieces(PIECE_BYTES, 'workers', () =>
+      runCommand(Read, [root, '--threads', '2']),
+    )
+    expect(result).toEqual(expected)
+  },
+)
+
+test('a worker that never starts is not waited for', async () => {
+  const expected = await runCommand(Read, [root])
+  useWorker('Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)')
+  pieceSize.bytes = PIECE_BYTES
+  expect(await runCommand(Read, [root, '--threads', '3'])).toEqual(expected)
+})
+
+test('a small job starts no worker', async () => {
+  const locate = vi.spyOn(workerFiles, 'locate')
+  const growFor = vi.spyOn(PiecePool.prototype, 'growFor')
+  pieceSize.bytes = PIECE_BYTES
+  await runCommand(Read, [root])
+  expect(growFor).toHaveBeenCalled()
+  expect(locate).not.toHaveBeenCalled()
+})
+
+test('a signal ends the wait for a piece, and the export can be resumed', async () => {
+  const output = join(temporaryFolder(), 't.ndjson')
+  const controller = new AbortController()
+  await withPieces(PIECE_BYTES, 'ahead', async () => {
+    const resultOf = vi.spyOn(PiecePool.prototype, 'resultOf')
+    const onProgress = ({ doneBytes }: { doneBytes: number }): void => {
+      if (doneBytes < 20_000) return
+      resultOf.mockImplementation(() => new Promise(() => setImmediate(() => controller.abort())))
+    }
+    await expect(
+      exportRecords(root, { output, onProgress, signal: controller.signal }),
+    ).rejects.toThrow('aborted')
+  })
+  const resumed = await withPieces(PIECE_BYTES, 'ahead', () =>
+    exportRecords(root, { output, resume: true }),
+  )
+  expect(resumed.passedBytes).toBeGreaterThan(0)
+  expect(readFileSync(output, 'utf8')).toBe((await runCommand(Export, [root])).stdout)
+})
+
+test('a full disk ends the export and its workers', async () => {
+  const dir = temporaryFolder()
+  const terminate = vi.spyOn(Worker.prototype, 'terminate')
+  vi.spyOn(PartialFile.prototype, 'write').mockImplementation(({ buffer }) => {
+    if (buffer instanceof SharedArrayBuffer)
+      throw Object.assign(new Error('ENOSPC: no space left on device, write'), { code: 'ENOSPC' })
+  })
+  const { result } = await withPieces(PIECE_BYTES, 'workers', () =>
+    runCommand(Export, [root, '-o', join(dir, 't.parquet'), '--threads', '2']),
+  )
+  expect(result.exitStatus).toBe(1)
+  expect(result.stderr).toMatch(/space|full/)
+  expect(readdirSync(dir)).toEqual([])
+  expect(terminate).toHaveBeenCalledOnce()
+})
+
+test.each([Read, Export])('a closed pipe ends the reading (%#)', async (command) => {
+  const write = vi.spyOn(Output.prototype, 'write')
+  vi.spyOn(Output.prototype, 'closed', 'get').mockImplementation(() => write.mock.calls.length > 5)
+  const { result, passedBytes } = await withPieces(PIECE_BYTES, 'ahead', () =>
+    runCommand(command, [root]),
+  )
+  expect(result).toMatchObject({ exitStatus: 0, stderr: '' })
+  expect(passedBytes).toBeGreaterThan(0)
+  expect(passedBytes).toBeLessThan(PIECE_BYTES)
+})

@@ -1,0 +1,255 @@
+import avro from 'avsc'
+import fc from 'fast-check'
+import { parquetMetadata, parquetReadObjects } from 'hyparquet'
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { gunzipSync } from 'node:zlib'
+import { expect, test } from 'vitest'
+import { shellQuoted } from '../../../../src/base/text/shell-quoted.ts'
+import { stringify } from '../../../../src/render/json.ts'
+import { DAMAGES, FIXTURES, PARTITIONS } from '../../../support/fixtures.ts'
+import { mixedLog } from '../../../support/folders/mixed-log.ts'
+import { FIRST_TIME } from '../../../support/folders/numbered-log.ts'
+import { seededTopic } from '../../../support/folders/seeded-topic.ts'
+import { temporaryFolder } from '../../../support/folders/temporary.ts'
+import { runs, SEED } from '../../../support/part.ts'
+import { type PieceMode, withPieces } from '../../../support/pieces.ts'
+import { runLine } from '../../../support/readers.ts'
+import { avroRecord } from '../../../support/schema-log.ts'
+
+const OUTPUTS = [
+  'read',
+  'read --format ndjson --value-decoder json',
+  'read --template %p:%o:%k,',
+  'read -J',
+  'read --format batches',
+  'read --count',
+  'export --format csv',
+  'export -o OUT.ndjson --json',
+  'export -o OUT.csv.gz',
+  'export -o OUT.parquet',
+  'export -o OUT.parquet --value-as decoded',
+]
+const SEARCHES = [
+  '--key k7',
+  '--key nobody',
+  '--where id>1100',
+  '--where n>3',
+  '--value-regex t3',
+  '--producer-id 1',
+]
+const SELECTIONS = [
+  '--isolation read_committed',
+  '--latest-per-key',
+  '--skip-damaged',
+  '--control',
+  '--offset 25',
+  '--until-offset 300',
+  `--until-timestamp ${FIRST_TIME + 500}`,
+  `--timestamp ${FIRST_TIME + 200}`,
+  '-n 9',
+  '--last 4',
+  '--merge time',
+]
+
+const out = temporaryFolder()
+
+async function run(line: string) {
+  const { stdout, stderr, exitStatus } = await runLine(
+    line.replace(/OUT(\S+)/, (_, end) => shellQuoted(join(out, `t${end}`))),
+  )
+  const [name] = readdirSync(out)
+  const file = name === undefined ? undefined : readFileSync(join(out, name))
+  if (name !== undefined) rmSync(join(out, name))
+  return { stdout, stderr, exitStatus, name, file }
+}
+
+function arrayBufferOf(file: Buffer | undefined): ArrayBuffer {
+  return new Uint8Array(file ?? []).buffer
+}
+
+/** Pieces end row groups and the blocks of gzip, so such a file and its size differ from those without them. */
+async function contentOf(result: Awaited<ReturnType<typeof run>>) {
+  const { name = '', file, stdout } = result
+  if (file === undefined || !/parquet|gz/.test(name)) return result
+  const rest = { ...result, stdout: stdout.replace(/[\d.,]+ (B|[KM]i?B|bytes)/, '') }
+  if (name.includes('gz')) return { ...rest, file: gunzipSync(file) }
+  const { schema, key_value_metadata } = parquetMetadata(arrayBufferOf(file))
+  const rows = await parquetReadObjects({ file: arrayBufferOf(file) })
+  return { ...rest, file: stringify({ schema, key_value_metadata, rows }) }
+}
+
+/** Runs a line without pieces, with pieces on one thread, and with pieces on four. */
+async function expectSame(line: string, pieceBytes: number, mode: PieceMode = 'ahead') {
+  const whole = await run(line)
+  const one = await withPieces(pieceBytes, 'command', () => run(line))
+  const four = await withPieces(pieceBytes, mode, () =>
+    run(mode === 'workers' ? `${line} --threads 4` : line),
+  )
+  expect(four.result, line).toEqual(one.result)
+  expect(await contentOf(one.result), line).toEqual(await contentOf(whole))
+  return { ...four.result, passedBytes: four.passedBytes }
+}
+
+const anyLine = fc
+  .tuple(
+    fc.constantFrom(...OUTPUTS, 'export --format json'),
+    fc.subarray(SEARCHES, { maxLength: 1 }),
+    fc.subarray(SELECTIONS, { maxLength: 2 }),
+  )
+  .map((words) => words.flat().join(' '))
+
+test('logs with gaps, transactions and damage give the same in pieces', async () => {
+  const lines = fc.array(fc.noBias(anyLine), { minLength: 4, maxLength: 4 })
+  await fc.assert(
+    fc.asyncProperty(
+      fc.nat(),
+      fc.nat(3),
+      fc.integer({ min: 3000, max: 60_000 }),
+      lines,
+      async (seed, harmCount, bytes, all) => {
+        const root = shellQuoted(seededTopic(seed, { harmCount }))
+        for (const line of all) await expectSame(`${line} ${root}`, bytes)
+      },
+    ),
+    { numRuns: runs(12), endOnFailure: true },
+  )
+})
+
+test('so do logs whose damage the checksums hide', async () => {
+  await fc.assert(
+    fc.asyncProperty(
+      mixedLog,
+      anyLine,
+      fc.integer({ min: 300, max: 2500 }),
+      async (write, line, bytes) => {
+        const dir = join(temporaryFolder(), 't-0')
+        write(dir)
+        await expectSame(`${line} ${shellQuoted(dir)}`, bytes)
+      },
+    ),
+    { numRuns: runs(40), endOnFailure: true },
+  )
+})
+
+test("so do Kafka's own logs", async () => {
+  const dirs = [...PARTITIONS.map(({ folder }) => folder), ...DAMAGES.map(({ before }) => before)]
+  await fc.assert(
+    fc.asyncProperty(
+      fc.constantFrom(...dirs),
+      anyLine,
+      fc.constantFrom(4096, 20_000),
+      async (dir, line, bytes) => {
+        await expectSame(`${line} ${shellQuoted(dir)}`, bytes)
+      },
+    ),
+    { numRuns: runs(20), endOnFailure: true },
+  )
+})
+
+// A piece that is given up leaves the result right, so only this shows that the workers do their work.
+const healthy = shellQuoted(seededTopic(1))
+const MUCH_BYTES = 40_000
+
+test.each([
+  ...OUTPUTS,
+  'read --isolation read_committed',
+  'read --where id>1100',
+  'read --key k7 --merge time',
+  'read --key k7 --last 99',
+  'read --key k7 --latest-per-key',
+  'read --key k7 --value-decoder MODULE',
+  'export --key k7 -o OUT.parquet',
+])('%s leaves most of a healthy log to the pieces', async (line) => {
+  const module = join(temporaryFolder(), 'decoder.mjs')
+  writeFileSync(module, 'export default (bytes) => bytes.length')
+  const { passedBytes } = await expectSame(
+    `${line.replace('MODULE', shellQuoted(module))} ${healthy}`,
+    16_000,
+  )
+  expect(passedBytes).toBeGreaterThan(MUCH_BYTES)
+})
+
+test.each([
+  'read --isolation read_committed --where id>100',
+  'read --key k7 --merge time',
+  'read --latest-per-key --count',
+  'export -o OUT.csv.gz',
+])('real threads do so for %s', async (line) => {
+  expect((await expectSame(`${line} ${healthy}`, 16_000, 'workers')).passedBytes).toBeGreaterThan(
+    MUCH_BYTES,
+  )
+})
+
+test('types that change after the sample widen the columns', async () => {
+  const root = shellQuoted(seededTopic(SEED, { batchCount: 480 }))
+  const { file, passedBytes } = await expectSame(
+    `export -o OUT.parquet --value-as decoded ${root}`,
+    60_000,
+    'workers',
+  )
+  const { schema } = parquetMetadata(arrayBufferOf(file))
+  expect(
+    schema.filter(({ name }) => ['id', 'late'].includes(name)).map(({ type }) => type),
+  ).toEqual(['DOUBLE', 'BOOLEAN'])
+  expect(passedBytes).toBeGreaterThan(10 * MUCH_BYTES)
+})
+
+test('a search that selects little has one row group for each partition', async () => {
+  const { file } = await expectSame(`export -o OUT.parquet --key k7 ${healthy}`, 16_000)
+  expect(parquetMetadata(arrayBufferOf(file)).row_groups).toHaveLength(3)
+})
+
+test('the pages of a large row group end alike, whichever thread fills them', async () => {
+  const dir = temporaryFolder()
+  const schema = avroRecord({ text: 'string', list: { type: 'array', items: 'long' } })
+  const type = avro.Type.forSchema(schema as avro.Schema)
+  writeFileSync(join(dir, 'a.avsc'), JSON.stringify(schema))
+  const valueAt = (n: number) =>
+    type.toBuffer({ text: `${n}`.repeat(500), list: Array(n % 300).fill(n) })
+  const decoding = `--value-decoder avro --value-schema ${shellQuoted(join(dir, 'a.avsc'))}`
+  const root = shellQuoted(seededTopic(1, { valueAt }))
+  expect(
+    (await expectSame(`export -o OUT.parquet ${decoding} ${root}`, 500_000)).passedBytes,
+  ).toBeGreaterThan(MUCH_BYTES)
+})
+
+test.each([
+  ['avro', '', 'has no schema with the id 3'],
+  ['avro', '1.avsc', 'the schema ids 1 and 2'],
+  ['protobuf', 'a.proto', 'the schema ids 1 and 2'],
+])('%s by "%s" gives the notes of late records once', async (format, name, note) => {
+  const dir = temporaryFolder()
+  for (const id of [1, 2])
+    writeFileSync(join(dir, `${id}.avsc`), JSON.stringify(avroRecord({ [`f${id}`]: 'int' })))
+  writeFileSync(join(dir, 'a.proto'), 'syntax = "proto3"; message A { int32 f1 = 1; }')
+  const valueAt = (n: number) => {
+    const unknownField = n > 700 ? [16 + 8 * (n % 3), 1] : []
+    const body = format === 'avro' ? [n % 100] : [0, 8, n % 100, ...unknownField]
+    return Buffer.of(0, 0, 0, 0, n === 1200 ? 3 : n > 600 ? 2 : 1, ...body)
+  }
+  const words = `--value-decoder ${format} --value-schema ${shellQuoted(join(dir, name))} ${shellQuoted(seededTopic(1, { valueAt }))}`
+  for (const line of ['read --where f1>40', 'export -o OUT.parquet']) {
+    const { stderr, passedBytes } = await expectSame(`${line} ${words}`, 16_000)
+    expect(stderr.split(note)).toHaveLength(2)
+    expect(passedBytes).toBeGreaterThan(20_000)
+  }
+})
+
+test('a search that finds nothing still names the missing decoder', async () => {
+  const root = seededTopic(1, { valueAt: (n) => Buffer.of(0, 0, 0, n % 100) })
+  for (const flags of ['', '--producer-id 4', '--latest-per-key']) {
+    const { stderr } = await expectSame(
+      `read --value-regex paid ${flags} ${shellQuoted(root)}`,
+      8000,
+    )
+    expect(stderr).toContain('--value-decoder')
+  }
+})
+
+test('a worker decodes an internal topic for a search as the command does', async () => {
+  const dir = shellQuoted(join(FIXTURES, 'broker-4.1.0/__cluster_metadata-0'))
+  const { stdout, passedBytes } = await expectSame(`read --value-regex topicId ${dir}`, 4096)
+  expect(stdout).toContain('topicId')
+  expect(passedBytes).toBeGreaterThan(0)
+})
