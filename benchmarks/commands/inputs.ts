@@ -99,6 +99,11 @@ export class Inputs {
     this.#kafkats = options.kafkats
   }
 
+  /** The same inputs with so many times the rows. */
+  times(scale: number): Inputs {
+    return new Inputs({ dir: this.#dir, rows: scale * this.rows, kafkats: this.#kafkats })
+  }
+
   /** A key, a tab and the order as JSON. */
   get lines(): string {
     return this.#text('orders.txt', '', (order) => `${order.customer}\t${JSON.stringify(order)}`)
@@ -153,6 +158,22 @@ export class Inputs {
 
   get zstdPartition(): string {
     return this.#appended('zstd', 'zstd')
+  }
+
+  /** The same records, each in a batch of its own. */
+  get singlesPartition(): string {
+    const root = this.#made('singles', (path) => {
+      this.#writeLog(join(path, 'orders-0'), 1, (index) => jsonRecord(orderOf(index)))
+    })
+    return join(root, 'orders-0')
+  }
+
+  /** A log directory with the lines in 12 partitions. */
+  get topic(): string {
+    return this.#made('topic', (path) => {
+      const topic = ['--topic', 'orders', '--partitions', '12']
+      run(this.kafkats(['append', path, this.lines, '-K', '\t', ...topic]))
+    })
   }
 
   #appended(name: string, codec: string): string {
