@@ -41,6 +41,7 @@ export class BenchWorkload {
   readonly #options: WorkloadOptions
   readonly #values: readonly Buffer[]
   #templates: readonly Template[] | undefined
+  #memory = Buffer.alloc(0)
   #next = 0
 
   /** Throws InvalidArgumentError for a batch of more than 256 MiB. */
@@ -65,11 +66,17 @@ export class BenchWorkload {
     this.#next = record
   }
 
-  /** The next batch, encoded (and compressed) now from the next records. */
+  /** The next batch, encoded (and compressed) now from the next records. The caller may keep it. */
   encodeBatch(timestamp: bigint, count = this.#options.recordsPerBatch): Buffer {
+    return Buffer.from(this.pooledBatch(timestamp, count))
+  }
+
+  /** {@link encodeBatch} in memory that the next batch uses again, as with a producer's buffer pool. */
+  pooledBatch(timestamp: bigint, count = this.#options.recordsPerBatch): Buffer {
     const { compression, compressionLevel } = this.#options
     const values = this.#values
-    const builder = new BatchBuilder({ compressionType: compression, compressionLevel })
+    const memory = this.#memory
+    const builder = new BatchBuilder({ compressionType: compression, compressionLevel, memory })
     let valueBytes = 0
     for (let i = 0; i < count; i++) {
       const value = values[this.#next++ % values.length] ?? null
@@ -77,6 +84,8 @@ export class BenchWorkload {
       valueBytes += value?.length ?? 0
     }
     this.lastValueBytes = valueBytes
+    if (builder.uncompressedSize > memory.length)
+      this.#memory = Buffer.allocUnsafeSlow(2 * builder.uncompressedSize)
     const batch = builder.build()
     if (batch === undefined) throw new InvalidArgumentError('a batch needs at least one record')
     return batch
@@ -97,8 +106,7 @@ export class BenchWorkload {
     const payloadBatches = Math.ceil((payload?.values.length ?? 0) / recordsPerBatch)
     const length = Math.max(poolSize(recordSize * recordsPerBatch), payloadBatches)
     return Array.from({ length }, () => {
-      // A producer's batch arrives as mere bytes, and the copy does not keep the builder's larger buffer alive.
-      const batch = Buffer.from(this.encodeBatch(now))
+      const batch = this.encodeBatch(now)
       const header = Buffer.from(batch.subarray(0, RECORD_BATCH_OVERHEAD))
       return { batch, header, valueBytes: this.lastValueBytes }
     })

@@ -125,7 +125,7 @@ function appendStep(
     assert(log !== undefined)
     const batch =
       from === 'records'
-        ? workload.encodeBatch(BigInt(Date.now()), count)
+        ? workload.pooledBatch(BigInt(Date.now()), count)
         : (last ?? workload.readyBatch())
     log.appendAsLeader(batch)
     if (fsync === 'batch') log.flush()
