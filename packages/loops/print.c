@@ -131,6 +131,7 @@ EXPORT("printRows") int32_t print_rows(int32_t row_count, int32_t part_count, in
         case 's': to = row->value_length < 0 ? to : copy(to, input_at(row->value_start), row->value_length); break;
         case 'o': to = write_number(to, numbers->offset); break;
         case 'T': to = write_number(to, numbers->timestamp); break;
+        case 'I': to = write_time(to, numbers->timestamp); break;
         case 'K': to = write_number(to, row->key_length); break;
         case 'S': to = write_number(to, row->value_length); break;
         case 'h': to = write_headers(to, row, part); break;

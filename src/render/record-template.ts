@@ -3,11 +3,12 @@ import { LARGE_BYTES } from '../base/text/text-pieces.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { type LoopFormat, templateInLoop } from '../sources/read/print-loop.ts'
 import type { ByteRange, RecordView } from '../sources/read/record-view.ts'
+import { writeTime } from './record-text.ts'
 
 /**
  * kcat's `-f` templates.
  *
- *   %t topic     %p partition   %o offset          %T timestamp, in ms
+ *   %t topic     %p partition   %o offset          %T timestamp, in ms; %I, which kcat lacks, the same in ISO 8601
  *   %k key       %K its length  %s value           %S its length, %R the same as 4 bytes, big-endian
  *   %h headers as k=v,k2=v2     %% a percent sign  \n \r \t \\ \xNN, and \N as decimal, or octal with a leading 0
  *
@@ -23,7 +24,7 @@ export interface TemplatePlace {
 /** Writes one record after what `out` holds; bytes stay as they are. */
 export type TemplateWriter = (out: TextBuffer, view: RecordView, place: TemplatePlace) => void
 
-const TOKENS = ['t', 'p', 'o', 'T', 'k', 'K', 's', 'S', 'R', 'h'] as const
+const TOKENS = ['t', 'p', 'o', 'T', 'I', 'k', 'K', 's', 'S', 'R', 'h'] as const
 
 /** A token, or a byte of the text between tokens. */
 type Part = (typeof TOKENS)[number] | number
@@ -38,6 +39,8 @@ function writePart(out: TextBuffer, part: Part, view: RecordView, place: Templat
     case 'o':
     case 'T':
       return out.int64(part === 'o' ? view.offset : view.timestamp)
+    case 'I':
+      return writeTime(out, view.timestamp)
     case 't':
       return out.text(place.topic)
     case 'p':

@@ -39,7 +39,9 @@ export function recordToText(
 export function writeRecordText(out: TextBuffer, view: RecordView, encodings: Encodings): void {
   const { context } = view
   out.int64(view.offset)
+  out.ascii(BETWEEN)
   writeTime(out, view.timestamp)
+  out.ascii(BETWEEN)
   if (context.isControl) {
     out.text(controlToText(context))
     return
@@ -126,17 +128,17 @@ function controlToText({ controlType, producerId, producerEpoch }: RecordContext
   return `<${controlType ?? 'control record'}${producer}>`
 }
 
-/** ISO 8601 in UTC with the blanks around it; `-` for no time; what no calendar holds stays a number. */
-function writeTime(out: TextBuffer, timestamp: number | bigint): void {
+/** ISO 8601 in UTC; `-` for no time; what no calendar holds stays a number. */
+export function writeTime(out: TextBuffer, timestamp: number | bigint): void {
   const ms = Number(timestamp)
   if (ms === -1 || Math.abs(ms) > MAX_DATE_MS) {
-    out.ascii(`${BETWEEN}${ms === -1 ? '-' : timestamp}${BETWEEN}`)
+    out.ascii(ms === -1 ? '-' : String(timestamp))
     return
   }
   const second = Math.floor(ms / 1000)
   if (second !== lastSecond.second) {
-    const text = Buffer.from(`${BETWEEN}${new Date(ms).toISOString()}${BETWEEN}`)
-    lastSecond = { second, text, fractionAt: text.length - `000Z${BETWEEN}`.length }
+    const text = Buffer.from(new Date(ms).toISOString())
+    lastSecond = { second, text, fractionAt: text.length - '000Z'.length }
   }
   const { text, fractionAt } = lastSecond
   let rest = (ms - second * 1000) | 0

@@ -35,6 +35,15 @@ describe('compileTemplate', () => {
     )
   })
 
+  test.each([
+    [1767225600007n, '2026-01-01T00:00:00.007Z'],
+    [-2n, '1969-12-31T23:59:59.998Z'],
+    [-1n, '-'],
+    [2n ** 63n - 1n, '9223372036854775807'],
+  ])('prints the time %s as the default text does', (timestamp, text) => {
+    expect(print('<%I>', { ...record, timestamp }).toString()).toBe(`<${text}>`)
+  })
+
   test('keeps bytes as they are', () => {
     expect(print('<%s>')).toEqual(Buffer.from([0x3c, 0x00, 0xff, 0x0a, 0x3e]))
     expect(print('%R')).toEqual(Buffer.from([0, 0, 0, 3]))

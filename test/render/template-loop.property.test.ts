@@ -55,7 +55,7 @@ test('the loop prints what TypeScript prints', { timeout: 0 }, async () => {
     fc.constant(2n ** 32n - 9n),
   )
   const property = fc.property(
-    fc.array(fc.constantFrom(...'%t %p %o %T %k %K %s %S %R %h %% \\0 \\xff é'.split(' '))),
+    fc.array(fc.constantFrom(...'%t %p %o %T %I %k %K %s %S %R %h %% \\0 \\xff é'.split(' '))),
     fc.array(fc.record({ key: fc.option(bytes), value: fc.option(bytes), headers }), {
       minLength: 1,
     }),
