@@ -26,8 +26,16 @@ const IN_DOUBT: readonly ErrorName[] = [
 
 export interface PartitionProducer {
   readonly name: string
-  /** Queues a batch. @param onAppended gets the offset of its first record when all in-sync replicas have it */
-  readonly send: (batch: Buffer, onAppended: (baseOffset: bigint) => void) => void
+  /**
+   * Queues a batch.
+   * @param onAppended gets the offset of its first record when all in-sync replicas have it
+   * @param explain adds to the error of a refusal where the batch came from
+   */
+  readonly send: (
+    batch: Buffer,
+    onAppended: (baseOffset: bigint) => void,
+    explain?: QueuedBatch['explain'],
+  ) => void
 }
 
 /** The responses of a request by partition, or why it has none. */
@@ -37,6 +45,7 @@ interface QueuedBatch {
   readonly to: TopicPartition
   readonly bytes: Buffer
   readonly onAppended: (baseOffset: bigint) => void
+  readonly explain: ((error: unknown) => unknown) | undefined
   /** Of the request that it is in; undefined while it is in none. */
   outcome?: Promise<Outcome | undefined> | undefined
   mayHaveArrived: boolean
@@ -82,10 +91,10 @@ export class TopicProducer {
     const queue: QueuedBatch[] = []
     return {
       name: to.name,
-      send: (bytes, onAppended) => {
+      send: (bytes, onAppended, explain) => {
         if (this.#failure !== undefined) return
         this.#queuedBytes += bytes.length
-        if (queue.push({ to, bytes, onAppended, mayHaveArrived: false }) === 1)
+        if (queue.push({ to, bytes, onAppended, explain, mayHaveArrived: false }) === 1)
           void this.#sendAll(to, queue)
       },
     }
@@ -134,7 +143,7 @@ export class TopicProducer {
       }
     } catch (error) {
       this.#inDoubt.push(...queue.filter((batch) => batch.mayHaveArrived).map(() => to.name))
-      this.#failure ??= { error, isReported: false }
+      this.#failure ??= { error: queue[0]?.explain?.(error) ?? error, isReported: false }
       this.#release(queue.splice(0))
     }
   }

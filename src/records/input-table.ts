@@ -2,6 +2,7 @@ import { copyRange, padded } from '../base/bytes/copy-range.ts'
 import { decodeVarint, encodeVarint, sizeOfVarint } from '../base/bytes/varint.ts'
 import { asBuffer, Views } from '../base/bytes/views.ts'
 import { NO_TIMESTAMP } from './batch.ts'
+import type { InputName, InputPlace } from './input-place.ts'
 import { encodeNullable, type RecordInput, sizeOfNullable } from './record.ts'
 
 export type Headers = NonNullable<RecordInput['headers']>
@@ -27,6 +28,7 @@ export interface InputRecord extends RecordInput {
   readonly partition?: string | undefined
   /** See {@link InputTable.origins}. */
   readonly origin?: object | undefined
+  readonly place?: InputPlace | undefined
 }
 
 interface EncodedHeaders {
@@ -53,7 +55,11 @@ export class InputTable {
   defaultTimestamp = NO_TIMESTAMP
   /** The start and the length of each field, row after row. */
   readonly ranges = new Int32Array(ROW_NUMBERS * MAX_ROWS)
-  /** Where each row was read, if a later step can refuse it. The table does not look into these. */
+  /** All rows come from this input. */
+  input: InputName = {}
+  /** Where each row begins in {@link input}. */
+  readonly lines = new Float64Array(MAX_ROWS)
+  /** How each row was written, if a schema is to encode it. The table does not look into these. */
   readonly origins: (object | undefined)[] = []
   /** Most rows have a field in the same buffer, so only the exceptions are noted for each row. */
   readonly #usualSources = [NO_BYTES, NO_BYTES, NO_BYTES]
@@ -175,7 +181,11 @@ export class InputTable {
 
   /** Adds a whole row, as {@link setBytes} does. */
   add(record: InputRecord, partition = record.partition): void {
-    const { key, value, headers, timestamp, origin } = record
+    const { key, value, headers, timestamp, origin, place } = record
+    if (place !== undefined) {
+      this.input = place
+      this.lines[this.count] = place.line
+    }
     if (origin !== undefined) this.origins[this.count] = origin
     this.setBytes(this.count, KEY, key)
     this.setBytes(this.count, VALUE, value)
@@ -225,6 +235,10 @@ export class InputTable {
 
   partitionOf(row: number): string | undefined {
     return this.#partitions[row]
+  }
+
+  placeOf(row: number): InputPlace {
+    return { file: this.input.file, unit: this.input.unit, line: this.lines[row] ?? 0 }
   }
 
   /** A row as an object, with Buffers of its own. */

@@ -2,8 +2,9 @@ import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import { type Field, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { frameOf, isGuid } from '../decode/framing.ts'
+import { placeText } from '../../records/input-place.ts'
 import { originOf, type RowOrigin } from '../input/origin.ts'
-import { inFile, InvalidLineError, quoted } from '../input/record.ts'
+import { inInput, InvalidLineError, quoted } from '../input/record.ts'
 import { RowBuffer } from '../input/row-buffer.ts'
 import type { ChosenSchema } from './chosen-schema.ts'
 import { checkNotEncoded } from './encoded-already.ts'
@@ -136,8 +137,7 @@ export class PartEncoder {
     for (const { kind, place, predicate } of guesses) {
       if (noted.has(kind)) continue
       noted.add(kind)
-      const line =
-        origin && `${origin.file === undefined ? '' : `${origin.file}, `}line ${origin.line}: `
+      const line = origin && `${placeText({ unit: 'line', ...origin })}: `
       const path = typeof place === 'number' ? json.pathOf(place) : place
       onNote(`${line ?? ''}${this.#nameAt(path)} ${predicate()}`)
     }
@@ -150,6 +150,6 @@ export class PartEncoder {
   #refusal({ path, hint, message: reason }: Mismatch, origin: RowOrigin | undefined): unknown {
     const message = `${this.#nameAt(path)} is refused: ${reason}`
     if (origin === undefined) return new InvalidInputError(message, { hint })
-    return inFile(new InvalidLineError(origin.line, message, undefined, hint), origin.file)
+    return inInput(new InvalidLineError(origin.line, message, undefined, hint), origin)
   }
 }

@@ -72,6 +72,7 @@ export class ConsoleReader implements TextReader {
     if (this.#checksTabs) this.#checkSample(sample)
     for (const text of recordTexts(bytes.subarray(this.position))) {
       if (to.isFull || (!isLast && this.position + text.length === bytes.length)) return
+      to.lines[to.count] = this.line
       if (schemas !== undefined) noteOrigin(to, { line: this.line, file })
       try {
         if (!SUMMARY.test(text)) to.add(this.#record(text, sample))

@@ -5,7 +5,7 @@ import type { ImportFormat } from './format-names.ts'
 import { formatOf, type TextOptions, textRecords } from './formats.ts'
 import { Input } from './input.ts'
 import type { ValueOptions } from './parquet/values.ts'
-import { inFile, type RecordGroup, type RecordGroups } from './record.ts'
+import { namingErrors, type RecordGroups } from './record.ts'
 
 export interface FileOptions extends TextOptions, ValueOptions {
   /** It is found out by default. */
@@ -43,7 +43,9 @@ export class FileRecords {
     for (const file of this.#files) {
       try {
         const groups = this.#groupsOf(file, (this.#input ??= Input.open(file.path)))
-        yield* this.#options.namesFiles === true ? namingFile(groups, file.path) : groups
+        yield* this.#options.namesFiles === true
+          ? namingErrors(groups, { file: file.path })
+          : groups
       } finally {
         this.close()
       }
@@ -67,20 +69,5 @@ export class FileRecords {
     const { parquetRecords } = await import('./parquet/reader.ts')
     this.#parquetBytes = 0
     yield* parquetRecords(path, options, (bytes) => (this.#parquetBytes = bytes))
-  }
-}
-
-async function* namingFile(groups: RecordGroups, file: string): RecordGroups {
-  function* recordsOf(group: RecordGroup): RecordGroup {
-    try {
-      yield* group
-    } catch (error) {
-      throw inFile(error, file)
-    }
-  }
-  try {
-    for await (const group of groups) yield recordsOf(group)
-  } catch (error) {
-    throw inFile(error, file)
   }
 }

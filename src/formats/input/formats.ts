@@ -80,7 +80,7 @@ export async function* textRecords(
   const isBytes =
     format === 'console' ? isConsoleOutput(start) : KCAT.test(start.toString('latin1'))
   const chunks = isBytes && options.charset === undefined ? input.chunks() : asUtf8(input, options)
-  const filler = new TableFiller(options.onNote)
+  const filler = new TableFiller(options.onNote, { file: input.name, unit: 'line' })
   yield* recordsIn(chunks, readerOf(format, { ...options, onNote: filler.onNote }), filler)
 }
 
@@ -112,7 +112,7 @@ export async function* lineRecords(
   }
   const isText = options.isText || hasObjects || options.charset !== undefined
   const separator = options.separator === undefined ? undefined : parseSeparator(options.separator)
-  const filler = new TableFiller(options.onNote)
+  const filler = new TableFiller(options.onNote, { file: input.name, unit: 'line' })
   const reader = new LineReader({ ...options, isText, separator, onNote: filler.onNote })
   const groups = recordsIn(isText ? asUtf8(input, options) : input.chunks(), reader, filler)
   if (!hasObjects) return yield* groups

@@ -69,8 +69,8 @@ export class LineReader implements TextReader {
       to.setRange(to.count, VALUE, window, valueStart, end - valueStart)
       if (isEncoded) this.#decode(to)
       if (schemas !== undefined) noteOrigin(to, { line: this.line })
+      to.lines[to.count] = this.line++
       to.endRow(undefined, undefined)
-      this.line++
     }
   }
 
@@ -79,7 +79,9 @@ export class LineReader implements TextReader {
     const returns = this.#options.isText ? 'drop' : this.#isCarriageReturnNoted ? 'keep' : 'stop'
     const before = to.count
     this.position = loop.split(window, this.position, returns, to)
-    this.line += to.count - before
+    const { lines, count } = to
+    for (let row = before, { line } = this; row < count; row++) lines[row] = line++
+    this.line += count - before
     this.#hasKeys ||= loop.hasKeys
     return to.count > before
   }

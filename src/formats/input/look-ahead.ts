@@ -35,7 +35,7 @@ export async function lookAhead(
       for (const { table, start, end } of group.value) {
         for (let row = start; row < end; row++) {
           const record = table.recordAt(row)
-          held.push(record)
+          held.push({ ...record, place: table.placeOf(row) })
           bytes += sizeOfRecordBody(0, 0, record) + RECORD_OBJECT_BYTES
           if (isSought(record.partition)) isFound = true
         }

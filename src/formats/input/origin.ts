@@ -1,3 +1,4 @@
+import type { InputPlace } from '../../records/input-place.ts'
 import type { Headers, InputTable } from '../../records/input-table.ts'
 import { SCHEMA_HEADERS } from '../decode/framing.ts'
 import type { InputSchemas, Layout } from './columns.ts'
@@ -34,9 +35,7 @@ export interface TableOrigin {
     { readonly delimiter: string; readonly sample: readonly (readonly string[])[] } | undefined
 }
 
-export interface RowOrigin {
-  readonly line: number
-  readonly file?: string | undefined
+export interface RowOrigin extends InputPlace {
   /** Both are `text` by default. */
   readonly keyForm?: Form
   readonly valueForm?: Form

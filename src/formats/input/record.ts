@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { type InputName, placeText } from '../../records/input-place.ts'
 import { type Headers, type InputRows, type InputTable, VALUE } from '../../records/input-table.ts'
 
 export const NO_HEADERS: Headers = []
@@ -71,10 +72,13 @@ export function isEmptyLine(table: InputTable, row: number): boolean {
 export class InvalidLineError extends InvalidArgumentError {
   /** From 1. */
   readonly lineNumber: number
+  /** The message without its place. */
+  readonly reason: string
 
   constructor(lineNumber: number, message: string, cause?: unknown, hint?: string) {
     super(`line ${lineNumber}: ${message}`, { cause, hint })
     this.lineNumber = lineNumber
+    this.reason = message
   }
 }
 
@@ -84,11 +88,27 @@ export function atLine(error: unknown, lineNumber: number): unknown {
   return new InvalidLineError(lineNumber, error.message, error, error.hint)
 }
 
-/** Puts the name of a file before the line of an error. Any other error stays as it is. */
-export function inFile(error: unknown, file: string | undefined): unknown {
-  return error instanceof InvalidLineError && file !== undefined
-    ? Object.assign(error, { file, message: `${file}, ${error.message}` })
-    : error
+/** Names the file and the unit of an error's line, unless it has a file already. Any other error stays as it is. */
+export function inInput(error: unknown, { file, unit = 'line' }: InputName): unknown {
+  if (!(error instanceof InvalidLineError) || error.file !== undefined) return error
+  const place = placeText({ file, unit, line: error.lineNumber })
+  return Object.assign(error, { file, message: `${place}: ${error.reason}` })
+}
+
+/** The same groups, with {@link inInput} for their errors. */
+export async function* namingErrors(groups: RecordGroups, name: InputName): RecordGroups {
+  function* recordsOf(group: RecordGroup): RecordGroup {
+    try {
+      yield* group
+    } catch (error) {
+      throw inInput(error, name)
+    }
+  }
+  try {
+    for await (const group of groups) yield recordsOf(group)
+  } catch (error) {
+    throw inInput(error, name)
+  }
 }
 
 const MAX_QUOTED_LENGTH = 60

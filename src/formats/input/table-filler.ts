@@ -1,3 +1,4 @@
+import type { InputName } from '../../records/input-place.ts'
 import { type InputRecord, InputTable } from '../../records/input-table.ts'
 import type { RecordGroup } from './record.ts'
 
@@ -6,13 +7,15 @@ import type { RecordGroup } from './record.ts'
  * before them were used.
  */
 export class TableFiller {
+  readonly input: InputName
   readonly #table = new InputTable()
   readonly #onNote: ((text: string) => void) | undefined
   /** The notes of the filling that is going on. */
   #notes: { readonly row: number; readonly text: string }[] | undefined
   #hasFirstRow = false
 
-  constructor(onNote?: (text: string) => void) {
+  constructor(onNote?: (text: string) => void, input: InputName = {}) {
+    this.input = this.#table.input = input
     this.#onNote = onNote
   }
 

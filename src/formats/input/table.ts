@@ -139,6 +139,7 @@ export class Table {
     else row.placeJson(to)
     if (layout.headers !== -1) this.#placeHeaders(row, layout.headers, to)
     if (this.#origin !== undefined) this.#noteOrigin(row, line, this.#origin, to)
+    to.lines[to.count] = line
     to.endRow(timestamp, layout.partition === -1 ? undefined : this.#partitionOf(row))
   }
 

@@ -4,7 +4,7 @@ import type { InputTable } from '../../records/input-table.ts'
 import { CharsetError, Utf8Converter } from '../../base/text/charset.ts'
 import type { Input } from './input.ts'
 import { inMebibytes, MAX_ROW_BYTES } from './limits.ts'
-import { InvalidLineError, type RecordGroup, type RecordGroups } from './record.ts'
+import { inInput, InvalidLineError, type RecordGroup, type RecordGroups } from './record.ts'
 import type { TableFiller } from './table-filler.ts'
 
 export const LINE_FEED = 0x0a
@@ -72,7 +72,8 @@ export async function* recordsIn(
     leftHasLines = left.includes(LINE_FEED)
     if (length <= maxRowBytes()) return
     const message = `it has more than ${inMebibytes(maxRowBytes())}, the limit for a line or row`
-    throw new InvalidLineError(reader.line, message, undefined, reader.longRowHint)
+    const error = new InvalidLineError(reader.line, message, undefined, reader.longRowHint)
+    throw inInput(error, filler.input)
   }
   try {
     for await (const chunk of chunks) {

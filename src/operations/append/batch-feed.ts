@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../base/errors.ts'
+import { InvalidArgumentError, KafkatsError } from '../../base/errors.ts'
 import { HEADER_SIZE_UP_TO_MAGIC } from '../../records/layout.ts'
 import { batchAt } from '../../records/batches.ts'
 import type { Log } from '../../storage/index.ts'
@@ -22,12 +22,19 @@ export function batchFeed(
   return async (appender, log) => {
     const { segmentBytes, maxMessageBytes } = log.config
     const splitter = new BatchSplitter(input.name, Math.max(segmentBytes, maxMessageBytes))
+    let nextPosition = 0
     try {
       for await (const chunk of untilAborted(input.chunks(), options.signal)) {
         // The splitter keeps the end of a chunk, whose memory the input uses again.
         for (const bytes of splitter.push(Buffer.from(chunk))) {
           if (as === 'follower' && !allowLowerEpoch) refuseLowerEpoch(log, bytes)
-          appender.appendBatch(bytes, as)
+          const place = { file: input.name, position: nextPosition }
+          nextPosition += bytes.length
+          appender.appendBatch(bytes, as, (error) =>
+            error instanceof KafkatsError && error.file === undefined
+              ? Object.assign(error, place)
+              : error,
+          )
         }
         appender.appendReady()
         onProgress?.(input.doneBytes)

@@ -9,6 +9,7 @@ import { DEFAULT_BATCH_BYTES, type PartitionTotals, type RecordSink } from '../a
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { type EncodeLoop, findEncodeLoop } from '../../records/encode-loop.ts'
+import { type InputPlace, namingInput } from '../../records/input-place.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import { batchAt } from '../../records/batches.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
@@ -48,6 +49,8 @@ interface Lane {
   builder: BatchBuilder | undefined
   /** What the builder was given to build in. */
   memory?: Buffer
+  /** Where the builder's first record was read. */
+  first?: InputPlace
   totals: PartitionTotals | undefined
 }
 
@@ -145,6 +148,7 @@ export class TopicAppender implements RecordSink {
     lane.rows = []
     for (let index = 0; index < rows.end;) {
       const builder = (lane.builder ??= this.#newBuilder(lane))
+      if (builder.count === 0) lane.first = table.placeOf(rows.order[index] ?? 0)
       index = builder.appendRows(batchBytes, rows, index)
       if (index < rows.end || builder.uncompressedSize >= batchBytes)
         finishBatch(lane, this.#spare, this.#options)
@@ -210,30 +214,29 @@ function finishBatch(
   spare: Buffer[],
   { compressAboveBytes = Infinity }: TopicAppenderOptions,
 ): void {
-  const { builder, memory } = lane
+  const { builder, memory, first } = lane
   lane.builder = undefined
-  if (builder === undefined || memory === undefined) return
+  if (builder === undefined || memory === undefined || first === undefined) return
   const { count } = builder
   lane.nextSequence = incrementSequence(lane.nextSequence, count)
   builder.buildInPool((built) => {
     const bytes = count === 1 ? fitted(built, compressAboveBytes) : built
-    send(lane, { bytes, count, memory }, spare)
+    send(lane, { bytes, count, memory, first }, spare)
   })
 }
 
-function send(
-  lane: Lane,
-  {
-    bytes,
-    count,
-    memory,
-  }: { readonly bytes: Buffer; readonly count: number; readonly memory: Buffer },
-  spare: Buffer[],
-): void {
+interface BuiltBatch {
+  readonly bytes: Buffer
+  readonly count: number
+  readonly memory: Buffer
+  readonly first: InputPlace
+}
+
+function send(lane: Lane, { bytes, count, memory, first }: BuiltBatch, spare: Buffer[]): void {
   // A batch that is compressed, or larger than the memory, has a buffer of its own.
   const isInMemory = bytes.buffer === memory.buffer
   if (!isInMemory) spare.push(memory)
-  lane.partition.send(bytes, (firstOffset) => {
+  const onAppended = (firstOffset: bigint): void => {
     if (isInMemory) spare.push(memory)
     const { totals } = lane
     lane.totals = {
@@ -244,5 +247,6 @@ function send(
       batches: (totals?.batches ?? 0) + 1,
       bytes: (totals?.bytes ?? 0) + bytes.length,
     }
-  })
+  }
+  lane.partition.send(bytes, onAppended, (error) => namingInput(error, first, count))
 }

@@ -2,6 +2,7 @@ import { batchAt } from '../../records/batches.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../records/batch-builder.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { findEncodeLoop } from '../../records/encode-loop.ts'
+import { type InputPlace, namingInput } from '../../records/input-place.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import { incrementSequence } from '../../records/sequences.ts'
 import type { AppendInfo } from '../append/info.ts'
@@ -57,6 +58,8 @@ interface ReadyBatch extends LogAppend {
   readonly count: number | undefined
   /** What it was built in. */
   readonly memory?: Buffer | undefined
+  /** Adds to the error of a refusal where the batch came from. */
+  readonly explain?: ((error: unknown) => unknown) | undefined
 }
 
 /**
@@ -73,6 +76,8 @@ export class BatchAppender {
   #lastOffset: bigint | null = null
   #builder: BatchBuilder | undefined
   #memory: Buffer | undefined
+  /** Where the builder's first record was read. */
+  #first: InputPlace = { line: 0 }
   /** The memory of batches that are in the log. A new buffer for each batch keeps the garbage collector busy. */
   readonly #spare: Buffer[] = []
   #ready: ReadyBatch[] = []
@@ -121,6 +126,7 @@ export class BatchAppender {
     const { batchBytes } = this.#options
     for (let row = start; row < end;) {
       const builder = (this.#builder ??= this.#newBuilder())
+      if (builder.count === 0) this.#first = table.placeOf(row)
       row = builder.appendRows(batchBytes, rows, row)
       if (row < end || builder.uncompressedSize >= batchBytes) this.#finishBatch()
     }
@@ -160,20 +166,30 @@ export class BatchAppender {
     if (builder === undefined || builder.count === 0) return
     const { count } = builder
     const memory = this.#memory
+    const first = this.#first
+    const explain = (error: unknown): unknown => namingInput(error, first, count)
     this.#nextSequence = incrementSequence(this.#nextSequence, count)
-    builder.buildInPool((bytes) => this.#push({ bytes, count, memory }))
+    builder.buildInPool((bytes) => this.#push({ bytes, count, memory, explain }))
     this.#gather(builder.uncompressedSize)
   }
 
   /** Appends one batch as it came. Its header is overwritten; as a follower it keeps its offsets and epoch. */
-  appendBatch(bytes: Buffer, as: 'leader' | 'coordinator' | 'follower'): void {
+  appendBatch(
+    bytes: Buffer,
+    as: 'leader' | 'coordinator' | 'follower',
+    explain?: ReadyBatch['explain'],
+  ): void {
     const { count } = batchAt(bytes)
     if (as !== 'follower') {
-      this.#append({ bytes, count, origin: as === 'leader' ? 'client' : as })
+      this.#append({ bytes, count, origin: as === 'leader' ? 'client' : as, explain })
       return
     }
     this.appendReady()
-    this.#appended(this.#log.appendAsFollower(bytes), count)
+    try {
+      this.#appended(this.#log.appendAsFollower(bytes), count)
+    } catch (error) {
+      throw explain?.(error) ?? error
+    }
   }
 
   /** Ends the producer's transaction, as its coordinator does. */
@@ -196,9 +212,22 @@ export class BatchAppender {
     this.#gather(batch.bytes.length)
   }
 
-  #push({ bytes, count, origin = 'client', memory }: Omit<ReadyBatch, 'leaderEpoch'>): void {
+  #push({
+    bytes,
+    count,
+    origin = 'client',
+    memory,
+    explain,
+  }: Omit<ReadyBatch, 'leaderEpoch'>): void {
     // The log reads the options of a literal much faster than those of a spread object.
-    this.#ready.push({ bytes, count, origin, memory, leaderEpoch: this.#options.leaderEpoch })
+    this.#ready.push({
+      bytes,
+      count,
+      origin,
+      memory,
+      explain,
+      leaderEpoch: this.#options.leaderEpoch,
+    })
   }
 
   /** Sizes count before compression, so that the moment of an append does not depend on the pool's threads. */
@@ -222,7 +251,7 @@ export class BatchAppender {
       .entries()) {
       if ('error' in outcome) {
         this.#builder = undefined
-        throw outcome.error
+        throw ready[index]?.explain?.(outcome.error) ?? outcome.error
       }
       this.#appended(outcome.info, ready[index]?.count)
     }

@@ -50,7 +50,7 @@ export async function* parquetRecords(
     }
     refuseOtherFile(path, size, read)
     const { metadata, groups } = readFooter(read, size)
-    const filler = new TableFiller(options.onNote)
+    const filler = new TableFiller(options.onNote, { file: path, unit: 'row' })
     let rows: ParquetRows | undefined
     // The footer's own count of rows is 0 in the files of some writers.
     for (const [index, readGroup] of groups.entries()) {
